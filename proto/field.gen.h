@@ -328,6 +328,7 @@
     X(CONDITION, 577, "condition", "uint") \
     X(REQUEST_ID, 600, "request_id", "uint") \
     X(UNREACHABLE, 601, "unreachable", "bool") \
+    X(ATTEMPT_WINDOW, 617, "attempt_window", "int") \
     X(LOG_INDEX, 640, "log_index", "uint") \
     X(ARCHIVED_AT, 641, "archived_at", "int") \
     X(PARK, 642, "park", "bool")

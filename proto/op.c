@@ -1628,6 +1628,7 @@ struct op_modify op_as_modify(const struct op_topic_modify *op)
                               .deliver_at = op->deliver_at,
                               .delay = op->delay,
                               .if_version = op->if_version,
+                              .attempt = op->attempt,
                               .cursor = op->cursor};
 }
 

@@ -348,6 +348,8 @@ struct op_error {
     struct slice moved_to;
     bool has_item;
     int64_t item; /* TX: index of the item that failed, from 0 */
+    /* a cancel with `attempt`: this request has not succeeded in the last so many ms */
+    int64_t attempt_window_ms;
 };
 
 struct op_hello {
@@ -760,6 +762,11 @@ struct op_modify {
     struct slice consumer;
     /* cancel only: also messages that are ready again after a delivery */
     bool include_returned;
+    /* cancel only: 16 unique bytes, best a big-endian time or counter and then 8
+     * random bytes. For five minutes after a success, a repeat with the same value
+     * changes nothing and gets the same response. Ignored below cluster level 6; 16
+     * bytes */
+    struct slice attempt;
     struct slice publisher; /* set by the state machine: change only the timers of this user */
 };
 
@@ -1394,6 +1401,7 @@ struct op_topic_modify {
     struct slice cursor;
     /* only in the log: the caller, unless it manages the topic; 1..LIMIT_USER bytes */
     struct slice user;
+    struct slice attempt; /* cancel only: as in MODIFY; 16 bytes */
 };
 
 struct op_topic_set {

@@ -154,6 +154,14 @@ int op_decode_logged(struct slice fields, enum op_code op, uint32_t level,
 /* The same change as a MODIFY; its `queue` is the name of the topic. */
 struct op_modify op_as_modify(const struct op_topic_modify *op);
 
+/* The `attempt` of a MODIFY or TOPIC_MODIFY; NULL for other operations. */
+static inline struct slice *op_modify_attempt(struct op_request *request)
+{
+    return request->op == OP_MODIFY         ? &request->modify.attempt
+           : request->op == OP_TOPIC_MODIFY ? &request->topic_modify.attempt
+                                            : NULL;
+}
+
 /* The operation leases messages, and may wait for them. */
 static inline bool op_polls(enum op_code op)
 {

@@ -110,6 +110,10 @@ static const struct field op_error_fields[] = {
      .offset = offsetof(struct op_error, item),
      .offset_more = offsetof(struct op_error, has_item), .low = INT64_MIN,
      .high = INT64_MAX, .meaning = "TX: index of the item that failed, from 0"},
+    {.number = FIELD_ATTEMPT_WINDOW, .kind = KIND_I64, .flags = FIELD_NOT_JSON,
+     .offset = offsetof(struct op_error, attempt_window_ms), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "a cancel with `attempt`: this request has not succeeded in the last so many ms"},
 };
 
 static const struct record op_error_record = RECORD(op_error);
@@ -645,6 +649,9 @@ static const struct field op_modify_fields[] = {
     {.number = FIELD_INCLUDE_RETURNED, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_modify, include_returned), .high = 1,
      .meaning = "cancel only: also messages that are ready again after a delivery"},
+    {.number = FIELD_ATTEMPT, .kind = KIND_BYTES, .flags = FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_modify, attempt), .low = 16, .high = 16,
+     .meaning = "cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five minutes after a success, a repeat with the same value changes nothing and gets the same response. Ignored below cluster level 6"},
 };
 
 static const struct field op_get_fields[] = {
@@ -1603,6 +1610,9 @@ static const struct field op_topic_modify_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_topic_modify, user), .low = 1, .high = LIMIT_USER,
      .meaning = "only in the log: the caller, unless it manages the topic"},
+    {.number = FIELD_ATTEMPT, .kind = KIND_BYTES, .flags = FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_topic_modify, attempt), .low = 16, .high = 16,
+     .meaning = "cancel only: as in MODIFY"},
 };
 
 static const struct field op_topic_set_fields[] = {
@@ -2384,6 +2394,10 @@ static const struct field op_send_result_fields[] = {
      .offset = offsetof(struct op_send_result, error.item),
      .offset_more = offsetof(struct op_send_result, error.has_item), .low = INT64_MIN,
      .high = INT64_MAX, .meaning = "TX: index of the item that failed, from 0"},
+    {.number = FIELD_ATTEMPT_WINDOW, .kind = KIND_I64, .flags = FIELD_NOT_JSON,
+     .offset = offsetof(struct op_send_result, error.attempt_window_ms),
+     .low = INT64_MIN, .high = INT64_MAX,
+     .meaning = "a cancel with `attempt`: this request has not succeeded in the last so many ms"},
 };
 
 static const struct record op_send_result_record = RECORD(op_send_result);
@@ -2607,6 +2621,10 @@ static const struct field op_settle_result_fields[] = {
      .offset_more = offsetof(struct op_settle_result, error.has_item),
      .low = INT64_MIN, .high = INT64_MAX,
      .meaning = "TX: index of the item that failed, from 0"},
+    {.number = FIELD_ATTEMPT_WINDOW, .kind = KIND_I64, .flags = FIELD_NOT_JSON,
+     .offset = offsetof(struct op_settle_result, error.attempt_window_ms),
+     .low = INT64_MIN, .high = INT64_MAX,
+     .meaning = "a cancel with `attempt`: this request has not succeeded in the last so many ms"},
 };
 
 static const struct record op_settle_result_record = RECORD(op_settle_result);
@@ -2818,6 +2836,10 @@ static const struct field op_publish_result_fields[] = {
      .offset_more = offsetof(struct op_publish_result, error.has_item),
      .low = INT64_MIN, .high = INT64_MAX,
      .meaning = "TX: index of the item that failed, from 0"},
+    {.number = FIELD_ATTEMPT_WINDOW, .kind = KIND_I64, .flags = FIELD_NOT_JSON,
+     .offset = offsetof(struct op_publish_result, error.attempt_window_ms),
+     .low = INT64_MIN, .high = INT64_MAX,
+     .meaning = "a cancel with `attempt`: this request has not succeeded in the last so many ms"},
 };
 
 static const struct record op_publish_result_record = RECORD(op_publish_result);

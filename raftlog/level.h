@@ -71,6 +71,7 @@
  *      a node's data file may have runs (store/runs.h)
  *   6  release 0.5.0:
  *      the command RECOVER, and the progress of undos (recovery.h)
+ *      a cancel with `attempt` is remembered with its result (cancel_attempt.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

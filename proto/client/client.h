@@ -236,9 +236,11 @@ void client_fill_entry(struct client_call *call, const struct hf_send_entry *fro
 
 /* ---- retries after a lost answer (client_repeat.c) ---- */
 
+/* Give a cancel an attempt id, unless it has one. */
+void client_name_cancel(struct hf_client *c, struct client_call *call);
 /* Rewrite the rejections in `reply` that show the work of an earlier attempt as successes,
  * and the entries of a settle that leave the question open as HF_E_UNKNOWN_OUTCOME. */
-void client_judge_repeat(const struct client_call *call, struct op_reply *reply);
+void client_judge_repeat(struct client_call *call, struct op_reply *reply);
 /* Return whether this rejection proves that no attempt of the call took effect. */
 bool client_rejection_is_certain(const struct client_call *call,
                                  const struct op_error *error);

@@ -201,7 +201,9 @@ void client_begin(struct hf_client *c, struct client_call *call)
         c->on_begin(c->begin_ctx);
     }
     client_notice_fork(c);
+    client_name_cancel(c, call);
     call->request.id = c->next_id++;
+    call->began_ms = now_ms;
     if (call->deadline_ms == 0) {
         call->deadline_ms = now_ms + c->timeout_ms;
     }

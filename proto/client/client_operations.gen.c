@@ -103,8 +103,7 @@ bool client_repeat_succeeded(const struct op_request *r, int status, int gone)
     case OP_QUEUE_DELETE:
         return status == HF_E_QUEUE_NOT_FOUND;
     case OP_MODIFY:
-        return ((r->modify.kind == 1) && status == HF_E_MESSAGE_NOT_FOUND && gone == 4) ||
-               ((r->modify.kind == 1) && !r->modify.has_id && status == HF_E_MESSAGE_NOT_FOUND);
+        return (r->modify.kind == 1) && status == HF_E_MESSAGE_NOT_FOUND && gone == 4;
     case OP_TOPIC_DELETE:
         return status == HF_E_NOT_FOUND;
     case OP_TOPIC_UNSUBSCRIBE:

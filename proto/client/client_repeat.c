@@ -7,6 +7,18 @@
  * proto/spec has the rule of each operation; those for the entries of SETTLE are here. */
 #include "proto/client/client.h"
 
+void client_name_cancel(struct hf_client *c, struct client_call *call)
+{
+    struct op_request *r = &call->request;
+    struct slice *attempt = op_modify_attempt(r);
+
+    if (attempt != NULL && attempt->data == NULL &&
+        (r->op == OP_MODIFY ? r->modify.kind : r->topic_modify.kind) == MODIFY_CANCEL) {
+        client_attempt(c, call->session);
+        *attempt = slice_of(call->session, sizeof call->session);
+    }
+}
+
 bool client_rejection_is_certain(const struct client_call *call,
                                  const struct op_error *error)
 {
@@ -15,8 +27,8 @@ bool client_rejection_is_certain(const struct client_call *call,
             client_repeat_is_certain(&call->request, error->status));
 }
 
-static bool is_settled(const struct client_call *call, const struct op_settle_result *r,
-                       int64_t now_ms)
+static bool is_settled(const struct client_call *call, const struct op_settle_entry *e,
+                       const struct op_settle_result *r, int64_t now_ms)
 {
     bool parked = r->given_back && r->state == MESSAGE_PARKED;
 
@@ -24,7 +36,8 @@ static bool is_settled(const struct client_call *call, const struct op_settle_re
     case SETTLE_ACK:
         return false; /* a repeated ack succeeds */
     case SETTLE_EXTEND:
-        return r->given_back ||
+        /* Only an extension by 0 returns the message. */
+        return (r->given_back && e->delay.value == 0) ||
                (r->error.status == HF_E_LEASE_CAP_REACHED &&
                 r->state == MESSAGE_LEASED && r->next_visible_at > now_ms);
     case SETTLE_PARK:
@@ -65,7 +78,7 @@ static void judge_settled(const struct client_call *call, struct op_reply *reply
         if (r->error.status == HF_OK) {
             continue;
         }
-        if (is_settled(call, r, reply->stamp.cluster_ms)) {
+        if (is_settled(call, &settle->entries[i], r, reply->stamp.cluster_ms)) {
             r->capped = r->error.status == HF_E_LEASE_CAP_REACHED;
             r->given_back = false;
             r->error = (struct op_error){0};
@@ -78,10 +91,14 @@ static void judge_settled(const struct client_call *call, struct op_reply *reply
     }
 }
 
-void client_judge_repeat(const struct client_call *call, struct op_reply *reply)
+void client_judge_repeat(struct client_call *call, struct op_reply *reply)
 {
     const struct op_request *request = &call->request;
 
+    if (reply->error.attempt_window_ms > 0 &&
+        reply->error.attempt_window_ms > call->deadline_ms - call->began_ms) {
+        call->doubt = false;
+    }
     if (!call->doubt) {
         return;
     }

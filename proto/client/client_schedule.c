@@ -141,12 +141,16 @@ static int change_all(struct hf_client *c, enum op_code code, const char *queue,
         }
     } while (rc == HF_OK && page->reply.modify.more);
     client_answer_free(page);
-    if (first.count > 0 && status_class(rc) == STATUS_CLASS_CLIENT) {
+    if (first.count > 0 && (rc == HF_E_MESSAGE_NOT_FOUND || rc == HF_E_IN_FLIGHT ||
+                            rc == HF_E_INVALID_ARGUMENT || rc == HF_E_VERSION_MISMATCH)) {
         /* None of the last ones could be changed; others were. */
         rc = HF_OK;
         if (error != NULL) {
             memset(error, 0, sizeof *error);
         }
+    } else if (first.count > 0 && rc != HF_OK && rc != HF_E_UNKNOWN_OUTCOME) {
+        rc = client_error(error, HF_E_UNKNOWN_OUTCOME, "only some of the messages were changed: %s",
+                          status_text(rc));
     }
     if (rc == HF_OK && out != NULL) {
         *out = first;

@@ -50,9 +50,10 @@ struct client_call {
     bool unstored;    /* rejected for now: newer sends do not wait for its number */
     bool numbered;    /* a send that takes a number when it is first written */
     uint32_t generation; /* of the session its number belongs to, 0 = it has none yet */
-    uint8_t session[CLIENT_SESSION_BYTES]; /* or a receive's attempt */
+    uint8_t session[CLIENT_SESSION_BYTES]; /* or the attempt of a receive or cancel */
     uint64_t sequence;
     uint32_t renumbered;
+    int64_t began_ms;
     int64_t deadline_ms;
     int64_t retry_ms; /* write no sooner */
     int64_t written_ms;

@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"time"
 
@@ -42,7 +43,24 @@ func (c *Client) do(ctx context.Context, request wire.Request, reply wire.Record
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	nameCancel(request)
 	return c.run(ctx, &call{request: request, reply: reply})
+}
+
+// nameCancel gives a cancel an attempt id, unless it has one.
+func nameCancel(request wire.Request) {
+	name := func(kind wire.ModifyKind, attempt *[]byte) {
+		if kind == wire.ModifyCancel && *attempt == nil {
+			*attempt = randomID()
+			binary.BigEndian.PutUint64(*attempt, uint64(time.Now().UnixMilli())) // nodes store them in order
+		}
+	}
+	switch r := request.(type) {
+	case *wire.ModifyRequest:
+		name(r.Kind, &r.Attempt)
+	case *wire.TopicModifyRequest:
+		name(r.Kind, &r.Attempt)
+	}
 }
 
 // run repeats a call until it has a result or the context ends.
@@ -78,6 +96,8 @@ func (c *Client) run(ctx context.Context, call *call) error {
 		unanswered := reply == nil || reply.Status == wire.StatusUnknownOutcome
 		if unanswered && written || reply != nil && reply.Status == wire.StatusOK {
 			call.doubt = !call.request.ReadOnly()
+		} else if !unanswered && asError(err).AttemptWindow > c.options.Timeout {
+			call.doubt = false
 		} else if !unanswered && call.doubt {
 			if isAlreadyDone(call.request, err) {
 				return nil

@@ -10,7 +10,7 @@ func repeatSucceeded(request wire.Request, status wire.Status, gone wire.GoneRea
 	case *wire.QueueDeleteRequest:
 		return status == 1
 	case *wire.ModifyRequest:
-		return ((r.Kind == 1) && status == 3 && gone == 4) || ((r.Kind == 1) && !(r.ID != nil) && status == 3)
+		return (r.Kind == 1) && status == 3 && gone == 4
 	case *wire.TopicDeleteRequest:
 		return status == 34
 	case *wire.TopicUnsubscribeRequest:

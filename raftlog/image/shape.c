@@ -43,7 +43,7 @@ static const struct {
     [TREE_SESSION] = {SESSION_ID_BYTES, SESSION_ID_BYTES, 48, 48},
     [TREE_SENT] = {16, 16, 10, ANY},
     [TREE_ATTEMPT] = {ATTEMPT_KEY_BYTES, ATTEMPT_NUMBERED_KEY_BYTES, 10, ANY},
-    [TREE_GONE] = {13, 13, 5, 32},
+    [TREE_GONE] = {13, GONE_CANCEL_KEY_BYTES, 5, 32},
     [TREE_DEAD] = {12, 12, 28, ANY},
     [TREE_KEY] = {4 + 1 + 8, 4 + 1 + LIMIT_KEY + 8, 1, 1},
     [TREE_PLAN] = {17, 17, 8, 8},
@@ -180,7 +180,9 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         return attempt_key_is_sound(key) &&
                value.len == 10 + 24 * (uint32_t)bytes_get_u16(value.data + 8);
     case TREE_GONE:
-        return value.len == (key.data[4] == 1 ? 32 : 5);
+        return key.data[4] == GONE_KIND_CANCEL
+                   ? key.len == GONE_CANCEL_KEY_BYTES && value.len == GONE_CANCEL_VALUE_BYTES
+                   : key.len == 13 && value.len == (key.data[4] == 1 ? 32 : 5);
     case TREE_KEY:
         return is_prefixed(key, 8);
     case TREE_TAGGED:

@@ -180,6 +180,39 @@ enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,
     return GONE_UNKNOWN;
 }
 
+static struct slice cancel_key(uint8_t key[GONE_CANCEL_KEY_BYTES], uint32_t bucket,
+                               const uint8_t name[GONE_CANCEL_NAME_BYTES])
+{
+    bytes_put_u32(key, bucket);
+    key[4] = GONE_KIND_CANCEL;
+    memcpy(key + 5, name, GONE_CANCEL_NAME_BYTES);
+    return slice_of(key, GONE_CANCEL_KEY_BYTES);
+}
+
+void gone_put_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES],
+                     const uint8_t value[GONE_CANCEL_VALUE_BYTES])
+{
+    uint8_t key[GONE_CANCEL_KEY_BYTES];
+
+    store_put(m->store, TREE_GONE, cancel_key(key, bucket_of(m->now_ms), name),
+              slice_of(value, GONE_CANCEL_VALUE_BYTES));
+    expect(m, bucket_of(m->now_ms));
+}
+
+const uint8_t *gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES])
+{
+    uint8_t key[GONE_CANCEL_KEY_BYTES];
+    struct slice value;
+
+    for (int64_t b = bucket_of(m->now_ms); b >= 0 && forget_ms((uint32_t)b) > m->now_ms; b--) {
+        if (store_get(m->store, TREE_GONE, cancel_key(key, (uint32_t)b, name), &value)) {
+            store_expect(m->store, value.len == GONE_CANCEL_VALUE_BYTES);
+            return value.len == GONE_CANCEL_VALUE_BYTES ? value.data : NULL;
+        }
+    }
+    return NULL;
+}
+
 void gone_flush(struct machine *m)
 {
     if (m->gone.dirty_count == GONE_CACHE_ROWS) {
@@ -217,7 +250,7 @@ uint32_t gone_sweep(struct machine *m, uint32_t budget)
     while (more) {
         uint32_t bucket;
 
-        CHECK(key.len == 13);
+        CHECK(key.len >= 13);
         bucket = bytes_get_u32(key.data);
         if (forget_ms(bucket) > m->now_ms || done == budget) {
             machine_expect_chore(m, &m->gone_due_ms, forget_ms(bucket));

@@ -9,6 +9,7 @@
  *     kind 2: number = id; value: u8 reason (enum gone_reason), u32 epoch of the
  *             ack, number of the queue it moved to (GONE_DEAD_LETTERED), mark of a
  *             decision (routing/prepared.c), or 0
+ *     kind 3: the result of a cancel, with a longer key (cancel_attempt.h)
  * Buckets are in time order: forgetting is a bounded delete at the low end. A record
  * is forgotten when LIMIT_ACK_MEMORY_MS have passed since the end of its minute.
  *
@@ -23,6 +24,11 @@
 struct machine;
 
 #define GONE_CACHE_ROWS 512u
+
+#define GONE_KIND_CANCEL        3u
+#define GONE_CANCEL_NAME_BYTES  20u
+#define GONE_CANCEL_KEY_BYTES   (5u + GONE_CANCEL_NAME_BYTES)
+#define GONE_CANCEL_VALUE_BYTES 27u
 
 struct gone_row {
     bool used;
@@ -49,6 +55,11 @@ enum gone_reason gone_find(struct machine *m, uint64_t id, uint32_t *word);
 /* The same, with the start of the minute in which it happened; else *minute_ms is 0. */
 enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,
                                 int64_t *minute_ms);
+
+void gone_put_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES],
+                     const uint8_t value[GONE_CANCEL_VALUE_BYTES]);
+/* Borrows the value until the next write; NULL if there is none. */
+const uint8_t *gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES]);
 
 /* Forget what is old: at most `budget` records. Returns how many. */
 uint32_t gone_sweep(struct machine *m, uint32_t budget);

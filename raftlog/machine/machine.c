@@ -11,6 +11,7 @@
 #include "proto/planted.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/level.h"
+#include "raftlog/machine/cancel_attempt.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
@@ -69,6 +70,7 @@ static void meta_store(struct machine *m)
     bytes_put_u32(at + 136, m->attempt_turns);
     bytes_put_u32(at + 140, m->attempt_bucket);
     bytes_put_u64(at + 144, m->attempt_bytes);
+    bytes_put_i64(at + 152, m->cancel_attempts_since_ms);
     store_put(m->store, TREE_META, slice_of(&meta_tag, 1), slice_of(at, sizeof at));
 }
 
@@ -118,6 +120,7 @@ static int meta_load(struct machine *m)
     m->attempt_turns = bytes_get_u32(at + 136);
     m->attempt_bucket = bytes_get_u32(at + 140);
     m->attempt_bytes = bytes_get_u64(at + 144);
+    m->cancel_attempts_since_ms = bytes_get_i64(at + 152);
     return HF_OK;
 }
 
@@ -397,6 +400,7 @@ static void apply_level_command(struct machine *m, const struct command *c)
     if (command_unpack_level(c->body, &level) != HF_OK || level > LEVEL_HIGHEST) {
         stop_at_command(m);
     } else if (level > m->level) {
+        cancel_attempt_on_level(m, level);
         m->level = level;
         allow_runs(m);
         age_touch_queues(m);

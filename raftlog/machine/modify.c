@@ -24,6 +24,7 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/cancel_attempt.h"
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/group.h"
@@ -387,14 +388,20 @@ int modify_do(struct machine *m, struct queue *q, const struct op_modify *op,
               struct slice actor, struct op_modify_reply *out, struct op_error *error)
 {
     struct change c = {.m = m, .q = q, .op = op, .actor = actor};
+    const bool recorded = op->kind == MODIFY_CANCEL && op->attempt.data != NULL;
     int rc = decide_due(&c, error);
 
     memset(out, 0, sizeof *out);
-    if (rc != HF_OK) {
+    if (rc != HF_OK || (recorded && cancel_attempt_find(m, q, op, out))) {
         return rc;
     }
-    return op->has_id ? change_one(&c, op->id, out, error)
-                      : change_keyed(&c, out, error);
+    rc = op->has_id ? change_one(&c, op->id, out, error) : change_keyed(&c, out, error);
+    if (recorded && rc == HF_OK) {
+        cancel_attempt_put(m, q, op, out);
+    } else if (recorded) {
+        error->attempt_window_ms = cancel_attempt_window_ms(m);
+    }
+    return rc;
 }
 
 void apply_modify(struct machine *m, const struct apply *a)

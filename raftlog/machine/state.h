@@ -19,7 +19,7 @@
  *   116  u64 next number of a group
  *   124  u32 consumer sessions    128  i64 earliest chore of one (lower bound)
  *   136  u32 buckets of attempts begun early   140  u32 the present one   144  u64 its bytes
- *   152  8 bytes reserved (0)
+ *   152  i64 from level 6 on: since when the attempts of all cancels are recorded; 0 = always
  * `meta`, key 'T': topic.h; key 'R': redrive.h; key 'U': user.h; keys 'P...': policy.h
  * `meta`, key 'H': push/target.h
  * `meta`, key 'S', queue u32: where the sweep of that queue goes on (sweep.c). */
@@ -68,6 +68,7 @@ struct machine {
     uint64_t attempt_bytes;
     struct attempt_index attempts[2]; /* memory only: of the last even and odd bucket */
     int64_t gone_due_ms;
+    int64_t cancel_attempts_since_ms;
     uint64_t next_session;
     uint64_t next_group;
     int64_t recur_due_ms;

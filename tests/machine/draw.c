@@ -342,6 +342,15 @@ static void draw_id(struct episode *e, struct op_modify *op)
     }
 }
 
+/* There are only two, so that cancels of the same key are often repeats. */
+struct slice draw_cancel_attempt(struct episode *e)
+{
+    if (e->model.level < 6 || e->model.cancel_count == MODEL_CANCELS || one_in(e, 3)) {
+        return (struct slice){0};
+    }
+    return slice_text(one_in(e, 4) ? "another attempt." : "the same attempt");
+}
+
 static void draw_modify(struct episode *e, struct op_request *q)
 {
     struct op_modify *op = &q->modify;
@@ -350,6 +359,7 @@ static void draw_modify(struct episode *e, struct op_request *q)
     op->queue = draw_queue_name(e);
     op->kind = one_in(e, 3) ? MODIFY_CANCEL : (enum modify_kind)(1 + below(e, 4));
     op->if_version = one_in(e, 6) ? 1 + below(e, 3) : 0;
+    op->attempt = draw_cancel_attempt(e);
     if (one_in(e, 3)) {
         op->key = draw_key(e);
         if (one_in(e, 10)) {

@@ -78,6 +78,7 @@ static void draw_modify(struct episode *e, int topic, struct op_request *q)
             (struct optional_ms){true, e->rig.now_ms - 5000 + (int64_t)below(e, 20000)};
     }
     op->if_version = one_in(e, 5) ? 1 + below(e, 2) : 0;
+    op->attempt = draw_cancel_attempt(e);
 }
 
 static void draw_set(struct episode *e, struct slice topic, struct op_request *q)

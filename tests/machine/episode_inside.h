@@ -70,6 +70,7 @@ static inline bool one_in(struct episode *e, uint64_t n)
 void draw_request(struct episode *e, struct op_request *q, struct model_config *config);
 
 struct slice draw_queue_name(struct episode *e);
+struct slice draw_cancel_attempt(struct episode *e);
 struct slice draw_key(struct episode *e);
 struct slice draw_filter(struct episode *e);
 /* A few attributes, in the wire's words and in the model's. */

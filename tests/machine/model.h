@@ -317,6 +317,15 @@ struct model_redrive {
     struct model_message at; /* where it goes on */
 };
 
+#define MODEL_CANCELS 256
+
+/* A cancel with an attempt that has succeeded. */
+struct model_cancel {
+    char request[160];
+    int64_t forgotten_ms;
+    struct op_modify_reply reply;
+};
+
 struct model_attempt {
     uint8_t id;
     uint32_t queue; /* number */
@@ -352,6 +361,8 @@ struct model {
     uint32_t highest_epoch; /* of all producer sessions, also of those that are gone */
     struct model_attempt attempts[MODEL_ATTEMPTS];
     uint32_t attempt_count;
+    struct model_cancel cancels[MODEL_CANCELS];
+    uint32_t cancel_count;
     struct model_once once[MODEL_ONCE];
     uint32_t once_count;
     struct model_consumer consumers[MODEL_CONSUMERS];

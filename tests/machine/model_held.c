@@ -412,9 +412,14 @@ static bool modify(struct model *m, struct model_topic *t,
                    const struct op_topic_modify *op, const struct op_reply *reply)
 {
     int64_t due_ms = due_of(m, op->delay, op->deliver_at);
+    const struct op_modify as_modify = op_as_modify(op);
+    bool same;
     int status = HF_E_MESSAGE_NOT_FOUND;
     uint64_t count = 0;
 
+    if (t->holder[0] != 0 && model_cancel_repeats(m, true, &as_modify, reply, &same)) {
+        return same;
+    }
     for (uint32_t i = 0; i < m->held_count; i++) {
         struct model_held *h = &m->held[i];
 

@@ -283,6 +283,9 @@ bool model_redrive_start(struct model *m, const struct op_redrive_start *op,
 bool model_redrive_control(struct model *m, const struct op_redrive_control *op,
                            const struct op_reply *reply);
 
+/* True: the request repeats a cancel that has succeeded, and *same says whether the reply is right. */
+bool model_cancel_repeats(struct model *m, bool topic, const struct op_modify *op,
+                          const struct op_reply *reply, bool *same);
 bool model_modify(struct model *m, const struct op_modify *op,
                   const struct op_reply *reply);
 

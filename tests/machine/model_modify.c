@@ -2,6 +2,8 @@
 #include "proto/pack.h"
 #include "tests/machine/model_inside.h"
 
+#include <stdio.h>
+
 uint32_t model_keys(struct slice keys)
 {
     struct pack_reader r;
@@ -236,6 +238,34 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
            check_shown(m, &reply->modify, &first, model_find(m, first.id));
 }
 
+bool model_cancel_repeats(struct model *m, bool topic, const struct op_modify *op,
+                          const struct op_reply *reply, bool *same)
+{
+    struct model_cancel now = {.forgotten_ms = (m->now_ms / 60000 + 1) * 60000 + MODEL_MEMORY_MS,
+                               .reply = reply->modify};
+
+    if (m->level < 6 || op->kind != MODIFY_CANCEL || op->attempt.data == NULL) {
+        return false;
+    }
+    (void)snprintf(now.request, sizeof now.request, "%d %d %.*s %llu %d %d", op->attempt.data[0],
+                   topic, (int)op->queue.len, (const char *)op->queue.data,
+                   (unsigned long long)op->id.low, op->has_id ? 0 : op->key.data[1],
+                   op->cursor.len == 8 ? op->cursor.data[6] * 256 + op->cursor.data[7] : 0);
+    for (const struct model_cancel *c = m->cancels; c < m->cancels + m->cancel_count; c++) {
+        if (c->forgotten_ms > m->now_ms && strcmp(c->request, now.request) == 0) {
+            *same = model_same_status(m, reply->error.status, HF_OK) &&
+                    ((now.reply.count == c->reply.count && now.reply.id.low == c->reply.id.low &&
+                      now.reply.state_before == c->reply.state_before) ||
+                     model_differ(m, "a repeated cancel has another result"));
+            return true;
+        }
+    }
+    if (reply->error.status == HF_OK) { /* The caller checks this reply. */
+        m->cancels[m->cancel_count++] = now;
+    }
+    return false;
+}
+
 /* Exactly one of FIRE, a receive and a change gets a message: what was cancelled is
  * never seen again, and what was refused stands where the refusal says. */
 bool model_modify(struct model *m, const struct op_modify *op,
@@ -244,10 +274,14 @@ bool model_modify(struct model *m, const struct op_modify *op,
     struct op_send_entry when = {.delay = op->delay, .deliver_at = op->deliver_at};
     int queue = model_queue_of(m, op->queue);
     int64_t due_ms = m->now_ms;
+    bool same;
     int rc = HF_OK;
 
     if (queue < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
+    }
+    if (model_cancel_repeats(m, false, op, reply, &same)) {
+        return same;
     }
     if (op->kind == MODIFY_RESCHEDULE) {
         rc = model_when(m, queue, &when, &due_ms);

@@ -144,6 +144,18 @@ int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
     return add_context(d, s, request) ? encode_again(d, request, fields) : HF_OK;
 }
 
+/* Clients give every cancel an attempt. Below level 6 it is skipped, as older nodes do. */
+static void skip_early_attempt(struct dispatch *d, struct op_request *request)
+{
+    struct slice *attempt = op_modify_attempt(request);
+
+    if (attempt != NULL && attempt->data != NULL && dispatch_leads(d) &&
+        machine_level(raftlog_machine(d->log)) < 6) {
+        *attempt = (struct slice){0};
+        request->skipped = true;
+    }
+}
+
 int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
                             struct slice *fields, struct op_error *error)
 {
@@ -152,6 +164,7 @@ int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
     struct slice origin = request->origin;
     int rc;
 
+    skip_early_attempt(d, request);
     if (!request->skipped || !op_is_logged(op)) {
         return HF_OK;
     }

@@ -28,6 +28,8 @@ type ErrorDetail struct {
 	MovedTo string
 	// Item: TX: index of the item that failed, from 0.
 	Item *int64
+	// AttemptWindow: a cancel with attempt: this request has not succeeded in the last so many ms.
+	AttemptWindow time.Duration
 }
 
 func (r *ErrorDetail) encode(e *encoder) {
@@ -76,6 +78,10 @@ func (r *ErrorDetail) encode(e *encoder) {
 		e.field(&m, 59)
 		e.int(*r.Item)
 	}
+	if r.AttemptWindow != 0 {
+		e.field(&m, 617)
+		e.duration(r.AttemptWindow)
+	}
 	e.endRecord(m)
 }
 
@@ -104,6 +110,8 @@ func (r *ErrorDetail) decode(d *decoder) {
 			r.MovedTo = d.text()
 		case 59:
 			r.Item = Ptr(d.int())
+		case 617:
+			r.AttemptWindow = d.duration()
 		default:
 			d.skip()
 		}
@@ -1471,6 +1479,10 @@ type ModifyRequest struct {
 	Consumer string
 	// IncludeReturned: cancel only: also messages that are ready again after a delivery.
 	IncludeReturned bool
+	// Attempt: cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five
+	// minutes after a success, a repeat with the same value changes nothing and gets the same response. Ignored
+	// below cluster level 6.
+	Attempt []byte
 }
 
 func (r *ModifyRequest) encode(e *encoder) {
@@ -1527,6 +1539,10 @@ func (r *ModifyRequest) encode(e *encoder) {
 		e.field(&m, 262)
 		e.bool(r.IncludeReturned)
 	}
+	if r.Attempt != nil {
+		e.field(&m, 21)
+		e.bytes(r.Attempt)
+	}
 	e.endRecord(m)
 }
 
@@ -1561,6 +1577,8 @@ func (r *ModifyRequest) decode(d *decoder) {
 			r.Consumer = d.text()
 		case 262:
 			r.IncludeReturned = d.bool()
+		case 21:
+			r.Attempt = d.bytes()
 		default:
 			d.skip()
 		}
@@ -4171,6 +4189,8 @@ type TopicModifyRequest struct {
 	IfVersion uint64
 	// Cursor: with key: from the previous response; absent = from the start.
 	Cursor []byte
+	// Attempt: cancel only: as in MODIFY.
+	Attempt []byte
 }
 
 func (r *TopicModifyRequest) encode(e *encoder) {
@@ -4203,6 +4223,10 @@ func (r *TopicModifyRequest) encode(e *encoder) {
 		e.field(&m, 30)
 		e.bytes(r.Cursor)
 	}
+	if r.Attempt != nil {
+		e.field(&m, 21)
+		e.bytes(r.Attempt)
+	}
 	e.endRecord(m)
 }
 
@@ -4225,6 +4249,8 @@ func (r *TopicModifyRequest) decode(d *decoder) {
 			r.IfVersion = d.uint()
 		case 30:
 			r.Cursor = d.bytes()
+		case 21:
+			r.Attempt = d.bytes()
 		default:
 			d.skip()
 		}
@@ -6300,6 +6326,10 @@ func (r *SendResult) encode(e *encoder) {
 		e.field(&m, 59)
 		e.int(*r.Item)
 	}
+	if r.AttemptWindow != 0 {
+		e.field(&m, 617)
+		e.duration(r.AttemptWindow)
+	}
 	e.endRecord(m)
 }
 
@@ -6340,6 +6370,8 @@ func (r *SendResult) decode(d *decoder) {
 			r.MovedTo = d.text()
 		case 59:
 			r.Item = Ptr(d.int())
+		case 617:
+			r.AttemptWindow = d.duration()
 		default:
 			d.skip()
 		}
@@ -6844,6 +6876,10 @@ func (r *SettleResult) encode(e *encoder) {
 		e.field(&m, 59)
 		e.int(*r.Item)
 	}
+	if r.AttemptWindow != 0 {
+		e.field(&m, 617)
+		e.duration(r.AttemptWindow)
+	}
 	e.endRecord(m)
 }
 
@@ -6886,6 +6922,8 @@ func (r *SettleResult) decode(d *decoder) {
 			r.MovedTo = d.text()
 		case 59:
 			r.Item = Ptr(d.int())
+		case 617:
+			r.AttemptWindow = d.duration()
 		default:
 			d.skip()
 		}
@@ -7398,6 +7436,10 @@ func (r *PublishResult) encode(e *encoder) {
 		e.field(&m, 59)
 		e.int(*r.Item)
 	}
+	if r.AttemptWindow != 0 {
+		e.field(&m, 617)
+		e.duration(r.AttemptWindow)
+	}
 	e.endRecord(m)
 }
 
@@ -7436,6 +7478,8 @@ func (r *PublishResult) decode(d *decoder) {
 			r.MovedTo = d.text()
 		case 59:
 			r.Item = Ptr(d.int())
+		case 617:
+			r.AttemptWindow = d.duration()
 		default:
 			d.skip()
 		}

@@ -1,6 +1,6 @@
 // Cancel each order that is not paid in time. Stop the program with Ctrl-C.
 
-import { Client, InFlight, MessageNotFound, serve } from "holdfast-client";
+import { Client, InFlight, MessageNotFound, serve, UnknownOutcome } from "holdfast-client";
 
 const client = new Client();
 /** @type {import("holdfast-client").Queue<{ order: string }>} */
@@ -15,12 +15,15 @@ async function place(order) {
 
 /** @param {string} order */
 async function pay(order) {
+  if (orders.get(order) === "cancelled") {
+    return console.log(`${order} was paid too late`);
+  }
   orders.set(order, "paid");
   try {
     await timeouts.cancel({ key: order, includeReady: true });
   } catch (error) {
-    // After these two the timeout has fired, and its handler sees that the order is paid.
-    if (!(error instanceof MessageNotFound || error instanceof InFlight)) {
+    // After these the timeout may fire, and its handler sees that the order is paid.
+    if (!(error instanceof MessageNotFound || error instanceof InFlight || error instanceof UnknownOutcome)) {
       throw error;
     }
   }

@@ -449,6 +449,12 @@ export interface ModifyInput {
   consumer?: string;
   /** cancel only: also messages that are ready again after a delivery */
   includeReturned?: boolean;
+  /**
+   * cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five minutes
+   * after a success, a repeat with the same value changes nothing and gets the same response. Ignored below
+   * cluster level 6
+   */
+  attempt?: Uint8Array;
 }
 
 export interface GetInput {
@@ -1040,6 +1046,8 @@ export interface TopicModifyInput {
   ifVersion?: number | bigint;
   /** with `key`: from the previous response; absent = from the start */
   cursor?: Uint8Array;
+  /** cancel only: as in MODIFY */
+  attempt?: Uint8Array;
 }
 
 export interface TopicSetInput {
@@ -1168,6 +1176,8 @@ export interface ErrorDetails {
   movedTo: string;
   /** TX: index of the item that failed, from 0 */
   item?: number;
+  /** a cancel with `attempt`: this request has not succeeded in the last so many ms */
+  attemptWindow: number;
 }
 
 export interface Member {
@@ -1547,6 +1557,8 @@ export interface SendResult {
   movedTo: string;
   /** TX: index of the item that failed, from 0 */
   item?: number;
+  /** a cancel with `attempt`: this request has not succeeded in the last so many ms */
+  attemptWindow: number;
 }
 
 export interface SendReply {
@@ -1689,6 +1701,8 @@ export interface SettleResult {
   movedTo: string;
   /** TX: index of the item that failed, from 0 */
   item?: number;
+  /** a cancel with `attempt`: this request has not succeeded in the last so many ms */
+  attemptWindow: number;
 }
 
 export interface SettleReply {
@@ -1818,6 +1832,8 @@ export interface PublishResult {
   movedTo: string;
   /** TX: index of the item that failed, from 0 */
   item?: number;
+  /** a cancel with `attempt`: this request has not succeeded in the last so many ms */
+  attemptWindow: number;
 }
 
 export interface PublishReply {

@@ -23,6 +23,7 @@ const errorRecord = {
   gone: { number: 57, type: "uint" },
   movedTo: { number: 58, type: "text" },
   item: { number: 59, type: "int", staysAbsent: true },
+  attemptWindow: { number: 617, type: "duration" },
 };
 
 /** @type {Table} */
@@ -256,6 +257,7 @@ const modifyRecord = {
   lease: { number: 20, type: "duration", staysAbsent: true },
   consumer: { number: 97, type: "text" },
   includeReturned: { number: 262, type: "bool" },
+  attempt: { number: 21, type: "bytes" },
 };
 
 /** @type {Table} */
@@ -712,6 +714,7 @@ const topicModifyRecord = {
   delay: { number: 11, type: "duration", staysAbsent: true },
   ifVersion: { number: 42, type: "uint" },
   cursor: { number: 30, type: "bytes" },
+  attempt: { number: 21, type: "bytes" },
 };
 
 /** @type {Table} */
@@ -1026,6 +1029,7 @@ const sendResultRecord = {
   gone: { number: 57, type: "uint" },
   movedTo: { number: 58, type: "text" },
   item: { number: 59, type: "int", staysAbsent: true },
+  attemptWindow: { number: 617, type: "duration" },
 };
 
 /** @type {Table} */
@@ -1105,6 +1109,7 @@ const settleResultRecord = {
   gone: { number: 57, type: "uint" },
   movedTo: { number: 58, type: "text" },
   item: { number: 59, type: "int", staysAbsent: true },
+  attemptWindow: { number: 617, type: "duration" },
 };
 
 /** @type {Table} */
@@ -1192,6 +1197,7 @@ const publishResultRecord = {
   gone: { number: 57, type: "uint" },
   movedTo: { number: 58, type: "text" },
   item: { number: 59, type: "int", staysAbsent: true },
+  attemptWindow: { number: 617, type: "duration" },
 };
 
 /** @type {Table} */
@@ -2283,7 +2289,7 @@ const repeatSucceeded = ({ op, fields }, status, gone) => {
     case Op.QUEUE_DELETE.number:
       return status === 1;
     case Op.MODIFY.number:
-      return ([1].includes(fields.kind) && status === 3 && gone === 4) || ([1].includes(fields.kind) && !present(fields.id) && status === 3);
+      return [1].includes(fields.kind) && status === 3 && gone === 4;
     case Op.TOPIC_DELETE.number:
       return status === 34;
     case Op.TOPIC_UNSUBSCRIBE.number:

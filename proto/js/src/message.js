@@ -2,7 +2,7 @@
 
 "use strict";
 
-const { GoneReason, SettleKind, TxKind } = require("../generated/enums.js");
+const { GoneReason, MessageState, SettleKind, TxKind } = require("../generated/enums.js");
 const { Op } = require("../generated/spec.js");
 const { rejection } = require("./core/call.js");
 const { unknownOutcome } = require("./core/repeat.js");
@@ -148,7 +148,8 @@ class Message {
       if (!(reply.repeated && ambiguous && ["StaleReceipt", "MessageNotFound"].includes(error.status))) {
         throw error;
       }
-      if (!result.givenBack) {
+      const parks = kind === SettleKind.REJECT || kind === SettleKind.PARK;
+      if (!result.givenBack || (parks && result.state !== MessageState.PARKED)) {
         throw unknownOutcome(error);
       }
     }

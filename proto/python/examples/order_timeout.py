@@ -14,11 +14,14 @@ def place(order: str, time_to_pay: timedelta) -> None:
 
 
 def pay(order: str) -> None:
+    if orders[order] == "cancelled":
+        print(f"{order} was paid too late", flush=True)
+        return
     orders[order] = "paid"
     try:
         timeouts.cancel(key=order, include_ready=True)
-    except (holdfast.MessageNotFound, holdfast.InFlight):
-        pass  # the timeout has fired, and its handler sees that the order is paid
+    except (holdfast.MessageNotFound, holdfast.InFlight, holdfast.UnknownOutcome):
+        pass  # if the timeout fires, its handler sees that the order is paid
 
 
 def time_out(message: holdfast.Message) -> None:

@@ -139,8 +139,7 @@ def cancel(
     """Remove the scheduled messages with this key or id, and return their number.
 
     `include_ready` also removes those that are due but were never delivered, and `revoke` those that are leased.
-    Raises `MessageNotFound` if there is none, and `InFlight` if a consumer holds it. The number is too low if a
-    reply was lost on the way.
+    Raises `MessageNotFound` if there is none, and `InFlight` if a consumer holds it.
     """
     fields = {Field.QUEUE: self.name, Field.INCLUDE_READY: include_ready, Field.REVOKE: revoke}
     return modify(Op.MODIFY, ModifyKind.CANCEL, key, id, fields)

@@ -18,7 +18,7 @@ from ._runners import LoopRunner, ThreadRunner
 from ._spec import Field, Op
 from ._values import AttributeValue, Duration, Fields, milliseconds, seconds, to_datetime
 from .errors import MessageNotFound, StaleReceipt
-from .records import GoneReason, SettleKind, TxKind
+from .records import GoneReason, MessageState, SettleKind, TxKind
 
 
 class BaseMessage(Caller):
@@ -129,7 +129,8 @@ def _settle(message: BaseMessage, kind: SettleKind, delay: Duration | None = Non
             )
             if not (reply.repeated and ambiguous and isinstance(error, StaleReceipt | MessageNotFound)):
                 raise error
-            if not result.get(Field.GIVEN_BACK):
+            parked = result.get(Field.STATE) == MessageState.PARKED
+            if not result.get(Field.GIVEN_BACK) or (kind in (SettleKind.REJECT, SettleKind.PARK) and not parked):
                 raise unknown(error)
         results.append(result)
 

@@ -495,6 +495,7 @@ def modify(
     lease: timedelta | None = None,
     consumer: str | None = None,
     include_returned: bool | None = None,
+    attempt: bytes | None = None,
 ) -> Plan[records.ModifyReply]:
     """Cancel, reschedule or otherwise change messages by id or key. A key may match several messages, and all of them
     are changed. If a change races with a delivery, the response shows which came first."""
@@ -525,6 +526,8 @@ def modify(
         fields[97] = consumer
     if include_returned is not None:
         fields[262] = include_returned
+    if attempt is not None:
+        fields[21] = attempt
     return records.ModifyReply.decode((yield Request(Op.MODIFY, fields)).fields)
 
 
@@ -1631,6 +1634,7 @@ def topic_modify(
     delay: timedelta | None = None,
     if_version: int | None = None,
     cursor: bytes | None = None,
+    attempt: bytes | None = None,
 ) -> Plan[records.ModifyReply]:
     """Cancel, reschedule or fire a topic's timers by id or key. A timer is a message that was published with
     `route_when_due`. The rules are those of MODIFY for scheduled messages. A timer that was routed gives
@@ -1651,6 +1655,8 @@ def topic_modify(
         fields[42] = if_version
     if cursor is not None:
         fields[30] = cursor
+    if attempt is not None:
+        fields[21] = attempt
     return records.ModifyReply.decode((yield Request(Op.TOPIC_MODIFY, fields)).fields)
 
 

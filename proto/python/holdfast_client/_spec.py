@@ -425,6 +425,7 @@ class Field:
     CONDITION: Final = 577
     REQUEST_ID: Final = 600
     UNREACHABLE: Final = 601
+    ATTEMPT_WINDOW: Final = 617
     LOG_INDEX: Final = 640
     ARCHIVED_AT: Final = 641
     PARK: Final = 642
@@ -502,7 +503,7 @@ def repeat_succeeded(op: int, fields: Fields, status: int, gone: int) -> bool:
     if op == Op.QUEUE_DELETE:
         return status == 1
     if op == Op.MODIFY:
-        return (fields.get(Field.KIND) in {1} and status == 3 and gone == 4) or (fields.get(Field.KIND) in {1} and not fields.get(Field.ID) and status == 3)
+        return fields.get(Field.KIND) in {1} and status == 3 and gone == 4
     if op == Op.TOPIC_DELETE:
         return status == 34
     if op == Op.TOPIC_UNSUBSCRIBE:

@@ -325,6 +325,8 @@ class Error:
     """MessageNotFound: the dead-letter queue that the message moved to"""
     item: int | None
     """TX: index of the item that failed, from 0"""
+    attempt_window: timedelta
+    """a cancel with `attempt`: this request has not succeeded in the last so many ms"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -340,6 +342,7 @@ class Error:
             gone=GoneReason(fields.get(57, 0)),
             moved_to=fields.get(58, ""),
             item=fields.get(59),
+            attempt_window=timedelta(milliseconds=fields.get(617, 0)),
         )
 
 
@@ -1243,6 +1246,8 @@ class SendResult:
     """MessageNotFound: the dead-letter queue that the message moved to"""
     item: int | None
     """TX: index of the item that failed, from 0"""
+    attempt_window: timedelta
+    """a cancel with `attempt`: this request has not succeeded in the last so many ms"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1264,6 +1269,7 @@ class SendResult:
             gone=GoneReason(fields.get(57, 0)),
             moved_to=fields.get(58, ""),
             item=fields.get(59),
+            attempt_window=timedelta(milliseconds=fields.get(617, 0)),
         )
 
 
@@ -1466,6 +1472,8 @@ class SettleResult:
     """MessageNotFound: the dead-letter queue that the message moved to"""
     item: int | None
     """TX: index of the item that failed, from 0"""
+    attempt_window: timedelta
+    """a cancel with `attempt`: this request has not succeeded in the last so many ms"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1488,6 +1496,7 @@ class SettleResult:
             gone=GoneReason(fields.get(57, 0)),
             moved_to=fields.get(58, ""),
             item=fields.get(59),
+            attempt_window=timedelta(milliseconds=fields.get(617, 0)),
         )
 
 
@@ -1702,6 +1711,8 @@ class PublishResult:
     """MessageNotFound: the dead-letter queue that the message moved to"""
     item: int | None
     """TX: index of the item that failed, from 0"""
+    attempt_window: timedelta
+    """a cancel with `attempt`: this request has not succeeded in the last so many ms"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1722,6 +1733,7 @@ class PublishResult:
             gone=GoneReason(fields.get(57, 0)),
             moved_to=fields.get(58, ""),
             item=fields.get(59),
+            attempt_window=timedelta(milliseconds=fields.get(617, 0)),
         )
 
 

@@ -9,7 +9,7 @@ from cluster import BUILD, HOST, ports
 from support import PATIENCE, until
 from context import case
 from driver import message
-from proxy import CUT
+from proxy import CHANGED, CUT
 from wire import SPEC
 
 ID = "01" * 16
@@ -141,3 +141,47 @@ def http_sends_survive_a_late_session_open(t):
             t.cluster.call("SESSION_OPEN", **opening.fields)
             send("later")
     assert t.bodies() == ["first", "later", "later"]
+
+
+def cancel_with_lost_reply(t, client, meanwhile=lambda: None, op="MODIFY", **fields):
+    """Returns the status of the error, or None."""
+
+    def lose(_):
+        meanwhile()
+        return CUT
+
+    lost = t.network.once(lambda p: p.is_reply(op), lose)
+    fields |= {"kind": CANCEL, "queue" if op == "MODIFY" else "topic": t.queue}
+    line = client.next(client.start("operation", op=op.lower(), fields=fields))
+    assert lost.is_set()
+    return line.get("error", {}).get("status")
+
+
+@case()
+def repeated_cancel_succeeds_only_if_it_removed_the_message(t):
+    def schedule(body):
+        return t.put(body, keys=["k"], delay=3_600_000)[0].hex()
+
+    t.create()
+    client = t.driver()
+    first = schedule("first")
+    assert cancel_with_lost_reply(t, client, lambda: schedule("second"), key="k") is None
+    assert t.bodies("scheduled") == ["second"]
+    assert cancel_with_lost_reply(t, client, id=first) == "MessageNotFound"
+    t.cluster.call("QUEUE_PURGE", queue=t.queue)
+    assert cancel_with_lost_reply(t, client, key="k") == "MessageNotFound"
+    schedule("third")
+    assert cancel_with_lost_reply(t, client, t.cluster.hand_over, key="k") is None
+
+    t.cluster.call("TOPIC_CREATE", topic=t.queue)
+    timer = {"body": b"x", "keys": ["k"], "delay": 3_600_000}
+    t.cluster.call("PUBLISH", topic=t.queue, route_when_due=True, entries=[timer])
+    assert cancel_with_lost_reply(t, client, op="TOPIC_MODIFY", key="k") is None
+    assert cancel_with_lost_reply(t, client, op="TOPIC_MODIFY", key="k") == "MessageNotFound"
+
+
+@case()
+def repeated_cancel_is_unknown_if_the_node_ignores_attempts(t):
+    t.create()
+    t.network.add(lambda p: CHANGED if p.is_request("MODIFY") and p.frame.fields.pop("attempt") else None)
+    assert cancel_with_lost_reply(t, t.driver(), key="k") == "UnknownOutcome"

@@ -490,6 +490,43 @@ static void many_of_a_key_are_changed_in_steps(void **state)
     assert_int_equal(rig_fire_due(r), MANY);
 }
 
+static void a_repeated_cancel_gets_its_first_result_from_level_6_on(void **state)
+{
+    struct rig *r = *state;
+    struct op_modify cancel = by_key(MODIFY_CANCEL, "k");
+    const struct op_reply *first;
+
+    cancel.attempt = slice_text("0123456789abcdef");
+    (void)rig_create(r, "q");
+    rig_level(r, 5);
+    (void)send_keyed(r, "k", NULL, 3600000);
+    assert_int_equal(modify(r, cancel)->error.status, HF_OK);
+    assert_int_equal(modify(r, cancel)->error.status, HF_E_MESSAGE_NOT_FOUND);
+    assert_int_equal(modify(r, cancel)->error.attempt_window_ms, 0);
+    rig_level(r, 6);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    assert_int_equal(modify(r, cancel)->error.attempt_window_ms, 0);
+    r->now_ms += 70000;
+    assert_int_equal(modify(r, cancel)->error.attempt_window_ms, 10000);
+
+    for (unsigned i = 0; i < LIMIT_BATCH + 2; i++) {
+        (void)send_keyed(r, "k", NULL, 3600000);
+    }
+    first = modify(r, cancel);
+    assert_true(first->modify.more);
+    r->now_ms += LIMIT_ACK_MEMORY_MS;
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_answer(modify(r, cancel)), rig_answer(first));
+    assert_int_equal(rig_stats(r, "q")->scheduled, 2);
+    cancel.cursor = first->modify.cursor;
+    assert_int_equal(modify(r, cancel)->modify.count, 2);
+    rig_verify(r);
+    r->now_ms += LIMIT_ACK_MEMORY_MS + 60000;
+    (void)rig_fire_due(r);
+    assert_int_equal(modify(r, cancel)->error.attempt_window_ms, LIMIT_ACK_MEMORY_MS);
+}
+
 /* The first ones cannot be changed, those behind them can. */
 static void those_behind_are_reached(void **state)
 {
@@ -816,6 +853,7 @@ int main(void)
         T(key_finds_its_messages),
         T(cancel_by_key_takes_all_it_may),
         T(many_of_a_key_are_changed_in_steps),
+        T(a_repeated_cancel_gets_its_first_result_from_level_6_on),
         T(those_behind_are_reached),
         T(keys_go_with_the_message),
         T(large_messages_have_keys),

@@ -230,8 +230,7 @@ static void on_cancelled(void *ctx, const struct op_error *error,
     struct connection *c = ctx;
 
     (void)reply;
-    if (error == NULL ||
-        error->gone == GONE_CANCELLED) { /* by the first of two tries */
+    if (error == NULL) {
         beanstalk_answer(c, "DELETED");
     } else if (error->status == HF_E_INVALID_ARGUMENT && c->state != NULL) {
         const struct op_message *m = c->state;

@@ -36,9 +36,8 @@ static void on_cancelled(void *ctx, const struct op_error *error,
         call_refuse(&c->call, error);
         return;
     }
-    /* A cancel that was repeated at a new leader finds its own work. Other refusals mean
-     * that it was too late in this queue. */
-    if (reply != NULL || error->gone == GONE_CANCELLED) {
+    /* Any other rejection means that it was too late in this queue. */
+    if (reply != NULL) {
         r->recalled = true;
         if (++r->copies < COPIES_MAX) {
             find(c); /* a send that the client repeated is there twice */

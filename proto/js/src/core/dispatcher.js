@@ -207,7 +207,7 @@ class Dispatcher {
   #rejected(call, error) {
     const pause = call.backsOff || call.inDoubt ? this.pauseBefore(call.deadline, call.rejections, error) : undefined;
     if (pause === undefined) {
-      return this.#end(call, call.inDoubt ? judge(call.request, error) : error);
+      return this.#end(call, call.inDoubt ? judge(call.request, error, this.timeout) : error);
     }
     call.rejections++;
     call.lastError = error;

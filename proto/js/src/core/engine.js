@@ -11,7 +11,7 @@ const { milliseconds } = require("../values.js");
 const { Call, ignore } = require("./call.js");
 const { Dispatcher } = require("./dispatcher.js");
 const { Producer } = require("./producer.js");
-const { LONG_POLLS, NUMBERED, unknownOutcome } = require("./repeat.js");
+const { LONG_POLLS, NUMBERED, nameCancel, unknownOutcome } = require("./repeat.js");
 
 /** @import { Done, Reply, Request } from "./call.js" */
 
@@ -118,7 +118,7 @@ class Engine {
    */
   #startCall({ op, fields }, done) {
     const wait = LONG_POLLS.includes(op) && fields.wait ? milliseconds(fields.wait, "wait") : 0;
-    const request = { op, fields: wait ? { ...fields, wait } : fields };
+    const request = nameCancel({ op, fields: wait ? { ...fields, wait } : fields });
     const call = new Call(request, done, this.#dispatcher.deadline() + Math.max(wait, 0));
     this.#dispatcher.start(call);
     return () => {

@@ -4,6 +4,8 @@
 
 "use strict";
 
+const { randomBytes } = require("#platform").crypto;
+const { ModifyKind } = require("../../generated/enums.js");
 const { InvalidArgument, SequenceTooOld, UnknownOutcome } = require("../../generated/errors.js");
 const { Op, repeatIsCertain, repeatSucceeded } = require("../../generated/spec.js");
 const { decode } = require("../codec.js");
@@ -26,11 +28,30 @@ function unknownOutcome(cause) {
 }
 
 /**
+ * Gives a cancel an attempt id, unless it has one. Nodes store them in order, so it begins with the time.
+ * @param {Request} request
+ * @returns {Request}
+ */
+function nameCancel(request) {
+  const { op, fields } = request;
+  if ((op !== Op.MODIFY && op !== Op.TOPIC_MODIFY) || fields.kind !== ModifyKind.CANCEL || fields.attempt) {
+    return request;
+  }
+  const attempt = randomBytes(16);
+  attempt.writeBigUInt64BE(BigInt(Date.now()));
+  return { op, fields: { ...fields, attempt } };
+}
+
+/**
  * @param {Request} request
  * @param {HoldfastError} error
+ * @param {number} timeout
  * @returns {Outcome}
  */
-function judge(request, error) {
+function judge(request, error, timeout) {
+  if ((error.details.attemptWindow ?? 0) > timeout) {
+    return error;
+  }
   if (repeatSucceeded(request, error.code, error.details.gone ?? 0)) {
     return { fields: decode(request.op.reply, new Map()), clockOffset: 0, repeated: true };
   }
@@ -38,4 +59,4 @@ function judge(request, error) {
   return certain ? error : unknownOutcome(error);
 }
 
-module.exports = { NUMBERED, LONG_POLLS, isSessionGone, unknownOutcome, judge };
+module.exports = { NUMBERED, LONG_POLLS, isSessionGone, unknownOutcome, nameCancel, judge };

@@ -137,7 +137,7 @@ class Dispatcher:
             if pause is not None:
                 call.rejections, call.last_error = call.rejections + 1, error
                 return self._resume_after(call, pause)
-        self._end(call, judge(call.request, error) if call.in_doubt else error)
+        self._end(call, judge(call.request, error, self.timeout) if call.in_doubt else error)
 
     def _resume_after(self, call: Call, pause: float) -> None:
         def resume() -> None:

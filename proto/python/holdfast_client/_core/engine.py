@@ -10,7 +10,7 @@ from .dispatcher import Dispatcher
 from .host import Host
 from .isolation import Isolation
 from .producer import Producer, Send
-from .repeat import NUMBERED
+from .repeat import NUMBERED, name_cancel
 
 
 class Engine:
@@ -24,7 +24,7 @@ class Engine:
         """Begin a call. The result identifies it to `abandon`."""
         if request.op in NUMBERED and Field.SESSION not in request.fields:
             return self._producer.start(request, done)
-        call = Call(request, done, self.dispatcher.deadline() + request.wait())
+        call = Call(name_cancel(request), done, self.dispatcher.deadline() + request.wait())
         self.dispatcher.start(call)
         return call
 

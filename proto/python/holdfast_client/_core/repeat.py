@@ -4,9 +4,13 @@ The retry may be rejected just because that attempt succeeded. So a rejection st
 attempt failed too. proto/spec has the rule of each operation.
 """
 
+import os
+import time
+
 from .. import errors
 from .._error import HoldfastError
-from .._spec import READ_ONLY, Op, repeat_is_certain, repeat_succeeded
+from .._spec import READ_ONLY, Field, Op, repeat_is_certain, repeat_succeeded
+from ..records import ModifyKind
 from .call import Outcome, Reply, Request, ends_session
 
 NUMBERED = frozenset({Op.SEND, Op.PUBLISH, Op.TX, Op.TOPIC_PREPARE})
@@ -19,7 +23,18 @@ def unknown(cause: HoldfastError) -> HoldfastError:
     return error
 
 
-def judge(request: Request, error: HoldfastError) -> Outcome:
+def name_cancel(request: Request) -> Request:
+    """Give a cancel an attempt id, unless it has one. Nodes store them in order, so it begins with the time."""
+    op, fields = request.op, request.fields
+    cancels = op in (Op.MODIFY, Op.TOPIC_MODIFY) and fields.get(Field.KIND) == ModifyKind.CANCEL
+    if not cancels or fields.get(Field.ATTEMPT):
+        return request
+    return Request(op, {**fields, Field.ATTEMPT: (time.time_ns() // 10**6).to_bytes(8, "big") + os.urandom(8)})
+
+
+def judge(request: Request, error: HoldfastError, timeout: float) -> Outcome:
+    if error.details.attempt_window.total_seconds() > timeout:
+        return error
     if repeat_succeeded(request.op, request.fields, error.code, error.details.gone):
         return Reply({}, repeated=True)
     certain = repeat_is_certain(request.op, request.fields, error.code)

@@ -5,6 +5,7 @@ import example.holdfast.wire.Reply;
 import example.holdfast.wire.Request;
 import example.holdfast.wire.Wire.Status;
 import example.holdfast.wire.Wire;
+import java.time.Duration;
 import java.util.concurrent.CancellationException;
 
 /** One request with its retries. */
@@ -78,6 +79,8 @@ final class Call<R extends Fields> {
             if (reply == null || reply.status() == Status.OK || Errors.isLost(e)) {
                 throw e;
             }
+            Duration window = e.detail().attemptWindow();
+            earlierDoubt &= window == null || window.toMillis() <= caller.timeout();
             if (earlierDoubt && isAlreadyDone(e)) {
                 return request.newReply();
             }

@@ -3,7 +3,9 @@ package example.holdfast;
 import example.holdfast.wire.Fields;
 import example.holdfast.wire.Request;
 import example.holdfast.wire.Wire;
+import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.function.Consumer;
 
 /** What every part of a client needs to make a call. */
 record Caller(Finder finder, Threads threads, long timeout, Hooks hooks) {
@@ -13,8 +15,28 @@ record Caller(Finder finder, Threads threads, long timeout, Hooks hooks) {
 
     /** Runs a request within the client's timeout, to which a long poll adds its wait. */
     <R extends Fields> R call(Request<R> request) {
+        if (request instanceof Wire.ModifyRequest r && r.kind() == Wire.ModifyKind.CANCEL) {
+            return cancel(request, r.attempt(), r::attempt);
+        }
+        if (request instanceof Wire.TopicModifyRequest r && r.kind() == Wire.ModifyKind.CANCEL) {
+            return cancel(request, r.attempt(), r::attempt);
+        }
         Duration wait = request instanceof Wire.ReceiveRequest receive ? receive.waitTime()
                 : request instanceof Wire.TopicCheckRequest check ? check.waitTime() : null;
         return new Call<>(this, request, deadline() + (wait == null ? 0 : Math.max(Time.millis(wait), 0))).run();
+    }
+
+    /** Gives a cancel an attempt id, unless it has one. The caller may use the request again for another cancel. */
+    private <R extends Fields> R cancel(Request<R> request, byte[] given, Consumer<byte[]> setAttempt) {
+        if (given.length > 0) {
+            return new Call<>(this, request, deadline()).run();
+        }
+        // Nodes store attempts in order, so they begin with the time.
+        setAttempt.accept(ByteBuffer.wrap(Session.randomId()).putLong(System.currentTimeMillis()).array());
+        try {
+            return new Call<>(this, request, deadline()).run();
+        } finally {
+            setAttempt.accept(null);
+        }
     }
 }

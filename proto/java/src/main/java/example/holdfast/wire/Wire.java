@@ -28,8 +28,7 @@ public final class Wire {
             return status == 1;
         }
         if (request instanceof ModifyRequest r) {
-            return ((Long.valueOf(1).equals(r.kind)) && status == 3 && gone == 4)
-                    || ((Long.valueOf(1).equals(r.kind)) && !Request.isPresent(r.id) && status == 3);
+            return (Long.valueOf(1).equals(r.kind)) && status == 3 && gone == 4;
         }
         if (request instanceof TopicDeleteRequest) {
             return status == 34;
@@ -1084,9 +1083,14 @@ public final class Wire {
         public Long item() { return item; }
         public ErrorDetail item(Long value) { item = value; return this; }
 
+        Duration attemptWindow;
+        /** A cancel with attempt: this request has not succeeded in the last so many ms. Null if absent. */
+        public Duration attemptWindow() { return attemptWindow; }
+        public ErrorDetail attemptWindow(Duration value) { attemptWindow = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {message, element, low, high, retryAfter, leader, leaderId, messageState, gone,
-                movedTo, item});
+                movedTo, item, attemptWindow});
             out.text(49, message);
             out.text(50, element);
             out.signed(51, low);
@@ -1098,6 +1102,7 @@ public final class Wire {
             out.unsigned(57, gone);
             out.text(58, movedTo);
             out.signed(59, item);
+            out.duration(617, attemptWindow);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1113,6 +1118,7 @@ public final class Wire {
                 case 57 -> gone = in.unsigned();
                 case 58 -> movedTo = in.text();
                 case 59 -> item = in.signed();
+                case 617 -> attemptWindow = in.duration();
                 default -> in.skip();
             }
         }
@@ -2549,6 +2555,15 @@ public final class Wire {
         public boolean includeReturned() { return includeReturned == null ? false : includeReturned; }
         public ModifyRequest includeReturned(boolean value) { includeReturned = value; return this; }
 
+        byte[] attempt;
+        /**
+         * Cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five
+         * minutes after a success, a repeat with the same value changes nothing and gets the same response.
+         * Ignored below cluster level 6.
+         */
+        public byte[] attempt() { return attempt == null ? new byte[0] : attempt; }
+        public ModifyRequest attempt(byte[] value) { attempt = value; return this; }
+
         @Override public int operation() { return 27; }
         @Override public ModifyReply newReply() { return new ModifyReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2558,7 +2573,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, kind, id, key, deliverAt, delay, priority, includeReady, revoke,
-                ifVersion, cursor, lease, consumer, includeReturned});
+                ifVersion, cursor, lease, consumer, includeReturned, attempt});
             out.text(1, queue);
             out.unsigned(23, kind);
             out.id(27, id);
@@ -2573,6 +2588,7 @@ public final class Wire {
             out.duration(20, lease);
             out.text(97, consumer);
             out.bool(262, includeReturned);
+            out.bytes(21, attempt);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2591,6 +2607,7 @@ public final class Wire {
                 case 20 -> lease = in.duration();
                 case 97 -> consumer = in.text();
                 case 262 -> includeReturned = in.bool();
+                case 21 -> attempt = in.bytes();
                 default -> in.skip();
             }
         }
@@ -5295,6 +5312,11 @@ public final class Wire {
         public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
         public TopicModifyRequest cursor(byte[] value) { cursor = value; return this; }
 
+        byte[] attempt;
+        /** Cancel only: as in MODIFY. */
+        public byte[] attempt() { return attempt == null ? new byte[0] : attempt; }
+        public TopicModifyRequest attempt(byte[] value) { attempt = value; return this; }
+
         @Override public int operation() { return 91; }
         @Override public ModifyReply newReply() { return new ModifyReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5303,7 +5325,7 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, kind, id, key, deliverAt, delay, ifVersion, cursor});
+            out.begin(new Object[] {topic, kind, id, key, deliverAt, delay, ifVersion, cursor, attempt});
             out.text(45, topic);
             out.unsigned(23, kind);
             out.id(27, id);
@@ -5312,6 +5334,7 @@ public final class Wire {
             out.duration(11, delay);
             out.unsigned(42, ifVersion);
             out.bytes(30, cursor);
+            out.bytes(21, attempt);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5324,6 +5347,7 @@ public final class Wire {
                 case 11 -> delay = in.duration();
                 case 42 -> ifVersion = in.unsigned();
                 case 30 -> cursor = in.bytes();
+                case 21 -> attempt = in.bytes();
                 default -> in.skip();
             }
         }
@@ -7116,7 +7140,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {id, state, due, duplicate, replaced, status, message, element, low, high,
-                retryAfter, leader, leaderId, messageState, gone, movedTo, item});
+                retryAfter, leader, leaderId, messageState, gone, movedTo, item, attemptWindow});
             out.id(27, id);
             out.unsigned(29, state);
             out.time(87, due);
@@ -7134,6 +7158,7 @@ public final class Wire {
             out.unsigned(57, gone);
             out.text(58, movedTo);
             out.signed(59, item);
+            out.duration(617, attemptWindow);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7155,6 +7180,7 @@ public final class Wire {
                 case 57 -> gone = in.unsigned();
                 case 58 -> movedTo = in.text();
                 case 59 -> item = in.signed();
+                case 617 -> attemptWindow = in.duration();
                 default -> in.skip();
             }
         }
@@ -7550,7 +7576,8 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {state, nextVisibleAt, late, already, capped, givenBack, status, message,
-                element, low, high, retryAfter, leader, leaderId, messageState, gone, movedTo, item});
+                element, low, high, retryAfter, leader, leaderId, messageState, gone, movedTo, item,
+                attemptWindow});
             out.unsigned(29, state);
             out.time(95, nextVisibleAt);
             out.bool(99, late);
@@ -7569,6 +7596,7 @@ public final class Wire {
             out.unsigned(57, gone);
             out.text(58, movedTo);
             out.signed(59, item);
+            out.duration(617, attemptWindow);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7591,6 +7619,7 @@ public final class Wire {
                 case 57 -> gone = in.unsigned();
                 case 58 -> movedTo = in.text();
                 case 59 -> item = in.signed();
+                case 617 -> attemptWindow = in.duration();
                 default -> in.skip();
             }
         }
@@ -7975,7 +8004,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {topicMessageId, count, duplicate, due, status, message, element, low, high,
-                retryAfter, leader, leaderId, messageState, gone, movedTo, item});
+                retryAfter, leader, leaderId, messageState, gone, movedTo, item, attemptWindow});
             out.id(60, topicMessageId);
             out.unsigned(28, count);
             out.bool(88, duplicate);
@@ -7992,6 +8021,7 @@ public final class Wire {
             out.unsigned(57, gone);
             out.text(58, movedTo);
             out.signed(59, item);
+            out.duration(617, attemptWindow);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8012,6 +8042,7 @@ public final class Wire {
                 case 57 -> gone = in.unsigned();
                 case 58 -> movedTo = in.text();
                 case 59 -> item = in.signed();
+                case 617 -> attemptWindow = in.duration();
                 default -> in.skip();
             }
         }

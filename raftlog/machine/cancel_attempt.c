@@ -1,0 +1,80 @@
+/* cancel_attempt.c: see cancel_attempt.h. */
+#include "raftlog/machine/cancel_attempt.h"
+
+#include "proto/bytes.h"
+#include "proto/crc32c.h"
+
+#define ATTEMPT_BYTES 16U
+/* A leader drops attempts until it has applied level 6, which is later than that entry's time. */
+#define LEVEL_MARGIN_MS 60000
+
+static const uint8_t *name_of(uint8_t name[GONE_CANCEL_NAME_BYTES],
+                              const struct queue *q, const struct op_modify *op)
+{
+    uint8_t head[10] = {queue_is_holding(q), q->name_len};
+    uint32_t hash;
+
+    bytes_put_u64(head + 2,
+                  op->cursor.len == 8 ? bytes_get_u64(op->cursor.data) : op->id.low);
+    hash = crc32c(crc32c(0, head, sizeof head), q->name, q->name_len);
+    memcpy(name, op->attempt.data, ATTEMPT_BYTES);
+    bytes_put_u32(name + ATTEMPT_BYTES,
+                  op->has_id ? hash : crc32c(hash, op->key.data, op->key.len));
+    return name;
+}
+
+bool cancel_attempt_find(struct machine *m, const struct queue *q,
+                         const struct op_modify *op, struct op_modify_reply *out)
+{
+    uint8_t name[GONE_CANCEL_NAME_BYTES];
+    const uint8_t *at = gone_find_cancel(m, name_of(name, q, op));
+
+    if (at == NULL) {
+        return false;
+    }
+    out->state_before = (enum message_state)at[0];
+    out->count = bytes_get_u16(at + 1);
+    out->id = (struct message_id){bytes_get_u64(at + 3), bytes_get_u64(at + 11)};
+    out->more = bytes_get_u64(at + 19) != 0;
+    if (out->more) {
+        out->cursor = slice_of(arena_copy(&m->arena, at + 19, 8), 8);
+        if (out->cursor.data == NULL) {
+            store_fail(m->store, HF_E_MEMORY_LOW);
+        }
+    }
+    return true;
+}
+
+void cancel_attempt_put(struct machine *m, const struct queue *q,
+                        const struct op_modify *op,
+                        const struct op_modify_reply *result)
+{
+    uint8_t name[GONE_CANCEL_NAME_BYTES];
+    uint8_t at[GONE_CANCEL_VALUE_BYTES] = {(uint8_t)result->state_before};
+
+    bytes_put_u16(at + 1, (uint16_t)result->count);
+    bytes_put_u64(at + 3, result->id.high);
+    bytes_put_u64(at + 11, result->id.low);
+    if (result->cursor.data != NULL) {
+        memcpy(at + 19, result->cursor.data, 8);
+    }
+    gone_put_cancel(m, name_of(name, q, op), at);
+}
+
+int64_t cancel_attempt_window_ms(const struct machine *m)
+{
+    const int64_t since_ms = m->cancel_attempts_since_ms;
+
+    if (since_ms <= m->now_ms - LIMIT_ACK_MEMORY_MS) {
+        return LIMIT_ACK_MEMORY_MS;
+    }
+    return since_ms < m->now_ms ? m->now_ms - since_ms : 0;
+}
+
+void cancel_attempt_on_level(struct machine *m, uint32_t level)
+{
+    /* A cluster that never had a queue has cancelled nothing. */
+    if (m->level < 6 && level >= 6 && m->next_queue > 1) {
+        m->cancel_attempts_since_ms = m->now_ms + LEVEL_MARGIN_MS;
+    }
+}
