@@ -66,6 +66,24 @@ static struct link *link_for(struct hf_client *c, const struct client_call *call
                            : finder_leader_link(&c->finder);
 }
 
+/* True: this send would be confirmed too late. It ends at the next scan, because a callback that
+ * ran here could begin one send after another. */
+static bool reject_late_send(struct hf_client *c, struct client_call *call, int64_t now_ms)
+{
+    const int64_t needed_ms =
+        client_is_send(call) && !call->doubt && call->deadline_ms > now_ms
+            ? admission_check(&c->admission, now_ms, call->began_ms, call->deadline_ms)
+            : 0;
+
+    if (needed_ms > 0) {
+        (void)client_error(&call->refusal, HF_E_RATE_LIMITED,
+                           "the cluster is too slow to confirm this send in time, so it was not sent");
+        call->refusal.retry_after_ms = needed_ms;
+        call->deadline_ms = c->scan_ms = 0;
+    }
+    return needed_ms > 0;
+}
+
 static void write_waiting(struct hf_client *c, int64_t now_ms)
 {
     struct client_call *call;
@@ -80,7 +98,8 @@ static void write_waiting(struct hf_client *c, int64_t now_ms)
             continue;
         }
         link = link_for(c, call, &node, now_ms);
-        if (link == NULL || link_backlog(link) > CLIENT_BACKLOG_BYTES) {
+        if (link == NULL || reject_late_send(c, call, now_ms) ||
+            link_backlog(link) > CLIENT_BACKLOG_BYTES) {
             continue;
         }
         if (call->node < 0 && c->flying_count >= c->inflight_max) {
@@ -198,6 +217,7 @@ static void on_leads(void *ctx, unsigned node)
             client_land(c, call);
         }
     }
+    c->admission.response_ms = 0;
     client_subscriptions_move(c, node);
 }
 

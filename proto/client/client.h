@@ -26,6 +26,7 @@
 #ifndef HF_PROTO_CLIENT_H
 #define HF_PROTO_CLIENT_H
 
+#include "proto/client/admission.h"
 #include "proto/client/backoff.h"
 #include "proto/client/embed.h"
 #include "proto/client/finder.h"
@@ -99,6 +100,7 @@ struct hf_client {
     uint64_t oldest_sequence; /* a lower bound of the oldest unanswered number of this
                                  session */
     struct backoff backoff;
+    struct admission admission;
     uint64_t attempt_number; /* of the last receive; 0 = none yet */
     uint8_t random[256];     /* for attempt ids: one system call serves many */
     size_t random_left;
@@ -136,6 +138,8 @@ void client_replace(struct hf_client *c, struct client_call *first, uint32_t cou
 
 /* NULL: it has ended. */
 struct client_call *client_find(struct hf_client *c, uint64_t id);
+/* A send, publish, prepare or transaction. */
+bool client_is_send(const struct client_call *call);
 /* A receive that waits: silence is natural. */
 bool client_is_poll(const struct client_call *call);
 

@@ -122,7 +122,14 @@ bool client_is_poll(const struct client_call *call)
     return op_polls(call->request.op) && call->wait_until_ms != 0;
 }
 
-static void count_flying(struct hf_client *c, const struct client_call *call, bool up)
+bool client_is_send(const struct client_call *call)
+{
+    const enum op_code op = call->request.op;
+
+    return op == OP_SEND || op == OP_PUBLISH || op == OP_TOPIC_PREPARE || op == OP_TX;
+}
+
+static void count_flying(struct hf_client *c, struct client_call *call, bool up)
 {
     if (call->node >= 0) {
         return;
@@ -130,6 +137,10 @@ static void count_flying(struct hf_client *c, const struct client_call *call, bo
     c->flying_count = up ? c->flying_count + 1 : c->flying_count - 1;
     if (client_is_poll(call)) {
         c->polls_flying = up ? c->polls_flying + 1 : c->polls_flying - 1;
+    } else if (client_is_send(call) && up) {
+        call->open_sends = admission_enter(&c->admission, call->written_ms);
+    } else if (client_is_send(call)) {
+        c->admission.open--;
     }
 }
 

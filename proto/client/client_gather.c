@@ -119,6 +119,7 @@ static struct client_call *batch_new(const struct client_call *first, uint32_t c
     batch->request = first->request;
     batch->request.send.entries = entries;
     batch->request.send.count = count;
+    batch->began_ms = first->began_ms;
     batch->deadline_ms = first->deadline_ms;
     batch->numbered = batch->whole = true;
     batch->done = on_batch;

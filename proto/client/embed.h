@@ -57,6 +57,7 @@ struct client_call {
     int64_t deadline_ms;
     int64_t retry_ms; /* write no sooner */
     int64_t written_ms;
+    uint32_t open_sends;   /* of a send: admission.open when it was written */
     unsigned tries;        /* refusals that may pass */
     int64_t wait_until_ms; /* OP_RECEIVE */
     int64_t

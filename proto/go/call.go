@@ -17,6 +17,8 @@ type call struct {
 	impatient bool
 	// gate is set if several callers share the request.
 	gate *gate
+	// budget is set for a send.
+	budget *budget
 
 	doubt       bool // an attempt may have taken effect without its reply arriving
 	sentAt      time.Time
@@ -74,6 +76,9 @@ func (c *Client) run(ctx context.Context, call *call) error {
 		}
 		started := time.Now()
 		conn, err := c.finder.leader(ctx)
+		if err == nil && call.budget != nil && !call.doubt && ctx.Err() == nil {
+			err = conn.sends.check(*call.budget)
+		}
 		if err == nil && (ctx.Err() != nil || !call.gate.enter()) {
 			<-ctx.Done() // a gate is shut together with its context
 			err = c.finder.explain(ctx)
@@ -85,8 +90,7 @@ func (c *Client) run(ctx context.Context, call *call) error {
 			return call.fail(err)
 		}
 
-		call.sentAt = time.Now()
-		reply, written, err := conn.roundTrip(ctx, call.request.Op(), fields)
+		reply, written, err := call.roundTrip(ctx, conn, fields)
 		if err == nil {
 			call.clusterTime = reply.ClusterTime
 			if err = decodeReply(reply, call.reply); err == nil {
@@ -131,6 +135,15 @@ func (c *Client) run(ctx context.Context, call *call) error {
 		}
 		shortenWait(call.request, time.Since(started))
 	}
+}
+
+func (call *call) roundTrip(ctx context.Context, conn *conn, fields []byte) (reply *wire.Reply, written bool, err error) {
+	call.sentAt = time.Now()
+	if call.budget != nil {
+		open := conn.sends.enter(call.sentAt)
+		defer func() { conn.sends.leave(open, call.sentAt, reply != nil && reply.Status == wire.StatusOK) }()
+	}
+	return conn.roundTrip(ctx, call.request.Op(), fields)
 }
 
 // waitOf returns the wait of a long poll, or nil.

@@ -19,6 +19,7 @@ type conn struct {
 	wake   chan struct{}
 	done   chan struct{} // closed when both goroutines have ended and every listener was told
 	clock  clock         // belongs to the reading goroutine
+	sends  admission
 
 	mu      sync.Mutex
 	out     []byte

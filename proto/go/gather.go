@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"holdfast.example/proto/go/wire"
 )
@@ -42,7 +43,10 @@ type flight[E, R any] struct {
 
 // A gate decides the race between writing a shared request and a caller that gives up. A nil gate is
 // always open.
-type gate struct{ state atomic.Int32 }
+type gate struct {
+	state  atomic.Int32
+	budget budget // from the first caller's start to the latest deadline
+}
 
 const (
 	gateOpen    = iota // the request has had no effect
@@ -66,8 +70,9 @@ func (g *gate) isShut() bool { return g.state.Load() == gateShut }
 
 // do returns the result for one entry of about the given size. The entry may be read after do returns.
 func (g *gatherer[K, E, R]) do(ctx context.Context, key K, entry E, bytes int) (result R, err error) {
+	deadline, _ := ctx.Deadline()
 	for ctx.Err() == nil {
-		f, index := g.join(key, entry, bytes)
+		f, index := g.join(key, entry, bytes, deadline)
 		select {
 		case <-f.done:
 		case <-ctx.Done():
@@ -103,7 +108,7 @@ func blamesOneEntry(err error) bool {
 	return hasStatus(err, wire.StatusInvalidArgument, wire.StatusTooLarge, wire.StatusUnsupported)
 }
 
-func (g *gatherer[K, E, R]) join(key K, entry E, bytes int) (f *flight[E, R], index int) {
+func (g *gatherer[K, E, R]) join(key K, entry E, bytes int, deadline time.Time) (f *flight[E, R], index int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	l := g.lanes[key]
@@ -119,12 +124,16 @@ func (g *gatherer[K, E, R]) join(key K, entry E, bytes int) (f *flight[E, R], in
 	}
 	if f == nil || !fitsBatch(len(f.entries)+1, f.bytes+bytes) || f.gate.isShut() {
 		f = &flight[E, R]{done: make(chan struct{})}
+		f.gate.budget.began = time.Now()
 		f.ctx, f.cancel = context.WithCancel(context.Background())
 		l.waiting = append(l.waiting, f)
 		if l.senders < flightsPerKey {
 			l.senders++
 			go g.send(key, l)
 		}
+	}
+	if deadline.After(f.gate.budget.deadline) {
+		f.gate.budget.deadline = deadline
 	}
 	f.entries = append(f.entries, entry)
 	f.bytes += bytes

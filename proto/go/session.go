@@ -50,6 +50,10 @@ func newProducer(c *Client) *producer {
 
 // run makes a numbered call. It returns temporary rejections, so that backing off holds no number.
 func (p *producer) run(ctx context.Context, g *gate, build func(number) wire.Request, reply wire.Record) error {
+	b := budget{began: time.Now()}
+	if b.deadline, _ = ctx.Deadline(); g != nil {
+		b = g.budget
+	}
 	for {
 		s, err := p.currentSession(ctx)
 		if err != nil {
@@ -61,7 +65,7 @@ func (p *producer) run(ctx context.Context, g *gate, build func(number) wire.Req
 				return p.client.finder.explain(ctx)
 			}
 		}
-		call := &call{request: build(n), reply: reply, gate: g, impatient: true}
+		call := &call{request: build(n), reply: reply, gate: g, budget: &b, impatient: true}
 		err = p.client.run(ctx, call)
 		if s == nil {
 			return err

@@ -8,7 +8,7 @@ const { describe } = require("../values.js");
 const { after, backoff } = require("./call.js");
 const { Finder } = require("./finder.js");
 const { Lost } = require("./link.js");
-const { judge, LONG_POLLS, unknownOutcome } = require("./repeat.js");
+const { judge, LONG_POLLS, NUMBERED, unknownOutcome } = require("./repeat.js");
 
 /** @import { Call, Outcome } from "./call.js" */
 /** @import { Link } from "./link.js" */
@@ -135,11 +135,17 @@ class Dispatcher {
     if (!link || this.#rewriting) {
       return;
     }
-    const left = call.deadline - this.now();
+    const now = this.now();
+    const left = call.deadline - now;
     if (left <= 0) {
       return this.#giveUp(call, call.lastError ?? new Timeout("the time limit passed before the request was sent"));
     }
     const { op, fields } = call.request;
+    const isSend = NUMBERED.includes(op);
+    const late = isSend && !call.inDoubt && link.sends.check(now, call.deadline, this.timeout);
+    if (late) {
+      return this.#end(call, late);
+    }
     if (LONG_POLLS.includes(op) && fields.wait > 0) {
       fields.wait = Math.min(fields.wait, Math.max(0, Math.ceil(left - this.timeout)));
     }
@@ -147,6 +153,9 @@ class Dispatcher {
     try {
       call.requestId = link.send(call.request, (outcome) => this.#answered(call, link, outcome));
       call.link = link;
+      if (isSend) {
+        link.sends.enter(call, now);
+      }
     } catch (cause) {
       this.#end(call, cause instanceof HoldfastError ? cause : new InvalidArgument(describe(cause), { cause }));
     }
@@ -158,6 +167,7 @@ class Dispatcher {
    * @param {Outcome} outcome
    */
   #answered(call, link, outcome) {
+    link.sends.leave(call, outcome instanceof HoldfastError ? undefined : this.now());
     if (outcome instanceof HoldfastError) {
       this.#failed(call, link, outcome);
     } else if (call.onMore && outcome.fields.more) {
@@ -232,6 +242,7 @@ class Dispatcher {
   #giveUp(call, error) {
     const { link } = call;
     link?.forget(call.requestId);
+    link?.sends.leave(call);
     if (call.onMore) {
       link?.fail(error); // or the node might go on with a subscription that nobody reads
     }

@@ -7,6 +7,7 @@ const { errorRecord, Op } = require("../../generated/spec.js");
 const { decode, msgpack } = require("../codec.js");
 const { HoldfastError } = require("../error.js");
 const { describe } = require("../values.js");
+const { Admission } = require("./admission.js");
 const { rejection } = require("./call.js");
 const { encodeFrame, FrameReader } = require("./frames.js");
 const { dial, socketError } = require("./socket.js");
@@ -22,6 +23,7 @@ class Link {
   /** For how long a reply was awaited and nothing came. The finder counts this. */
   silence = 0;
   pinged = false;
+  sends = new Admission();
   /** @type {Map<number, { op: Operation, reply: import("../codec.js").Table, done: Done, sentAt: number }>} */
   #pending = new Map();
   /** @type {Buffer[]} */

@@ -37,6 +37,7 @@ const { isSessionGone } = require("./repeat.js");
 const DEADLINE_SPREAD = 100; // parts share a request, and so its deadline, only if theirs are this close
 const REOPEN_AFTER = 10_000; // for how long sends are unnumbered after the cluster refused a session
 const CLOSE_WITHIN = 1000;
+const OPEN_BYTES = 16 << 20; // beyond this, messages wait here, where they can still fail unsent
 
 /**
  * @param {Part} part
@@ -81,6 +82,7 @@ class Producer {
   /** @type {Session | undefined} */
   #session;
   #order = 0;
+  #openBytes = 0;
   #opening = false;
   #scheduled = false;
   #unsorted = false;
@@ -140,7 +142,7 @@ class Producer {
     }
     this.#waiting = []; // a write that fails at once may put parts back
     let start = 0;
-    while (start < parts.length && (!this.#session || hasRoom(this.#session))) {
+    while (start < parts.length && this.#openBytes < OPEN_BYTES && (!this.#session || hasRoom(this.#session))) {
       let end = start + 1;
       let size = parts[start].entry?.length ?? 0;
       for (; end < parts.length && end - start < Limit.BATCH && mayShare(parts[start], parts[end]); end++) {
@@ -168,8 +170,11 @@ class Producer {
     for (const part of parts) {
       part.send.written = true;
     }
+    const size = entries?.reduce((sum, entry) => sum + entry.length, 0) ?? 0;
+    this.#openBytes += size;
     /** @type {Done} */
     const done = (outcome) => {
+      this.#openBytes -= size;
       session?.unanswered.delete(sequence);
       this.#schedule();
       return outcome instanceof HoldfastError ? this.#failed(parts, session, outcome) : this.#answered(parts, outcome);

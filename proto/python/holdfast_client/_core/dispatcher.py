@@ -11,7 +11,7 @@ from .call import LONG_POLLS, Call, Outcome, Reply, backoff
 from .finder import Finder
 from .host import Host, Timer
 from .link import Link, Lost
-from .repeat import HARMLESS, judge, unknown
+from .repeat import HARMLESS, NUMBERED, judge, unknown
 
 TICK, IDLE_TICK = 0.025, 0.25
 STALL = 0.5  # a tick that is later than this means that the process, or its event loop, stood still
@@ -91,20 +91,27 @@ class Dispatcher:
                 self._write(call, leader)
 
     def _write(self, call: Call, link: Link) -> None:
-        request, left = call.request, call.deadline - self.now()
+        now = self.now()
+        request, left = call.request, call.deadline - now
         if left <= 0:
             return self._give_up(call, call.last_error or Timeout("the time limit passed before the request was sent"))
+        is_send = request.op in NUMBERED
+        if is_send and not call.in_doubt and (late := link.sends.check(now, call.deadline, self.timeout)):
+            return self._end(call, late)
         if request.op in LONG_POLLS and request.fields.get(Field.WAIT, 0) > 0:
             request.fields[Field.WAIT] = max(0, math.ceil((left - self.timeout) * 1000))
         try:
             call.request_id = link.send(request, partial(self._answered, call, link))
             call.link = link
+            if is_send:
+                link.sends.enter(call, now)
         except HoldfastError as error:
             self._end(call, error)
         except (TypeError, ValueError, OverflowError) as error:
             self._end(call, InvalidArgument(f"cannot encode the request: {error}"))
 
     def _answered(self, call: Call, link: Link, outcome: Outcome) -> None:
+        link.sends.leave(call, self.now(), confirmed=isinstance(outcome, Reply))
         if isinstance(outcome, Reply):
             if call.on_more and outcome.fields.get(Field.MORE):
                 call.deadline = math.inf
@@ -152,6 +159,7 @@ class Dispatcher:
         link = call.link
         if link:
             link.forget(call.request_id)
+            link.sends.leave(call, self.now(), confirmed=False)
             if call.on_more:
                 link.fail(error)  # or the node might go on with a subscription that nobody reads
         self._end(call, unknown(error) if call.in_doubt or (link and call.request.op not in HARMLESS) else error)

@@ -8,6 +8,7 @@ from .._error import HoldfastError, rejection
 from .._spec import Field, Limit, Op
 from .._values import pack, unpack
 from ..errors import Closed, ProtocolError, TooLarge
+from .admission import Admission
 from .call import Done, Reply, Request
 from .host import Host
 
@@ -47,6 +48,7 @@ class Link:
         self.silence = 0.0
         """Seconds for which a reply was awaited and nothing came. The finder counts them."""
         self.pinged = False
+        self.sends = Admission()
         self._host, self._on_connect, self._on_end = host, on_connect, on_end
         self._pending: dict[int, tuple[int, Done, float]] = {}  # operation, callback, time of sending
         self._clock_offset = -math.inf

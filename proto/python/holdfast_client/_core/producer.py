@@ -21,6 +21,7 @@ from .link import Lost
 DEADLINE_SPREAD = 0.1  # parts share a request, and so its deadline, only if theirs are this close
 REOPEN_AFTER = 10.0  # for how long sends are unnumbered after the cluster refused a session
 CLOSE_WITHIN = 1.0
+OPEN_BYTES = 16 << 20  # beyond this, messages wait here, where they can still fail unsent
 
 
 @dataclass(slots=True, eq=False)
@@ -69,7 +70,7 @@ class Producer:
         self._dispatcher = dispatcher
         self._waiting: deque[Part] = deque()
         self._pausing: dict[int, list[Part]] = {}
-        self._order = 0
+        self._order = self._open_bytes = 0
         self._session: Session | None = None
         self._opening = self._scheduled = self._closing = False
         self._unnumbered_until = float("-inf")
@@ -109,7 +110,7 @@ class Producer:
                 self._waiting.popleft().finish(errors.Closed("the client was closed"))
             elif self._session is None and self._dispatcher.now() > self._unnumbered_until:
                 return self._open()
-            elif self._session is None or self._session.has_room():
+            elif self._open_bytes < OPEN_BYTES and (self._session is None or self._session.has_room()):
                 self._write(self._gather())
             else:
                 return
@@ -139,13 +140,16 @@ class Producer:
             session.unanswered[number] = None
             fields = {**fields, Field.SESSION: session.id, Field.EPOCH: session.epoch, Field.SEQUENCE: number}
         request = Request(send.request.op, fields, [part.entry for part in parts if part.entry] or None)
-        done = partial(self._answered, parts, session, number)
+        size = sum(map(len, request.entries or ()))
+        self._open_bytes += size
+        done = partial(self._answered, parts, size, session, number)
         self._dispatcher.start(Call(request, done, send.deadline, backs_off=False))
 
-    def _answered(self, parts: list[Part], session: Session | None, number: int, outcome: Outcome) -> None:
+    def _answered(self, parts: list[Part], size: int, session: Session | None, number: int, outcome: Outcome) -> None:
         if session:
             del session.unanswered[number]
-            self._schedule()
+        self._open_bytes -= size
+        self._schedule()
         if isinstance(outcome, HoldfastError):
             return self._request_failed(parts, session, outcome)
         if parts[0].entry is None:

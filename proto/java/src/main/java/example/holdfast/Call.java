@@ -20,6 +20,7 @@ final class Call<R extends Fields> {
     private final long deadline;
     private final Backoff backoff = new Backoff();
     private boolean impatient;
+    private boolean send;
     private int attempts;
     private HoldfastException lastRejection;
 
@@ -32,6 +33,12 @@ final class Call<R extends Fields> {
     /** Makes the call throw a temporary rejection instead of backing off, if nothing can have happened. */
     Call<R> impatient() {
         impatient = true;
+        return this;
+    }
+
+    /** Makes the call subject to {@link Admission}. */
+    Call<R> asSend() {
+        send = true;
         return this;
     }
 
@@ -58,7 +65,11 @@ final class Call<R extends Fields> {
     private R attempt() {
         byte[] fields = Connection.encode(request);
         Connection connection = connect();
+        if (send && !doubt) {
+            connection.sends.check(deadline, caller.timeout());
+        }
         long sentAt = Time.now();
+        int open = send ? connection.sends.enter(sentAt) : 0;
         boolean earlierDoubt = doubt;
         boolean written = false;
         Reply reply = null;
@@ -87,6 +98,10 @@ final class Call<R extends Fields> {
             doubt = earlierDoubt && !disprovesEarlierAttempts(e);
             recover(connection, e);
             return null;
+        } finally {
+            if (send) {
+                connection.sends.leave(open, sentAt, reply != null && reply.status() == Status.OK);
+            }
         }
     }
 

@@ -37,6 +37,8 @@ final class Connection {
 
     private record Frame(long id, int operation, byte[] fields) {}
 
+    final Admission sends = new Admission();
+
     private final Socket transport;
     private final AtomicBoolean heard = new AtomicBoolean();
     private final CountDownLatch ended = new CountDownLatch(1);

@@ -48,7 +48,7 @@ final class Session {
             Ticket ticket = take(deadline);
             boolean gone = false;
             try {
-                return new Call<>(caller, build.apply(ticket), deadline).impatient().run();
+                return new Call<>(caller, build.apply(ticket), deadline).impatient().asSend().run();
             } catch (HoldfastException e) {
                 // If an earlier attempt may have been stored, the error is UnknownOutcome and ends the call.
                 gone = ticket != null && Errors.sessionIsGone(e);
