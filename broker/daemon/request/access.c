@@ -442,8 +442,12 @@ int access_check(struct auth *a, struct machine *m, const struct op_request *r,
         (auth_rights(a, m, r->policy_list.queue, false) & RIGHT_MANAGE) != 0) {
         return HF_OK;
     }
-    if (access_only_ensures(m, r)) {
-        return needs(&q, RIGHT_SEND | RIGHT_RECEIVE | RIGHT_MANAGE, r->queue_create.queue);
+    /* A caller without any of these must not learn whether the queue exists. */
+    if (r->op == OP_QUEUE_CREATE && r->queue_create.ensure) {
+        rc = needs(&q, RIGHT_SEND | RIGHT_RECEIVE | RIGHT_MANAGE, r->queue_create.queue);
+        if (rc != HF_OK || access_only_ensures(m, r)) {
+            return rc;
+        }
     }
     rc = row_needs(&q, rows[r->op].needs, access_target(r));
 

@@ -15,6 +15,7 @@ class Ensure(unittest.TestCase):
             return api("QUEUE_CREATE", token, queue=queue, ensure=True, attributes={"max_failures": 5})
 
         self.assertEqual(ensure("started")[0], "AccessDenied")
+        self.assertEqual(str(ensure("started")), str(ensure("starting")).replace("starting", "started"))
         for right in ("send", "receive"):
             grant("starter", "start*", right)
             self.assertEqual(ensure("started"), ("OK", {"existed": True}))
