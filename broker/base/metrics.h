@@ -153,6 +153,9 @@ struct metrics {
       "Connections that wait for their turn at the log")                               \
     X(share_window, "log_window",                                                      \
       "Limit on uncommitted work of busy connections, in messages")             \
+    X(queues_omitted, "omitted_queues", "Queues that have no metrics of their own")    \
+    X(queues_omitted_waiting, "omitted_queues_with_backlog",                           \
+      "Omitted queues that have ready messages or dead letters")                       \
     X(armed, "timers", "Queues and waiting receives in the timing wheel")              \
     X(overdue_ms, "overdue_milliseconds",                                              \
       "How long the most overdue queue has waited to be fired")                        \

@@ -43,7 +43,7 @@
 #define SERVER_EXPIRY_S      (14 * 86400)   /* how long before it is warned of */
 #define SERVER_DELETIONS     16 /* queues a second that are warned of */
 #define SERVER_PATIENCE_NS   60000000000u /* of the service manager, with others missing */
-#define SERVER_METRIC_QUEUES 200u
+#define SERVER_METRIC_TOPICS 200u
 #define SERVER_ARENA_BYTES   (4u << 20)
 /* Open files that are not clients: up to 208 of peers, 64 of HTTP, log, state, transfers.
  * A node that finds none left for its log has to stop. */
@@ -648,7 +648,7 @@ static void server_queues(void *ctx, const struct op_stats *op, struct arena *ar
     reply->stamp.index = machine_applied(m);
 }
 
-/* Up to SERVER_METRIC_QUEUES topics. Those with parked messages push others out: an alert
+/* Up to SERVER_METRIC_TOPICS topics. Those with parked messages push others out: an alert
  * depends on them. */
 struct metric_topics {
     struct op_topic_info *items;
@@ -660,7 +660,7 @@ static void server_note_topic(void *ctx, const struct op_topic_info *topic)
 {
     struct metric_topics *list = ctx;
 
-    if (list->count < SERVER_METRIC_QUEUES) {
+    if (list->count < SERVER_METRIC_TOPICS) {
         list->items[list->count++] = *topic;
         return;
     }
@@ -676,7 +676,7 @@ static void server_topic_metrics(struct server *s, struct op_buffer *out)
 {
     struct machine *m = raftlog_machine(s->log);
     struct metric_topics list = {
-        .items = arena_get(&s->arena, SERVER_METRIC_QUEUES * sizeof *list.items)};
+        .items = arena_get(&s->arena, SERVER_METRIC_TOPICS * sizeof *list.items)};
 
     if (m != NULL && list.items != NULL) {
         machine_each_holding(m, server_note_topic, &list);
@@ -687,23 +687,24 @@ static void server_topic_metrics(struct server *s, struct op_buffer *out)
 static void server_metrics(void *ctx, struct op_buffer *out)
 {
     struct server *s = ctx;
-    struct op_stats op = {.limit = SERVER_METRIC_QUEUES};
+    struct machine *m = raftlog_machine(s->log);
+    struct machine_monitored queues = {0};
     struct raftlog_status status;
     struct metrics_gauges gauges;
-    struct op_reply reply;
-    bool stale;
+    bool listed;
 
-    memset(&reply, 0, sizeof reply);
     arena_reset(&s->arena);
-    server_queues(s, &op, &s->arena, &reply, &stale);
+    listed = m != NULL && machine_monitored(m, raftlog_now_ms(s->log), &s->arena, &queues);
     raftlog_status(s->log, &status);
     server_gauges(s, &status, &gauges);
+    gauges.queues_omitted = queues.omitted;
+    gauges.queues_omitted_waiting = queues.omitted_waiting;
     metrics_text(&s->metrics, &gauges, (uint64_t)s->config->node_id,
-                 reply.error.status == HF_OK ? &reply.queue_list : NULL, out);
+                 listed ? &queues.list : NULL, out);
     metrics_members(status.members, status.member_count, out);
     dispatch_push_metrics(s->dispatch, out);
-    if (reply.error.status == HF_OK) {
-        dispatch_consumer_metrics(s->dispatch, &reply.queue_list, out);
+    if (listed) {
+        dispatch_consumer_metrics(s->dispatch, &queues.list, out);
     }
     server_topic_metrics(s, out);
 }

@@ -91,6 +91,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Retention will delete unprocessed messages from {{ $labels.queue }} within a day"
+      - alert: HoldfastQueuesOmitted
+        expr: max(holdfast_omitted_queues_with_backlog) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} queues with ready messages or dead letters have no metrics, so alerts miss them"
       - alert: HoldfastPushNoGateway
         expr: max by (queue) (holdfast_push_target_gateways) == 0 unless on (queue) holdfast_push_target_state == 5
         for: 2m

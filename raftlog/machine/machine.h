@@ -202,6 +202,15 @@ void machine_policy_list(struct machine *m, const struct op_policy_list *op,
                          struct arena *arena, struct op_reply *reply);
 void machine_stats(struct machine *m, const struct op_stats *op, int64_t now_ms,
                    struct arena *arena, struct op_reply *reply);
+/* The queues that get metrics, without attributes and labels. Names are borrowed. */
+struct machine_monitored {
+    struct op_queue_list_reply list;
+    uint32_t omitted;
+    uint32_t omitted_waiting; /* of these, the ones with ready messages or dead letters */
+};
+/* False: the arena is full. */
+bool machine_monitored(struct machine *m, int64_t now_ms, struct arena *arena,
+                       struct machine_monitored *out);
 void machine_peek(struct machine *m, const struct op_peek *op, int64_t now_ms,
                   struct arena *arena, struct op_reply *reply);
 void machine_get(struct machine *m, const struct op_get *op, struct arena *arena,

@@ -209,35 +209,11 @@ static uint64_t count_overdue(struct machine *m, const struct queue *q, int64_t 
     return count < OVERDUE_COUNT_MAX ? count : OVERDUE_COUNT_MAX;
 }
 
-static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
-                     struct arena *arena, struct op_queue_info *info)
+void read_figures(struct machine *m, const struct queue *q, int64_t now_ms,
+                  struct op_queue_info *info)
 {
-    struct op_buffer *packed = &m->scratch;
-    struct queue_config config = q->config;
     int64_t oldest;
-    const void *copy;
 
-    packed->len = 0;
-    config.level = m->level;
-    config.value[QUEUE_temporary] = unused_is_temporary(m, q);
-    queue_config_pack(&config, packed);
-    copy = arena_copy(arena, q->name, q->name_len);
-    info->name = slice_of(copy, q->name_len);
-    info->attributes =
-        slice_of(arena_copy(arena, packed->data, packed->len), packed->len);
-    if (packed->failed) {
-        op_buffer_done(packed); /* the next one tries anew */
-        return false;
-    }
-    if (copy == NULL || info->attributes.data == NULL) {
-        return false;
-    }
-    info->labels = slice_of(
-        arena_copy(arena, q->config.labels.data, q->config.labels.len),
-        q->config.labels.len);
-    if (q->config.labels.len > 0 && info->labels.data == NULL) {
-        return false;
-    }
     info->created_at = q->config.created_ms;
     info->changed_at =
         q->config.changed_ms != 0 ? q->config.changed_ms : q->config.created_ms;
@@ -270,10 +246,41 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
     info->expired = q->expired;
     info->purged = q->purged;
     info->acked_bytes = q->acked_bytes;
+    info->paused = (enum pause_mode)(pause_holds(m, q, PAUSE_BOTH) ? q->paused : 0);
+}
+
+static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
+                     struct arena *arena, struct op_queue_info *info)
+{
+    struct op_buffer *packed = &m->scratch;
+    struct queue_config config = q->config;
+    const void *copy;
+
+    packed->len = 0;
+    config.level = m->level;
+    config.value[QUEUE_temporary] = unused_is_temporary(m, q);
+    queue_config_pack(&config, packed);
+    copy = arena_copy(arena, q->name, q->name_len);
+    info->name = slice_of(copy, q->name_len);
+    info->attributes =
+        slice_of(arena_copy(arena, packed->data, packed->len), packed->len);
+    if (packed->failed) {
+        op_buffer_done(packed); /* the next one tries anew */
+        return false;
+    }
+    if (copy == NULL || info->attributes.data == NULL) {
+        return false;
+    }
+    info->labels = slice_of(
+        arena_copy(arena, q->config.labels.data, q->config.labels.len),
+        q->config.labels.len);
+    if (q->config.labels.len > 0 && info->labels.data == NULL) {
+        return false;
+    }
+    read_figures(m, q, now_ms, info);
     if (pause_holds(m, q, PAUSE_BOTH)) {
         const void *reason = arena_copy(arena, q->pause_reason, q->pause_reason_len);
 
-        info->paused = (enum pause_mode)q->paused;
         info->paused_until = q->paused_until;
         info->pause_reason = slice_of(reason, q->pause_reason_len);
         return reason != NULL;

@@ -19,4 +19,8 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
 void read_get(struct machine *m, struct queue *q, const struct op_get *op,
               struct arena *arena, struct op_reply *reply);
 
+/* The counts and times of a queue. */
+void read_figures(struct machine *m, const struct queue *q, int64_t now_ms,
+                  struct op_queue_info *info);
+
 #endif
