@@ -142,6 +142,14 @@ bool raftlog_surely_leads(const struct raftlog *r);
 /* There is a state, and it is not known to be damaged: whoever is content with stale data
  * may have it. */
 bool raftlog_may_show(const struct raftlog *r);
+/* A read that may wait for the disk. Zero it first. */
+struct raftlog_read_wait {
+    uint64_t ticket;
+    uint32_t rounds;
+};
+/* True: workers are loading the records of this read; ask again in a later turn of the loop. */
+bool raftlog_read_waits(struct raftlog *r, enum op_code op, struct slice fields,
+                        struct raftlog_read_wait *wait);
 /* Cluster time: what the next entry would be stamped with. */
 int64_t raftlog_now_ms(const struct raftlog *r);
 /* The leader's client address; "" and 0 when unknown. Borrowed until the next loop

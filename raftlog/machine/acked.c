@@ -14,8 +14,8 @@
 /* About what the records of a kept message take beside its body and attributes. */
 #define RECORDS_BYTES 200u
 
-static struct slice acked_key(uint8_t key[ACKED_KEY_BYTES], uint32_t queue,
-                              int64_t acked_ms, uint64_t id)
+struct slice acked_key(uint8_t key[ACKED_KEY_BYTES], uint32_t queue,
+                       int64_t acked_ms, uint64_t id)
 {
     bytes_put_u32(key, queue);
     bytes_put_i64(key + 4, acked_ms);
@@ -345,6 +345,19 @@ static struct slice replay_cursor(struct machine *m, int64_t acked_ms, uint64_t 
     bytes_put_i64(at, acked_ms);
     bytes_put_u64(at + 8, id);
     return slice_of(at, CURSOR_BYTES);
+}
+
+void acked_replay_ranges(const struct queue *q, const struct op_replay *op, struct place_ranges *out)
+{
+    uint8_t key[ACKED_KEY_BYTES];
+    const struct slice from = acked_key(key, q->number, op->from.set ? op->from.value : 0, 0);
+
+    if (op->cursor.len == CURSOR_BYTES) {
+        memcpy(key + 4, op->cursor.data, CURSOR_BYTES);
+    }
+    if (!op->has_id) {
+        place_ranges_add(out, q, TREE_ACKED, from);
+    }
 }
 
 void apply_replay(struct machine *m, const struct apply *a)

@@ -17,6 +17,10 @@
 
 #define ACKED_KEY_BYTES 20u
 
+struct slice acked_key(uint8_t key[ACKED_KEY_BYTES], uint32_t queue, int64_t acked_ms, uint64_t id);
+/* Where a replay will look. */
+void acked_replay_ranges(const struct queue *q, const struct op_replay *op, struct place_ranges *out);
+
 /* A message that was acked, whose entry was dropped: keep it, or forget it. */
 void acked_keep(struct machine *m, struct queue *q, uint64_t id, struct slot *slot);
 /* It is kept: no live message. */

@@ -9,9 +9,8 @@
 #include "proto/bytes.h"
 
 #define PREFIX_BYTES    5u
-#define KEYED_BYTES_MAX (PREFIX_BYTES + LIMIT_KEY + 8u)
 
-static struct slice index_key(uint8_t at[KEYED_BYTES_MAX], uint32_t queue,
+struct slice keys_index_key(uint8_t at[KEYED_BYTES_MAX], uint32_t queue,
                               struct slice key, uint64_t id)
 {
     bytes_put_u32(at, queue);
@@ -57,7 +56,7 @@ void keys_put(struct machine *m, uint32_t queue, uint64_t id, struct slice keys)
         return;
     }
     while (next_key(&r, &key)) {
-        store_insert(m->store, TREE_KEY, index_key(at, queue, key, id),
+        store_insert(m->store, TREE_KEY, keys_index_key(at, queue, key, id),
                      slice_of(nothing, 1));
     }
 }
@@ -87,7 +86,7 @@ static void remove_keys(struct machine *m, uint32_t queue, uint64_t id,
     while (next_key(&r, &key)) {
         (void)store_delete(
             m->store, TREE_KEY,
-            index_key(at, queue, key, id)); /* gone: it was named twice */
+            keys_index_key(at, queue, key, id)); /* gone: it was named twice */
     }
 }
 
@@ -117,7 +116,7 @@ bool keys_next(struct machine *m, uint32_t queue, struct slice key, uint64_t *id
     if (key.len == 0 || key.len > LIMIT_KEY || *id == UINT64_MAX) {
         return false;
     }
-    from = index_key(at, queue, key, *id + 1);
+    from = keys_index_key(at, queue, key, *id + 1);
     if (!store_seek(m->store, TREE_KEY, from, &found, &value) ||
         found.len != from.len || memcmp(found.data, at, from.len - 8) != 0) {
         return false;

@@ -24,4 +24,8 @@ void keys_move(struct machine *m, uint32_t from, uint32_t to, uint64_t id);
 /* The first message of this key whose id is greater than *id. */
 bool keys_next(struct machine *m, uint32_t queue, struct slice key, uint64_t *id);
 
+#define KEYED_BYTES_MAX (5u + LIMIT_KEY + 8u)
+
+struct slice keys_index_key(uint8_t at[KEYED_BYTES_MAX], uint32_t queue, struct slice key, uint64_t id);
+
 #endif

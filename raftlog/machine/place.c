@@ -39,6 +39,17 @@ struct slice parked_key(uint8_t key[PARKED_KEY_BYTES], uint32_t queue,
     return slice_of(key, PARKED_KEY_BYTES);
 }
 
+void place_ranges_add(struct place_ranges *r, const struct queue *q, enum store_tree tree,
+                      struct slice from)
+{
+    CHECK(r->count < sizeof r->items / sizeof *r->items);
+    if (from.len >= (tree == TREE_DUE ? 5u : 4u) && from.len <= sizeof r->items->from &&
+        (bytes_get_u32(from.data) & ~GROUPED_BIT) == q->number) {
+        r->items[r->count] = (struct place_range){.queue = q, .tree = tree, .len = from.len};
+        memcpy(r->items[r->count++].from, from.data, from.len);
+    }
+}
+
 static struct slice moved_key(uint8_t key[8], uint64_t id)
 {
     bytes_put_u64(key, id);
@@ -452,6 +463,20 @@ bool place_find(struct machine *m, struct queue *q, uint64_t id, struct slot *sl
         return false;
     }
     return true;
+}
+
+struct place place_guess(struct machine *m, uint64_t id, const struct message *message,
+                         struct slot *slot)
+{
+    struct moved moved = {MESSAGE_DELETED, 0, message->position_ms, message->position_ms,
+                          message->priority};
+
+    if (read_moved(m, id, &moved)) {
+        slot->flags |= SLOT_MOVED;
+    }
+    slot->priority = moved.priority;
+    slot->position_ms = moved.position_ms;
+    return (struct place){.state = moved.state, .due_ms = moved.due_ms};
 }
 
 struct queue *place_queue(struct machine *m, uint64_t id)

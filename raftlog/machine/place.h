@@ -38,6 +38,22 @@ struct slice ready_key(uint8_t key[READY_KEY_BYTES], uint32_t queue, uint32_t pr
 struct slice parked_key(uint8_t key[PARKED_KEY_BYTES], uint32_t queue,
                         int64_t position_ms, uint64_t id);
 
+/* The parts of indexes that a command is about to walk, in order (for preload/). Each begins at
+ * `from`, and ends with its queue or lane. */
+struct place_ranges {
+    uint32_t count;
+    struct place_range {
+        const struct queue *queue;
+        enum store_tree tree;
+        uint32_t len;
+        uint8_t from[32];
+    } items[6];
+};
+
+/* A key that is not of this queue is left out: it may be a client's cursor. */
+void place_ranges_add(struct place_ranges *r, const struct queue *q, enum store_tree tree,
+                      struct slice from);
+
 /* The tree that entries of a state are in. */
 enum store_tree place_tree(enum message_state state);
 
@@ -82,6 +98,11 @@ bool place_slot(struct machine *m, struct slice value, struct slot *slot);
  * its receipt knows (then place->state is LEASED). */
 bool place_find(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
                 struct place *place);
+
+/* What place_find would look for, without reading an index: sets the priority, position and
+ * SLOT_MOVED of `slot`. The state is DELETED if it would try ready, scheduled and parked. */
+struct place place_guess(struct machine *m, uint64_t id, const struct message *message,
+                         struct slot *slot);
 
 /* The only queue in which place_find can find the message; NULL if there is none, or a topic
  * holds it. */

@@ -289,3 +289,32 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
         reply->cursor = next_cursor(&p);
     }
 }
+
+void purge_ranges(struct machine *m, const struct queue *q, const struct op_queue_purge *op,
+                  struct place_ranges *out)
+{
+    struct purge p = {.m = m, .states = op->states != 0 ? op->states : PURGE_STATES};
+    const struct next *n = &p.next;
+    uint8_t key[READY_KEY_BYTES];
+
+    if (purge_is_whole(op) || (op->cursor.data != NULL && op->cursor.len != CURSOR_BYTES)) {
+        return;
+    }
+    for (begin(&p, op->cursor); p.phase < PHASES; p.phase++, p.next = (struct next){0}) {
+        const enum lane lane = p.phase == PHASE_GROUPED ? LANE_CHORE : LANE_SCHEDULED;
+
+        if ((p.states & 1u << states_of[p.phase]) == 0 || n->time_ms < 0) {
+            continue;
+        }
+        if (p.phase == PHASE_READY) {
+            place_ranges_add(out, q, TREE_READY,
+                             ready_key(key, q->number, (uint32_t)n->priority, n->time_ms, n->id));
+        } else if (p.phase == PHASE_PARKED) {
+            place_ranges_add(out, q, TREE_PARKED, parked_key(key, q->number, n->time_ms, n->id));
+        } else if (p.phase == PHASE_ACKED) {
+            place_ranges_add(out, q, TREE_ACKED, acked_key(key, q->number, 0, 0));
+        } else {
+            place_ranges_add(out, q, TREE_DUE, due_key(key, q->number, lane, n->time_ms, n->id));
+        }
+    }
+}

@@ -22,4 +22,9 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
 int purge_check(struct machine *m, const struct op_queue_purge *op,
                 struct op_error *error);
 
+struct place_ranges;
+/* Where purge_some will look. */
+void purge_ranges(struct machine *m, const struct queue *q, const struct op_queue_purge *op,
+                  struct place_ranges *out);
+
 #endif

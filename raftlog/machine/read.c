@@ -727,6 +727,24 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
     }
 }
 
+void read_peek_ranges(const struct queue *q, const struct op_peek *op, struct place_ranges *out)
+{
+    uint8_t from[DUE_KEY_BYTES];
+    struct range r;
+
+    if (op->retry || !range_of(q, op->state, &r)) {
+        return;
+    }
+    place_ranges_add(out, q, r.tree,
+                     op->cursor.data != NULL ? op->cursor
+                     : op->from.set ? due_key(from, q->number, LANE_SCHEDULED, op->from.value, 0)
+                                    : slice_of(r.prefix, r.prefix_len));
+    if (op->state == MESSAGE_READY && op->cursor.len != GROUPED_KEY_BYTES) {
+        bytes_put_u32(from, q->number | GROUPED_BIT);
+        place_ranges_add(out, q, TREE_READY, slice_of(from, 4));
+    }
+}
+
 /* ---- get ---- */
 
 /* One message, behind those that the page has; refusals go to reply->error. */

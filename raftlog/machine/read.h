@@ -22,5 +22,8 @@ void read_get(struct machine *m, struct queue *q, const struct op_get *op,
 /* The counts and times of a queue. */
 void read_figures(struct machine *m, const struct queue *q, int64_t now_ms,
                   struct op_queue_info *info);
+/* Where read_peek will look. A list of retries is left out. */
+void read_peek_ranges(const struct queue *q, const struct op_peek *op,
+                      struct place_ranges *out);
 
 #endif

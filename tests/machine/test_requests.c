@@ -111,6 +111,16 @@ int64_t raftlog_clock_ms(const struct raftlog *r)
     return 1;
 }
 
+bool raftlog_read_waits(struct raftlog *r, enum op_code op, struct slice fields,
+                        struct raftlog_read_wait *wait)
+{
+    (void)r;
+    (void)op;
+    (void)fields;
+    (void)wait;
+    return false;
+}
+
 bool raftlog_may_read(const struct raftlog *r, int64_t since_ms)
 {
     (void)r;

@@ -348,7 +348,7 @@ static void route(struct dispatch *d, struct dispatch_session *s,
         usage_ask(&s->usage, request, raftlog_now_ms(d->log));
     }
     if (op_is_read(request->op)) {
-        read_answer(d, s, request, start_ns);
+        read_answer(d, s, request, fields, start_ns);
         return;
     }
     rc = rewrite_for_log(d, s, request, &fields, &error);

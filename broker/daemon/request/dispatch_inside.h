@@ -78,6 +78,7 @@ struct dispatch {
     int64_t archived_ms; /* An archive has reported that it is complete up to this time. */
     struct request *in_doubt; /* reads until a majority has confirmed this leader, in order */
     struct request **in_doubt_end;
+    struct request *cold_reads; /* reads that wait for the disk; they count as in doubt */
     struct request *moving; /* refusals that wait for the next leader; handover.c */
     struct request *seeking; /* questions who it is; handover.c */
     struct lease_watches watches;
@@ -184,7 +185,7 @@ void log_read(struct dispatch *d, struct dispatch_session *s, const struct op_re
 
 /* At once, or when this node is sure that it leads. */
 void read_answer(struct dispatch *d, struct dispatch_session *s,
-                 const struct op_request *request, uint64_t start_ns);
+                 const struct op_request *request, struct slice fields, uint64_t start_ns);
 /* Answer this one (a receive: with nothing) when this node is sure that it leads. */
 void read_hold(struct request *r);
 /* No session is open any more. */

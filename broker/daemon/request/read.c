@@ -44,6 +44,7 @@ static void read_state(struct dispatch *d, struct dispatch_session *s,
 /* A read that waits, with its fields. */
 struct held_read {
     struct request request;
+    struct raftlog_read_wait wait;
     uint32_t fields_len;
     uint8_t fields[];
 };
@@ -59,9 +60,11 @@ void read_hold(struct request *r)
     d->in_doubt_end = &r->next_in_doubt;
 }
 
-/* Encoded anew: what else the client sent along need not be kept. */
+/* Encoded anew: what else the client sent along need not be kept. `wait` is NULL unless
+ * the read waits for the disk. */
 static void hold_read(struct dispatch *d, struct dispatch_session *s,
-                      const struct op_request *request, uint64_t start_ns)
+                      const struct op_request *request, const struct raftlog_read_wait *wait,
+                      uint64_t start_ns)
 {
     struct held_read *held = NULL;
     struct slice fields;
@@ -78,16 +81,28 @@ static void hold_read(struct dispatch *d, struct dispatch_session *s,
     memcpy(held->fields, fields.data, fields.len);
     request_begin(d, s, &held->request, request->id, request->op, start_ns);
     s->in_doubt++;
-    read_hold(&held->request);
+    if (wait == NULL) {
+        read_hold(&held->request);
+        return;
+    }
+    held->wait = *wait;
+    held->request.in_doubt = true;
+    held->request.next_in_doubt = d->cold_reads;
+    d->cold_reads = &held->request;
 }
 
 void read_answer(struct dispatch *d, struct dispatch_session *s,
-                 const struct op_request *request, uint64_t start_ns)
+                 const struct op_request *request, struct slice fields, uint64_t start_ns)
 {
     struct op_reply reply = reply_begin(d, request->id, request->op);
+    struct raftlog_read_wait wait = {0};
 
+    if (raftlog_read_waits(d->log, request->op, fields, &wait)) {
+        hold_read(d, s, request, &wait, start_ns);
+        return;
+    }
     if (!s->stale_reads && !raftlog_surely_leads(d->log)) {
-        hold_read(d, s, request, start_ns);
+        hold_read(d, s, request, NULL, start_ns);
         return;
     }
     read_state(d, s, request, &reply);
@@ -134,6 +149,30 @@ static void answer_held(struct dispatch *d, struct request *r)
     request_answer(r, &reply);
 }
 
+/* A read whose records are in memory goes on like a new one. */
+static void release_cold_reads(struct dispatch *d)
+{
+    for (struct request **at = &d->cold_reads; *at != NULL;) {
+        struct request *r = *at;
+        struct held_read *held = (struct held_read *)(void *)r;
+        const bool wanted = !d->stopping && r->session != NULL;
+
+        if (wanted && raftlog_read_waits(d->log, r->op, slice_of(held->fields, held->fields_len),
+                                         &held->wait)) {
+            at = &r->next_in_doubt;
+            continue;
+        }
+        *at = r->next_in_doubt;
+        if (wanted && !dispatch_is_for_leader(d, r->session, r->op)) {
+            r->in_doubt = false;
+            r->session->in_doubt--;
+            answer_held(d, r);
+        } else {
+            read_hold(r);
+        }
+    }
+}
+
 bool dispatch_go_on(struct dispatch *d)
 {
     /* The loop also turns when the log could not be opened. */
@@ -141,6 +180,7 @@ bool dispatch_go_on(struct dispatch *d)
                     machine_count_dead_letters(raftlog_machine(d->log), LIMIT_FIRE);
 
     handover_go_on(d);
+    release_cold_reads(d);
     if (d->watches.to_check != NULL && dispatch_leads(d)) {
         lease_watches_check(&d->watches, raftlog_machine(d->log));
     }
@@ -161,6 +201,8 @@ bool dispatch_go_on(struct dispatch *d)
 
 void read_forget(struct dispatch *d)
 {
+    *d->in_doubt_end = d->cold_reads;
+    d->cold_reads = NULL;
     while (d->in_doubt != NULL) {
         struct request *r = take_held(d);
 

@@ -129,6 +129,22 @@ int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
     return HF_OK;
 }
 
+void failed_ranges(struct machine *m, struct queue *q, struct slice cursor,
+                   struct place_ranges *out)
+{
+    struct failed_walk w = {
+        .m = m, .q = q, .dead_letter_queue = dead_letter_queue(m, q)};
+
+    begin_phase(&w, 0);
+    if (cursor.len > 0 && !resume(&w, cursor)) {
+        return;
+    }
+    for (; w.phase < PHASES; begin_phase(&w, (uint8_t)(w.phase + 1))) {
+        place_ranges_add(out, holder_of(&w), place_tree(phases[w.phase].state),
+                         slice_of(w.key, w.key_len));
+    }
+}
+
 /* Keys end with the id, so this gives the smallest greater key. */
 void failed_walk_pass(struct failed_walk *w)
 {

@@ -53,6 +53,10 @@ void failed_walk_pass(struct failed_walk *w);
 bool failed_walk_cursor(const struct failed_walk *w, struct arena *arena,
                         struct slice *out);
 
+/* Where a walk from this cursor will look. */
+void failed_ranges(struct machine *m, struct queue *q, struct slice cursor,
+                   struct place_ranges *out);
+
 /* One dead letter of q, with the cursor on it. */
 bool failed_find(struct machine *m, struct queue *q, struct message_id id,
                  struct failed *out);

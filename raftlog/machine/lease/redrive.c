@@ -809,6 +809,37 @@ uint32_t redrive_fire(struct machine *m, uint32_t budget)
 
 /* ---- looking ---- */
 
+bool redrive_next_step(struct machine *m, int64_t now_ms, struct redrive_step *step)
+{
+    struct redrive r = {.number = step->number};
+    const struct queue *q = NULL;
+    uint8_t key[READY_KEY_BYTES];
+
+    while (q == NULL || r.state != REDRIVE_RUNNING || r.due_ms > now_ms) {
+        if (m->redrive_due_ms > now_ms || !redrive_next(m, r.number, &r)) {
+            return false;
+        }
+        q = queue_find_number(&m->queues, r.source);
+    }
+    *step = (struct redrive_step){r.number, r.target, LIMIT_FIRE, r.filter_len != 0, {0}};
+    if (is_paced(&r) && !step->filtered) {
+        step->messages = 1 + r.rate / (MESSAGE / CREDIT_MS);
+    }
+    if (r.stage == STAGE_RULES || r.stage == STAGE_SCHEDULED) {
+        place_ranges_add(&step->ranges, q, TREE_DUE,
+                         due_key(key, q->number, LANE_SCHEDULED, r.position_ms, r.id));
+        begin_stage(&r, STAGE_READY);
+    }
+    if (r.stage == STAGE_READY) {
+        place_ranges_add(&step->ranges, q, TREE_READY,
+                         ready_key(key, q->number, (uint32_t)r.line, r.position_ms, r.id));
+        begin_stage(&r, STAGE_GROUPED);
+    }
+    place_ranges_add(&step->ranges, q, TREE_DUE,
+                     due_key(key, q->number, LANE_CHORE, r.position_ms, r.id));
+    return true;
+}
+
 void machine_redrive_list(struct machine *m, const struct op_redrive_list *op,
                           struct arena *arena, struct op_reply *reply)
 {

@@ -39,6 +39,7 @@
 #define HF_RAFTLOG_REDRIVE_H
 
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/place.h"
 
 /* A task with a rate takes a step at most so often. */
 #define REDRIVE_STEP_MS 100
@@ -49,6 +50,18 @@ void redrive_load(struct machine *m);
 /* Let every task that is due take a step: look at no more than `budget` messages in
  * all. Returns what was spent. */
 uint32_t redrive_fire(struct machine *m, uint32_t budget);
+
+/* What a task will look at in its next step. */
+struct redrive_step {
+    uint64_t number;
+    uint32_t target; /* 0 = each origin */
+    uint32_t messages; /* at most */
+    bool filtered;
+    struct place_ranges ranges;
+};
+
+/* Of the first task after step->number that is due. False: there is none. */
+bool redrive_next_step(struct machine *m, int64_t now_ms, struct redrive_step *step);
 
 /* I16, by a scan. HF_E_CORRUPT with what is wrong in `why`. */
 int redrive_verify(struct machine *m, char *why, size_t size);

@@ -18,23 +18,24 @@ struct examination {
     struct demand demands[DEMANDS_MAX];
 };
 
-static uint32_t hash_of(struct slice name)
+/* `op` is 0 for the commands of a consumer, which all read the front of the queue. */
+static uint32_t hash_of(struct slice name, uint32_t op)
 {
-    return crc32c(0, name.data, name.len) | 1U << 31; /* an unused place has 0 */
+    return crc32c(op, name.data, name.len) | 1U << 31; /* an unused place has 0 */
 }
 
-static bool is_cached(const struct preload_plan *p, struct slice name)
+static bool is_cached(const struct preload_plan *p, struct slice name, uint32_t op)
 {
-    const uint32_t hash = hash_of(name);
+    const uint32_t hash = hash_of(name, op);
     const struct cached_queue *c = &p->cached[hash % PLAN_CACHED_QUEUES];
 
     return !p->reads_disk && c->name_hash == hash &&
            requests_is_recent(&p->requests, c->epoch);
 }
 
-static void note_examined(struct examination *x, const struct queue *q)
+static void note_examined(struct examination *x, const struct queue *q, uint32_t op)
 {
-    const uint32_t hash = hash_of(slice_of(q->name, q->name_len));
+    const uint32_t hash = hash_of(slice_of(q->name, q->name_len), op);
 
     if (x->reads.ticket == 0) {
         x->plan->cached[hash % PLAN_CACHED_QUEUES] =
@@ -72,23 +73,24 @@ static void examine_demands(struct examination *x)
         } else {
             (void)reads_of_receives(&x->reads, d, 1);
         }
-        note_examined(x, d->queue);
+        note_examined(x, d->queue, 0);
     }
     x->demand_count = 0;
 }
 
 /* The receives of an entry take one after the other, so their demands add up. */
-static struct demand *demand_of(struct examination *x, const struct queue *q)
+static struct demand *demand_of(struct examination *x, const struct queue *q,
+                                struct slice filter)
 {
     for (uint32_t i = 0; i < x->demand_count; i++) {
-        if (x->demands[i].queue == q) {
+        if (x->demands[i].queue == q && slice_equal(x->demands[i].filter, filter)) {
             return &x->demands[i];
         }
     }
     if (x->demand_count == DEMANDS_MAX) {
         examine_demands(x);
     }
-    x->demands[x->demand_count] = (struct demand){.queue = q};
+    x->demands[x->demand_count] = (struct demand){.queue = q, .filter = filter};
     return &x->demands[x->demand_count++];
 }
 
@@ -106,11 +108,14 @@ static void examine_receive(struct examination *x, const struct op_receive *op)
         if (q == NULL || q->ready == 0) {
             continue;
         }
-        d = demand_of(x, q);
+        d = demand_of(x, q, op->filter);
+        d->whole_groups |= op->whole;
         d->messages += left;
         d->receives++;
         d->longest_run = run > d->longest_run ? run : d->longest_run;
-        left -= q->ready < left ? (uint32_t)q->ready : left;
+        if (op->filter.len == 0) {
+            left -= q->ready < left ? (uint32_t)q->ready : left;
+        }
     }
 }
 
@@ -118,10 +123,39 @@ static void examine_settle(struct examination *x, struct slice queue,
                            const struct op_settle_entry *entries, uint32_t count)
 {
     const struct queue *q =
-        is_cached(x->plan, queue) ? NULL : queue_find(&x->reads.m->queues, queue);
+        is_cached(x->plan, queue, 0) ? NULL : queue_find(&x->reads.m->queues, queue);
 
     for (uint32_t i = 0; q != NULL && i < count; i++) {
         reads_of_settle(&x->reads, q, entries[i].receipt);
+    }
+}
+
+/* Where the requests that reads_of_request knows have the name of their queue or topic. */
+static const size_t names[UINT8_MAX + 1] = {
+    [OP_MODIFY] = offsetof(struct op_request, modify.queue),
+    [OP_TOPIC_MODIFY] = offsetof(struct op_request, topic_modify.topic),
+    [OP_QUEUE_PURGE] = offsetof(struct op_request, queue_purge.queue),
+    [OP_REPLAY] = offsetof(struct op_request, replay.queue),
+    [OP_KICK] = offsetof(struct op_request, kick.queue),
+    [OP_FAILED_RETRY] = offsetof(struct op_request, failed_retry.queue),
+    [OP_FAILED_DELETE] = offsetof(struct op_request, failed_delete.queue),
+    [OP_FAILED_LIST] = offsetof(struct op_request, failed_list.queue),
+    [OP_PEEK] = offsetof(struct op_request, peek.queue),
+    [OP_GET] = offsetof(struct op_request, get.queue),
+};
+
+static void examine_other(struct examination *x, const struct op_request *r)
+{
+    const struct slice name =
+        *(const struct slice *)(const void *)((const char *)r + names[r->op]);
+    struct queue_table *queues = &x->reads.m->queues;
+    struct queue *q = r->op == OP_TOPIC_MODIFY
+                          ? queue_find_holding(queues, name, QUEUE_TIMERS)
+                          : queue_find(queues, name);
+
+    if (q != NULL && !is_cached(x->plan, name, r->op)) {
+        reads_of_request(&x->reads, q, r);
+        note_examined(x, q, r->op);
     }
 }
 
@@ -131,7 +165,7 @@ static void examine_request(struct examination *x, const struct command *c)
     struct op_request request;
     struct slice queue;
 
-    if ((command_peek_queue(c, &queue) && is_cached(x->plan, queue)) ||
+    if ((command_peek_queue(c, &queue) && is_cached(x->plan, queue, 0)) ||
         op_decode_logged(c->body, (enum op_code)c->type, x->reads.m->level, &x->arena,
                          &request, &ignored) != HF_OK) {
         return;
@@ -141,11 +175,21 @@ static void examine_request(struct examination *x, const struct command *c)
     } else if (c->type == OP_SETTLE && request.settle.kind != SETTLE_EXTEND) {
         examine_settle(x, request.settle.queue, request.settle.entries,
                        request.settle.count);
+    } else if (names[c->type] != 0) {
+        examine_other(x, &request);
     }
     for (uint32_t i = 0; c->type == OP_TX && i < request.tx.count; i++) {
         const struct op_tx_item *item = &request.tx.items[i];
 
         examine_settle(x, item->queue, item->settle, item->settle != NULL);
+        if (item->cancel != NULL) {
+            const struct op_modify cancel = {.queue = item->queue,
+                                             .kind = MODIFY_CANCEL,
+                                             .id = item->cancel->id,
+                                             .key = item->cancel->key};
+
+            examine_other(x, &(struct op_request){.op = OP_MODIFY, .modify = cancel});
+        }
     }
 }
 
@@ -164,11 +208,14 @@ static void examine_fire(struct examination *x, const struct command *c)
     for (uint32_t i = 0; i < count && limit > 0; i++) {
         const struct queue *q = queue_find_number(&x->reads.m->queues, queues[i]);
 
-        if (q != NULL && !is_cached(x->plan, slice_of(q->name, q->name_len))) {
+        if (queues[i] == 0) {
+            reads_of_redrives(&x->reads, limit);
+        } else if (q != NULL &&
+                   !is_cached(x->plan, slice_of(q->name, q->name_len), 0)) {
             const uint32_t met = reads_of_fire(&x->reads, q, limit);
 
             limit -= met < limit ? met : limit;
-            note_examined(x, q);
+            note_examined(x, q, 0);
         }
     }
 }
@@ -177,7 +224,8 @@ static void examine(struct examination *x, const struct command *c)
 {
     if (c->type == COMMAND_FIRE) {
         examine_fire(x, c);
-    } else if (c->type == OP_RECEIVE || c->type == OP_SETTLE || c->type == OP_TX) {
+    } else if (c->type == OP_RECEIVE || c->type == OP_SETTLE || c->type == OP_TX ||
+               names[c->type] != 0) {
         examine_request(x, c);
     } else {
         return;

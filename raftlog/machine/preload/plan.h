@@ -1,6 +1,6 @@
 /* plan.h: decide which records to preload for commands that are about to be applied.
  *
- * It covers receives, settles, transactions and FIRE. Examining a command costs time, and most
+ * A read is examined as a command of its type. Examining a command costs time, and most
  * nodes have everything in memory. So while the state has not been read from disk, a queue that
  * needed nothing is not examined again for a second or two, and a small state is never examined.
  *

@@ -1,4 +1,4 @@
-/* reads.h: find the records that a receive, an ack or a timer is about to read, and request them.
+/* reads.h: find the records that a command or a read is about to read, and request them.
  *
  * These functions only read the store, and only through ranges that have been loaded. Where they
  * meet one that has not, they request it and leave out what depends on it. So the caller waits for
@@ -22,6 +22,8 @@ struct reads {
 /* What the receives of one log entry take from a queue, at most. */
 struct demand {
     const struct queue *queue;
+    struct slice filter;
+    bool whole_groups;
     uint32_t messages;
     uint32_t receives;
     uint32_t longest_run; /* Of one group. */
@@ -34,5 +36,8 @@ uint32_t reads_of_receives(struct reads *r, const struct demand *demand,
 void reads_of_settle(struct reads *r, const struct queue *q, struct slice receipt);
 /* Returns about how much of the limit the queue will use. */
 uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit);
+void reads_of_redrives(struct reads *r, uint32_t limit);
+/* Any other request that changes or shows stored messages of q. */
+void reads_of_request(struct reads *r, struct queue *q, const struct op_request *op);
 
 #endif

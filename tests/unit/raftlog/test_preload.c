@@ -2,6 +2,7 @@
  *
  * Each case fills a state, drops its file from the page cache and counts major page faults. Those
  * of the preloads themselves do not count, because a node runs them on other threads. */
+#include "proto/pack.h"
 #include "raftlog/machine/preload/plan.h"
 #include "raftlog/store/page_tree.h"
 #include "tests/lib/rig.h"
@@ -24,6 +25,7 @@ struct shape {
     unsigned groups;
     bool published;
     bool delayed;
+    bool labelled; /* With the tag "a" or "b", the key "all" and a key of its own. */
 };
 
 static struct preload_plan plan;
@@ -118,7 +120,16 @@ static void send_one(struct rig *r, const struct shape *s, unsigned n)
         .body = slice_of(body, s->body_bytes),
         .delay = {.set = s->delayed, .value = s->delayed ? 1000 + n * 7919 % 5000 : 0}};
     struct op_request request = {.op = s->published ? OP_PUBLISH : OP_SEND};
+    struct op_buffer keys = {0};
 
+    if (s->labelled) {
+        (void)snprintf(group, sizeof group, "%u", n * 7919 % 10007);
+        pack_array(&keys, 2);
+        pack_text(&keys, slice_text("all"));
+        pack_text(&keys, slice_text(group));
+        entry.keys = slice_of(keys.data, keys.len);
+        entry.tag = slice_text(n % 4 == 0 ? "a" : "b");
+    }
     if (s->groups > 0) {
         (void)snprintf(group, sizeof group, "g%u", n % s->groups);
         entry.group = slice_text(group);
@@ -131,6 +142,7 @@ static void send_one(struct rig *r, const struct shape *s, unsigned n)
             .queue = slice_text(name_of(n % s->queues)), .entries = &entry, .count = 1};
     }
     assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
+    op_buffer_done(&keys);
     rig_fresh(r);
 }
 
@@ -156,13 +168,13 @@ static void fill(struct rig *r, const struct shape *s, unsigned messages)
     make_cold(r);
 }
 
-static unsigned receive_and_ack(struct rig *r, const char *queue)
+static unsigned settle_all(struct rig *r, const char *queue,
+                           const struct op_receive_reply *got, enum settle_kind kind)
 {
-    const struct op_receive_reply *got = rig_receive(r, queue, BATCH);
     struct op_settle_entry entries[BATCH] = {0};
     struct op_request ack = {.op = OP_SETTLE,
                              .settle = {.queue = slice_text(queue),
-                                        .kind = SETTLE_ACK,
+                                        .kind = kind,
                                         .entries = entries,
                                         .count = got->count}};
 
@@ -172,6 +184,11 @@ static unsigned receive_and_ack(struct rig *r, const char *queue)
     assert_true(got->count == 0 || rig_apply(r, &ack)->error.status == HF_OK);
     rig_fresh(r);
     return ack.settle.count;
+}
+
+static unsigned receive_and_ack(struct rig *r, const char *queue)
+{
+    return settle_all(r, queue, rig_receive(r, queue, BATCH), SETTLE_ACK);
 }
 
 /* Returns the faults of the drain. */
@@ -314,6 +331,230 @@ static void a_purge_is_swept_without_faults(void **state)
     assert_in_range(faults() - before, 0, 30);
 }
 
+/* ---- bulk operations: at most one fault for 100 messages ---- */
+
+#define BULK 4000U
+#define Q0   slice_text("q0")
+
+static long faults_before;
+
+/* A cold queue q0, beside an empty q1. Its messages have been settled, unless `settled` is 0. */
+static struct rig *bulk(void **state, struct shape s, enum settle_kind settled)
+{
+    struct rig *r = *state;
+
+    s.queues = 1;
+    s.body_bytes = 1000;
+    s.labelled = true;
+    fill(r, &s, BULK);
+    assert_int_equal(rig_create(r, "q1"), HF_OK);
+    if (settled != 0) {
+        assert_int_equal(rig_set_text(r, "q0", "dead_letter", "q1"), HF_OK);
+        assert_int_equal(rig_set(r, "q0", "retain_acked", 3600000), HF_OK);
+        while (settle_all(r, "q0", rig_receive(r, "q0", BATCH), settled) > 0) {
+        }
+        make_cold(r);
+    }
+    r->before_apply = preload;
+    faults_before = faults();
+    return r;
+}
+
+static void expect_few_faults(uint64_t done, uint64_t messages)
+{
+    print_message("%ld faults\n", faults() - faults_before);
+    assert_in_range(faults() - faults_before, 0, messages / 100);
+    assert_int_equal(done, messages);
+}
+
+static const struct op_reply *run(struct rig *r, const struct op_request *request)
+{
+    static struct op_reply reply;
+    struct op_buffer fields = {0};
+
+    if (!op_is_read(request->op)) {
+        return rig_apply(r, request);
+    }
+    assert_int_equal(op_encode_fields(request, &fields), HF_OK);
+    for (unsigned round = 0; round < PLAN_ROUNDS_MAX; round++) {
+        const struct command read = {.type = (uint8_t)request->op,
+                                     .body = slice_of(fields.data, fields.len)};
+        struct preload *p;
+
+        if (preload_plan_command(&plan, r->machine, &read, 0) == 0) {
+            break;
+        }
+        p = requests_take(&plan.requests);
+        run_uncounted(p);
+        preload_free(p);
+        plan.requests.loaded = plan.requests.taken;
+    }
+    op_buffer_done(&fields);
+    reply = (struct op_reply){0};
+    machine_read(r->machine, request, r->now_ms, &r->arena, &reply);
+    return &reply;
+}
+
+/* Repeat a request until it has covered all messages. `cursor` is its member. */
+static void expect_quiet_pages(struct rig *r, const struct op_request *q,
+                               struct slice *cursor)
+{
+    uint64_t done = 0;
+
+    for (unsigned page = 0; page < 100 && done < BULK; page++) {
+        const struct op_reply *a = run(r, q);
+
+        assert_int_equal(a->error.status, HF_OK);
+        if (q->op == OP_GET || q->op == OP_PEEK) {
+            done += a->receive.count;
+            *cursor = a->receive.cursor;
+        } else if (q->op == OP_MODIFY) {
+            done += a->modify.count;
+            *cursor = a->modify.cursor;
+        } else if (q->op == OP_FAILED_LIST) {
+            done += a->failed_list.count;
+            *cursor = a->failed_list.cursor;
+        } else if (q->op == OP_FAILED_RETRY || q->op == OP_FAILED_DELETE) {
+            done += a->failed.count;
+            *cursor = a->failed.cursor;
+        } else {
+            done += a->count.count;
+            *cursor = a->count.cursor;
+        }
+    }
+    expect_few_faults(done, BULK);
+}
+
+static void expect_quiet_redrive(struct rig *r, struct op_redrive_start op,
+                                 const char *to)
+{
+    (void)rig_apply(r,
+                    &(struct op_request){.op = OP_REDRIVE_START, .redrive_start = op});
+    (void)rig_fire_due(r);
+    expect_few_faults(rig_stats(r, to)->ready + rig_stats(r, to)->scheduled, BULK);
+}
+
+static void expect_quiet_filter(struct rig *r)
+{
+    const struct op_request q = {
+        .op = OP_RECEIVE,
+        .receive = {
+            .queues = (struct slice[]){Q0}, .queue_count = 1, .max = BATCH, .filter = slice_text("b")}};
+    unsigned done = 0;
+
+    for (unsigned got = 1; got > 0; done += got) {
+        got = settle_all(r, "q0", &rig_apply(r, &q)->receive, SETTLE_ACK);
+    }
+    expect_few_faults(done, BULK - BULK / 4);
+}
+
+static void a_redrive_of_dead_letters_is_preloaded(void **state)
+{
+    expect_quiet_redrive(bulk(state, (struct shape){0}, SETTLE_REJECT),
+                         (struct op_redrive_start){.queue = slice_text("q1")}, "q0");
+}
+
+static void a_redrive_of_groups_is_preloaded(void **state)
+{
+    expect_quiet_redrive(
+        bulk(state, (struct shape){.groups = 300}, 0),
+        (struct op_redrive_start){.queue = Q0, .target = slice_text("q1")}, "q1");
+}
+
+static void a_move_of_scheduled_messages_is_preloaded(void **state)
+{
+    expect_quiet_redrive(bulk(state, (struct shape){.delayed = true}, 0),
+                         (struct op_redrive_start){
+                             .queue = Q0, .target = slice_text("q1"), .whole = true},
+                         "q1");
+}
+
+static void a_filtered_receive_is_preloaded(void **state)
+{
+    expect_quiet_filter(bulk(state, (struct shape){0}, 0));
+}
+
+static void a_filtered_receive_of_groups_is_preloaded(void **state)
+{
+    expect_quiet_filter(bulk(state, (struct shape){.groups = 300}, 0));
+}
+
+static void a_lookup_by_key_is_preloaded(void **state)
+{
+    struct op_request q = {
+        .op = OP_GET, .get = {.queue = Q0, .key = slice_text("all"), .limit = 100}};
+
+    expect_quiet_pages(bulk(state, (struct shape){0}, 0), &q, &q.get.cursor);
+}
+
+static void a_peek_is_preloaded(void **state)
+{
+    struct op_request q = {.op = OP_PEEK,
+                           .peek = {.queue = Q0, .state = MESSAGE_READY, .limit = 100}};
+
+    expect_quiet_pages(bulk(state, (struct shape){0}, 0), &q, &q.peek.cursor);
+}
+
+static void a_cancel_by_key_is_preloaded(void **state)
+{
+    struct op_request q = {
+        .op = OP_MODIFY,
+        .modify = {.queue = Q0, .kind = MODIFY_CANCEL, .key = slice_text("all")}};
+
+    expect_quiet_pages(bulk(state, (struct shape){.delayed = true}, 0), &q,
+                       &q.modify.cursor);
+}
+
+static void a_partial_purge_is_preloaded(void **state)
+{
+    struct op_request q = {.op = OP_QUEUE_PURGE,
+                           .queue_purge = {.queue = Q0, .states = 1U << MESSAGE_READY}};
+
+    expect_quiet_pages(bulk(state, (struct shape){0}, 0), &q, &q.queue_purge.cursor);
+}
+
+static void a_replay_is_preloaded(void **state)
+{
+    struct op_request q = {.op = OP_REPLAY, .replay = {.queue = Q0}};
+
+    expect_quiet_pages(bulk(state, (struct shape){0}, SETTLE_ACK), &q,
+                       &q.replay.cursor);
+}
+
+static void a_list_of_dead_letters_is_preloaded(void **state)
+{
+    struct op_request q = {.op = OP_FAILED_LIST,
+                           .failed_list = {.queue = Q0, .limit = 100}};
+
+    expect_quiet_pages(bulk(state, (struct shape){0}, SETTLE_REJECT), &q,
+                       &q.failed_list.cursor);
+}
+
+static void a_retry_of_dead_letters_is_preloaded(void **state)
+{
+    struct op_request q = {.op = OP_FAILED_RETRY, .failed_retry = {.queue = Q0}};
+
+    expect_quiet_pages(bulk(state, (struct shape){0}, SETTLE_REJECT), &q,
+                       &q.failed_retry.cursor);
+}
+
+static void a_deletion_of_parked_messages_is_preloaded(void **state)
+{
+    struct op_request q = {.op = OP_FAILED_DELETE, .failed_delete = {.queue = Q0}};
+
+    expect_quiet_pages(bulk(state, (struct shape){0}, SETTLE_PARK), &q,
+                       &q.failed_delete.cursor);
+}
+
+static void the_expiry_of_acked_messages_is_preloaded(void **state)
+{
+    struct rig *r = bulk(state, (struct shape){0}, SETTLE_ACK);
+
+    r->now_ms += 3600001;
+    (void)rig_fire_due(r);
+    expect_few_faults(BULK - rig_stats(r, "q0")->acked, BULK);
+}
+
 static void a_cached_queue_is_examined_only_now_and_then(void **state)
 {
     const struct shape s = {.queues = 1, .body_bytes = 20000};
@@ -420,6 +661,20 @@ int main(void)
         T(a_follower_reads_only_what_an_ack_needs),
         T(scheduled_messages_fall_due_and_drain_without_faults),
         T(a_purge_is_swept_without_faults),
+        T(a_redrive_of_dead_letters_is_preloaded),
+        T(a_redrive_of_groups_is_preloaded),
+        T(a_move_of_scheduled_messages_is_preloaded),
+        T(a_filtered_receive_is_preloaded),
+        T(a_filtered_receive_of_groups_is_preloaded),
+        T(a_lookup_by_key_is_preloaded),
+        T(a_peek_is_preloaded),
+        T(a_cancel_by_key_is_preloaded),
+        T(a_partial_purge_is_preloaded),
+        T(a_replay_is_preloaded),
+        T(a_list_of_dead_letters_is_preloaded),
+        T(a_retry_of_dead_letters_is_preloaded),
+        T(a_deletion_of_parked_messages_is_preloaded),
+        T(the_expiry_of_acked_messages_is_preloaded),
         T(a_cached_queue_is_examined_only_now_and_then),
         T(statistics_read_no_index_after_sends_and_receives),
         T(a_walk_reads_in_large_pieces_and_leaves_the_cache_as_it_was),
