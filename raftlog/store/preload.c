@@ -14,6 +14,8 @@
 #define VALUE_PAGES_MAX  16384U
 /* An index leaf that is half full holds at least this many records. */
 #define RECORDS_PER_LEAF 24U
+/* After a record, the store may try so many following ones before it searches again. */
+#define CURSOR_STEPS 2U
 
 struct preload {
     pthread_mutex_t lock; /* The worker holds it while it uses the store. */
@@ -117,6 +119,17 @@ static void add_values(struct reader *r, const struct preload_range *range,
     }
 }
 
+static void add_next_leaf(struct reader *r, struct slice key, struct leaf_cursor c)
+{
+    struct leaf_record record;
+
+    if (!leaf_record(c.tree, c.leaf, leaf_find(c.tree, c.leaf, key) + CURSOR_STEPS,
+                     &record) &&
+        leaf_next(&c)) {
+        page_set_add(&r->pages, &r->file, c.leaf, 1);
+    }
+}
+
 static bool open_table(struct reader *r, unsigned table)
 {
     if (!r->is_open[table] && filed_page_tree(r->view, table, &r->trees[table])) {
@@ -138,6 +151,9 @@ static void collect_table(struct reader *r, unsigned table,
     }
     if (range->depth == PRELOAD_KEYS && range->records > 1 && leaf_neighbour(&c) != 0) {
         page_set_add(&r->pages, &r->file, leaf_neighbour(&c), 1);
+    }
+    if (values && range->records == 1) {
+        add_next_leaf(r, range->from, c);
     }
     do {
         if (values) {

@@ -171,7 +171,8 @@ add_cluster_test(terminal ${CMAKE_SOURCE_DIR}/tests/cluster/terminal.py)
 # `holdfast apply` and `holdfast export`.
 add_cluster_test(pages ${CMAKE_SOURCE_DIR}/tests/install/pages.sh)
 add_cluster_test(bench_shapes ${CMAKE_SOURCE_DIR}/tests/cluster/bench_shapes.py)
-add_cluster_test(cold_backlog ${CMAKE_SOURCE_DIR}/tests/cluster/cold_backlog.py)
+add_cluster_test(cold_backlog "${CMAKE_SOURCE_DIR}/tests/cluster/cold_backlog.py;ColdBacklog")
+add_cluster_test(cold_backlog_bulk "${CMAKE_SOURCE_DIR}/tests/cluster/cold_backlog.py;Operations" slow)
 add_cluster_test(held ${CMAKE_SOURCE_DIR}/tests/cluster/held.py)
 add_cluster_test(definitions ${CMAKE_SOURCE_DIR}/tests/cluster/definitions.py)
 # The archive, and what can be restored and recovered from it.

@@ -4,6 +4,7 @@
 usage: HOLDFAST_BUILD=build tests/cluster/cold_backlog.py [TEST...]
 """
 
+import contextlib
 import json
 import os
 import re
@@ -15,7 +16,7 @@ from pathlib import Path
 
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("lib", "bench")]
 from peer.memory import MIB, empty_page_cache, major_faults, read_bytes
-from support import PATIENCE, enter_temporary_folder, local_cluster, start_cluster
+from support import PATIENCE, enter_temporary_folder, local_cluster, start_cluster, until
 
 MESSAGES = 6000
 STATE_MIB = MESSAGES * 3 * 4096 // MIB
@@ -92,6 +93,43 @@ class ColdBacklog(unittest.TestCase):
             responses = [pipeline(connection, receive(1))[0] for _ in range(5)]  # now a few are read ahead
             responses += pipeline(connection, receive(100), receive(1))
         self.assertEqual(list(map(int, re.findall(rb"<<(\d{3})>>", b"".join(responses)))), list(range(106)))
+
+
+class Operations(unittest.TestCase):
+    """On the loop of each node, at most one major fault for 100 messages."""
+
+    COUNT = 4000
+
+    def run_tool(self, line, **options):
+        return subprocess.run(holdfast(line), text=True, check=True, capture_output=True, **options).stdout
+
+    @contextlib.contextmanager
+    def cold(self, what, messages):
+        pids = restart_cold()
+        before = [major_faults(pid, main_thread_only=True) for pid in pids]
+        yield
+        until(lambda: len(set(re.findall(r'"applied":(\d+)', self.run_tool("cluster status --json")))) == 1, "applying")
+        faults = [major_faults(pid, main_thread_only=True) - old for pid, old in zip(pids, before, strict=True)]
+        print(f"{what} of {messages} messages: {faults} faults")
+        with self.subTest(what):
+            self.assertLessEqual(max(faults), messages // 100)
+
+    def test_lookup_redrive_filter_and_cancel(self):
+        for queue in ("old", "new"):
+            self.run_tool(f"queue create {queue}")
+        for label in "ab":
+            self.run_tool(f"send old --lines --tag {label} --key {label}", input=("x" * 10000 + "\n") * self.COUNT)
+        with self.cold("a lookup", self.COUNT):
+            self.assertEqual(self.run_tool("schedule get old --key b --json").count("x" * 10000), self.COUNT)
+        with self.cold("a redrive", 2 * self.COUNT):
+            self.run_tool("redrive start old --to new")
+            until(lambda: '"done"' in self.run_tool("redrive list --json"), "the redrive")
+        with self.cold("a filtered receive", self.COUNT):
+            for _ in range(self.COUNT // 100):
+                self.assertEqual(self.run_tool("receive new --tag b --max 100 --ack --json").count("x" * 10000), 100)
+        with self.cold("a cancel", self.COUNT):
+            self.run_tool("schedule cancel new --key a --include-ready")
+        self.run_tool("queue delete new")  # which must be empty
 
 
 if __name__ == "__main__":

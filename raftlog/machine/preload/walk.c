@@ -199,34 +199,51 @@ static void load_keys(struct walk *w, uint64_t id)
     }
 }
 
+/* When a message leaves its group, the next one is filed under its tag. */
+static void load_successor(struct walk *w, struct slice after)
+{
+    struct slice key;
+    struct slice value;
+    struct slot slot;
+
+    if (w->tree != TREE_READY &&
+        store_seek_within(w->reads->m->store, TREE_READY, after, &key, &value) &&
+        slot_decode(value, &slot) == HF_OK && (slot.flags & SLOT_TAGGED) != 0) {
+        (void)load_payload(w, bytes_get_u64(key.data + key.len - 8), &slot,
+                           PRELOAD_HEADS);
+    }
+}
+
 /* The entries under the keys, the group and the tag of a message. */
 static void load_filed(struct walk *w, uint64_t id, const struct slot *slot)
 {
     const uint32_t queue = w->queue->number;
+    const bool grouped = (slot->flags & SLOT_GROUPED) != 0;
     uint8_t name[LIMIT_GROUP];
     uint8_t tag[LIMIT_TAG];
     uint8_t key[TAGS_KEY_MAX];
     struct slice field;
     struct group g;
 
-    if ((slot->flags & SLOT_KEYED) != 0 && w->kind != WALK_SHOW &&
-        w->kind != WALK_RECEIVE) {
+    if ((slot->flags & SLOT_KEYED) != 0 && w->kind != WALK_SHOW) {
         load_keys(w, id);
     }
-    if ((slot->flags & SLOT_GROUPED) == 0) {
-        if ((slot->flags & SLOT_TAGGED) != 0 && w->kind != WALK_SHOW &&
-            has_field(w, id, FIELD_TAG, tag, sizeof tag, &field)) {
-            (void)load_key(
-                w, TREE_TAGGED,
-                tags_key(key, queue, field, slot->priority, slot->position_ms, id));
-        }
-    } else if (w->kind >= WALK_REMOVE &&
-               has_field(w, id, FIELD_GROUP, name, sizeof name, &field) &&
-               load_group(w, field, &g)) {
-        (void)load_key(w, TREE_READY,
-                       grouped_key(key, queue, g.number, slot->position_ms, id));
+    if ((slot->flags & SLOT_TAGGED) != 0 && w->kind != WALK_SHOW &&
+        has_field(w, id, FIELD_TAG, tag, sizeof tag, &field)) {
+        (void)load_key(w, TREE_TAGGED,
+                       tags_key(key, grouped ? queue | GROUPED_BIT : queue, field,
+                                slot->priority, slot->position_ms, id));
+    }
+    if (grouped && w->kind != WALK_RECEIVE &&
+        has_field(w, id, FIELD_GROUP, name, sizeof name, &field) &&
+        load_group(w, field, &g)) {
         (void)load_key(w, TREE_HEAD,
                        ready_key(key, queue, g.head_priority, g.head_at, g.head_id));
+        if (load_key(w, TREE_READY,
+                     grouped_key(key, queue, g.number, slot->position_ms, id))) {
+            load_successor(
+                w, grouped_key(key, queue, g.number, slot->position_ms, id + 1));
+        }
     }
 }
 
@@ -400,6 +417,7 @@ void walk_index(struct walk *w, enum store_tree tree, struct slice from,
         index.until = due_key(until, w->queue->number, (enum lane)from.data[4],
                               w->reads->now_ms + DUE_AHEAD_MS, 0);
     }
+    w->tree = tree;
     if (!goes_on(w)) {
         return;
     }

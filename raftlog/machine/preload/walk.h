@@ -29,6 +29,7 @@ struct walk {
         target; /* WALK_MOVE: the queue; 0 = probably the one that a message was sent to. */
     bool filtered; /* WALK_MOVE: the command reads every message, to select some. */
     struct optional_ms until; /* It ends at a key with a later time. */
+    enum store_tree tree;     /* Of walk_index, which needs its cursor. */
     uint64_t messages;        /* Passed so far. */
     uint64_t bytes;
     bool requested; /* It has requested something. */

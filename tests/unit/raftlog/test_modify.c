@@ -499,10 +499,7 @@ static void a_repeated_cancel_gets_its_first_result_from_level_6_on(void **state
     cancel.attempt = slice_text("0123456789abcdef");
     (void)rig_create(r, "q");
     rig_level(r, 5);
-    (void)send_keyed(r, "k", NULL, 3600000);
-    assert_int_equal(modify(r, cancel)->error.status, HF_OK);
-    assert_int_equal(modify(r, cancel)->error.status, HF_E_MESSAGE_NOT_FOUND);
-    assert_int_equal(modify(r, cancel)->error.attempt_window_ms, 0);
+    assert_int_equal(modify(r, cancel)->error.status, HF_E_UNSUPPORTED);
     rig_level(r, 6);
     rig_checkpoint(r);
     rig_reopen(r);

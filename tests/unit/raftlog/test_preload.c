@@ -362,7 +362,7 @@ static struct rig *bulk(void **state, struct shape s, enum settle_kind settled)
 
 static void expect_few_faults(uint64_t done, uint64_t messages)
 {
-    print_message("%ld faults\n", faults() - faults_before);
+
     assert_in_range(faults() - faults_before, 0, messages / 100);
     assert_int_equal(done, messages);
 }
@@ -404,7 +404,9 @@ static void expect_quiet_pages(struct rig *r, const struct op_request *q,
     for (unsigned page = 0; page < 100 && done < BULK; page++) {
         const struct op_reply *a = run(r, q);
 
-        assert_int_equal(a->error.status, HF_OK);
+        if (a->error.status != HF_OK) {
+            fail_msg("%.*s", (int)a->error.message.len, a->error.message.data);
+        }
         if (q->op == OP_GET || q->op == OP_PEEK) {
             done += a->receive.count;
             *cursor = a->receive.cursor;
@@ -436,10 +438,11 @@ static void expect_quiet_redrive(struct rig *r, struct op_redrive_start op,
 
 static void expect_quiet_filter(struct rig *r)
 {
-    const struct op_request q = {
-        .op = OP_RECEIVE,
-        .receive = {
-            .queues = (struct slice[]){Q0}, .queue_count = 1, .max = BATCH, .filter = slice_text("b")}};
+    const struct op_request q = {.op = OP_RECEIVE,
+                                 .receive = {.queues = (struct slice[]){Q0},
+                                             .queue_count = 1,
+                                             .max = BATCH,
+                                             .filter = slice_text("b")}};
     unsigned done = 0;
 
     for (unsigned got = 1; got > 0; done += got) {
@@ -515,7 +518,7 @@ static void a_partial_purge_is_preloaded(void **state)
 
 static void a_replay_is_preloaded(void **state)
 {
-    struct op_request q = {.op = OP_REPLAY, .replay = {.queue = Q0}};
+    struct op_request q = {.op = OP_REPLAY, .replay = {.queue = Q0, .from.set = true}};
 
     expect_quiet_pages(bulk(state, (struct shape){0}, SETTLE_ACK), &q,
                        &q.replay.cursor);
@@ -532,7 +535,8 @@ static void a_list_of_dead_letters_is_preloaded(void **state)
 
 static void a_retry_of_dead_letters_is_preloaded(void **state)
 {
-    struct op_request q = {.op = OP_FAILED_RETRY, .failed_retry = {.queue = Q0}};
+    struct op_request q = {.op = OP_FAILED_RETRY,
+                           .failed_retry = {.queue = Q0, .all = true}};
 
     expect_quiet_pages(bulk(state, (struct shape){0}, SETTLE_REJECT), &q,
                        &q.failed_retry.cursor);
@@ -540,7 +544,8 @@ static void a_retry_of_dead_letters_is_preloaded(void **state)
 
 static void a_deletion_of_parked_messages_is_preloaded(void **state)
 {
-    struct op_request q = {.op = OP_FAILED_DELETE, .failed_delete = {.queue = Q0}};
+    struct op_request q = {.op = OP_FAILED_DELETE,
+                           .failed_delete = {.queue = Q0, .all = true}};
 
     expect_quiet_pages(bulk(state, (struct shape){0}, SETTLE_PARK), &q,
                        &q.failed_delete.cursor);
