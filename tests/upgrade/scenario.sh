@@ -415,6 +415,13 @@ if [ "$level" -ge 2 ]; then
         await well
         for i in 0001 2000 4000; do hf send scattered "in a run" --delay $((4320000 + 10#$i))m --key $i; done
     fi
+    if [ "$level" -ge 6 ]; then
+        # The results of cancels, in a queue and in a topic.
+        hf send scattered cancelled --delay 300d --key cancelled
+        hf schedule cancel scattered --key cancelled
+        hf publish later cancelled --delay 300d --route-when-due --key cancelled
+        hf schedule cancel later --topic --key cancelled
+    fi
     end 4 -TERM
 fi
 
