@@ -34,3 +34,12 @@ uint32_t admission_enter(struct admission *a, int64_t now_ms)
     }
     return ++a->open;
 }
+
+void admission_measure(struct admission *a, uint32_t open, int64_t took_ms,
+                       bool confirmed)
+{
+    if (confirmed || took_ms > a->response_ms) {
+        a->response_ms = MAX(took_ms, 1);
+        a->response_open = open;
+    }
+}

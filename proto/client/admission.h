@@ -4,6 +4,7 @@
 #ifndef HF_PROTO_CLIENT_ADMISSION_H
 #define HF_PROTO_CLIENT_ADMISSION_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct admission {
@@ -21,5 +22,8 @@ int64_t admission_check(struct admission *a, int64_t now_ms, int64_t began_ms,
                         int64_t deadline_ms);
 /* A send is written. Returns the new `open`. */
 uint32_t admission_enter(struct admission *a, int64_t now_ms);
+/* A send that was written at this `open` was confirmed, or has timed out. */
+void admission_measure(struct admission *a, uint32_t open, int64_t took_ms,
+                       bool confirmed);
 
 #endif

@@ -295,10 +295,7 @@ static int on_answer(struct hf_client *c, struct client_call *call, unsigned nod
     client_note_stamp(c, node, reply, call->written_ms);
     if (client_is_send(call) && reply->error.status == HF_OK) {
         /* The time in which the program did not poll is not the cluster's. */
-        const int64_t took_ms = now_ms - c->late_ms - call->written_ms;
-
-        c->admission.response_ms = took_ms > 1 ? took_ms : 1;
-        c->admission.response_open = call->open_sends;
+        admission_measure(&c->admission, call->open_sends, now_ms - c->late_ms - call->written_ms, true);
     }
     client_judge_repeat(call, reply);
     if (reply->error.status != HF_OK) {

@@ -372,6 +372,9 @@ void client_end_late(struct hf_client *c, struct client_call *call)
 {
     struct hf_error error;
 
+    if (call->link >= 0 && client_is_send(call)) {
+        admission_measure(&c->admission, call->open_sends, call->deadline_ms - call->written_ms, false);
+    }
     if (((call->doubt && !call->unstored) || call->link >= 0) && !call->read &&
         !PLANTED(client_timeout_is_certain)) {
         (void)client_error(

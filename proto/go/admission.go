@@ -62,7 +62,7 @@ func (a *admission) enter(now time.Time) int {
 func (a *admission) leave(open int, sentAt time.Time, confirmed bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.open--; confirmed {
+	if a.open--; confirmed || time.Since(sentAt) > a.response {
 		a.response, a.responseOpen = time.Since(sentAt), open
 	}
 }

@@ -24,9 +24,18 @@ target_include_directories(client_driver PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(client_driver PRIVATE holdfast_static PkgConfig::JANSSON Threads::Threads)
 add_dependencies(client_driver holdfastd)
 
+add_library(clients_slow_sync MODULE slow_sync.c)
+
 file(GLOB drivers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/drivers drivers/*)
 foreach(driver ${drivers})
     add_cluster_test(clients_${driver} "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver}")
+    set(cases overload)
+    if(driver STREQUAL c)
+        list(APPEND cases overload_of_the_gateway)
+    endif()
+    add_cluster_test(overload_${driver} "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver};${cases}" slow)
+    set_tests_properties(overload_${driver} PROPERTIES
+                         REQUIRED_FILES "${CMAKE_BINARY_DIR}/client_driver;${CMAKE_BINARY_DIR}/libclients_slow_sync.so")
     if(NOT driver STREQUAL c)
         add_cluster_test(clients_${driver}_long "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver}" slow HOLDFAST_LONG=1)
     endif()

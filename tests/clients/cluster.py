@@ -28,6 +28,7 @@ class Cluster:
         self.direct = {node: (HOST, next(ports)) for node in self.nodes}
         self.peers = {node: f"{HOST}:{next(ports)}" for node in self.nodes}
         self.addresses = {node: proxy.listen(self.network, node, self.direct[node]) for node in self.nodes}
+        self.environment = dict(os.environ)
         self.processes, self.frozen = {}, set()
         folder.mkdir()
 
@@ -37,7 +38,7 @@ class Cluster:
         command += ["--peer-listen", self.peers[node], "--http-listen", "off"]
         command += ["--peers", ",".join(f"{other}@{address}" for other, address in self.peers.items())]
         with open(self.folder / f"n{node}.log", "a") as log:
-            self.processes[node] = subprocess.Popen(command + self.flags, stderr=log, stdin=subprocess.DEVNULL)
+            self.processes[node] = subprocess.Popen(command + self.flags, stderr=log, stdin=subprocess.DEVNULL, env=self.environment)
 
     def kill(self, node):
         process = self.processes.pop(node)

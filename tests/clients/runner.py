@@ -56,7 +56,7 @@ def main():
     if unknown := set(chosen) - set(CASES):
         sys.exit(f"no such case: {' '.join(unknown)}")
     lacks = LACKS[driver] | ({"c", "js"} - {driver})  # what only that library offers or promises
-    names = chosen or [name for name, (_, needs) in CASES.items() if not needs & lacks]
+    names = chosen or [name for name, (_, needs) in CASES.items() if not needs & (lacks | {"by name"})]
     if not (chosen or driver == "c" or os.environ.get("HOLDFAST_LONG")):
         names = [name for name in names if name not in HEAVY]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))

@@ -117,10 +117,10 @@ def gateway(t):
 
     def send(body):
         url = f"http://{HOST}:{port}/v1/queues/{t.queue}/messages"
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         opener.open(urllib.request.Request(url, body.encode(), {"Content-Type": "text/plain"}), timeout=PATIENCE)
 
     port = next(ports)
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     command = [BUILD / "holdfast-gateway", "--cluster", ",".join(t.cluster.addresses.values())]
     command += ["--http-listen", f"{HOST}:{port}", "--grpc-listen", "off", "--beanstalk-listen", "off"]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as process:
@@ -153,7 +153,7 @@ def cancel_with_lost_reply(t, client, meanwhile=lambda: None, op="MODIFY", **fie
     lost = t.network.once(lambda p: p.is_reply(op), lose)
     fields |= {"kind": CANCEL, "queue" if op == "MODIFY" else "topic": t.queue}
     line = client.next(client.start("operation", op=op.lower(), fields=fields))
-    assert lost.is_set()
+    until(lost.is_set, "the lost reply")
     return line.get("error", {}).get("status")
 
 

@@ -55,13 +55,14 @@ class Admission {
 
   /**
    * @param {Call} call
-   * @param {number} [confirmedAt]
+   * @param {number} now
+   * @param {boolean} confirmed
    */
-  leave(call, confirmedAt) {
+  leave(call, now, confirmed) {
     const written = this.#open.get(call);
     this.#open.delete(call);
-    if (written && confirmedAt !== undefined) {
-      this.#response = confirmedAt - written.at;
+    if (written && (confirmed || now - written.at > this.#response)) {
+      this.#response = now - written.at;
       this.#responseOpen = written.open;
     }
   }

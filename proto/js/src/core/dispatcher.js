@@ -167,7 +167,7 @@ class Dispatcher {
    * @param {Outcome} outcome
    */
   #answered(call, link, outcome) {
-    link.sends.leave(call, outcome instanceof HoldfastError ? undefined : this.now());
+    link.sends.leave(call, this.now(), !(outcome instanceof HoldfastError));
     if (outcome instanceof HoldfastError) {
       this.#failed(call, link, outcome);
     } else if (call.onMore && outcome.fields.more) {
@@ -242,7 +242,7 @@ class Dispatcher {
   #giveUp(call, error) {
     const { link } = call;
     link?.forget(call.requestId);
-    link?.sends.leave(call);
+    link?.sends.leave(call, this.now(), false);
     if (call.onMore) {
       link?.fail(error); // or the node might go on with a subscription that nobody reads
     }

@@ -42,5 +42,5 @@ class Admission:
         self._open[call] = now, len(self._open) + 1
 
     def leave(self, call: Call, now: float, confirmed: bool) -> None:
-        if (written := self._open.pop(call, None)) and confirmed:
+        if (written := self._open.pop(call, None)) and (confirmed or now - written[0] > self._response):
             self._response, self._response_open = now - written[0], written[1]

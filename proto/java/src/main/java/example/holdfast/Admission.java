@@ -50,7 +50,7 @@ final class Admission {
 
     synchronized void leave(int openThen, long sentAt, boolean confirmed) {
         open--;
-        if (confirmed) {
+        if (confirmed || Time.now() - sentAt > response) {
             response = Math.max(Time.now() - sentAt, 1);
             responseOpen = openThen;
         }
