@@ -38,7 +38,9 @@ class Cluster:
         command += ["--peer-listen", self.peers[node], "--http-listen", "off"]
         command += ["--peers", ",".join(f"{other}@{address}" for other, address in self.peers.items())]
         with open(self.folder / f"n{node}.log", "a") as log:
-            self.processes[node] = subprocess.Popen(command + self.flags, stderr=log, stdin=subprocess.DEVNULL, env=self.environment)
+            self.processes[node] = subprocess.Popen(
+                command + self.flags, stderr=log, stdin=subprocess.DEVNULL, env=self.environment
+            )
 
     def kill(self, node):
         process = self.processes.pop(node)
