@@ -61,7 +61,7 @@ broker/archive:     proto rules broker/base
 broker/daemon/archive: proto rules interface broker/base broker/archive broker/definitions
 broker/daemon:      proto embed proto/client rules interface broker/base broker/daemon/leader broker/daemon/request broker/archive broker/daemon/archive
 broker/tool:        proto embed proto/client rules page_cache broker/base broker/message broker/json broker/definitions broker/archive
-broker/tool/archive: proto embed proto/client rules broker/base broker/archive broker/tool
+broker/tool/archive: proto embed proto/client rules broker/base broker/definitions broker/archive broker/tool
 broker/tool/bench:  proto embed proto/client broker/base broker/tool
 broker/tool/drill:  proto embed proto/client broker/base broker/tool
 broker/gateway/codec: proto broker/message
@@ -90,7 +90,7 @@ done <<<"$(tr -s ' ' <<<"$rooms")"
 room_of()
 {
     case "$1" in
-        raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h) room=interface ;;
+        raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h|raftlog/machine/removable.h) room=interface ;;
         raftlog/machine/explain.h) room=interface ;;
         broker/daemon/inspect/*) room=broker/daemon/request ;;
         proto/client/embed.h) room=embed ;;

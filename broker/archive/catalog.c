@@ -1,7 +1,6 @@
 /* catalog.c: see catalog.h. */
 #include "broker/archive/catalog.h"
 
-#include "broker/base/format_time.h"
 #include "proto/status.h"
 #include "raftlog/rules/backup_label.h"
 
@@ -16,7 +15,6 @@
 #include <unistd.h>
 
 #define LOAD_TRIES 3 /* The archiver renames and removes files meanwhile. */
-#define ID_DIGITS  16u
 #define USE_A_COPY "replace it with a good copy"
 
 /* ---- one file ---- */
@@ -182,13 +180,6 @@ static void drop_superseded(struct archive_catalog *c)
     c->log_count = kept;
 }
 
-static uint64_t id_of_name(const char *name)
-{
-    return strlen(name) == ID_DIGITS && strspn(name, "0123456789abcdef") == ID_DIGITS
-               ? strtoull(name, NULL, 16)
-               : 0;
-}
-
 static void forget_files(struct archive_catalog *c)
 {
     const char *slash = strrchr(c->path, '/');
@@ -203,7 +194,7 @@ static void forget_files(struct archive_catalog *c)
     c->open_fd = -1;
     c->bytes = 0;
     c->misnamed[0] = '\0';
-    c->cluster_id = id_of_name(slash != NULL ? slash + 1 : c->path);
+    c->cluster_id = archive_folder_id(slash != NULL ? slash + 1 : c->path);
 }
 
 static int load_once(struct archive_catalog *c, struct archive_error *error)
@@ -284,14 +275,7 @@ void archive_catalog_done(struct archive_catalog *c)
     c->folder_fd = -1;
 }
 
-/* ---- the folders of an archive ---- */
-
-static int is_cluster_folder(const struct dirent *e)
-{
-    return id_of_name(e->d_name) != 0;
-}
-
-static int64_t newest_ms(const struct archive_catalog *c)
+int64_t archive_newest_ms(const struct archive_catalog *c)
 {
     int64_t ms = c->base_count > 0 ? c->bases[c->base_count - 1].time_ms : 0;
 
@@ -299,74 +283,6 @@ static int64_t newest_ms(const struct archive_catalog *c)
         ms = c->logs[i].time_ms > ms ? c->logs[i].time_ms : ms;
     }
     return ms;
-}
-
-/* Leaves the newest in `c`, and a line for each in `list`. */
-static int load_newest(struct archive_catalog *c, struct dirent **names, int count,
-                       char *list, size_t size, struct archive_error *error)
-{
-    char dir[PATH_MAX];
-    int64_t best_ms = -1;
-    int rc = HF_OK;
-
-    memcpy(dir, c->path, sizeof dir);
-    for (int i = 0; i < count && rc == HF_OK; i++) {
-        char path[PATH_MAX + NAME_MAX + 2];
-        char when[FORMAT_TIME];
-        struct archive_catalog other;
-        size_t len = strlen(list);
-
-        (void)snprintf(path, sizeof path, "%s/%s", dir, names[i]->d_name);
-        rc = archive_catalog_load(&other, path, error);
-        format_time(newest_ms(&other), when);
-        (void)snprintf(list + len, size - len, "\n  %.300s  cluster %s, up to %s", path,
-                       other.origin.name, when);
-        if (rc == HF_OK && newest_ms(&other) > best_ms) {
-            best_ms = newest_ms(&other);
-            archive_catalog_done(c);
-            *c = other;
-        } else {
-            archive_catalog_done(&other);
-        }
-    }
-    return rc;
-}
-
-int archive_catalog_find(struct archive_catalog *c, const char *dir, bool newest,
-                         struct archive_error *error)
-{
-    char list[PATH_MAX] = "";
-    struct dirent **names;
-    int count;
-    int rc = archive_catalog_load(c, dir, error);
-
-    if (rc != HF_OK || c->base_count + c->log_count > 0) {
-        return rc;
-    }
-    count = scandirat(c->folder_fd, ".", &names, is_cluster_folder, by_bytes);
-    if (count < 0) {
-        return archive_fail_io(error, "read", dir, NULL);
-    }
-    rc = load_newest(c, names, count, list, sizeof list, error);
-    for (int i = 0; i < count; i++) {
-        free(names[i]);
-    }
-    free(names);
-    if (count == 0) {
-        return archive_fail(
-            error, HF_E_NOT_FOUND,
-            "%s holds no archive: check the path, and that 'holdfast archive run' has "
-            "reached the cluster",
-            dir);
-    }
-    if (rc == HF_OK && count > 1 && !newest) {
-        return archive_fail(
-            error, HF_E_CONFLICT,
-            "%s holds the archives of several clusters, as it does after a restore: "
-            "name one of these folders instead:%s",
-            dir, list);
-    }
-    return rc;
 }
 
 /* ---- faults ---- */

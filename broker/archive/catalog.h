@@ -55,10 +55,8 @@ void archive_catalog_done(struct archive_catalog *c);
 /* Keep retention from removing files until archive_catalog_done. It loads the catalog again. */
 int archive_catalog_hold(struct archive_catalog *c, struct archive_error *error);
 
-/* `dir` is an archive, or the folder of one cluster in it. Of several clusters, `newest` takes the one
- * that was written last; without it, that is an error which lists them. Loads the catalog. */
-int archive_catalog_find(struct archive_catalog *c, const char *dir, bool newest,
-                         struct archive_error *error);
+/* The time of its latest base or mark. */
+int64_t archive_newest_ms(const struct archive_catalog *c);
 
 /* HF_OK if the file has no fault. Otherwise the error names it. */
 int archive_check_file(const struct archive_catalog *c, const struct archive_file *f,

@@ -76,6 +76,24 @@ enum archive_kind archive_name_read(const char *name, uint64_t *first, uint64_t 
                : ARCHIVE_FILE_MISNAMED;
 }
 
+void archive_folder_name(uint64_t cluster_id, uint64_t tag,
+                         char name[ARCHIVE_NAME_BYTES])
+{
+    (void)snprintf(name, ARCHIVE_NAME_BYTES, "%016" PRIx64 "-%08" PRIx64, cluster_id,
+                   tag);
+    name[16] = tag != 0 ? '-' : '\0';
+}
+
+uint64_t archive_folder_id(const char *name)
+{
+    char proper[ARCHIVE_NAME_BYTES];
+    char *end;
+    uint64_t id = strtoull(name, &end, 16);
+
+    archive_folder_name(id, *end == '-' ? strtoull(end + 1, NULL, 16) : 0, proper);
+    return strcmp(name, proper) == 0 ? id : 0;
+}
+
 bool archive_read_at(int fd, void *data, size_t len, uint64_t offset)
 {
     for (size_t at = 0; at < len;) {
@@ -164,7 +182,7 @@ bool archive_note_read(int folder_fd, const char *name, uint64_t *numbers, size_
         const char *before = at;
 
         numbers[i] = strtoull(before, &at, 10);
-        ok = at != before && numbers[i] <= INT64_MAX;
+        ok = (at != before || (i > 0 && *at == '\n')) && numbers[i] <= INT64_MAX;
     }
     if (!ok) {
         memset(numbers, 0, count * sizeof *numbers);

@@ -2,8 +2,9 @@
  * it. It is not a stored format.
  *
  * A plan is a sequence of items: u32 kind, u32 length, bytes. The first is PLAN_SUMMARY. The kind of
- * every other is an operation, and its bytes are the fields of the request: at most one QUEUE_CREATE,
- * then SENDs of one message each, then RECUR_SETs. The same archive always gives the same order. */
+ * every other is an operation, and its bytes are the fields of the request: what creates the queue or
+ * topic, then SENDs of one message each, then the rest. A cluster remembers an undo by the number of
+ * SENDs that it has stored, so every copy of the archive and every release must give the same order. */
 #ifndef HF_BROKER_ARCHIVE_PLAN_H
 #define HF_BROKER_ARCHIVE_PLAN_H
 
@@ -11,9 +12,10 @@
 
 #include <stdio.h>
 
-/* A JSON object: queue, into, messages, scheduled, parked, rules, unfinished, and optionally
- * definitions or definitions_problem. Its number changes with the form of a plan. */
-#define PLAN_SUMMARY 1001u
+/* A JSON object: see write_summary in extract.c, and surroundings.c. Its number changes with the form of
+ * a plan. */
+#define PLAN_SUMMARY    1002u
+#define PLAN_KIND_QUEUE 1 /* The `kind` of a delete or purge of a queue. */
 
 /* These return false with errno set. */
 bool plan_write(FILE *out, uint32_t kind, struct slice bytes);

@@ -37,6 +37,43 @@ static int resume(struct archive_writer *w, const struct archive_catalog *c,
                : fail(w, error);
 }
 
+struct archive_anchor archive_anchor_of(uint64_t index, struct slice entry)
+{
+    struct archive_anchor anchor = {.index = index};
+
+    memcpy(anchor.head, entry.data,
+           entry.len < sizeof anchor.head ? entry.len : sizeof anchor.head);
+    return anchor;
+}
+
+static int note_anchor(void *writer, const struct archive_record *record)
+{
+    struct archive_writer *w = writer;
+
+    if (record->type == ARCHIVE_ENTRY && record->payload.len > 0) {
+        w->anchor = archive_anchor_of(record->index, record->payload);
+    }
+    return HF_OK;
+}
+
+static void find_anchor(struct archive_writer *w, const struct archive_catalog *c,
+                        struct archive_error *error)
+{
+    for (size_t i = c->log_count;
+         i-- > 0 && w->anchor.index == 0 && c->logs[i].first >= w->chain_first;) {
+        struct archive_file f = c->logs[i];
+
+        f.bytes =
+            f.kind == ARCHIVE_FILE_OPEN ? w->bytes : f.bytes; /* It was truncated. */
+        if (archive_read_log(c, &f,
+                             &(struct archive_reading){.visit = note_anchor, .ctx = w},
+                             error) != HF_OK) {
+            w->anchor.index = 0;
+            return;
+        }
+    }
+}
+
 int archive_writer_open(struct archive_writer *w, const struct archive_catalog *c,
                         struct archive_error *error)
 {
@@ -68,12 +105,17 @@ int archive_writer_open(struct archive_writer *w, const struct archive_catalog *
         w->complete_ms = f->time_ms > w->complete_ms ? f->time_ms : w->complete_ms;
     }
     if (last->kind == ARCHIVE_FILE_OPEN) {
-        return resume(w, c, last, error);
+        rc = resume(w, c, last, error);
+    } else {
+        w->previous = w->end = last->end;
+        /* Only a gap closes a file without entries, and two files must not begin with the same index. */
+        rc = archive_writer_begin(w, w->end.index + 1 + (last->end.index < last->first),
+                                  error);
     }
-    w->previous = w->end = last->end;
-    /* Only a gap closes a file without entries, and two files must not begin with the same index. */
-    return archive_writer_begin(w, w->end.index + 1 + (last->end.index < last->first),
-                                error);
+    if (rc == HF_OK) {
+        find_anchor(w, c, error);
+    }
+    return rc;
 }
 
 void archive_writer_done(struct archive_writer *w)
@@ -96,6 +138,7 @@ static void append(struct archive_writer *w, struct archive_record record)
     w->bytes += ARCHIVE_RECORD_BYTES + (uint64_t)record.payload.len;
     w->end.sum = record.sum;
     w->unsynced = true;
+    (void)note_anchor(w, &record);
 }
 
 void archive_writer_add(struct archive_writer *w, uint64_t term, struct slice entry)
@@ -197,6 +240,7 @@ int archive_writer_begin(struct archive_writer *w, uint64_t first,
     }
     if (first != w->end.index + 1 || w->chain_first == 0) {
         w->chain_first = first;
+        w->anchor.index = 0;
         w->complete_ms = 0;
         w->end = (struct archive_position){.index = first - 1};
     }

@@ -8,6 +8,15 @@
 
 #include "broker/archive/catalog.h"
 
+/* The last entry with content. An entry begins with its time, a checksum of all its bytes and a random
+ * number. So a log with the same beginning at this index has the same history up to here. */
+struct archive_anchor {
+    uint64_t index; /* 0: there is none since the last gap. */
+    uint8_t head[40];
+};
+
+struct archive_anchor archive_anchor_of(uint64_t index, struct slice entry);
+
 struct archive_writer {
     char path[PATH_MAX];
     int folder_fd;
@@ -19,6 +28,7 @@ struct archive_writer {
     struct archive_position end;      /* Index 0: nothing was ever written. */
     uint64_t bytes;                   /* Of the open file, with `pending`. */
     uint64_t chain_first;             /* The first entry since the last gap. */
+    struct archive_anchor anchor;
     int64_t complete_ms;
     bool unsynced; /* Records were added since the last mark. */
     struct op_buffer pending;

@@ -351,6 +351,11 @@ static bool read_offset(const char **at, int64_t *ms)
 
     (void)skip_char(at, " ");
     sign = **at == '-' ? -1 : 1;
+    if (strncmp(*at, "UTC", 3) == 0) {
+        *at += 3;
+        *ms = 0;
+        return true;
+    }
     if (skip_char(at, "Zz")) {
         *ms = 0;
         return true;

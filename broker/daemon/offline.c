@@ -2,11 +2,12 @@
  * from the command line. A restore from an archive is that of a base, with the log applied. */
 #include "broker/daemon/offline.h"
 
+#include "broker/archive/folders.h"
 #include "broker/archive/old_cluster.h"
 #include "broker/base/log.h"
 #include "broker/base/progress.h"
 #include "broker/daemon/archive/consequences.h"
-#include "broker/daemon/archive/replay.h"
+#include "broker/daemon/archive/events.h"
 #include "proto/status.h"
 #include "raftlog/raftlog.h"
 
@@ -150,6 +151,10 @@ static int prepare(void *ctx, struct machine *m, char *why, size_t size)
         progress_start(&r->line, stderr, "replay", PROGRESS_ENTRIES);
         rc = replay_prepare(&r->replay, m, why, size);
         rc = rc == HF_OK ? describe_replayed(r, m) : rc;
+        if (rc == HF_OK && r->replay.target.has_time) {
+            progress_clear(&r->line);
+            events_warn_of_last(&r->replay, m);
+        }
     }
     return rc == HF_OK ? consequences_find(&r->consequences, m, r->replay.catalog, why, size) : rc;
 }
@@ -172,7 +177,8 @@ static int restore_archive(struct restoration *r)
 {
     char file[PATH_MAX + ARCHIVE_NAME_BYTES];
     struct archive_catalog catalog;
-    int rc = archive_catalog_find(&catalog, r->config->restore, false, &r->error);
+    const struct archive_choice choice = {.target = &r->replay.target, .one_cluster = true, .tell = true};
+    int rc = archive_folders_choose(&catalog, r->config->restore, choice, &r->error);
 
     r->replay.catalog = &catalog;
     rc = rc == HF_OK ? archive_catalog_hold(&catalog, &r->error) : rc;

@@ -5,7 +5,7 @@
  * data directory is. */
 #include "broker/archive/old_cluster.h"
 
-#include "broker/archive/catalog.h"
+#include "broker/archive/folders.h"
 #include "broker/tool/tool_backup.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
@@ -147,7 +147,7 @@ static void find_former(const char *source, struct former *f)
     if (fd >= 0 && archive_read_at(fd, header, sizeof header, 0) && backup_label_read(header, &label)) {
         f->cluster_id = label.cluster_id;
     } else {
-        if (archive_catalog_find(&catalog, source, false, &ignored) == HF_OK) {
+        if (archive_folders_choose(&catalog, source, (struct archive_choice){.one_cluster = true}, &ignored) == HF_OK) {
             *f = (struct former){catalog.cluster_id, true, catalog.origin};
         }
         archive_catalog_done(&catalog);

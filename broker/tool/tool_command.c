@@ -173,16 +173,18 @@ static const struct tool_flag archive_verify_flags[] = {
 
 static const struct tool_flag archive_events_flags[] = {
     {"since", "DURATION", false, "how far to look back (default: 1d)"},
-    {"queue", "QUEUE", false, "only the events of this queue"},
+    {"queue", "QUEUE", false, "only the events of this queue or topic"},
+    {"all", NULL, false, "also list cancels by key"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag archive_recover_flags[] = {
     {"entry", "N", false, "the delete or purge to undo, as 'archive events' lists it"},
-    {"queue", "QUEUE", false, "which queue, if the entry affects several"},
+    {"until", "TIME", false, "instead of --entry: recover all that a queue held at this time"},
+    {"queue", "QUEUE", false, "which queue, with --until or if the entry affects several"},
     {"into", "QUEUE", false, "send the messages to this queue instead"},
     {"dry-run", NULL, false, "only count what would be recovered"},
-    {"again", NULL, false, "ignore an earlier run, and send everything once more"},
+    {"again", NULL, false, "send everything once more if an earlier run has finished"},
     WORK_FLAG,
     {NULL, NULL, false, NULL},
 };
@@ -1010,26 +1012,28 @@ const struct tool_command tool_commands[] = {
      "Keeps backups (bases) and the log between them, so that any moment can be restored. It needs the "
      "permission backup, and runs until SIGTERM. The cluster never waits for it: if it is away for too "
      "long, the archive gets a gap.\n"
-     "The command of --on-close gets the path of the file in ARCHIVE_FILE, and its name within the archive "
-     "in ARCHIVE_NAME. It is repeated until it succeeds, and no file is removed before that.",
+     "The command of --on-close must copy the file ARCHIVE_FILE to the relative path ARCHIVE_NAME. It is "
+     "repeated until it succeeds, and no file is removed before that. At a stop, the archiver copies the "
+     "rest, or exits with 1.",
      archive_run_flags, tool_archive_run},
     {"archive status", "DIR", 1, 1, "show what an archive can restore",
      "The problems are a lag, a gap within the last day, a bad or missing file, a copy that is more than "
-     "ten minutes behind, and a failed verification. This command does not contact a cluster.",
+     "ten minutes behind, an overdue base, and a failed or overdue verification. "
+     "This command does not contact a cluster.",
      archive_status_flags, tool_archive_status},
     {"archive verify", "DIR", 1, 1, "check an archive by replaying it",
      "Checks every file, replays the log from the last base but one, and compares the result with the last "
      "base. Exits with 1 and names the file if one is damaged, truncated, missing or foreign. This command "
      "needs holdfastd, and does not contact a cluster.",
      archive_verify_flags, tool_archive_verify},
-    {"archive events", "DIR", 1, 1, "list the deletes and purges of queues in an archive",
+    {"archive events", "DIR", 1, 1, "list the deletes and purges in an archive",
      "Shows the entry, the time, the user or else the client, and the command. This command needs "
      "holdfastd, and does not contact a cluster.",
      archive_events_flags, tool_archive_events},
     {"archive recover", "DIR", 1, 1, "undo a delete or purge while the cluster runs",
      "Creates the queue if it is missing, and sends the messages that the command removed, with their due "
      "times. After a delete, the recurring rules return too, and subscriptions and a push target are printed "
-     "for 'holdfast apply'. If the command is interrupted, run it again: it continues without duplicates. It "
+     "for 'holdfast apply'. The cluster remembers the progress, so another run continues without duplicates. It "
      "needs holdfastd, and the permission manage on the queue.",
      archive_recover_flags, tool_archive_recover},
     {"drill", "[-- COMMAND ARG...]", 0, TOOL_WORDS_ANY, "test failover, and check the guarantees",

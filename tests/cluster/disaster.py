@@ -7,6 +7,7 @@ usage: HOLDFAST_BUILD=build [HOLDFAST_LONG=1] [SEED=N] tests/cluster/disaster.py
 import contextlib
 import json
 import os
+import pty
 import random
 import shutil
 import signal
@@ -17,7 +18,7 @@ import unittest
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from sites import Site, cluster_ms, crc32c, now_ms, outcome, restored, rfc3339, rows, run, tool
+from sites import Site, cluster_ms, copy_to, now_ms, outcome, restored, rfc3339, rows, run, tool
 from support import BUILD, PATIENCE, api, local_cluster, node_metrics, until
 
 LONG = "HOLDFAST_LONG" in os.environ
@@ -143,7 +144,7 @@ class Recover(Site):
         self.assertEqual(len(rows("archive events archive")), 1)
         self.assertIn("complete up to", tool("archive events archive").stderr)
         recover = f"archive recover archive --entry {last_entry('q')} --into small"
-        self.assertIn("stopped after 256 of 2500", tool(recover, code=1).stderr)
+        self.assertIn("stopped after 300 of 2500", tool(recover, code=1).stderr)
         tool("queue set small max_messages=0")
         self.assertEqual(rows(recover)[0]["messages"], 2500)
         self.assertEqual([int(m["body"]) for m in messages("small", "scheduled")], list(range(2500)))
@@ -165,41 +166,241 @@ class Recover(Site):
         (about,) = rows(f"archive recover archive --entry {last_entry('q')}")
         self.assertEqual((about["messages"], about["unfinished"]), (4500, False))
 
-    def test_an_interrupted_recovery_returns_each_message_once_and_none_early(self):
-        count = 100_000 if LONG else 10_000
-        self.start()
-        archiver = self.archiver()
-        archiver.catch_up()
-        for queue in "q", "other":
-            tool(f"queue create {queue}")
+    def test_killed_repeated_and_concurrent_runs_store_each_message_once_and_in_order(self):
+        count, draw = 100_000 if LONG else 6_000, random.Random(SEED)
+        archiver = self.begin("queue create q", "queue create other")
         send("other", range(10), "--delay 1h")
-        send("q", range(count), "--delay 1h")
-        before = {m["body"]: m["next_visible_at"] for m in messages("q", "scheduled")}
-        other = messages("other", "scheduled")
-        tool("queue delete q --force")
+        send("q", range(count // 2), "--group g")
+        send("q", range(count // 2), "--delay 1h")
+        ready, scheduled, other = messages("q", "ready"), messages("q", "scheduled"), messages("other", "scheduled")
+        tool("queue purge q")
         archiver.catch_up()
+        archiver.stop()
+        shutil.copytree("archive", "copy")
+        flags = f"--entry {last_entry('q')}"
 
-        recover = f"archive recover archive --entry {last_entry('q')}"
-        first = subprocess.Popen([BUILD / "holdfast", *recover.split()], stdout=subprocess.DEVNULL)
-        self.addCleanup(first.kill)
-        progress = until(lambda: next(Path("archive").glob("*/*.progress"), None), "the recovery begins")
-        while not (early := progress.read_bytes()):
-            self.assertIsNone(first.poll())
-        until(lambda: rows("queue show q")[0]["scheduled"] > 0, "messages return")
-        first.kill()
-        first.wait()
-        # With the progress of an earlier moment, the next run is sure to repeat batches that were stored.
-        progress.write_bytes(early)
-        self.assertEqual(rows(recover)[0]["may_repeat"], 0)
-        after = messages("q", "scheduled")
-        self.assertEqual((len(after), rows("queue show q")[0]["ready"]), (count, 0))
-        self.assertTrue({m["body"]: m["next_visible_at"] for m in after} == before)
+        def start() -> list[subprocess.Popen]:
+            lines = ([BUILD / "holdfast", "archive", "recover", name, *flags.split()] for name in ("archive", "copy"))
+            return [
+                self.enterContext(subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
+                for line in lines
+            ]
+
+        # The limit keeps a fast run from finishing before it is killed.
+        points = sorted(draw.sample(range(1, count), 60 if LONG else 6))
+        for point, limit in zip(points[::2], points[1::2], strict=True):
+            tool(f"queue set q max_messages={limit}")
+            runs = start()
+            until(lambda point=point: rows("queue show q")[0]["sent"] >= count + point, "messages return", interval=0)
+            for each in runs:
+                each.kill()
+                each.wait()
+        tool("queue set q max_messages=0")
+        runs = start()
+        self.assertIn(0, [each.wait(PATIENCE) for each in runs])
+        for each in runs:
+            self.assertTrue(each.returncode == 0 or b"already recovered" in each.stderr.read())
+        self.assertIn("already recovered", tool(f"archive recover copy {flags} --work .", code=1).stderr)
+        self.assertTrue(content(messages("q", "ready")) == content(ready), f"SEED={SEED}")
+        self.assertTrue(content(messages("q", "scheduled"), "next_visible_at") == content(scheduled, "next_visible_at"))
         self.assertEqual(messages("other", "scheduled"), other)
         self.assertEqual(list(Path("archive").glob("*/.holdfast-*")), [])
 
-        forgotten = early[4:28] + bytes(16) + early[44:]  # A session that the cluster does not know.
-        progress.write_bytes(crc32c(forgotten).to_bytes(4) + forgotten)
-        self.assertIn("up to 256 messages may be stored twice", tool(recover).stderr)
+    def begin(self, *lines: str):
+        self.start()
+        for line in lines:
+            tool(line)
+        self.running = self.archiver()
+        self.running.catch_up()
+        return self.running
+
+    def mistake(self, line: str) -> str:
+        """Returns the command that undoes it."""
+        tool(line)
+        self.running.catch_up()
+        event = rows("archive events archive --all")[-1]
+        self.assertEqual(event["command"], line.removesuffix(" --force"))
+        return f"archive recover archive --entry {event['entry']}"
+
+    def test_a_full_queue_keeps_the_order_and_again_continues_an_unfinished_run(self):
+        self.begin("queue create q max_bytes=1000")
+        group = ["a" * 600, "b"]
+        send("q", group, "--group g")
+        recover = self.mistake("queue purge q")
+        send("q", ["c" * 600])
+        self.assertIn("stopped after 0 of 2", tool(recover, code=1).stderr)
+        tool("queue set q max_bytes=0 max_messages=4")
+        tool(recover)
+        self.assertIn("stopped after 1 of 2", tool(recover + " --again", code=1).stderr)
+        tool("queue set q max_messages=0")
+        tool(recover + " --again")
+        self.assertEqual([m["body"] for m in messages("q", "ready") if m.get("group")], group * 2)
+
+    def test_another_cluster_is_named_and_does_not_use_up_the_undo(self):
+        self.begin("queue create q", "send q x")
+        recover = self.mistake("queue purge q")
+        self.running.stop()
+        local_cluster("term", "1")
+        os.rename("cluster/n1", "original")
+        local_cluster("start-node", "1")
+        keyboard, terminal = (self.enterContext(open(fd, "r+b", buffering=0)) for fd in pty.openpty())
+        keyboard.write(b"n\n")
+        self.assertEqual(subprocess.call([BUILD / "holdfast", *recover.split()], stdin=terminal, stderr=terminal), 1)
+        self.assertIn("go to another cluster", tool(recover).stderr)
+        self.destroy()
+        shutil.rmtree("cluster/n1")
+        os.rename("original", "cluster/n1")
+        local_cluster("start-node", "1")
+        self.assertEqual(tool(recover).stderr, "")
+        self.assertEqual(len(messages("q", "ready")), 1)
+
+    def test_an_undo_keeps_a_pause_and_says_what_it_could_not_bring_back(self):
+        self.begin("queue create dead", "queue create q dead_letter=dead rate=5 retain_acked=1h", "topic create t")
+        for line in "topic subscribe t q", "publish t a", "receive q --ack", "send q b", "recur set q k x --every 1h":
+            tool(line)
+        tool("queue pause q --reason repair")
+        (before,) = rows("queue show q")
+        recover = self.mistake("queue delete q --force")
+        tool("publish t --lines", input="1\n2\n3\n")
+        self.assertIn("recurring rules, because of --into: 1", tool(recover + " --into look").stdout)
+        self.assertEqual((rows("recur list look"), len(rows("receive look"))), ([], 1))
+        self.assertRegex(
+            tool(recover).stdout, r"had retained: 1\n.*published to t .* up to 3 so far\nThe queue is paused"
+        )
+        for key in "paused", "pause_reason", "ready":
+            self.assertEqual(rows("queue show q")[0][key], before[key])
+        for line in "queue delete q --force", "queue create q", "send q new":
+            tool(line)
+        said = tool(recover + " --again").stdout
+        self.assertIn("Not recovered: the pause", said)
+        Path("definitions.json").write_text(said.splitlines()[-1])
+        tool("apply definitions.json")
+        self.assertEqual(rows("queue show q")[0]["attributes"], before["attributes"])
+
+    def test_the_timers_of_a_topic_return_after_a_cancel_and_a_delete(self):
+        self.begin("queue create q priority_default=3", "topic create t", "topic subscribe t q --filter a")
+        tool("publish t --lines --route-when-due --delay 1h --key k --tag a", input="x\n" * 300)
+        api("topic-prepare", topic="t", send={"body": "undecided"})
+        self.assertEqual(rows(self.mistake("schedule cancel --topic t --key k"))[0]["messages"], 300)
+        recover = self.mistake("topic delete t --force")
+        self.assertIn("were not decided: 1", tool(recover).stdout)
+        self.assertIn("already recovered", tool(recover, code=1).stderr)
+        tool(recover + " --into look")
+        self.assertEqual((len(messages("look", "scheduled")), messages("q", "ready")), (300, []))
+        tool("schedule fire t --topic --key k")
+        until(lambda: rows("queue show q")[0]["ready"] == 300, "the timers are routed")
+        self.assertEqual({m["priority"] for m in messages("q", "ready")}, {3})
+
+    def test_deleted_dead_letters_and_cancelled_messages_return(self):
+        self.begin("queue create dead", "queue create q dead_letter=dead")
+        send("q", range(1300))
+        while taken := api("receive", queues=["q"], max=256).get("messages"):
+            kind = "reject" if len(taken) == 256 else "park"
+            api("settle", queue="q", kind=kind, entries=[{"receipt": m["receipt"]} for m in taken])
+        tool("send dead stranger")
+        tool(self.mistake("failed delete q --all"))
+        tool("failed retry q --all")
+        self.assertEqual(sorted(int(m["body"]) for m in messages("q", "ready")), list(range(1300)))
+        tool("send q stays --key k")
+        send("q", range(300), "--key k --delay 1h")
+        self.assertEqual(rows(self.mistake("schedule cancel q --key k"))[0]["messages"], 300)
+        self.assertEqual([int(m["body"]) for m in messages("q", "scheduled")], list(range(300)))
+        self.assertEqual(len(rows("archive events archive")), 1)
+
+    def test_a_queue_returns_as_of_a_time_and_the_time_of_a_purge_gets_a_warning(self):
+        self.begin("queue create q", "send q timer --delay 1h")
+        before = cluster_ms()
+        self.running.catch_up()
+        self.mistake("queue purge q")
+        (event,) = rows("archive events archive")
+        self.assertIn(f"--entry {event['entry'] - 1}", restored("archive", "--until", event["time"]).stderr)
+        self.assertEqual(restored("archive", "--until", before).stderr, "")
+        tool("archive recover archive --queue q --until", rfc3339(before).replace("T", " ").replace("Z", " UTC"))
+        self.assertIn("already", tool("archive recover archive --queue q --until", before, code=1).stderr)
+        self.assertIn("did not exist", tool("archive recover archive --queue x --until", before, code=1).stderr)
+        self.assertEqual([m["body"] for m in messages("q", "scheduled")], ["timer"])
+
+
+class Verdict(Site):
+    """What the status and the log say. accidents.py checks what the copy restores."""
+
+    def test_a_rollback_in_the_same_term_begins_a_new_history_and_a_restart_does_not(self):
+        self.start()
+        tool("queue create q")
+        archiver = self.archiver()
+        archiver.catch_up()
+        local_cluster("term", "1")
+        shutil.copytree("cluster/n1/data", "snapshot")
+        local_cluster("start-node", "1")
+        tool("send q undone")
+        old = archiver.catch_up()
+        self.assertEqual((old["other_folders"], old["gaps"]), ([], []))
+        archiver.process.send_signal(signal.SIGSTOP)
+        self.destroy()
+        os.rename("snapshot", "cluster/n1/data")
+        local_cluster("start-node", "1")
+        for _ in range(3):
+            tool("send q kept")
+        archiver.process.send_signal(signal.SIGCONT)
+        archiver.catch_up()
+        self.assertRegex(tool("archive status archive --check").stdout, f"{old['folder']}, .* rolled back")
+        self.assertEqual(
+            [outcome("archive", *flags)["messages"] for flags in ((), ("--until", old["complete"]))], [3, 1]
+        )
+
+    def test_everything_is_copied_at_a_stop_and_without_a_cluster(self):
+        self.start()
+        tool("queue create q")
+        flags = "--on-close", f'test -e "archive/$ARCHIVE_NAME" && {copy_to("bucket")}'
+        archiver = self.archiver(*flags)
+        old = archiver.copied()
+        send("q", range(50))
+        archiver.stop()
+        self.assertEqual(outcome("bucket")["messages"], 50)
+        send("q", range(5))
+        archiver = self.archiver(*flags)
+        self.assertEqual(archiver.catch_up()["copied_folder"], old["copied_folder"])
+        archiver.kill()
+        self.destroy()
+        self.archiver(*flags).wait_for(lambda status: status.get("copied_entry") == status["last_entry"], "the copy")
+        self.assertEqual(outcome("bucket")["messages"], 55)
+
+    def test_the_folder_of_a_replaced_cluster_fails_the_check_until_it_is_copied(self):
+        self.start()
+        tool("queue create q")
+        flags = "--on-close", f"test -e go && {copy_to('bucket')}"
+        archiver = self.archiver(*flags)
+        old = archiver.catch_up()
+        self.assertIn("no base is copied", tool("archive status archive --check", code=1).stdout)
+        self.destroy()
+        shutil.rmtree("cluster/n1")
+        local_cluster("start-node", "1")
+        self.assertIn("another folder", str(archiver.catch_up()["problems"]))
+        archiver.process.terminate()
+        self.assertEqual(archiver.process.wait(PATIENCE), 1)
+        Path("go").touch()
+        self.archiver(*flags).wait_for(lambda status: not status["problems"], "the check passes")
+        self.assertEqual(outcome(next(Path("bucket").glob(old["cluster_id"] + "*")))["queues"], 1)
+        for verb in "verify", "events":
+            self.assertIn(old["folder"], tool(f"archive {verb} archive").stderr)
+
+    def test_a_copy_that_hangs_is_ended_and_repeated(self):
+        self.start()
+        self.archiver("--close-after", "1s", "--on-close", f"mkdir once && sleep 800; {copy_to('bucket')}").copied()
+        self.assertRegex(Path("archiver.log").read_text(), r"(?s)is still running.*timed out")
+
+    def test_an_overdue_base_or_verification_fails_the_check(self):
+        self.start()
+        archiver = self.archiver()
+        obstacle = Path(archiver.catch_up()["folder"], "base.partial")
+        archiver.stop()
+        later = run("faketime", "+49 hours", BUILD / "holdfast", "archive", "status", "archive", "--check", code=1)
+        self.assertRegex(later.stdout, "a base is overdue.*\n.*not verified")
+        obstacle.mkdir()
+        archiver = self.archiver("--base-every", "1s")
+        archiver.wait_for(lambda status: "a base is overdue" in str(status["problems"]), "bases fail")
+        obstacle.rmdir()
+        archiver.wait_for(lambda status: not status["problems"], "the check passes")
 
 
 class Follow(Site):
@@ -299,8 +500,7 @@ class Follow(Site):
             self.assertEqual((status["since"], status.get("copied")), (oldest, None))
             Path("go").touch()
             archiver.wait_for(lambda status: status["since"] > oldest, "the oldest base is removed")
-        wanted = cluster_ms()
-        archiver.wait_for(lambda status: status.get("copied", 0) >= wanted, "everything is copied")
+        archiver.copied()
         archiver.stop()
         logs = [name for name in Path("order").read_text().split() if name.endswith(".log")]
         self.assertEqual(logs, sorted(set(logs)))

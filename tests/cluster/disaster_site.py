@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The loss of a site, with third-party programs: workers that keep running, and a copy in object storage.
 
-usage: tests/tools/install python-client boto3 rclone moto
+usage: tests/tools/install python-client boto3 rclone
        HOLDFAST_BUILD=build tests/cluster/disaster_site.py [TEST...]
 """
 
@@ -16,7 +16,7 @@ import unittest
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from sites import Site, cluster_ms, now_ms, rows, run, tool
+from sites import Site, now_ms, rows, run, tool
 from support import BUILD, ROOT, Gateway, free_address, until
 
 TOOLS = Path(os.environ.get("HOLDFAST_TOOLS", ROOT / "build/tools"))
@@ -123,10 +123,12 @@ class LostSite(Site):
             )
 
     def test_the_copy_in_object_storage_is_restored(self):
-        self.need("rclone", "moto")
+        self.need("rclone")
         os.environ["PATH"] = f"{TOOLS}/rclone/usr/bin:{os.environ['PATH']}"
         host, port = free_address().split(":")
-        self.spawn("moto", TOOLS / "moto/bin/python", "-m", "moto.server", "--host", host, "--port", port)
+        os.mkdir("objects")
+        server = f"rclone --config /dev/null serve s3 objects --addr {host}:{port} --auth-key test,test"
+        self.spawn("s3", *server.split())
 
         def listens() -> bool:
             with socket.socket() as probe:
@@ -138,21 +140,22 @@ class LostSite(Site):
             "access_key_id = test\nsecret_access_key = test\n"
         )
         page = PAGE.replace("/etc/holdfast/rclone.conf", "rclone.conf").replace("/srv/archive", "fetched")
-        hook, fetch = re.search(r"^ON_CLOSE='(.*)'$", page, re.M)[1], re.search(r"^rclone .*$", page, re.M)[0]
-        self.start()
-        archiver = self.archiver("--close-after", "1s", "--on-close", hook)
-        archiver.catch_up()
-        tool("queue create q")
+        hook, fetch = re.search(r"^ON_CLOSE='(.*)'$", page, re.M)[1], re.search(r"^\(umask .*$", page, re.M)[0]
+        self.start(nodes=3, logins=True, tls=True)
+        for line in "user create archive --no-password", "user grant archive * backup", "queue create q":
+            tool(line)
+        archiver = self.archiver("--on-close", hook, token=tool("user token archive t").stdout.split()[0])
+        archiver.copied()
         tool("send q --lines", input="x\n" * 1000)
-        wanted = cluster_ms()
-        archiver.wait_for(lambda status: status.get("copied", 0) >= wanted, "everything is copied")
         archiver.stop()
+        (status,) = rows("archive status archive --check")
         self.destroy()
         shutil.rmtree("archive")
 
-        run(*fetch.split())
+        run("sh", "-c", fetch)
+        self.assertEqual({file.stat().st_mode & 0o077 for file in Path("fetched").rglob("*")}, {0})
         tool("archive verify fetched")
-        self.rebuild("fetched")
+        self.assertEqual(self.rebuild("fetched")["index"], status["copied_entry"])
         self.assertEqual(rows("queue show q")[0]["ready"], 1000)
 
 

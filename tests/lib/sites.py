@@ -68,11 +68,15 @@ def cluster_ms() -> int:
         return json.load(response)["cluster_ms"] + 1
 
 
+def copy_to(bucket: str) -> str:
+    return f'install -D "$ARCHIVE_FILE" "{bucket}/$ARCHIVE_NAME"'
+
+
 class Archiver:
-    def __init__(self, *flags: str, prefix: tuple = (), token: str | None = None) -> None:
+    def __init__(self, *flags: str, prefix: tuple = (), token: str | None = None, programs: Path = BUILD) -> None:
         environment = {**os.environ, **({"HOLDFAST_TOKEN": token} if token else {})}
         with open("archiver.log", "a") as log:
-            command = [*prefix, BUILD / "holdfast", "archive", "run", "archive", *flags]
+            command = [*prefix, programs / "holdfast", "archive", "run", "archive", *flags]
             self.process = subprocess.Popen(command, stderr=log, env=environment)
 
     def stop(self) -> None:
@@ -94,6 +98,10 @@ class Archiver:
     def catch_up(self) -> dict:
         wanted = cluster_ms()
         return self.wait_for(lambda status: status.get("complete", 0) >= wanted, "the archive is current")
+
+    def copied(self) -> dict:
+        wanted = cluster_ms()
+        return self.wait_for(lambda status: status.get("copied", 0) >= wanted, "everything is copied")
 
 
 class Site(unittest.TestCase):

@@ -31,7 +31,7 @@ foreach(archive ${archives})
     string(REGEX REPLACE ".*/(.*)\\.tar\\.xz" "upgrade_stored_\\1" name ${archive})
     add_layer_test(upgrade ${name} "upgrade_stored;${archive}")
 endforeach()
-add_layer_test(upgrade upgrade_archives ${here}/archives.py)
+add_layer_test(upgrade upgrade_archives "${here}/archives.py;Stored")
 
 # Lower levels need no release either. In released/levelN, the programs of this tree take the place of one.
 function(lower_level level stored)
@@ -81,6 +81,9 @@ foreach(release ${releases})
     set_tests_properties(upgrade_clients_${version} PROPERTIES REQUIRED_FILES ${build}/upgrade_clients)
 
     release_test(upgrade_gateway_${version} holdfastd,holdfast "${here}/gateway.sh;${build}" ${tier})
+    if(level EQUAL 5) # the release that kept the progress of an undo in a file
+        release_test(upgrade_archive_${version} holdfastd,holdfast "${here}/archives.py;Continued" ${tier})
+    endif()
     if(level LESS 4)
         release_test(upgrade_mns_${version} holdfastd,holdfast "${doors}/mns/endpoints.py;OldNodes" ${tier})
     endif()

@@ -40,6 +40,8 @@ static bool take(struct archive_job *job, const char *argument)
         job->into = value;
     } else if ((value = value_of(argument, "since")) != NULL) {
         return unit_read_number(value, INT64_MIN, INT64_MAX, &job->since_ms);
+    } else if ((value = value_of(argument, "until")) != NULL) {
+        return unit_read_number(value, INT64_MIN, INT64_MAX, &job->until_ms);
     } else if ((value = value_of(argument, "entry")) != NULL &&
                unit_read_number(value, 1, INT64_MAX, &entry)) {
         job->entry = (uint64_t)entry;
@@ -52,7 +54,10 @@ static bool take(struct archive_job *job, const char *argument)
 static int run(struct archive_job *job, const char *dir,
                int (*verb)(struct archive_job *job))
 {
-    int rc = archive_catalog_find(&job->catalog, dir, true, &job->error);
+    int rc = archive_folders_choose(
+        &job->catalog, dir,
+        (struct archive_choice){.target = &(struct archive_target){0}, .tell = true},
+        &job->error);
 
     job->work = job->work != NULL ? job->work : job->catalog.path;
     rc = rc == HF_OK ? archive_catalog_hold(&job->catalog, &job->error) : rc;

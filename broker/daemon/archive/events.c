@@ -2,18 +2,57 @@
  * command that the leader accepted and that then failed or removed nothing. */
 #include "broker/base/format_time.h"
 #include "broker/daemon/archive/command.h"
-#include "broker/daemon/archive/replay.h"
+#include "broker/daemon/archive/events.h"
 
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 
-#define WORDS_BYTES (LIMIT_QUEUE_NAME + 160u)
+#define WORDS_BYTES    (LIMIT_QUEUE_NAME + LIMIT_KEY + 160u)
+#define ENTRIES_PER_MS 1024u /* More than a leader can write. */
 
 struct listing {
     const struct archive_job *job;
     uint64_t count;
+    uint64_t cancels; /* That are not shown. */
 };
+
+static struct event cancel_of(enum event_kind kind, struct op_modify op)
+{
+    return (struct event){op.kind == MODIFY_CANCEL && !op.has_id ? kind : EVENT_NONE,
+                          op.queue, op.cursor};
+}
+
+struct event event_of(const struct op_request *r)
+{
+    switch (r->op) {
+    case OP_QUEUE_DELETE:
+        return (struct event){.kind = EVENT_QUEUE, .name = r->queue_delete.queue};
+    case OP_QUEUE_PURGE:
+        return (struct event){EVENT_QUEUE, r->queue_purge.queue, r->queue_purge.cursor};
+    case OP_TOPIC_DELETE:
+        return (struct event){.kind = EVENT_TOPIC, .name = r->topic_delete.topic};
+    case OP_FAILED_DELETE:
+        return (struct event){EVENT_FAILED, r->failed_delete.queue,
+                              r->failed_delete.cursor};
+    case OP_MODIFY:
+        return cancel_of(EVENT_CANCEL, r->modify);
+    case OP_TOPIC_MODIFY:
+        return cancel_of(EVENT_TOPIC_CANCEL, op_as_modify(&r->topic_modify));
+    default:
+        return (struct event){.kind = EVENT_NONE};
+    }
+}
+
+/* A client chooses its name and its keys, so only printable ASCII passes. */
+static void name_text(struct slice text, char *out, size_t size)
+{
+    (void)snprintf(out, size, "-");
+    for (uint32_t i = 0; i < text.len && i + 1 < size; i++) {
+        out[i] = text.data[i] >= ' ' && text.data[i] < 0x7f ? (char)text.data[i] : '.';
+        out[i + 1] = '\0';
+    }
+}
 
 static void name_command(const struct op_request *r, char words[WORDS_BYTES])
 {
@@ -21,15 +60,29 @@ static void name_command(const struct op_request *r, char words[WORDS_BYTES])
                                          [MESSAGE_SCHEDULED] = "scheduled",
                                          [MESSAGE_PARKED] = "parked",
                                          [MESSAGE_ACKED] = "acked"};
-    struct slice queue = replay_queue_of(r);
+    static const char *const verbs[] = {[EVENT_QUEUE] = "queue delete",
+                                        [EVENT_TOPIC] = "topic delete",
+                                        [EVENT_FAILED] = "failed delete",
+                                        [EVENT_CANCEL] = "schedule cancel",
+                                        [EVENT_TOPIC_CANCEL] =
+                                            "schedule cancel --topic"};
+    const struct event e = event_of(r);
+    const char *detail = e.kind >= EVENT_CANCEL                              ? " --key "
+                         : r->op == OP_FAILED_DELETE && r->failed_delete.all ? " --all"
+                         : r->op == OP_QUEUE_DELETE && r->queue_delete.if_use != 0
+                             ? " (unused)"
+                             : "";
     char time[FORMAT_TIME];
-    size_t len = (size_t)snprintf(words, WORDS_BYTES, "queue %s %.*s",
-                                  r->op == OP_QUEUE_DELETE ? "delete" : "purge",
-                                  (int)queue.len, (const char *)queue.data);
+    size_t len =
+        (size_t)snprintf(words, WORDS_BYTES, "%s %.*s%s",
+                         r->op == OP_QUEUE_PURGE ? "queue purge" : verbs[e.kind],
+                         (int)e.name.len, (const char *)e.name.data, detail);
 
-    if (r->op == OP_QUEUE_DELETE) {
-        (void)snprintf(words + len, WORDS_BYTES - len, "%s",
-                       r->queue_delete.if_use != 0 ? " (unused)" : "");
+    if (e.kind >= EVENT_CANCEL) {
+        name_text(e.kind == EVENT_CANCEL ? r->modify.key : r->topic_modify.key,
+                  words + len, WORDS_BYTES - len);
+    }
+    if (r->op != OP_QUEUE_PURGE) {
         return;
     }
     for (unsigned state = 0; state < sizeof states / sizeof states[0]; state++) {
@@ -44,32 +97,27 @@ static void name_command(const struct op_request *r, char words[WORDS_BYTES])
     }
 }
 
-/* A client chooses its own name, so only printable ASCII passes. */
-static void name_actor(struct slice actor, char who[LIMIT_ACTOR + 1])
-{
-    (void)snprintf(who, LIMIT_ACTOR + 1, "-");
-    for (uint32_t i = 0; i < actor.len && i < LIMIT_ACTOR; i++) {
-        who[i] =
-            actor.data[i] >= ' ' && actor.data[i] < 0x7f ? (char)actor.data[i] : '.';
-        who[i + 1] = '\0';
-    }
-}
-
 static void show(void *ctx, const struct replay_command *c)
 {
     struct listing *l = ctx;
-    struct slice queue = replay_queue_of(&c->request);
+    const struct event e = event_of(&c->request);
+    const struct slice queue = e.name;
     char who[LIMIT_ACTOR + 1];
     char words[WORDS_BYTES];
     char time[FORMAT_TIME];
     json_t *line;
 
-    if (c->time_ms < l->job->since_ms || replay_is_later_step(&c->request) ||
+    if (c->time_ms < l->job->since_ms || e.kind == EVENT_NONE ||
+        e.cursor.data != NULL ||
         (l->job->queue != NULL && !slice_equal(queue, slice_text(l->job->queue)))) {
         return;
     }
+    if (e.kind >= EVENT_CANCEL && !l->job->all) {
+        l->cancels++;
+        return;
+    }
     l->count++;
-    name_actor(c->actor, who);
+    name_text(c->actor, who, sizeof who);
     name_command(&c->request, words);
     if (!l->job->json) {
         format_time(c->time_ms, time);
@@ -119,8 +167,7 @@ int archive_events(struct archive_job *job)
     const struct archive_catalog *c = &job->catalog;
     struct listing listing = {.job = job};
     struct archive_error error;
-    struct replay_filter filter = {
-        {OP_QUEUE_DELETE, OP_QUEUE_PURGE}, show, &listing, &error};
+    struct replay_filter filter = {{EVENT_OPS}, show, &listing, &error};
     char time[FORMAT_TIME];
     int failure = HF_OK;
 
@@ -140,10 +187,52 @@ int archive_events(struct archive_job *job)
     }
     /* If the archive is behind, the last line may be an earlier purge than the one that is sought. */
     if (failure == HF_OK && !job->json && c->log_count > 0) {
-        format_time(c->logs[c->log_count - 1].time_ms, time);
+        format_time(archive_newest_ms(c), time);
         (void)fflush(stdout);
+        if (listing.cancels > 0) {
+            fprintf(stderr, "(add --all to list the cancels by key: %" PRIu64 ")\n",
+                    listing.cancels);
+        }
         fprintf(stderr, "%sthe archive is complete up to %s\n",
                 listing.count == 0 ? "no delete or purge in that time; " : "", time);
     }
     return failure;
+}
+
+static void warn(void *machine, const struct replay_command *c)
+{
+    const struct event e = event_of(&c->request);
+    char words[WORDS_BYTES];
+
+    if (e.kind < EVENT_CANCEL && e.cursor.data == NULL &&
+        c->time_ms == machine_cluster_ms(machine)) {
+        name_command(&c->request, words);
+        fprintf(stderr,
+                "holdfast: warning: --until includes its time, so the state is that "
+                "after '%s' (entry %" PRIu64
+                "). For the state before it, use an earlier time, or restore with "
+                "--entry %" PRIu64 "\n",
+                words, c->entry, c->entry - 1);
+    }
+}
+
+static int visit_applied(void *filter, const struct archive_record *record)
+{
+    return record->type == ARCHIVE_ENTRY &&
+                   record->index >
+                       machine_applied(((struct replay_filter *)filter)->ctx)
+               ? ARCHIVE_STOP
+               : replay_filter_visit(filter, record);
+}
+
+void events_warn_of_last(const struct replay *r, struct machine *m)
+{
+    const uint64_t replayed = machine_applied(m) - r->route.base->first;
+    struct archive_error ignored;
+    struct replay_filter filter = {{EVENT_OPS}, warn, m, &ignored};
+
+    (void)archive_route_read(
+        r->catalog, &r->route,
+        machine_applied(m) - (replayed < ENTRIES_PER_MS ? replayed : ENTRIES_PER_MS),
+        visit_applied, &filter, &ignored);
 }

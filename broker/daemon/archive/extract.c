@@ -4,10 +4,12 @@
  * applied it, and the machine reports each message that the chosen commands remove. So the selection is
  * exact, also for a send that shares the entry. A purge with a filter works in steps: its cursor leads
  * from each to the next, until the last one or until its client gave up. A client that lost an answer
- * repeats the step, which then removes further messages and gives another cursor. */
+ * repeats the step, which then removes further messages and gives another cursor.
+ *
+ * Without an entry, the plan has all that a queue held at a time. */
 #include "broker/archive/plan.h"
 #include "broker/daemon/archive/command.h"
-#include "broker/daemon/archive/replay.h"
+#include "broker/daemon/archive/events.h"
 #include "broker/daemon/archive/scratch.h"
 #include "broker/daemon/archive/removed.h"
 #include "broker/daemon/archive/surroundings.h"
@@ -33,7 +35,13 @@ struct extraction {
     char other[LIMIT_QUEUE_NAME +
                1]; /* A second queue that the entry purges or deletes. */
     const char *into;
+    enum event_kind kind;
     bool deletes;
+    int64_t time_ms;                     /* Of the entry. */
+    const struct archive_record *record; /* The entry at hand. */
+    uint32_t command;                    /* The one that is applied next. */
+    uint64_t confirmed;                  /* Removed messages before it. */
+    int status;
     bool chosen[LIMIT_ENTRY_COMMANDS + 1]; /* The commands of the entry at hand. */
     bool any_chosen;
     struct cursor next;     /* Empty: no step is to come. */
@@ -43,27 +51,33 @@ struct extraction {
 
 /* ---- the command ---- */
 
+/* A cancel counts only in an entry that has nothing else. */
 static void identify(void *ctx, const struct replay_command *c)
 {
     struct extraction *x = ctx;
-    struct slice queue = replay_queue_of(&c->request);
-    char *name = x->queue[0] == '\0' || slice_equal(queue, slice_text(x->queue))
-                     ? x->queue
-                     : x->other;
+    const struct event e = event_of(&c->request);
 
-    if (!replay_is_later_step(&c->request) &&
-        (x->job->queue == NULL || slice_equal(queue, slice_text(x->job->queue)))) {
-        (void)snprintf(name, LIMIT_QUEUE_NAME + 1, "%.*s", (int)queue.len,
-                       (const char *)queue.data);
-        x->deletes |= c->request.op == OP_QUEUE_DELETE;
+    if (e.kind == EVENT_NONE || e.cursor.data != NULL ||
+        (e.kind >= EVENT_CANCEL && x->kind < EVENT_CANCEL) ||
+        (x->job->queue != NULL && !slice_equal(e.name, slice_text(x->job->queue)))) {
+        return;
     }
+    if (e.kind < EVENT_CANCEL && x->kind >= EVENT_CANCEL) {
+        x->queue[0] = x->other[0] = '\0';
+    }
+    (void)snprintf(
+        x->queue[0] == '\0' || slice_equal(e.name, slice_text(x->queue)) ? x->queue
+                                                                         : x->other,
+        LIMIT_QUEUE_NAME + 1, "%.*s", (int)e.name.len, (const char *)e.name.data);
+    x->kind = e.kind < x->kind ? e.kind : x->kind;
+    x->deletes |= c->request.op == OP_QUEUE_DELETE || e.kind == EVENT_TOPIC;
+    x->time_ms = c->time_ms;
 }
 
 static int visit_first(void *ctx, const struct archive_record *record)
 {
     struct extraction *x = ctx;
-    struct replay_filter filter = {
-        {OP_QUEUE_DELETE, OP_QUEUE_PURGE}, identify, x, &x->job->error};
+    struct replay_filter filter = {{EVENT_OPS}, identify, x, &x->job->error};
     int rc = replay_filter_visit(&filter, record);
 
     return rc == HF_OK && record->type == ARCHIVE_ENTRY ? ARCHIVE_STOP : rc;
@@ -120,26 +134,51 @@ static bool cursor_is(const struct cursor *kept, struct slice cursor)
 static void choose(void *ctx, const struct replay_command *c)
 {
     struct extraction *x = ctx;
-    bool is_later = replay_is_later_step(&c->request);
-    struct slice cursor = is_later ? c->request.queue_purge.cursor : slice_of(NULL, 0);
-    bool wanted = is_later
-                      ? cursor_is(&x->next, cursor) || cursor_is(&x->repeated, cursor)
-                      : c->entry == x->job->entry;
+    const struct event e = event_of(&c->request);
+    bool wanted = e.cursor.data != NULL ? cursor_is(&x->next, e.cursor) ||
+                                              cursor_is(&x->repeated, e.cursor)
+                                        : c->entry == x->job->entry;
 
-    if (wanted && c->number < LIMIT_ENTRY_COMMANDS &&
-        slice_equal(replay_queue_of(&c->request), slice_text(x->queue))) {
+    if (wanted && e.kind == x->kind && c->number < LIMIT_ENTRY_COMMANDS &&
+        slice_equal(e.name, slice_text(x->queue))) {
         x->chosen[c->number] = x->any_chosen = true;
         x->step_ms = c->time_ms;
-        cursor_keep(&x->repeated, cursor);
+        cursor_keep(&x->repeated, e.cursor);
+    }
+}
+
+static void report_removable(void *ctx, const struct replay_command *c)
+{
+    struct extraction *x = ctx;
+
+    if (c->number == x->command) {
+        machine_report_removable(x->machine, &c->request, removed_add, &x->removed);
     }
 }
 
 static void observe(struct extraction *x, uint32_t command)
 {
+    struct replay_filter filter = {{EVENT_OPS}, report_removable, x, &x->job->error};
+    bool chosen = command < LIMIT_ENTRY_COMMANDS && x->chosen[command];
+
+    x->command = command;
+    x->confirmed = x->removed.messages;
     machine_observe_purges(
-        x->machine,
-        command < LIMIT_ENTRY_COMMANDS && x->chosen[command] ? removed_add : NULL,
-        &x->removed);
+        x->machine, chosen && x->kind == EVENT_QUEUE ? removed_add : NULL, &x->removed);
+    if (chosen && x->kind != EVENT_QUEUE && x->status == HF_OK) {
+        x->status = replay_filter_visit(&filter, x->record);
+    }
+}
+
+static struct slice cursor_of(const struct extraction *x, const struct op_reply *reply)
+{
+    if (reply->error.status != HF_OK || x->kind == EVENT_TOPIC ||
+        (x->kind == EVENT_QUEUE && !reply->count.more)) {
+        return slice_of(NULL, 0);
+    }
+    return x->kind == EVENT_QUEUE    ? reply->count.cursor
+           : x->kind == EVENT_FAILED ? reply->failed.cursor
+                                     : reply->modify.cursor;
 }
 
 static void on_outcome(void *ctx, uint32_t command, const struct op_reply *reply)
@@ -147,9 +186,13 @@ static void on_outcome(void *ctx, uint32_t command, const struct op_reply *reply
     struct extraction *x = ctx;
 
     if (command < LIMIT_ENTRY_COMMANDS && x->chosen[command]) {
-        bool more = reply->error.status == HF_OK && reply->count.more;
-
-        cursor_keep(&x->next, more ? reply->count.cursor : slice_of(NULL, 0));
+        if (x->record->index != x->job->entry || x->next.len == 0) {
+            cursor_keep(&x->next, cursor_of(x, reply));
+        }
+        if (x->kind >= EVENT_FAILED || reply->error.status != HF_OK) {
+            removed_confirm(&x->removed, x->confirmed,
+                            reply->error.status == HF_OK ? x->machine : NULL);
+        }
     }
     observe(x, command + 1);
 }
@@ -157,8 +200,7 @@ static void on_outcome(void *ctx, uint32_t command, const struct op_reply *reply
 static int visit_step(void *ctx, const struct archive_record *record)
 {
     struct extraction *x = ctx;
-    struct replay_filter filter = {
-        {OP_QUEUE_DELETE, OP_QUEUE_PURGE}, choose, x, &x->job->error};
+    struct replay_filter filter = {{EVENT_OPS}, choose, x, &x->job->error};
     int rc;
 
     if (record->type != ARCHIVE_ENTRY) {
@@ -166,12 +208,14 @@ static int visit_step(void *ctx, const struct archive_record *record)
     }
     memset(x->chosen, 0, sizeof x->chosen);
     x->any_chosen = false;
+    x->record = record;
     rc = replay_filter_visit(&filter, record);
     observe(x, 0);
     rc = rc == HF_OK
              ? replay_entry(x->machine, record, x->any_chosen ? on_outcome : NULL, x,
                             &x->job->error)
              : rc;
+    rc = rc == HF_OK ? x->status : rc;
     return rc == HF_OK &&
                    (x->next.len == 0 ||
                     machine_cluster_ms(x->machine) - x->step_ms > STEP_PATIENCE_MS)
@@ -197,9 +241,35 @@ static int follow_steps(struct extraction *x)
     return rc;
 }
 
+static int take_whole_queue(struct extraction *x)
+{
+    const struct op_request request = {.op = OP_QUEUE_DELETE,
+                                       .queue_delete = {.queue = slice_text(x->queue)}};
+    struct machine_queue unused;
+
+    if (machine_find_queue(x->machine, request.queue_delete.queue, &unused) != HF_OK) {
+        return archive_fail(
+            &x->job->error, HF_E_NOT_FOUND,
+            "the queue %s did not exist at that time: name an earlier one", x->queue);
+    }
+    events_warn_of_last(&x->replay, x->machine);
+    machine_report_removable(x->machine, &request, removed_add, &x->removed);
+    x->job->entry = machine_applied(x->machine);
+    x->time_ms = machine_cluster_ms(x->machine);
+    return machine_commit(x->machine) == HF_OK
+               ? HF_OK
+               : archive_fail(&x->job->error, HF_E_IO,
+                              "the state cannot be read: check the disk");
+}
+
 /* ---- the plan ---- */
 
-static bool write_summary(const struct extraction *x, json_t *summary, uint64_t rules)
+static bool is_of_topic(const struct extraction *x)
+{
+    return x->kind == EVENT_TOPIC || x->kind == EVENT_TOPIC_CANCEL;
+}
+
+static bool write_summary(const struct extraction *x, json_t *summary, uint64_t acked)
 {
     char *text;
     bool ok;
@@ -208,8 +278,12 @@ static bool write_summary(const struct extraction *x, json_t *summary, uint64_t 
         summary, json_pack("{s:s, s:s, s:I, s:I, s:I, s:I, s:b}", "queue", x->queue,
                            "into", x->into, "messages", (json_int_t)x->removed.messages,
                            "scheduled", (json_int_t)x->removed.scheduled, "parked",
-                           (json_int_t)x->removed.parked, "rules", (json_int_t)rules,
+                           (json_int_t)x->removed.parked, "acked", (json_int_t)acked,
                            "unfinished", x->next.len != 0));
+    json_object_update_new(
+        summary, json_pack("{s:I, s:I, s:i, s:b}", "entry", (json_int_t)x->job->entry,
+                           "time", (json_int_t)x->time_ms, "kind", (int)x->kind,
+                           "topic", is_of_topic(x) && x->job->into == NULL));
     text = json_dumps(summary, JSON_COMPACT);
     ok = text != NULL && plan_write(stdout, PLAN_SUMMARY, slice_text(text));
     free(text);
@@ -238,33 +312,47 @@ static void part_close(struct part *p)
 
 static int write_plan(struct extraction *x)
 {
-    struct slice queue = slice_text(x->queue);
-    struct part create = {0};
-    struct part rules = {0};
-    json_t *summary = json_object();
-    uint64_t rule_count = 0;
-    int rc = HF_OK;
-    bool ok;
+    struct part before = {0};
+    struct part after = {0};
+    const struct surroundings s = {
+        .machine = x->machine,
+        .name = x->queue,
+        .into = is_of_topic(x) ? x->job->into : x->into,
+        .deleted = x->deletes,
+        .before = before.file = open_memstream(&before.bytes, &before.len),
+        .after = after.file = open_memstream(&after.bytes, &after.len),
+        .summary = json_object(),
+    };
+    uint64_t acked = x->kind == EVENT_QUEUE ? surroundings_acked(&s) : 0;
+    bool ok =
+        s.before != NULL && s.after != NULL &&
+        (is_of_topic(x) ? surroundings_write_topic(&s) : surroundings_write_queue(&s));
+    int rc = !ok                     ? HF_OK
+             : x->kind == EVENT_NONE ? take_whole_queue(x)
+                                     : follow_steps(x);
+    uint64_t left = ok ? surroundings_acked(&s) : 0;
 
-    create.file = open_memstream(&create.bytes, &create.len);
-    rules.file = open_memstream(&rules.bytes, &rules.len);
-    ok = create.file != NULL && rules.file != NULL &&
-         surroundings_write_queue(x->machine, queue, x->removed.queue, create.file) &&
-         (!x->deletes || surroundings_write_rules(x->machine, queue, x->removed.queue,
-                                                  rules.file, &rule_count));
-    if (ok && x->deletes) {
-        surroundings_add_definitions(x->machine, x->queue, x->into, summary);
-    }
-    rc = ok ? follow_steps(x) : rc;
     if (rc == HF_OK &&
-        !(ok && write_summary(x, summary, rule_count) && part_write(&create) &&
-          removed_write_plan(&x->removed, stdout) && part_write(&rules))) {
+        !(ok && write_summary(x, s.summary, acked > left ? acked - left : 0) &&
+          part_write(&before) && removed_write_plan(&x->removed, stdout) &&
+          part_write(&after))) {
         rc = archive_fail_io(&x->job->error, "write", x->job->work, NULL);
     }
-    json_decref(summary);
-    part_close(&create);
-    part_close(&rules);
+    json_decref(s.summary);
+    part_close(&before);
+    part_close(&after);
     return rc;
+}
+
+static int find_time(struct extraction *x)
+{
+    (void)snprintf(x->queue, sizeof x->queue, "%s",
+                   x->job->queue != NULL ? x->job->queue : "");
+    x->deletes = true;
+    x->replay.target =
+        (struct archive_target){.has_time = true, .time_ms = x->job->until_ms};
+    return archive_route_to(&x->job->catalog, x->replay.target, &x->replay.route,
+                            &x->job->error);
 }
 
 static int extract(void *ctx, struct machine *m, char *why, size_t size)
@@ -281,12 +369,13 @@ int archive_extract(struct archive_job *job)
 {
     struct extraction x = {
         .job = job,
+        .kind = EVENT_NONE,
         .replay = {.catalog = &job->catalog,
                    .target = {.entry = job->entry - 1},
                    .error = &job->error},
     };
     struct scratch scratch;
-    int rc = find_command(&x);
+    int rc = job->entry != 0 ? find_command(&x) : find_time(&x);
 
     if (rc != HF_OK) {
         return rc;

@@ -13,6 +13,7 @@ struct removed_place {
     uint64_t offset;
     uint32_t len;
     bool parked;
+    bool waits;
 };
 
 bool removed_open(struct removed *s, const char *dir)
@@ -36,6 +37,7 @@ void removed_add(void *removed, const struct machine_purged *message)
         .id = message->id,
         .offset = (uint64_t)ftello(s->file),
         .parked = message->state == MESSAGE_PARKED,
+        .waits = waits,
     };
     const struct op_request request = {
         .op = OP_SEND,
@@ -67,6 +69,29 @@ static int by_order(const void *left, const void *right)
         return a->position_ms < b->position_ms ? -1 : 1;
     }
     return (a->id > b->id) - (a->id < b->id);
+}
+
+/* A request can name a message twice. */
+void removed_confirm(struct removed *s, uint64_t from, struct machine *m)
+{
+    struct removed_place *places = (void *)s->places.data;
+    uint64_t kept = from;
+
+    if (s->places.failed || from == s->messages) {
+        return;
+    }
+    qsort(places + from, s->messages - from, sizeof *places, by_order);
+    for (uint64_t i = from; i < s->messages; i++) {
+        if (m == NULL || machine_has_message(m, places[i].id) ||
+            (kept > from && places[kept - 1].id == places[i].id)) {
+            s->scheduled -= places[i].waits;
+            s->parked -= places[i].parked;
+        } else {
+            places[kept++] = places[i];
+        }
+    }
+    s->messages = kept;
+    s->places.len = kept * sizeof *places;
 }
 
 bool removed_write_plan(struct removed *s, FILE *out)

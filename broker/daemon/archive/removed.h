@@ -3,7 +3,7 @@
 #ifndef HF_BROKER_DAEMON_ARCHIVE_REMOVED_H
 #define HF_BROKER_DAEMON_ARCHIVE_REMOVED_H
 
-#include "raftlog/raftlog.h"
+#include "raftlog/machine/removable.h"
 
 #include <stdio.h>
 
@@ -21,6 +21,8 @@ struct removed {
 bool removed_open(struct removed *s, const char *dir);
 /* A machine_purged_fn. */
 void removed_add(void *removed, const struct machine_purged *message);
+/* Of those from number `from` on, forget all that the state still has; without a state, all. */
+void removed_confirm(struct removed *s, uint64_t from, struct machine *m);
 /* Parked messages come first, since they may block their groups. The others have the order of delivery. */
 bool removed_write_plan(struct removed *s, FILE *out);
 void removed_close(struct removed *s);

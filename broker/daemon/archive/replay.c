@@ -135,8 +135,10 @@ int replay_filter_visit(void *filter, const struct archive_record *record)
 
         found.time_ms = reader.stamp_ms;
         rc = entry_next(&reader, &c);
-        if (rc == HF_OK && (c.type == f->ops[0] || c.type == f->ops[1])) {
-            rc = filter_command(f, &c, &found);
+        for (size_t i = 0;
+             rc == HF_OK && i < sizeof f->ops / sizeof f->ops[0] && f->ops[i] != 0;
+             i++) {
+            rc = c.type == f->ops[i] ? filter_command(f, &c, &found) : HF_OK;
         }
     }
     return rc == HF_OK ? HF_OK : refuse_entry(record->index, rc, f->error);

@@ -37,9 +37,9 @@ struct replay_command {
     struct op_request request;
 };
 
-/* Decodes the commands of two operations in the entries that it is shown. */
+/* Decodes the commands of some operations in the entries that it is shown. */
 struct replay_filter {
-    enum op_code ops[2];
+    enum op_code ops[6]; /* The unused ones are 0. */
     void (*each)(void *ctx,
                  const struct replay_command *command); /* All of it is borrowed. */
     void *ctx;
@@ -48,17 +48,5 @@ struct replay_filter {
 
 /* An archive_visit_fn for a struct replay_filter. */
 int replay_filter_visit(void *filter, const struct archive_record *record);
-
-/* The queue of a QUEUE_DELETE or QUEUE_PURGE. */
-static inline struct slice replay_queue_of(const struct op_request *r)
-{
-    return r->op == OP_QUEUE_DELETE ? r->queue_delete.queue : r->queue_purge.queue;
-}
-
-/* Is it a further step of a purge that an earlier command began? */
-static inline bool replay_is_later_step(const struct op_request *r)
-{
-    return r->op == OP_QUEUE_PURGE && r->queue_purge.cursor.data != NULL;
-}
 
 #endif

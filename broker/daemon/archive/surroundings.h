@@ -1,5 +1,5 @@
-/* surroundings.h: what belongs to a queue besides its messages, read from a state for a plan
- * (archive/plan.h). `into` is the name that the queue has there. A queue that does not exist gives nothing. */
+/* surroundings.h: what belongs to a queue or topic besides its messages, read from a state for a plan
+ * (archive/plan.h). One that does not exist gives nothing. */
 #ifndef HF_BROKER_DAEMON_ARCHIVE_SURROUNDINGS_H
 #define HF_BROKER_DAEMON_ARCHIVE_SURROUNDINGS_H
 
@@ -8,14 +8,22 @@
 #include <jansson.h>
 #include <stdio.h>
 
-/* Write the QUEUE_CREATE, and the RECUR_SETs of the rules that have not ended. False with errno set. */
-bool surroundings_write_queue(struct machine *m, struct slice queue, struct slice into,
-                              FILE *out);
-bool surroundings_write_rules(struct machine *m, struct slice queue, struct slice into,
-                              FILE *out, uint64_t *count);
-/* Add `definitions` to the summary if the queue has subscriptions or a push target, or
- * `definitions_problem` if they cannot be exported. */
-void surroundings_add_definitions(struct machine *m, const char *queue,
-                                  const char *into, json_t *summary);
+struct surroundings {
+    struct machine *machine;
+    const char *name;
+    const char
+        *into;    /* The queue that gets the messages. For a topic it may be NULL. */
+    bool deleted; /* Not only its messages are gone. */
+    FILE *before; /* For the requests that precede the messages. */
+    FILE *after;
+    json_t *summary;
+};
+
+/* These return false with errno set. A queue of another name is only for looking at the messages, so it
+ * gets no rule and no pause. */
+bool surroundings_write_queue(const struct surroundings *s);
+bool surroundings_write_topic(const struct surroundings *s);
+/* How many acked messages the queue retains. */
+uint64_t surroundings_acked(const struct surroundings *s);
 
 #endif

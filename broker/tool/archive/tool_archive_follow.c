@@ -3,7 +3,11 @@
  * "Complete up to" comes only from the leader: it is the time of its latest position whose entries are
  * synced here. So an idle cluster is current, and a follower that is cut off is not. Entries come from
  * a follower if one has them. If no node has the next entry any more, the archive gets a gap and goes on
- * at the leader's position. */
+ * at the leader's position.
+ *
+ * A cluster whose disks were rolled back has its old id, and can repeat indexes and terms. But it cannot
+ * keep a connection. So nothing that a node says on a connection counts before it has returned the last
+ * entries of the archive on that connection. */
 #include "broker/tool/archive/tool_archiver.h"
 
 #include "broker/base/log.h"
@@ -11,8 +15,9 @@
 
 #include <inttypes.h>
 
-#define COMMIT_WAIT_MS 20 /* A follower hears of a commit with the next heartbeat. */
-#define IDLE_ROUNDS    2u /* After these, another node is asked. */
+#define COMMIT_WAIT_MS 20  /* A follower hears of a commit with the next heartbeat. */
+#define IDLE_ROUNDS    2u  /* After these, another node is asked. */
+#define ANCHOR_TRIES   32u /* Entries that are searched for one with content. */
 
 /* ---- the leader ---- */
 
@@ -80,7 +85,14 @@ int archiver_ask_leader(struct archiver *a, struct hf_error *error)
 
 /* ---- entries ---- */
 
-enum reading { READ_ENTRIES, READ_NOTHING_YET, READ_TOO_OLD, READ_FAILED, READ_FATAL };
+enum reading {
+    READ_ENTRIES,
+    READ_NOTHING_YET,
+    READ_TOO_OLD,
+    READ_FAILED,
+    READ_DIFFERENT,
+    READ_FATAL
+};
 
 static bool is_well_formed(struct slice data)
 {
@@ -93,84 +105,164 @@ static bool is_well_formed(struct slice data)
     return !r.failed;
 }
 
-static enum reading append(struct archiver *a, struct slice data)
+/* Gives the answer, or NULL. */
+static struct client_answer *fetch(struct archiver *a, int node, uint64_t index,
+                                   uint32_t max_bytes, struct hf_error *trouble)
 {
-    struct bytes_reader r = {.data = data.data, .len = data.len};
+    struct client_call *call = client_call_new(OP_LOG_READ);
+    struct client_answer *answer;
 
-    while (r.at < r.len) {
+    if (call == NULL) {
+        (void)client_out_of_memory(trouble);
+        return NULL;
+    }
+    call->node = node;
+    call->read = true;
+    call->request.log_read = (struct op_log_read){
+        .log_index = index,
+        .max = max_bytes,
+        .archived_at = {.set = archiver_has_base(a), .value = a->writer.complete_ms},
+    };
+    if (client_ask(a->tool->client, call, NULL, &answer, trouble) != HF_OK) {
+        return NULL;
+    }
+    if (answer->reply.log_read.cluster_id != a->writer.cluster_id ||
+        !is_well_formed(answer->reply.log_read.data)) {
+        (void)client_error(trouble, HF_E_PROTOCOL, "%s",
+                           "a node answered for another cluster, or with bad entries");
+        client_answer_free(answer);
+        return NULL;
+    }
+    return answer;
+}
+
+/* Of a reply with one entry, which is the anchor or one of the empty entries behind it. */
+static bool is_same_entry(const struct archive_writer *w, uint64_t index,
+                          struct slice data)
+{
+    struct slice entry =
+        slice_of(data.data + LOG_READ_HEAD_BYTES, data.len - LOG_READ_HEAD_BYTES);
+    struct archive_anchor found = archive_anchor_of(index, entry);
+
+    return (index < w->end.index || bytes_get_u64(data.data) == w->end.term) &&
+           (index > w->anchor.index
+                ? entry.len == 0
+                : memcmp(found.head, w->anchor.head, sizeof found.head) == 0);
+}
+
+/* READ_ENTRIES: the node has the entries with which the archive ends. */
+static enum reading compare(struct archiver *a, int node, struct hf_error *trouble)
+{
+    const struct archive_writer *w = &a->writer;
+    enum reading lacking = node < 0 && a->view.position.index < w->end.index
+                               ? READ_DIFFERENT
+                               : READ_FAILED;
+    enum reading result = READ_ENTRIES;
+
+    if (w->anchor.index ==
+        0) { /* Without a base, nothing could be joined to the wrong history. */
+        return lacking == READ_DIFFERENT ? lacking
+               : archiver_has_base(a)    ? READ_TOO_OLD
+                                         : READ_ENTRIES;
+    }
+    for (uint64_t i = w->anchor.index; i <= w->end.index && result == READ_ENTRIES;
+         i++) {
+        struct client_answer *answer = fetch(a, node, i, 1, trouble);
+
+        if (answer == NULL) {
+            return READ_FAILED;
+        }
+        if (answer->reply.log_read.data.len == 0) {
+            result = answer->reply.log_read.first_index > i ? READ_TOO_OLD : lacking;
+        } else if (!is_same_entry(w, i, answer->reply.log_read.data)) {
+            result = READ_DIFFERENT;
+        }
+        client_answer_free(answer);
+    }
+    return result;
+}
+
+/* The same, once for each connection. */
+static enum reading prove(struct archiver *a, int node, struct hf_error *trouble)
+{
+    const struct finder *f = &a->tool->client->finder;
+    const int place = node >= 0 ? node : f->leader;
+    const uint64_t safe = a->writer.anchor.index != 0 ? a->writer.end.index : 0;
+    enum reading result;
+    int64_t opened_ms;
+
+    if (place < 0) {
+        return READ_FAILED;
+    }
+    opened_ms = f->nodes[place].link.opened_ms;
+    if (a->proved_ms[place] == opened_ms) {
+        return READ_ENTRIES;
+    }
+    a->base_limit = safe < a->base_limit ? safe : a->base_limit;
+    result = compare(a, node, trouble);
+    if (f->nodes[place].link.opened_ms != opened_ms ||
+        (node < 0 && f->leader != place)) {
+        return READ_FAILED;
+    }
+    a->proved_ms[place] = result == READ_ENTRIES ? opened_ms : 0;
+    return result;
+}
+
+static enum reading take_reply(struct archiver *a,
+                               const struct op_log_read_reply *reply, uint64_t last)
+{
+    const struct archive_position *end = &a->writer.end;
+    struct bytes_reader r = {.data = reply->data.data, .len = reply->data.len};
+
+    if (reply->term != 0 && end->term != 0 && reply->term != end->term) {
+        return READ_DIFFERENT;
+    }
+    if (r.len == 0) {
+        return reply->first_index > end->index + 1 ? READ_TOO_OLD : READ_NOTHING_YET;
+    }
+    while (r.at < r.len && end->index < last) {
         uint64_t term = bytes_read_u64(&r);
         uint32_t len = bytes_read_u32(&r);
 
         archive_writer_add(&a->writer, term, slice_of(bytes_take(&r, len), len));
     }
-    a->bytes_since_base += data.len;
+    a->bytes_since_base += r.at;
     return archive_writer_flush(&a->writer, &a->error) == HF_OK ? READ_ENTRIES
                                                                 : READ_FATAL;
 }
 
-static enum reading take_reply(struct archiver *a,
-                               const struct op_log_read_reply *reply,
-                               struct hf_error *trouble)
+static enum reading read_from(struct archiver *a, int node, uint64_t last,
+                              struct hf_error *trouble)
 {
-    const struct archive_position *end = &a->writer.end;
-
-    if (reply->cluster_id != a->writer.cluster_id || !is_well_formed(reply->data)) {
-        (void)client_error(trouble, HF_E_PROTOCOL, "%s",
-                           "a node answered for another cluster, or with bad entries");
-        return READ_FAILED;
-    }
-    if (reply->term != 0 && end->term != 0 && reply->term != end->term) {
-        (void)archive_fail(
-            &a->error, HF_E_CONFLICT,
-            "entry %" PRIu64
-            " of the cluster is not the one in %s, so the cluster was reset to "
-            "an earlier state: move that folder away, and start again",
-            end->index, a->writer.path);
-        return READ_FATAL;
-    }
-    if (reply->data.len > 0) {
-        return append(a, reply->data);
-    }
-    return reply->first_index > end->index + 1 ? READ_TOO_OLD : READ_NOTHING_YET;
-}
-
-static enum reading read_from(struct archiver *a, int node, struct hf_error *trouble)
-{
-    struct client_call *call = client_call_new(OP_LOG_READ);
-    struct client_answer *answer;
+    struct client_answer *answer =
+        fetch(a, node, a->writer.end.index + 1, LIMIT_BACKUP_PIECE, trouble);
     enum reading result;
 
-    if (call == NULL) {
-        (void)client_out_of_memory(trouble);
+    if (answer == NULL) {
         return READ_FAILED;
     }
-    call->node = node;
-    call->read = true;
-    call->request.log_read = (struct op_log_read){
-        .log_index = a->writer.end.index + 1,
-        .max = LIMIT_BACKUP_PIECE,
-        .archived_at = {.set = archiver_has_base(a), .value = a->writer.complete_ms},
-    };
-    if (client_ask(a->tool->client, call, NULL, &answer, trouble) != HF_OK) {
-        return READ_FAILED;
-    }
-    result = take_reply(a, &answer->reply.log_read, trouble);
+    result = prove(a, node, trouble);
+    result =
+        result == READ_ENTRIES ? take_reply(a, &answer->reply.log_read, last) : result;
     client_answer_free(answer);
     return result;
 }
 
 /* Try each node in turn, from the present source on. READ_TOO_OLD: none has the entry, and the leader
- * has said so. A follower that still lacks it then will never get it. */
-static enum reading read_from_any(struct archiver *a, struct hf_error *trouble)
+ * has said so. A follower that still lacks it then will never get it. READ_DIFFERENT, too, is the
+ * leader's word. */
+static enum reading read_from_any(struct archiver *a, uint64_t last,
+                                  struct hf_error *trouble)
 {
     enum reading of_leader = READ_FAILED;
 
     for (unsigned i = 0; i < a->view.node_count; i++) {
         int node = a->view.nodes[a->source %= a->view.node_count];
         struct hf_error error = {0};
-        enum reading result = read_from(a, node, &error);
+        enum reading result = read_from(a, node, last, &error);
 
         if (result == READ_ENTRIES || result == READ_FATAL ||
+            (result == READ_DIFFERENT && node < 0) ||
             (result == READ_NOTHING_YET && of_leader != READ_TOO_OLD)) {
             return result;
         }
@@ -183,19 +275,39 @@ static enum reading read_from_any(struct archiver *a, struct hf_error *trouble)
     return of_leader;
 }
 
+/* It begins with the last entry that has content, so that it has an anchor even if the cluster is idle. */
+int archiver_begin_chain(struct archiver *a)
+{
+    const uint64_t position = a->view.position.index;
+    const uint64_t lowest = a->writer.fd >= 0 ? a->writer.end.index + 2 : 1;
+    uint64_t first = position + 1;
+    struct client_answer *answer;
+    struct hf_error ignored;
+
+    for (uint64_t i = position;
+         first > position && i >= lowest && i + ANCHOR_TRIES > position &&
+         (answer = fetch(a, -1, i, 1, &ignored)) != NULL;
+         i--) {
+        first = answer->reply.log_read.data.len > LOG_READ_HEAD_BYTES ? i : first;
+        client_answer_free(answer);
+    }
+    return archive_writer_begin(&a->writer, first, &a->error);
+}
+
 static int leave_gap(struct archiver *a)
 {
     log_line(LOG_WARN, "archive",
-             "gap: no node has entry %" PRIu64
-             " any more; continuing after entry %" PRIu64 " with a new base. "
+             "gap: no node can continue the log from entry %" PRIu64
+             "; going on at entry %" PRIu64 " with a new base. "
              "Raise trailing-bytes on the nodes to bridge longer absences",
-             a->writer.end.index + 1, a->view.position.index);
+             a->writer.end.index, a->view.position.index);
     a->awaited.index = 0;
     a->filling_ms = 0;
     a->upkeep_due = true;
-    return archive_writer_begin(&a->writer, a->view.position.index + 1, &a->error);
+    return archiver_begin_chain(a);
 }
 
+/* It stops at the leader's position, so that a file ends with the state of the time in its last mark. */
 static int read_round(struct archiver *a, bool fresh, struct hf_error *trouble)
 {
     int64_t until_ms = clock_mono_ms() + ARCHIVER_ROUND_MS;
@@ -203,8 +315,11 @@ static int read_round(struct archiver *a, bool fresh, struct hf_error *trouble)
     enum reading result;
     bool behind;
 
+    if (fresh) { /* A busy leader may not have the entries of this round on its disk yet. */
+        (void)prove(a, -1, &(struct hf_error){0});
+    }
     do {
-        result = read_from_any(a, trouble);
+        result = read_from_any(a, fresh ? a->view.position.index : UINT64_MAX, trouble);
         behind = a->writer.end.index < a->view.position.index;
         if (result == READ_NOTHING_YET && behind) {
             (void)hf_poll(a->tool->client, NULL, 0, COMMIT_WAIT_MS);
@@ -219,36 +334,26 @@ static int read_round(struct archiver *a, bool fresh, struct hf_error *trouble)
     if (result == READ_TOO_OLD && behind && fresh) {
         return leave_gap(a);
     }
-    return result == READ_FATAL ? HF_E_IO : HF_OK;
-}
-
-/* A leader that has applied less than the archive had a round ago has lost entries, or is very slow. */
-static bool is_plausible(const struct archiver *a, struct hf_error *trouble)
-{
-    if (a->view.position.index >= a->earlier_index) {
-        return true;
+    if (fresh && result <= READ_NOTHING_YET) {
+        result = prove(a, -1, trouble);
+        a->proved = result == READ_ENTRIES;
     }
-    (void)client_error(trouble, HF_E_CONFLICT,
-                       "the cluster is at entry %" PRIu64
-                       ", behind the archive: if it was reset to an earlier "
-                       "state, move the archive away",
-                       a->view.position.index);
-    return false;
+    if (fresh && (result == READ_DIFFERENT || (result == READ_TOO_OLD && !behind))) {
+        a->state[STATE_ENDING] =
+            result == READ_DIFFERENT ? ARCHIVE_ROLLED_BACK : ARCHIVE_UNPROVED;
+    }
+    return result == READ_FATAL ? HF_E_IO : HF_OK;
 }
 
 int archiver_follow(struct archiver *a, bool fresh, struct hf_error *trouble)
 {
     const struct op_stamp *position = &a->view.position;
-    bool counts = fresh && is_plausible(a, trouble);
-    struct hf_error reading = {0};
+    struct hf_error ignored;
     int64_t complete_ms = 0;
     int rc;
 
-    a->earlier_index = a->writer.end.index;
-    rc = read_round(a, fresh, &reading);
-    if (trouble->status == HF_OK) {
-        *trouble = reading;
-    }
+    a->proved = false;
+    rc = read_round(a, fresh, fresh ? trouble : &ignored);
     if (rc != HF_OK) {
         return rc;
     }
@@ -256,11 +361,9 @@ int archiver_follow(struct archiver *a, bool fresh, struct hf_error *trouble)
         complete_ms = a->awaited.cluster_ms;
         a->awaited.index = 0;
     }
-    /* While entries cannot be read, an idle cluster must not look archived. */
-    if (counts && reading.status == HF_OK && position->index <= a->writer.end.index) {
+    if (a->proved && position->index <= a->writer.end.index) {
         complete_ms = position->cluster_ms;
-    } else if (counts && a->awaited.index == 0 &&
-               position->index > a->writer.end.index) {
+    } else if (a->proved && a->awaited.index == 0) {
         a->awaited = *position;
     }
     return archive_writer_mark(&a->writer, complete_ms, &a->error);

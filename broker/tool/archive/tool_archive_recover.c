@@ -4,10 +4,12 @@
  * the middle of a group. */
 #include "broker/tool/archive/tool_archive_resend.h"
 
-#include "broker/archive/catalog.h"
+#include "broker/archive/folders.h"
 #include "broker/archive/plan.h"
+#include "broker/definitions/definitions.h"
 #include "broker/tool/archive/tool_archive_replay.h"
 #include "broker/tool/tool_commands.h"
+#include "proto/bytes.h"
 #include "proto/crc32c.h"
 
 #include <errno.h>
@@ -22,7 +24,14 @@ struct recovery {
     struct tool *tool;
     char folder[PATH_MAX];
     const char *work;
-    int64_t entry;
+    int64_t entry; /* 0: the queue as it was at until_ms. */
+    int64_t until_ms;
+    uint64_t cluster_id; /* Of the archive. */
+    uint64_t foreign_id; /* Of the cluster, if it is another. */
+    int64_t cluster_ms;
+    bool differs; /* The queue exists with other attributes or labels. */
+    bool paused;
+    bool pause_left_out;
     FILE *plan;
     struct arena arena; /* Of one item. */
     json_t *summary;
@@ -86,7 +95,8 @@ static int make_plan(struct recovery *r)
     if (!tool_archive_call(r->tool, "recover", r->folder, &call)) {
         return TOOL_USAGE;
     }
-    tool_daemon_add(&call, "entry=%" PRId64, r->entry);
+    tool_daemon_add(&call, "%s=%" PRId64, r->entry != 0 ? "entry" : "until",
+                    r->entry != 0 ? r->entry : r->until_ms);
     code = tool_daemon_run(r->tool, &call, fileno(r->plan));
     if (code != TOOL_DONE) {
         return code;
@@ -103,21 +113,22 @@ static int make_plan(struct recovery *r)
 
 static int create_queue(struct recovery *r, const struct op_request *create)
 {
+    struct client_answer *answer;
     struct hf_error error;
-    int rc =
-        resend_ask(r->tool,
-                   &(struct op_request){.op = OP_QUEUE_SHOW,
-                                        .queue_show = {create->queue_create.queue}},
-                   NULL, &error);
+    int rc = resend_show(r->tool, false, r->resend.queue, &answer, &error);
 
-    if (rc == HF_E_QUEUE_NOT_FOUND && r->resend.progress.next > 0) {
-        return tool_failed(
-            r->tool,
-            "the queue was deleted after an earlier run had sent some of the messages",
-            "add --again to start over");
+    if (rc == HF_OK) {
+        const struct op_queue_list_reply *found = &answer->reply.queue_list;
+
+        r->differs =
+            found->count != 1 ||
+            !slice_equal(found->queues->attributes, create->queue_create.attributes) ||
+            !slice_equal(found->queues->labels, create->queue_create.labels);
+        client_answer_free(answer);
     }
     rc = rc == HF_E_QUEUE_NOT_FOUND ? resend_ask(r->tool, create, NULL, &error) : rc;
     if (rc == HF_OK || rc == HF_E_QUEUE_EXISTS) {
+        r->differs |= rc != HF_OK;
         return TOOL_DONE;
     }
     rc = tool_refused(r->tool, text_of(r, "into"), &error);
@@ -129,6 +140,52 @@ static int create_queue(struct recovery *r, const struct op_request *create)
               stderr);
     }
     return rc;
+}
+
+/* A queue that has got other messages is in use again, and is not stopped. */
+static int pause_queue(struct recovery *r, const struct op_request *request,
+                       struct hf_error *error)
+{
+    struct client_answer *answer;
+    int rc;
+
+    if (request->pause.until.set && request->pause.until.value <= r->cluster_ms) {
+        return HF_OK;
+    }
+    rc = resend_show(r->tool, false, r->resend.queue, &answer, error);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    for (uint32_t i = 0; i < answer->reply.queue_list.count; i++) {
+        const struct op_queue_info *q = &answer->reply.queue_list.queues[i];
+
+        rc = q->sent == r->resend.seen ? resend_ask(r->tool, request, NULL, error)
+                                       : HF_OK;
+        r->paused = q->sent == r->resend.seen || q->paused != PAUSE_NONE;
+        r->pause_left_out = !r->paused;
+    }
+    client_answer_free(answer);
+    return rc;
+}
+
+static int subscribe(struct recovery *r, const struct op_request *request,
+                     struct hf_error *error)
+{
+    struct client_answer *answer;
+    int rc = resend_show(r->tool, true, r->resend.queue, &answer, error);
+    bool exists = false;
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    for (uint32_t i = 0; answer->reply.topic_list.count == 1 &&
+                         i < answer->reply.topic_list.topics->subscription_count;
+         i++) {
+        exists |= slice_equal(answer->reply.topic_list.topics->subscriptions[i].queue,
+                              request->topic_subscribe.queue);
+    }
+    client_answer_free(answer);
+    return exists ? HF_OK : resend_ask(r->tool, request, NULL, error);
 }
 
 static int list_rules(struct recovery *r, struct slice queue, struct hf_error *error)
@@ -161,19 +218,45 @@ static int list_rules(struct recovery *r, struct slice queue, struct hf_error *e
     return HF_OK;
 }
 
-static int set_rule(struct recovery *r, const struct op_request *request)
+static int set_rule(struct recovery *r, const struct op_request *request,
+                    struct hf_error *error)
 {
     const struct op_recur_set *rule = &request->recur_set;
-    struct hf_error error;
-    int rc = r->existing_rules == NULL ? list_rules(r, rule->queue, &error) : HF_OK;
+    int rc = r->existing_rules == NULL ? list_rules(r, rule->queue, error) : HF_OK;
 
     if (rc == HF_OK && json_object_getn(r->existing_rules, (const char *)rule->key.data,
                                         rule->key.len) != NULL) {
         r->rules_kept++;
     } else if (rc == HF_OK) {
-        rc = resend_ask(r->tool, request, NULL, &error);
+        rc = resend_ask(r->tool, request, NULL, error);
     }
-    return rc == HF_OK ? TOOL_DONE : tool_refused(r->tool, text_of(r, "into"), &error);
+    return rc;
+}
+
+static int take_request(struct recovery *r, const struct op_request *request)
+{
+    struct hf_error error;
+    int rc;
+
+    switch (request->op) {
+    case OP_QUEUE_CREATE:
+        return create_queue(r, request);
+    case OP_PAUSE:
+        rc = pause_queue(r, request, &error);
+        break;
+    case OP_RECUR_SET:
+        rc = set_rule(r, request, &error);
+        break;
+    case OP_TOPIC_CREATE:
+        rc = resend_ask(r->tool, request, NULL, &error);
+        break;
+    case OP_TOPIC_SUBSCRIBE:
+        rc = subscribe(r, request, &error);
+        break;
+    default:
+        return fail_plan(r);
+    }
+    return rc == HF_OK ? TOOL_DONE : tool_refused(r->tool, NULL, &error);
 }
 
 static int take_item(struct recovery *r, uint32_t kind, struct slice bytes)
@@ -189,35 +272,60 @@ static int take_item(struct recovery *r, uint32_t kind, struct slice bytes)
     if (code != TOOL_DONE || kind == 0) {
         return code;
     }
-    if ((kind != OP_QUEUE_CREATE && kind != OP_RECUR_SET) ||
-        op_decode_fields(bytes, (enum op_code)kind, &r->arena, &request, &ignored) !=
-            HF_OK) {
+    if (op_name(kind) == NULL || op_decode_fields(bytes, (enum op_code)kind, &r->arena,
+                                                  &request, &ignored) != HF_OK) {
         return fail_plan(r);
     }
     request.op = (enum op_code)kind;
-    return kind == OP_QUEUE_CREATE ? create_queue(r, &request) : set_rule(r, &request);
+    return take_request(r, &request);
 }
 
-/* One recovery is one entry, from one queue into one queue. */
-static void name_progress_file(struct recovery *r)
+/* One recovery is one entry, from one queue into one queue. The entry's time tells histories apart. */
+static void name_recovery(struct recovery *r)
 {
+    struct resend *s = &r->resend;
     const char *queue = text_of(r, "queue");
     const char *into = text_of(r, "into");
+    const uint32_t sum = crc32c(0, queue, strlen(queue) + 1);
+    char name[2 * ARCHIVE_NAME_BYTES];
 
-    (void)snprintf(r->resend.path, sizeof r->resend.path,
-                   "%s/recover-%" PRId64 "-%08" PRIx32 ".progress", r->work, r->entry,
-                   crc32c(crc32c(0, queue, strlen(queue) + 1), into, strlen(into)));
+    s->to_topic = json_is_true(json_object_get(r->summary, "topic"));
+    bytes_put_u64(s->hash, number_of(r, "entry"));
+    bytes_put_u64(s->hash + 8, number_of(r, "time"));
+    bytes_put_u64(s->hash + 16, r->cluster_id);
+    bytes_put_u32(s->hash + 24, sum);
+    s->hash[28] = (uint8_t)number_of(r, "kind");
+    s->hash[29] = s->to_topic;
+    /* With a precision of 0, the number 0 prints nothing. */
+    (void)snprintf(name, sizeof name,
+                   "recover-%" PRId64 "-%08" PRIx32 "%.0" PRIx64 ".progress", r->entry,
+                   crc32c(sum, into, strlen(into)), r->foreign_id);
+    (void)snprintf(s->path, sizeof s->path, "%.4000s/%s", r->work, name);
+    if (access(s->path, F_OK) != 0) {
+        (void)snprintf(s->path, sizeof s->path, "%.4000s/%s", r->folder, name);
+    }
+    if (access(s->path, F_OK) != 0 && access(r->folder, W_OK) != 0) {
+        (void)snprintf(s->path, sizeof s->path, "%.4000s/%s", r->work, name);
+    }
 }
 
 /* A leader of an older release would skip `park`, and deliver the parked messages. */
 static int check_level(struct recovery *r)
 {
+    const uint32_t level = number_of(r, "kind") != PLAN_KIND_QUEUE ? 6
+                           : number_of(r, "parked") > 0            ? 5
+                                                                   : 0;
     struct hf_error error;
 
-    return number_of(r, "parked") == 0 ||
-                   client_require_level(r->tool->client, 5, &error) == HF_OK
-               ? TOOL_DONE
-               : tool_refused(r->tool, NULL, &error);
+    if (client_require_level(r->tool->client, level, &error) != HF_OK) {
+        return tool_refused(r->tool, NULL, &error);
+    }
+    if (!r->resend.remembers) {
+        fputs("holdfast: archive recover: warning: below level 6 the cluster cannot "
+              "remember an undo: do not repeat it from another copy of the archive\n",
+              stderr);
+    }
+    return TOOL_DONE;
 }
 
 static int carry_out(struct recovery *r)
@@ -227,14 +335,10 @@ static int carry_out(struct recovery *r)
     uint32_t kind = PLAN_SUMMARY;
     int code;
 
-    name_progress_file(r);
+    name_recovery(r);
     (void)snprintf(resend->queue, sizeof resend->queue, "%s", text_of(r, "into"));
     resend->total = number_of(r, "messages");
     code = resend_open(resend, tool_flag(r->tool, "again") != NULL);
-    if (code == TOOL_DONE && resend->progress.finished) {
-        code = tool_failed(r->tool, "this entry was already recovered into that queue",
-                           "to send its messages a second time, add --again");
-    }
     progress_start(r->tool->progress, stderr, "recover", PROGRESS_MESSAGES);
     while (code == TOOL_DONE && kind != 0) {
         arena_reset(&r->arena);
@@ -251,14 +355,93 @@ static int carry_out(struct recovery *r)
 
 /* ---- the result ---- */
 
+/* Replace each topic's counter with what it has published since. */
+static void count_missed(struct recovery *r, bool dry_run)
+{
+    json_t *topic;
+    size_t i;
+
+    json_array_foreach(json_object_get(r->summary, "subscribed"), i, topic)
+    {
+        struct client_answer *answer;
+        struct hf_error error;
+
+        if (!dry_run && resend_show(r->tool, true, definitions_text(topic, "topic"),
+                                    &answer, &error) == HF_OK) {
+            const struct op_topic_list_reply *now = &answer->reply.topic_list;
+            json_int_t before = json_integer_value(json_object_get(topic, "published"));
+
+            if (now->count == 1 &&
+                now->topics->created_at ==
+                    json_integer_value(json_object_get(topic, "created")) &&
+                (json_int_t)now->topics->published >= before) {
+                json_object_set_new(
+                    topic, "published_since",
+                    json_integer((json_int_t)now->topics->published - before));
+            }
+            client_answer_free(answer);
+        }
+        json_object_del(topic, "published");
+        json_object_del(topic, "created");
+    }
+}
+
+static void drop_needless_definitions(struct recovery *r)
+{
+    json_t *all = json_object_get(r->summary, "definitions");
+
+    if (!r->differs) {
+        json_object_del(all, kind_queue.section);
+    }
+    if (!r->differs &&
+        json_array_size(json_object_get(all, kind_topic.section)) +
+                json_array_size(json_object_get(all, kind_push.section)) ==
+            0) {
+        json_object_del(r->summary, "definitions");
+    }
+}
+
+static void print_losses(const struct recovery *r)
+{
+    static const char *const counts[][2] = {
+        {"acked", "acked messages that the queue had retained"},
+        {"undecided", "prepared messages that were not decided"},
+        {"rules_left_out", "recurring rules, because of --into"},
+    };
+    json_t *topic;
+    size_t i;
+
+    for (i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        if (number_of(r, counts[i][0]) > 0) {
+            printf("Not recovered: %s: %" PRIu64 "\n", counts[i][1],
+                   number_of(r, counts[i][0]));
+        }
+    }
+    json_array_foreach(json_object_get(r->summary, "subscribed"), i, topic)
+    {
+        json_t *count = json_object_get(topic, "published_since");
+
+        format_print(stdout,
+                     "Not recovered: messages published to %s while the queue is not "
+                     "subscribed: ",
+                     definitions_text(topic, "topic"));
+        printf(count != NULL ? "up to %lld so far\n" : "not counted\n",
+               json_integer_value(count));
+    }
+    if (r->paused || r->pause_left_out) {
+        puts(r->paused
+                 ? "The queue is paused, as it was: 'holdfast queue resume' ends that."
+                 : "Not recovered: the pause of the queue, because it is in use again");
+    }
+}
+
 static void print_definitions(const struct recovery *r)
 {
     char *text = json_dumps(json_object_get(r->summary, "definitions"), JSON_COMPACT);
 
     if (text != NULL) {
-        puts("The queue had subscriptions or a push target. To bring them back, save "
-             "the next line to a file and "
-             "run 'holdfast apply FILE':");
+        puts("To bring back its settings, subscriptions and push target, save the next "
+             "line to a file and run 'holdfast apply FILE':");
         format_json_text(stdout, text);
         putchar('\n');
     }
@@ -276,12 +459,15 @@ static void print_result(struct recovery *r, bool dry_run)
     uint64_t messages = number_of(r, "messages");
     uint64_t rules = number_of(r, "rules") - r->rules_kept;
 
+    count_missed(r, dry_run);
+    drop_needless_definitions(r);
+    json_object_del(r->summary, "kind");
     if (r->tool->json) {
         json_object_update_new(
             r->summary,
-            json_pack("{s:I, s:I, s:I, s:I, s:b}", "entry", (json_int_t)r->entry,
-                      "rules", (json_int_t)rules, "rules_kept",
-                      (json_int_t)r->rules_kept, "may_repeat",
+            json_pack("{s:b, s:b, s:I, s:I, s:I, s:b}", "paused", r->paused,
+                      "pause_left_out", r->pause_left_out, "rules", (json_int_t)rules,
+                      "rules_kept", (json_int_t)r->rules_kept, "may_repeat",
                       (json_int_t)r->resend.may_repeat, "dry_run", dry_run));
         tool_print(json_incref(r->summary));
         return;
@@ -302,6 +488,7 @@ static void print_result(struct recovery *r, bool dry_run)
         puts("The archive does not have the end of this purge: it was interrupted, or "
              "its rest is in a gap.");
     }
+    print_losses(r);
     print_definitions(r);
 }
 
@@ -309,8 +496,15 @@ static int find_folder(struct recovery *r)
 {
     struct archive_catalog catalog;
     struct archive_error error;
-    int rc = archive_catalog_find(&catalog, r->tool->words[0], true, &error);
+    const struct archive_target target = {
+        .has_time = r->entry == 0,
+        .time_ms = r->until_ms,
+        .entry = r->entry != 0 ? (uint64_t)r->entry - 1 : 0};
+    int rc = archive_folders_choose(
+        &catalog, r->tool->words[0],
+        (struct archive_choice){.target = &target, .tell = true}, &error);
 
+    r->cluster_id = catalog.cluster_id;
     memcpy(r->folder, catalog.path, sizeof r->folder);
     archive_catalog_done(&catalog);
     r->work =
@@ -321,18 +515,47 @@ static int find_folder(struct recovery *r)
     return rc == HF_OK ? TOOL_DONE : TOOL_REFUSED;
 }
 
-/* The replay may take long, so a wrong address or login is found before it. */
-static int check_cluster(struct tool *t)
+/* A restored cluster has another id, so this may be intended. A script gets only the warning. */
+static int confirm_foreign(const struct recovery *r)
 {
+    char line[16];
+
+    fprintf(stderr,
+            "holdfast: archive recover: warning: the archive is of cluster %016" PRIx64
+            ", but the messages go to another cluster, %016" PRIx64 "\n",
+            r->cluster_id, r->foreign_id);
+    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+        return TOOL_DONE;
+    }
+    fputs("Continue? [y/N] ", stderr);
+    return fgets(line, sizeof line, stdin) != NULL && (line[0] == 'y' || line[0] == 'Y')
+               ? TOOL_DONE
+               : tool_failed(r->tool, "nothing was sent",
+                             "name the right cluster with --cluster");
+}
+
+/* The replay may take long, so a wrong address or login is found before it. */
+static int check_cluster(struct recovery *r)
+{
+    struct client_answer *answer;
     struct op_stamp position;
     struct hf_error error;
 
-    if (tool_client(t) == NULL) {
+    if (tool_client(r->tool) == NULL) {
         return TOOL_USAGE;
     }
-    return client_leader_position(t->client, &position, &error) == HF_OK
-               ? TOOL_DONE
-               : tool_refused(t, NULL, &error);
+    if (client_leader_position(r->tool->client, &position, &error) != HF_OK ||
+        resend_ask(r->tool, &(struct op_request){.op = OP_NODE_STATUS}, &answer,
+                   &error) != HF_OK) {
+        return tool_refused(r->tool, NULL, &error);
+    }
+    r->cluster_ms = position.cluster_ms;
+    r->resend.remembers = answer->reply.node_status.level >= 6;
+    r->foreign_id = answer->reply.node_status.cluster_id != r->cluster_id
+                        ? answer->reply.node_status.cluster_id
+                        : 0;
+    client_answer_free(answer);
+    return r->foreign_id != 0 ? confirm_foreign(r) : TOOL_DONE;
 }
 
 int tool_archive_recover(struct tool *t)
@@ -340,18 +563,23 @@ int tool_archive_recover(struct tool *t)
     struct recovery r = {.tool = t, .resend = {.tool = t}};
     bool dry_run = tool_flag(t, "dry-run") != NULL;
     bool has_entry;
+    bool has_until;
     int code;
 
-    if (!tool_flag_number(t, "entry", 1, INT64_MAX, &has_entry, &r.entry)) {
+    if (!tool_flag_number(t, "entry", 1, INT64_MAX, &has_entry, &r.entry) ||
+        !tool_flag_time(t, "until", &has_until, &r.until_ms)) {
         return TOOL_USAGE;
     }
-    if (!has_entry) {
+    if (has_until && (has_entry || tool_flag(t, "queue") == NULL)) {
+        return tool_usage(t, "--until needs --queue, and takes the place of --entry");
+    }
+    if (!has_entry && !has_until) {
         return tool_usage(
             t, "--entry N is required: 'holdfast archive events' lists the entries");
     }
     arena_init(&r.arena, ITEM_ARENA_BYTES);
     code = find_folder(&r);
-    code = code == TOOL_DONE && !dry_run ? check_cluster(t) : code;
+    code = code == TOOL_DONE && !dry_run ? check_cluster(&r) : code;
     code = code == TOOL_DONE ? make_plan(&r) : code;
     code = code == TOOL_DONE && !dry_run ? check_level(&r) : code;
     code = code == TOOL_DONE && !dry_run ? carry_out(&r) : code;

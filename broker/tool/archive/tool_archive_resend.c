@@ -35,6 +35,17 @@ int resend_ask(struct tool *t, const struct op_request *request,
                           : client_ask_numbers(t->client, call, NULL, error);
 }
 
+int resend_show(struct tool *t, bool topic, const char *name,
+                struct client_answer **answer, struct hf_error *error)
+{
+    const struct op_request of_topic = {.op = OP_TOPIC_SHOW,
+                                        .topic_show = {slice_text(name)}};
+    const struct op_request of_queue = {.op = OP_QUEUE_SHOW,
+                                        .queue_show = {slice_text(name)}};
+
+    return resend_ask(t, topic ? &of_topic : &of_queue, answer, error);
+}
+
 /* ---- the progress file ---- */
 
 static int fail_file(const struct resend *r, const char *problem, const char *remedy)
@@ -63,7 +74,7 @@ static int save(struct resend *r)
                            "check the disk, and run the command again");
 }
 
-static int load(struct resend *r)
+static int load(struct resend *r, bool again)
 {
     struct resend_progress *p = &r->progress;
     uint8_t at[PROGRESS_LEN];
@@ -75,9 +86,11 @@ static int load(struct resend *r)
     if (len != (ssize_t)sizeof at ||
         bytes_get_u32(at) != crc32c(0, at + 4, sizeof at - 4) ||
         at[4] != PROGRESS_VERSION) {
-        return fail_file(r, "it is damaged, or from another version",
-                         "add --again to start over, which sends the messages of the "
-                         "earlier run once more");
+        return again ? TOOL_DONE
+                     : fail_file(
+                           r, "it is damaged, or from another version",
+                           "add --again to start over, which sends the messages of the "
+                           "earlier run once more");
     }
     p->in_doubt = at[5] != 0;
     p->finished = at[6] != 0;
@@ -89,18 +102,137 @@ static int load(struct resend *r)
     return TOOL_DONE;
 }
 
-int resend_open(struct resend *r, bool again)
+static int open_file(struct resend *r, bool again)
 {
-    arena_init(&r->arena, BATCH_ARENA);
-    r->fd = open(r->path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    r->fd = open(r->path,
+                 O_RDWR | (r->remembers ? 0 : O_CREAT) | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (r->fd < 0 && r->remembers && errno == ENOENT) {
+        return TOOL_DONE;
+    }
     if (r->fd < 0 || !archive_sync_parent(r->path)) {
-        return fail_file(r, strerror(errno),
-                         "name a directory that you can write to with --work");
+        return fail_file(
+            r, strerror(errno),
+            "run this as a user who can write it, because it records earlier runs");
     }
     if (flock(r->fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
         return fail_file(r, "another run of this recovery has it", "wait for that one");
     }
-    return again ? save(r) : load(r);
+    return load(r, again);
+}
+
+/* ---- the progress in the cluster ---- */
+
+static int stop_at(struct resend *r, const struct hf_error *error)
+{
+    int code = tool_refused(r->tool, r->queue, error);
+
+    fprintf(stderr,
+            "holdfast: archive recover: stopped after %" PRIu64 " of %" PRIu64
+            " messages: run the same command again to continue\n",
+            r->progress.next, r->total);
+    return code;
+}
+
+static int ask_recover(struct resend *r, struct op_recover op,
+                       struct op_recover_reply *recorded, struct hf_error *error)
+{
+    struct client_answer *answer;
+    int rc;
+
+    op.queue = slice_text(r->queue);
+    op.hash = slice_of(r->hash, sizeof r->hash);
+    op.route_when_due = r->to_topic;
+    rc = resend_ask(r->tool, &(struct op_request){.op = OP_RECOVER, .recover = op},
+                    &answer, error);
+    if (rc == HF_OK) {
+        *recorded = answer->reply.recover;
+        r->progress.next = recorded->offset;
+        r->progress.finished = recorded->done;
+        if (recorded->count > 0 &&
+            (rc = recorded->results[recorded->count - 1].error.status) != HF_OK) {
+            client_error_from_op(error, &recorded->results[recorded->count - 1].error);
+        }
+        client_answer_free(answer);
+    }
+    return rc;
+}
+
+/* Send the progress with the last `count` messages of the batch. Another run may be further. */
+static int advance(struct resend *r, uint32_t count)
+{
+    const struct op_recover op = {
+        .epoch = r->epoch,
+        .total = r->total,
+        .offset = r->progress.finished ? r->total : r->progress.next,
+        .entries = count > 0 ? r->entries + (r->batch.count - count) : NULL,
+        .count = count,
+        .park = r->batch.park,
+        .done = r->progress.finished};
+    struct op_recover_reply recorded;
+    struct hf_error error;
+
+    if (ask_recover(r, op, &recorded, &error) != HF_OK) {
+        return stop_at(r, &error);
+    }
+    progress_report(r->tool->progress, r->progress.next, r->total);
+    return recorded.epoch == op.epoch && recorded.total == op.total &&
+                   recorded.offset >= op.offset
+               ? TOOL_DONE
+               : tool_failed(r->tool, "another run has started this recovery over",
+                             "let that one finish");
+}
+
+/* After a batch of the progress file, and at the start. */
+static int hand_over(struct resend *r, uint32_t epoch)
+{
+    if (!r->remembers || r->progress.in_doubt ||
+        !bytes_are_zero(r->progress.stored, sizeof r->progress.stored)) {
+        return TOOL_DONE;
+    }
+    r->epoch = epoch;
+    return advance(r, 0);
+}
+
+static bool is_missing(struct resend *r)
+{
+    struct hf_error error;
+    int rc = resend_show(r->tool, r->to_topic, r->queue, NULL, &error);
+
+    return rc == HF_E_QUEUE_NOT_FOUND || rc == HF_E_NOT_FOUND;
+}
+
+int resend_open(struct resend *r, bool again)
+{
+    struct op_recover_reply recorded = {0};
+    const char *obstacle;
+    struct hf_error error;
+    int code;
+
+    arena_init(&r->arena, BATCH_ARENA);
+    r->fd = -1;
+    if (r->remembers &&
+        ask_recover(r, (struct op_recover){0}, &recorded, &error) != HF_OK) {
+        return tool_refused(r->tool, r->queue, &error);
+    }
+    r->epoch = recorded.epoch;
+    code = r->epoch == 0 ? open_file(r, again) : TOOL_DONE;
+    obstacle =
+        r->epoch != 0 && recorded.total != r->total
+            ? "an earlier run used a copy of the archive that has more or less of this "
+              "purge"
+        : r->progress.finished ? "this entry was already recovered into that queue"
+        : r->progress.next > 0 && is_missing(r)
+            ? "the queue was deleted after an earlier run had sent some of the messages"
+            : NULL;
+    if (code == TOOL_DONE && obstacle != NULL && again) {
+        r->progress = (struct resend_progress){0};
+        return hand_over(r, r->epoch + 1);
+    }
+    code = code == TOOL_DONE && r->epoch == 0 ? hand_over(r, 1) : code;
+    return code == TOOL_DONE && obstacle != NULL
+               ? tool_failed(r->tool, obstacle,
+                             "to send all its messages once more, add --again")
+               : code;
 }
 
 void resend_close(struct resend *r)
@@ -193,18 +325,6 @@ static bool has_lost_session(const struct hf_error *error)
             strcmp(error->element, "epoch") == 0);
 }
 
-static int stop_at(struct resend *r, const struct hf_error *error)
-{
-    int code = tool_refused(r->tool, r->queue, error);
-
-    fprintf(stderr,
-            "holdfast: archive recover: stopped after %" PRIu64 " of %" PRIu64
-            " messages: run the same "
-            "command again to continue\n",
-            r->progress.next, r->total);
-    return code;
-}
-
 static int send_batch(struct resend *r)
 {
     struct resend_progress *p = &r->progress;
@@ -255,8 +375,16 @@ static int send_batch(struct resend *r)
 
 int resend_flush(struct resend *r)
 {
-    int code = r->batch.count > 0 ? send_batch(r) : TOOL_DONE;
+    const uint64_t end = r->batch_first + r->batch.count;
+    int code = TOOL_DONE;
 
+    if (r->batch.count > 0 && r->epoch == 0) {
+        code = send_batch(r);
+        code = code == TOOL_DONE ? hand_over(r, 1) : code;
+    }
+    while (code == TOOL_DONE && r->batch.count > 0 && r->progress.next < end) {
+        code = advance(r, (uint32_t)(end - r->progress.next));
+    }
     r->batch.count = 0;
     r->batch_bytes = 0;
     arena_reset(&r->arena);
@@ -297,6 +425,7 @@ int resend_add(struct resend *r, struct slice fields)
         return tool_failed(r->tool, "a message of the plan cannot be read",
                            "use holdfast and holdfastd of the same version");
     }
+    r->batch_first = r->seen - 1 - r->batch.count;
     r->batch.queue = slice_text(r->queue);
     r->batch.park = request.send.park;
     r->entries[r->batch.count++] = request.send.entries[0];
@@ -307,5 +436,5 @@ int resend_add(struct resend *r, struct slice fields)
 int resend_finish(struct resend *r)
 {
     r->progress.finished = true;
-    return save(r);
+    return r->epoch != 0 ? advance(r, 0) : save(r);
 }

@@ -1,5 +1,9 @@
 /* tool_archive_resend.h: send the messages of a plan, each once, however often the run is interrupted.
  *
+ * The cluster records the progress together with each batch (RECOVER). Below level 6 it cannot, and the
+ * progress is in a file, as in release 0.4.0. At level 6 such a file is used until no batch is in doubt,
+ * and its position is then handed to the cluster.
+ *
  * The progress file holds a producer session, the first message of the batch at hand, and the number
  * under which that batch is sent. It is synced before the batch leaves. The same plan gives the same
  * batches, so a later run repeats the request exactly, and the cluster answers with the first result.
@@ -28,6 +32,11 @@ struct resend {
     char path[PATH_MAX + ARCHIVE_NAME_BYTES];
     int fd;
     struct resend_progress progress;
+    bool remembers; /* The cluster is at level 6. */
+    bool to_topic;
+    uint8_t hash[32];
+    uint32_t epoch; /* Of the undo in the cluster; 0: the progress is in the file. */
+    uint64_t batch_first;
     uint64_t total;
     uint64_t seen; /* Messages of the plan so far. */
     uint64_t
@@ -41,7 +50,7 @@ struct resend {
 
 /* These return an exit code, and have reported a failure. Call resend_close in either case. */
 
-/* Open or create the progress file at r->path, and lock it. */
+/* Find the progress of earlier runs. `again` starts over if they have finished or cannot be continued. */
 int resend_open(struct resend *r, bool again);
 /* The next SEND of the plan, as its fields. They are copied. */
 int resend_add(struct resend *r, struct slice fields);
@@ -53,5 +62,7 @@ void resend_close(struct resend *r);
 /* Send any request to the leader. `answer` may be NULL; otherwise it is given on success. */
 int resend_ask(struct tool *t, const struct op_request *request,
                struct client_answer **answer, struct hf_error *error);
+int resend_show(struct tool *t, bool topic, const char *name,
+                struct client_answer **answer, struct hf_error *error);
 
 #endif

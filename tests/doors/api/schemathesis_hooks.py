@@ -20,7 +20,7 @@ UNSTATED_RULES = [
     # Strings with a syntax of their own.
     r"^(filter|where|cron|zone|retry_steps|retry|pattern|cursor|url|content_type|reject_on)$",
     # Relations between values, and between query parameters.
-    r"must be later than from|grant it with the scope \*",
+    r"must be later than from|exceed the total|grant it with the scope \*",
     r"delete_unused_after must be at least|retention must be from|unique_label must name",
     # What the cluster or the queue allows at the moment.
     r"^node \d+ |no member can take over|^(dead_letter|on_expire|on_full|target|redrive|epoch|sequence)$",

@@ -1,0 +1,104 @@
+/* removable.c: see removable.h. */
+#include "raftlog/machine/removable.h"
+
+#include "proto/bytes.h"
+#include "raftlog/machine/inventory.h"
+#include "raftlog/machine/keys.h"
+#include "raftlog/machine/lease/failed.h"
+#include "raftlog/machine/lookup.h"
+
+struct reporter {
+    struct machine *machine;
+    machine_purged_fn report;
+    void *ctx;
+};
+
+/* A timer without a priority gets that of each subscriber. */
+static void pass_on(void *reporter, const struct machine_purged *message)
+{
+    const struct reporter *r = reporter;
+    struct machine_purged copy = *message;
+    struct message stored;
+
+    if (message_peek(r->machine->store, copy.id, &stored) && stored.unranked) {
+        copy.content.priority = 0;
+    }
+    r->report(r->ctx, &copy);
+}
+
+/* They are reported as parked, which makes them dead letters of their queue again. */
+static void report_failed(struct machine *m, struct queue *q,
+                          const struct op_failed_delete *op)
+{
+    const struct place parked = {.state = MESSAGE_PARKED};
+    struct op_error ignored;
+    struct failed_walk w;
+    struct failed f;
+
+    for (uint32_t i = 0; i < op->count; i++) {
+        if (failed_find(m, q, op->entries[i].id, &f)) {
+            inventory_report(m, f.id, &f.slot, parked);
+        }
+    }
+    if (op->count == 0 &&
+        failed_walk_open(&w, m, q, op->cursor, &m->arena, &ignored) == HF_OK) {
+        w.filter = failed_filter_of(op->error_id, op->last_error);
+        for (w.budget = LIMIT_FIRE; failed_walk_next(&w, &f); failed_walk_pass(&w)) {
+            inventory_report(m, f.id, &f.slot, parked);
+        }
+    }
+}
+
+static void report_keyed(struct machine *m, struct queue *q, struct op_modify op)
+{
+    uint64_t id = op.cursor.len == 8 ? bytes_get_u64(op.cursor.data) : 0;
+    struct op_error ignored;
+    struct lookup found;
+
+    for (uint32_t i = 0; i < LIMIT_BATCH && keys_next(m, q->number, op.key, &id); i++) {
+        if (lookup_message(m, q, (struct message_id){0, id}, &m->arena, &found,
+                           &ignored) == HF_OK) {
+            inventory_report(m, id, &found.slot, found.place);
+        }
+    }
+}
+
+static struct queue *queue_of(struct machine *m, const struct op_request *r)
+{
+    if (r->op == OP_TOPIC_DELETE || r->op == OP_TOPIC_MODIFY) {
+        return queue_find_holding(&m->queues,
+                                  r->op == OP_TOPIC_DELETE ? r->topic_delete.topic
+                                                           : r->topic_modify.topic,
+                                  QUEUE_TIMERS);
+    }
+    return queue_find(&m->queues, r->op == OP_MODIFY          ? r->modify.queue
+                                  : r->op == OP_FAILED_DELETE ? r->failed_delete.queue
+                                                              : r->queue_delete.queue);
+}
+
+void machine_report_removable(struct machine *m, const struct op_request *request,
+                              machine_purged_fn report, void *ctx)
+{
+    struct reporter reporter = {m, report, ctx};
+    struct queue *q = queue_of(m, request);
+
+    machine_observe_purges(m, pass_on, &reporter);
+    if (q != NULL && request->op == OP_FAILED_DELETE) {
+        report_failed(m, q, &request->failed_delete);
+    } else if (q != NULL &&
+               (request->op == OP_MODIFY || request->op == OP_TOPIC_MODIFY)) {
+        report_keyed(m, q,
+                     request->op == OP_MODIFY ? request->modify
+                                              : op_as_modify(&request->topic_modify));
+    } else if (q != NULL) {
+        inventory_report_all(m, q);
+    }
+    machine_observe_purges(m, NULL, NULL);
+}
+
+bool machine_has_message(struct machine *m, uint64_t id)
+{
+    struct message message;
+
+    return message_peek(m->store, id, &message);
+}
