@@ -15,6 +15,18 @@
     X(apply_again, "a start applies the log anew whatever the state holds")            \
     X(cut_before_mark, "the log is cut, and the snapshot mark does not say so")        \
     X(state_not_synced, "a checkpoint is called durable without its sync")             \
+    X(disk_not_budgeted, "only the map limits the held pages, not the disk")           \
+    X(writes_never_stall, "entries never wait for held pages")                         \
+    X(checkpoint_never_early, "held pages bring no checkpoint forward")                \
+    X(views_uncounted, "the pages that a view holds count as reusable")                \
+    X(first_pin_uncounted, "a shrunk file's first checkpoint holds no pages")          \
+    X(pages_never_repacked, "half-empty pages are never merged")                       \
+    X(holes_never_punched, "free pages never go back to the file system")              \
+    X(held_pages_punched, "pages of the last checkpoint go back too")                  \
+    X(stuck_refill_goes_on, "a refill without progress is never given up")             \
+    X(run_heads_stale, "a read misses what was just added to a sorted run")            \
+    X(resume_trusts_length, "a resumed refill keeps any range of equal length")        \
+    X(log_read_empties_last, "an archive gets the last entry of a read empty")         \
     X(segment_not_ended,                                                               \
       "old bytes stay behind the end of a segment that is followed")                   \
     X(segment_not_named, "a log segment is written to before its name is on disk")     \

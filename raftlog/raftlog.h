@@ -86,6 +86,11 @@ struct raftlog_events {
     void (*note)(void *ctx, enum raftlog_level level, const char *text);
 };
 
+/* Follows any advice to remove the data directory. */
+#define RAFTLOG_LAST_COPY                                                              \
+    "; but do that only while the other nodes have a leader: otherwise this may be "   \
+    "the last copy, so keep it, and rescue or restore the cluster"
+
 /* Open the data directory, the state, the log; listen. On failure `why` says what, why
  * and what to do. */
 int raftlog_open(uv_loop_t *loop, const struct raftlog_config *config,
@@ -165,6 +170,11 @@ bool raftlog_disk_low(const struct raftlog *r);
  * whose copies would use the rest and stop the node. They may until then, because nothing could be
  * consumed from a store that is full of timers. */
 bool raftlog_disk_critical(const struct raftlog *r);
+/* Three quarters of that space are used. A failed message and a dead letter take more room than a
+ * waiting one, so neither may be created. */
+bool raftlog_disk_exhausted(const struct raftlog *r);
+/* False: a FIRE of this queue would create dead letters then. */
+bool raftlog_may_fire(const struct raftlog *r, uint32_t queue);
 /* How much of the state should be removed to stay well clear of that; usually 0. */
 uint64_t raftlog_excess_bytes(const struct raftlog *r);
 /* Something was removed for that reason. Its pages are free only after a checkpoint, so one
@@ -182,6 +192,8 @@ struct raftlog_status {
     uint64_t log_bytes, store_bytes, disk_free_bytes;
     uint64_t file_bytes;  /* of the store, with its free pages */
     uint64_t shrinks;     /* of that file, since the start */
+    uint64_t held_bytes;  /* of its freed pages that cannot be reused yet */
+    uint64_t stalls;      /* for those, since the start */
     uint64_t refill_bytes, refill_total; /* of a state that is being received; else 0 */
     uint64_t refill_rate, refill_seconds; /* its bytes per second, and the time left;
                                              0 = not known yet */

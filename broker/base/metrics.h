@@ -103,6 +103,8 @@ struct metrics {
     X(store_bytes, "store_bytes", "Bytes used in the store")                           \
     X(file_bytes, "store_file_bytes", "Size of the data file, with its free pages")    \
     X(shrinks, "store_shrinks_total", "Times that the data file was shrunk")           \
+    X(held_bytes, "store_held_bytes", "Freed pages that cannot be reused yet")         \
+    X(stalls, "store_stalls_total", "Times that writes waited for those pages")        \
     X(refill_bytes, "refill_received_bytes",                                           \
       "Bytes that this node has of the state that it is receiving")                    \
     X(refill_total, "refill_size_bytes",                                               \

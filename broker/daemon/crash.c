@@ -1,6 +1,8 @@
 /* crash.c: see crash.h. */
 #include "broker/daemon/crash.h"
 
+#include "raftlog/raftlog.h"
+
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -18,7 +20,7 @@ static void on_missing_page(int number)
     (void)number;
     say("holdfast: the state cannot be read: its file is truncated, or the disk is "
         "failing: check the disk, then remove the data directory; the node will "
-        "resync from the others\n");
+        "resync from the others" RAFTLOG_LAST_COPY "\n");
     _exit(1);
 }
 
@@ -28,7 +30,7 @@ static void on_fault(int number)
     (void)number;
     say("holdfast: the process has crashed: the cause is a bug or a damaged state: "
         "restart the node; if it crashes again, remove the data directory; the node "
-        "will resync from the others\n");
+        "will resync from the others" RAFTLOG_LAST_COPY "\n");
 }
 
 /* Unless somebody else, a sanitizer for one, takes care of it. */

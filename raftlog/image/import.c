@@ -449,7 +449,7 @@ int import_run(struct import *i, int fd, uint64_t *index, uint64_t *term, char *
     }
     /* A write transaction must end on the thread that began it. */
     if (i->truncated && i->store != NULL && store_commit(i->store) == HF_OK) {
-        i->kept_bytes = store_live_bytes(i->store);
+        i->kept_bytes = store_used_bytes(i->store);
     } else {
         close_staging(i);
     }

@@ -38,11 +38,17 @@ void node_note(struct raftlog *r, enum raftlog_level level, const char *format, 
 void node_fatal(struct raftlog *r, const char *what, const char *why,
                 const char *remedy)
 {
+    char text[1024];
+
     if (r->failed) {
         return;
     }
     r->failed = true;
-    r->events->fatal(r->ctx, what, why, remedy);
+    if (!remedy_for_full_disk(r, text, sizeof text)) {
+        (void)snprintf(text, sizeof text, "%s", remedy);
+        remedy_protect_last_copy(text, sizeof text);
+    }
+    r->events->fatal(r->ctx, what, why, text);
 }
 
 bool node_leads(const struct raftlog *r)
@@ -497,6 +503,7 @@ void node_on_tick(uv_timer_t *timer)
     copy_tick(r);
     shrink_tick(r);
     compare_tick(r);
+    space_tick(r);
     applier_tick(r);
     preloader_tick(r, now);
     watch_tick(r, now);

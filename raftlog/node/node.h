@@ -42,6 +42,7 @@
 #include "raftlog/node/refill/replica.h"
 #include "raftlog/node/recovery/seed.h"
 #include "raftlog/node/space/shrink_rule.h"
+#include "raftlog/node/space/space.h"
 #include "raftlog/node/statedir.h"
 #include "raftlog/node/members/witness.h"
 
@@ -258,12 +259,9 @@ struct raftlog {
     struct pace pace;
 
     /* space.c */
-    bool disk_seen; /* the next three have been measured */
+    struct space space;
     uint64_t disk_free;
-    uint64_t file_bytes, live_bytes; /* of the store */
-    uint64_t unseen_bytes;           /* of entries applied since */
     bool disk_full;                  /* the disk has no room for sends */
-    uint64_t removal_index;          /* of the last removal to make room */
     bool disk_low;                   /* the disk or the store has none */
     char disk_why[RAFTLOG_DISK_WHY]; /* why sends are refused; "" = they are not */
     int64_t disk_handover_ms;
@@ -356,31 +354,20 @@ void watch_tick(struct raftlog *r, int64_t now);
 /* The best successor among the other voters that work; 0 = none. */
 uint64_t watch_heir(struct raftlog *r);
 
-/* ---- space.c ---- */
+/* ---- remedy.c ---- */
 
-/* Each second: measure, then stop the node, or refuse or take sends. */
-void space_watch(struct raftlog *r);
-/* Decide again whether sends are refused, and log a change. */
-void space_judge(struct raftlog *r);
-void space_applied(struct raftlog *r, uint64_t entry_bytes);
-/* A copy of the state would leave less than disk_refuse_bytes. */
-bool space_is_scarce(const struct raftlog *r);
-/* Free on this disk above what is kept for log and state (disk_refuse_bytes). */
-uint64_t space_room_bytes(const struct raftlog *r);
-/* A received state replaces the present one, so it may use most of the reserve: the free space
- * that it must leave, and what is free above that. */
-uint64_t space_refill_floor_bytes(const struct raftlog *r);
-uint64_t space_refill_bytes(const struct raftlog *r);
-/* Cut the log at the newest checkpoint, if the log is long or space is scarce. */
-void space_cut_log(struct raftlog *r);
+/* If the disk is full, write how much space the node needs, and return true. */
+bool remedy_for_full_disk(const struct raftlog *r, char *text, size_t size);
+/* If `text` advises removing the data directory, append when that is safe. */
+void remedy_protect_last_copy(char *text, size_t size);
 
 /* ---- shrink.c ---- */
 
 /* Each second, after space_watch: begin a shrink when one is due. */
 void shrink_consider(struct raftlog *r, int64_t now);
 void shrink_tick(struct raftlog *r);
-/* Give up the copy, if one is being made. */
-void shrink_cancel(struct raftlog *r, const char *why);
+bool shrink_busy(const struct raftlog *r);
+void shrink_yield(struct raftlog *r, enum yield_reason why);
 /* The last step of the checkpoint after the exchange, on its thread; and on the loop when that
  * has succeeded. */
 int shrink_seal(const struct raftlog *r);
@@ -403,9 +390,11 @@ void applier_tick(struct raftlog *r);
 /* A digest or an export first writes the whole write buffer, which can stall the loop. Call this
  * at each tick before: it writes one step, and returns false once little is left. */
 bool applier_flush(struct raftlog *r);
-/* Jobs on workers that still use the machine: a checkpoint, a digest. */
+/* A checkpoint would have something to make durable. */
+bool applier_has_changes(const struct raftlog *r);
+/* A checkpoint is under way. */
 bool applier_busy(const struct raftlog *r);
-void applier_stop_jobs(struct raftlog *r);
+void applier_yield(struct raftlog *r, enum yield_reason why);
 /* The last checkpoint, here and now. */
 void applier_final_checkpoint(struct raftlog *r);
 

@@ -206,7 +206,11 @@ static int open_machine(struct raftlog *r, char *why, size_t size)
     }
     statedir_path(r->config.dir, r->state_number, path);
     config = applier_machine_config(r, path);
-    return machine_open(&config, &r->machine, why, size);
+    rc = machine_open(&config, &r->machine, why, size);
+    if (rc == HF_OK) {
+        space_open(r);
+    }
+    return rc;
 }
 
 /* The seed of a restored or rescued state, if this disk is to found on one: see seed.h.
@@ -357,6 +361,7 @@ static void open_handles(struct raftlog *r)
 
 static int open_all(struct raftlog *r, char *why, size_t size)
 {
+    char remedy[512];
     struct seed seed;
     int rc = disk_posix_open(r->loop, r->config.dir, &r->disk, why, size);
 
@@ -414,6 +419,11 @@ fail_driver:
 fail_machine:
     machine_close(r->machine);
 fail_disk:
+    if ((rc == HF_E_NO_SPACE || rc == HF_E_IO) &&
+        remedy_for_full_disk(r, remedy, sizeof remedy)) {
+        (void)snprintf(why, size, "the disk is full: %s", remedy);
+    }
+    remedy_protect_last_copy(why, size);
     disk_posix_close(r->disk, NULL, NULL);
     return rc;
 }

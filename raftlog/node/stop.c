@@ -81,7 +81,7 @@ static void stop_drain(struct raftlog *r, int64_t now)
         return;
     }
     /* Workers are told to stop and do. */
-    if (preloader_busy(&r->preloader) || applier_busy(r) || replica_busy(r) || copy_busy(r) ||
+    if (preloader_busy(&r->preloader) || readers_busy(r) || replica_busy(r) ||
         r->shrink.phase != SHRINK_IDLE) {
         return;
     }
@@ -140,11 +140,9 @@ void raftlog_stop(struct raftlog *r)
         return;
     }
     member_end(r, HF_E_UNAVAILABLE, "the node is stopping");
-    applier_stop_jobs(r);
     replica_cancel(r);
-    copy_stop(r);
     stop_phase(r, NODE_HANDING_OVER, node_mono(r));
-    shrink_cancel(r, "the node is stopping");
+    readers_yield(r, YIELD_STOP);
     propose_refuse(&r->propose, HF_E_UNAVAILABLE);
 }
 

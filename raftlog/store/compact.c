@@ -55,7 +55,7 @@ int compaction_open(struct store *s, const char *dir, uint64_t least_map_bytes,
 
 int compaction_round_begin(struct compaction *c)
 {
-    int rc = c->noted.keys.failed ? HF_E_MEMORY_LOW : records_commit_filed(c->store);
+    int rc = c->noted.keys.failed ? HF_E_MEMORY_LOW : store_commit_filed(c->store);
 
     CHECK(c->view == NULL);
     if (rc == HF_OK) {

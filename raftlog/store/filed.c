@@ -155,14 +155,19 @@ int filed_commit(struct store *s)
     }
     rc = mdb_txn_commit(s->txn);
     s->txn = NULL;
-    memset(s->cursor, 0, sizeof s->cursor);
+    for (unsigned table = 0; table < STORE_TABLES; table++) {
+        if (s->cursor[table] != NULL) {
+            s->cursor[table] = NULL;
+            s->pages.of_table[table] = 0;
+        }
+    }
     s->txn_writes = s->txn_bytes = 0;
     if (rc != 0) {
         fail_lmdb(s, rc);
         return s->status;
     }
     sizes_recount(s);
-    return HF_OK;
+    return s->status;
 }
 
 uint64_t store_filed_writes_total(const struct store *s)

@@ -49,13 +49,8 @@ int store_write_out(const struct store_pin *p, const atomic_bool *hurry)
 
 int store_checkpoint(struct store_pin *p, uint64_t index, uint64_t term)
 {
-    uint64_t usable;
     int rc = PLANTED(state_not_synced) ? 0 : mdb_env_sync(p->store->env, 1);
 
-    if (rc != 0) {
-        return lmdb_status(rc);
-    }
-    rc = sizes_count_free(p->txn, 0, &p->free_pages, &usable);
     if (rc != 0) {
         return lmdb_status(rc);
     }
@@ -73,9 +68,6 @@ void store_pin_keep(struct store *s, struct store_pin *p)
     /* A tool of LMDB's that was killed while it read would hold back every page that is
      * freed from then on. */
     (void)mdb_reader_check(s->env, &dead);
-    if (p->free_pages != 0) {
-        s->free_pages = p->free_pages;
-    }
     sizes_recount(s); /* the former pin held pages back, and no commit may follow */
 }
 

@@ -21,6 +21,7 @@ struct preload {
     pthread_mutex_t lock; /* The worker holds it while it uses the store. */
     struct store *store;  /* NULL after preloads_detach. */
     struct preload *next;
+    uint64_t since_id;       /* Its view is not older than this transaction. */
     struct op_buffer ranges; /* Each is a struct preload_range, followed by its keys. */
     struct op_buffer freed;  /* Slices of deleted values, whose pages are dropped. */
 };
@@ -71,6 +72,7 @@ struct preload *preload_new(struct store *s)
         p->store = s;
         p->freed = s->freed;
         s->freed = (struct op_buffer){0};
+        p->since_id = s->pages.last_id;
         p->next = s->preloads;
         s->preloads = p;
     }
@@ -232,6 +234,14 @@ void preload_run(struct preload *p)
         store_view_close(r.view);
     }
     CHECK(pthread_mutex_unlock(&p->lock) == 0);
+}
+
+uint64_t preloads_oldest(const struct store *s, uint64_t id)
+{
+    for (const struct preload *p = s->preloads; p != NULL; p = p->next) {
+        id = p->since_id < id ? p->since_id : id;
+    }
+    return id;
 }
 
 void preloads_detach(struct store *s)

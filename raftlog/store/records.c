@@ -145,6 +145,8 @@ static void drop_filed(struct store *s, enum store_tree tree)
     }
     if (has_pages) {
         preloads_note_freed(s, a->value);
+    } else if (tree == TREE_MSG) {
+        repack_note_removal(s, a->key, a->value);
     }
     records_note_change(s, tree, a->key, 0);
     filed_drop(s, tree);
@@ -654,7 +656,7 @@ void records_file_batch(struct store *s, enum store_tree tree)
     key_keep(&t->next_filed, r != NULL ? young_key(r) : slice_text(""));
 }
 
-int records_commit_filed(struct store *s)
+int store_commit_filed(struct store *s)
 {
     for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
         s->trees[tree].filed.known = false;

@@ -197,6 +197,8 @@ int store_create(const char *dir, uint64_t map_bytes, struct store **out, char *
 
     if (rc != HF_OK) {
         explain(why, size, dir, rc, "cannot be created: check owner and permissions");
+    } else {
+        sizes_recount(*out);
     }
     return rc;
 }
@@ -245,6 +247,8 @@ int store_open(const char *dir, uint64_t map_bytes, struct store **out, uint64_t
     store_pin_keep(s, pin);
     memcpy(s->found, roots, sizeof s->found);
     rc = tables_add_missing(s);
+    sizes_recount(s);
+    rc = rc == HF_OK ? s->status : rc;
     if (rc != HF_OK) {
         store_close(s);
         explain(why, size, dir, rc, "new trees cannot be created in it: check the "
@@ -381,7 +385,8 @@ int filed_exchange(struct store *s, struct store *copy)
     swap_bytes(s->dbi, copy->dbi, sizeof s->dbi);
     swap_bytes(s->dir, copy->dir, sizeof s->dir);
     s->map_bytes = copy->map_bytes;
-    s->free_pages = s->usable_pages = 0;
+    s->pages = copy->pages;
+    s->holes = (struct hole_pass){0};
     for (int i = 0; i < STORE_TREES; i++) {
         memset(&s->trees[i].ahead, 0, sizeof s->trees[i].ahead);
     }

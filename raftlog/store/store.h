@@ -216,6 +216,8 @@ uint32_t store_run_count(const struct store *s, enum store_tree tree);
 #define STORE_SCATTERED_LANES (1u << 2 | 1u << 3)
 /* Bring everything into LMDB, for a view or a checkpoint. */
 int store_commit(struct store *s);
+/* Where store_trim may be called: commit, but leave young records in memory. */
+int store_commit_filed(struct store *s);
 /* For a store that is being built, and has no view or pin: commit, and take its file out of the
  * page cache (page_cache.h). Returns the store's status. */
 int store_evict(struct store *s);
@@ -226,25 +228,35 @@ uint64_t store_filed_writes_total(const struct store *s);
 /* Searches for a key that LMDB had to do since the open, without those of its puts. */
 uint64_t store_filed_seeks_total(const struct store *s);
 
-/* Pages in use x page size, and the records that have no page yet.
- * Free pages are counted when the file fills more than half
- * the map and at each checkpoint, else taken from the last count. */
+/* ---- space ---- */
+
+/* As of the last commit. The rest of the file is reusable. */
+struct store_sizes {
+    uint64_t live_bytes;   /* Pages in use. */
+    uint64_t held_bytes;   /* Freed pages that a checkpoint or a view still reads. */
+    uint64_t coming_bytes; /* Records that have no page yet. */
+    uint64_t copied_bytes; /* At most about this much more is held after store_commit_filed. */
+    uint64_t map_bytes;
+    uint64_t limit_bytes; /* The map with the margin of a small one. A write beyond it fails. */
+    uint64_t commits;
+    bool view_is_oldest; /* A checkpoint alone would release no page. */
+};
+
+struct store_sizes store_sizes(const struct store *s);
+/* Live and coming bytes. */
 uint64_t store_used_bytes(const struct store *s);
-/* The length of the file, with its free pages. */
+#define store_live_bytes store_used_bytes
+/* The length of the file, with its free pages; and what it takes on disk, without its holes. */
 uint64_t store_file_bytes(const struct store *s);
-/* As store_used_bytes, but counted now, from the sizes of all trees. A file of a few MiB counts
- * as full, and so does one that cannot be read. */
-uint64_t store_live_bytes(const struct store *s);
-/* The size of the map, without the margin of a small one. */
+uint64_t store_disk_bytes(const struct store *s);
+/* The size of the map, without the margin of a small one; and what is neither used nor held. */
 uint64_t store_map_bytes(const struct store *s);
-/* Bytes of the map that writes may still take before it is full. */
 uint64_t store_room_bytes(const struct store *s);
-/* The same, including the margin of a small map. A write beyond this fails. */
-uint64_t store_writable_bytes(const struct store *s);
-/* Free pages that cannot be reused before the next checkpoint, or before a view is closed. 0 while
- * the file fills less than half of the map. */
-uint64_t store_held_bytes(const struct store *s);
-bool store_has_views(const struct store *s);
+/* Nothing was committed since the last durable checkpoint began. */
+bool store_is_checkpointed(const struct store *s);
+/* Where store_trim may be called: give a few MiB of reusable pages back to the file system. False:
+ * a pass over all of them has ended, or the file system cannot do this. */
+bool store_punch_holes(struct store *s);
 
 /* ---- views: a committed state, readable on any one thread while the writer goes on
  * ---- */
@@ -275,7 +287,7 @@ int store_pin(struct store *s, struct store_pin **out);
 /* Leave store_checkpoint less to do, gently (writeout.h). A failure is one of the
  * checkpoint. Any thread. */
 int store_write_out(const struct store_pin *p, const atomic_bool *hurry);
-/* Any thread. Also counts the free pages. */
+/* Any thread. */
 int store_checkpoint(struct store_pin *p, uint64_t index, uint64_t term);
 /* Loop: from now on this is the state to come back to; the former pin is released.
  * Takes p. */

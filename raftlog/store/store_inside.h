@@ -57,6 +57,29 @@ struct write_buffer {
     uint64_t spilled_bytes; /* that store_trim has filed since the last store_commit */
 };
 
+/* sizes.c */
+struct page_counts {
+    uint64_t file, limit, live, held;
+    uint64_t of_table[STORE_TABLES]; /* 0: to be counted. */
+    uint64_t last_id,
+        oldest_id; /* The last transaction, and the oldest that is still read. */
+    bool view_is_oldest;
+};
+
+/* holes.c: it goes on in the last record of the free list before `below_id`; 0: from the start. */
+struct hole_pass {
+    uint64_t below_id;
+    size_t done;
+};
+
+/* repack.c: the filed messages that were deleted since the last pass began. */
+struct removed_keys {
+    bool
+        complete; /* False before the first pass, because an earlier process may have deleted any. */
+    uint64_t bytes;
+    struct key_copy first, last;
+};
+
 struct store {
     struct MDB_env *env;
     struct MDB_txn *txn;                     /* the open write transaction, or NULL */
@@ -72,8 +95,6 @@ struct store {
     uint64_t txn_writes;          /* records that txn has put or deleted */
     uint64_t txn_bytes;           /* of those that it has put */
     uint64_t young_bytes;         /* of all trees */
-    uint64_t free_pages;          /* all free pages when last counted */
-    uint64_t usable_pages;        /* those no reader holds back */
     struct store_pin *pin;        /* of the newest durable checkpoint */
     struct store_pin *newest_pin; /* Differs from `pin` during a checkpoint. */
     struct store_view *views;     /* All that store_view_open has opened. */
@@ -81,6 +102,9 @@ struct store {
     struct preload *preloads;     /* those that may still use the store */
     struct op_buffer freed; /* large values deleted since the last preload began */
     struct write_buffer buffer;
+    struct page_counts pages;
+    struct hole_pass holes;
+    struct removed_keys removed;
     struct undo undo;
     struct tree_records trees[STORE_TREES];
     struct runs runs[RUN_TREES];
@@ -133,8 +157,6 @@ bool filed_page_tree(struct store_view *v, unsigned table, struct page_tree *out
  * checkpoint afterwards. HF_E_CORRUPT: a tree has other counts in them; nothing has changed. */
 int filed_exchange(struct store *s, struct store *copy);
 
-/* records.c: commit the write transaction, and leave young records in memory. */
-int records_commit_filed(struct store *s);
 /* records.c: write a record to a table. A part of a count is added to what the table has. */
 void records_file(struct store *s, unsigned table, struct slice key, struct slice value,
                   bool append);
@@ -144,8 +166,12 @@ void records_note_change(struct store *s, unsigned table, struct slice key,
 /* records.c: move a few hundred young records of a tree to LMDB. */
 void records_file_batch(struct store *s, enum store_tree tree);
 
+void repack_note_removal(struct store *s, struct slice key, struct slice value);
+
 /* preload.c: a large value is deleted, so the next preload may drop its pages from the cache. */
 void preloads_note_freed(struct store *s, struct slice value);
+/* preload.c: the lower of `id` and the oldest transaction that a preload may be reading. */
+uint64_t preloads_oldest(const struct store *s, uint64_t id);
 /* preload.c: wait for the preloads that are running. None uses the store afterwards. */
 void preloads_detach(struct store *s);
 

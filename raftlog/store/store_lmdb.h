@@ -6,6 +6,7 @@
 
 #include <lmdb.h>
 
+#define FREE_DBI         0u /* LMDB's list of the free pages */
 #define MAIN_DBI         1u /* LMDB's list of the named tables */
 #define TABLE_NAME_BYTES 24u
 
@@ -21,7 +22,6 @@ struct store_view {
 struct store_pin {
     struct store *store;
     MDB_txn *txn;
-    uint64_t free_pages;
     uint8_t roots[ROOTS_BYTES];
     uint64_t file_bytes;
 };
@@ -40,6 +40,15 @@ static inline struct slice slice_of_val(const MDB_val *v)
     return slice_of(v->mv_data, v->mv_size);
 }
 
+/* The keys and values of the free list are arrays of words, which need not be aligned. */
+static inline size_t word_of(const MDB_val *v, size_t index)
+{
+    size_t word;
+
+    memcpy(&word, (const uint8_t *)v->mv_data + index * sizeof word, sizeof word);
+    return word;
+}
+
 static inline void fail_lmdb(struct store *s, int rc)
 {
     store_fail(s, lmdb_status(rc));
@@ -54,8 +63,7 @@ const char *table_name(unsigned table, char name[TABLE_NAME_BYTES]);
 bool table_is_committed(const struct store *s, MDB_txn *txn, unsigned table);
 bool table_is_sentinel(unsigned table, struct slice key, struct slice value);
 
-/* sizes.c */
-int sizes_count_free(MDB_txn *txn, uint64_t oldest, uint64_t *all, uint64_t *usable);
+/* sizes.c: after a commit, and when the oldest reader may have changed. A failure sticks. */
 void sizes_recount(struct store *s);
 
 #endif

@@ -38,7 +38,7 @@ static enum store_tree largest_tree(const struct store *s)
 static void commit_if_large(struct store *s)
 {
     if (s->txn_writes >= TXN_WRITES || s->txn_bytes >= TXN_BYTES) {
-        (void)records_commit_filed(s); /* a failure sticks */
+        (void)store_commit_filed(s); /* a failure sticks */
     }
 }
 
@@ -118,12 +118,12 @@ uint64_t store_shed(struct store *s)
     b->draining = true;
     b->limit_bytes = s->young_bytes - STORE_SHED_BYTES;
     file_down_to(s, records_limit(b), b->limit_bytes);
-    return records_commit_filed(s) == HF_OK ? s->young_bytes : 0;
+    return store_commit_filed(s) == HF_OK ? s->young_bytes : 0;
 }
 
 int store_commit(struct store *s)
 {
     s->buffer = (struct write_buffer){.size_bytes = s->buffer.size_bytes};
     file_down_to(s, 0, 0);
-    return records_commit_filed(s);
+    return store_commit_filed(s);
 }

@@ -2,125 +2,18 @@
  * image, mounted through a loop device, so that this needs root and a kernel that
  * allows it; where it is not possible the tests say so and are skipped. */
 #include "tests/lib/cases.h"
+#include "tests/lib/image.h"
 #include "tests/lib/load.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 /* The node refuses sends below 256 MiB free and stops below 64: the image has to be
  * larger than that. */
 #define IMAGE_BYTES ((off_t)900 << 20)
-
-struct image {
-    char *dir; /* holds the image and the mount point */
-    char mount[4096];
-    char ballast[4200];
-    bool mounted;
-};
-
-static bool run_quietly(const char *const argv[])
-{
-    struct run r;
-    bool fine;
-
-    run_program(argv, "", 0, PATIENCE_MS, &r);
-    fine = r.exit_code == 0;
-    if (!fine) {
-        print_message("%s: %s%s\n", argv[0], r.out, r.err);
-    }
-    run_done(&r);
-    return fine;
-}
-
-static const char *first_existing(const char *a, const char *b)
-{
-    return access(a, X_OK) == 0 ? a : b;
-}
-
-static bool image_make(struct image *m)
-{
-    char file[4096];
-    const char *mkfs[] = {first_existing("/usr/sbin/mkfs.ext4", "/sbin/mkfs.ext4"),
-                          "-q",
-                          "-F",
-                          "-m",
-                          "0",
-                          file,
-                          NULL};
-    const char *mount[] = {first_existing("/usr/bin/mount", "/bin/mount"),
-                           "-o",
-                           "loop",
-                           file,
-                           m->mount,
-                           NULL};
-    int fd;
-
-    memset(m, 0, sizeof *m);
-    if (geteuid() != 0) {
-        print_message("skipped: mounting an image needs root\n");
-        return false;
-    }
-    m->dir = probe_dir("disk");
-    snprintf(file, sizeof file, "%s/image", m->dir);
-    snprintf(m->mount, sizeof m->mount, "%s/mount", m->dir);
-    snprintf(m->ballast, sizeof m->ballast, "%s/ballast", m->mount);
-    assert_int_equal(mkdir(m->mount, 0700), 0);
-    fd = open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    assert_true(fd >= 0);
-    assert_int_equal(ftruncate(fd, IMAGE_BYTES), 0);
-    close(fd);
-    m->mounted = run_quietly(mkfs) && run_quietly(mount);
-    if (!m->mounted) {
-        print_message("skipped: no ext4 image can be made and mounted here\n");
-        probe_dir_remove(m->dir);
-        free(m->dir);
-    }
-    return m->mounted;
-}
-
-static void image_remove(struct image *m)
-{
-    const char *umount[] = {first_existing("/usr/bin/umount", "/bin/umount"), m->mount,
-                            NULL};
-
-    if (m->mounted && run_quietly(umount)) {
-        m->mounted = false;
-        probe_dir_remove(m->dir);
-    }
-    free(m->dir);
-}
-
-static uint64_t image_free(const struct image *m)
-{
-    struct statvfs s;
-
-    assert_int_equal(statvfs(m->mount, &s), 0);
-    return (uint64_t)s.f_bavail * s.f_frsize;
-}
-
-/* Use up the disk from outside until `leave` bytes are free. */
-static void image_fill(struct image *m, uint64_t leave)
-{
-    int fd = open(m->ballast, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    struct stat st;
-
-    assert_true(fd >= 0);
-    assert_int_equal(fstat(fd, &st), 0);
-    while (image_free(m) > leave) {
-        uint64_t step = image_free(m) - leave;
-
-        step = step > (64u << 20) ? 64u << 20 : step;
-        if (step < 4096 || posix_fallocate(fd, st.st_size, (off_t)step) != 0) {
-            break;
-        }
-        st.st_size += (off_t)step;
-    }
-    close(fd);
-}
 
 struct fixture {
     struct image image;
@@ -134,7 +27,7 @@ static struct fixture *fixture_start(void)
     char data[4200];
 
     assert_non_null(f);
-    if (!image_make(&f->image)) {
+    if (!image_make(&f->image, IMAGE_BYTES)) {
         free(f);
         return NULL;
     }
@@ -287,7 +180,7 @@ static struct disks *disks_start(void **state, int nodes, int first_small,
     assert_non_null(d);
     *state = d;
     for (int i = first_small; i <= nodes; i++) {
-        if (!image_make(&d->image[i])) {
+        if (!image_make(&d->image[i], IMAGE_BYTES)) {
             skip();
         }
         if (!cluster_long()) {
@@ -399,33 +292,19 @@ static void one_full_disk_recovers_after_a_drain_and_a_crash(void **state)
     recovers(state, 1, true);
 }
 
-/* Another program has left 200 MiB, and more than half of the file is still in use, so it is not
+/* Another program has left 230 MiB, and more than half of the file is still in use, so it is not
  * shrunk. Its free pages take new messages; when they are used up, the node still runs. */
 static void free_pages_count_as_room(void **state)
 {
     struct disks *d = disks_start(state, 1, 1, 600);
-    int64_t end;
 
     for (int i = 0; i < 1000; i++) {
         assert_status(send_large(d), HF_OK);
     }
     drain(d, 450);
     cluster_agree(d->cluster);
-    image_fill(&d->image[1], 100u << 20);
-    end = probe_deadline();
-    while (queue_text(&d->caller, "q", "x").status != HF_E_DISK_LOW) {
-        assert_true(probe_mono_ms() < end);
-        image_fill(&d->image[1], 100u << 20); /* the node cuts its log */
-        probe_pause(100);
-    }
-    assert_int_equal(unlink(d->image[1].ballast), 0);
-    image_fill(&d->image[1], 200u << 20);
-    do {
-        assert_true(probe_mono_ms() < end);
-        probe_pause(100);
-        image_fill(&d->image[1], 200u << 20);
-    } while (send_large(d) != HF_OK);
-    (void)fill_disks(d);
+    image_fill(&d->image[1], 230u << 20);
+    assert_true(fill_disks(d) * BODY_BYTES > 20u << 20);
     assert_true(image_free(&d->image[1]) > 64u << 20);
     drain(d, 10);
     cluster_agree(d->cluster);
@@ -452,8 +331,6 @@ static void starts_with_a_warning(void **state, const char *type, const char *wa
     struct cluster_options o = {.nodes = 1};
     char options[13000] = "mode=700";
     char data[4200];
-    const char *mount[] = {first_existing("/usr/bin/mount", "/bin/mount"),
-                           "-t", type, "-o", options, "none", m->mount, NULL};
 
     *state = d;
     m->dir = probe_dir("disk");
@@ -467,8 +344,7 @@ static void starts_with_a_warning(void **state, const char *type, const char *wa
         snprintf(options, sizeof options, "lowerdir=%s/l,upperdir=%s/u,workdir=%s/w", m->dir,
                  m->dir, m->dir);
     }
-    m->mounted = run_quietly(mount);
-    if (!m->mounted) {
+    if (!image_mount(m, type, options)) {
         print_message("skipped: %s cannot be mounted here\n", type);
         probe_dir_remove(m->dir);
         free(m->dir);

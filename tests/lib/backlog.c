@@ -5,8 +5,8 @@
 #include "proto/status.h"
 #include "tests/lib/probe.h"
 
-#define WINDOW       128U /* Requests in flight. */
-#define WINDOW_BYTES (256U << 10)
+#define WINDOW       1000U /* Requests in flight. */
+#define BATCH_BYTES  (256U << 10)
 #define DAY_MS       86400000
 #define RETENTION_MS 60000
 
@@ -93,7 +93,8 @@ static int send_window(struct backlog *b)
         return rc;
     }
     b->sent += b->batch;
-    for (; count < WINDOW && count * b->batch * b->body_bytes < WINDOW_BYTES; count++) {
+    for (; count < WINDOW && count * b->batch * b->body_bytes < b->window_bytes;
+         count++) {
         struct op_request request = next_batch(b, entries);
 
         ops[count] = request.op;
@@ -128,7 +129,7 @@ int backlog_send_more(struct backlog *b, uint64_t count, int64_t timeout_ms)
         uint32_t n = 0;
         int rc;
 
-        for (; n < count && n < LIMIT_BATCH && n * b->body_bytes < WINDOW_BYTES; n++) {
+        for (; n < count && n < LIMIT_BATCH && n * b->body_bytes < BATCH_BYTES; n++) {
             entries[n] = (struct op_send_entry){.body = slice_of(body, b->body_bytes)};
         }
         request.send.count = n;

@@ -24,7 +24,8 @@ struct backlog {
     struct caller caller;
     uint32_t body_bytes;
     uint32_t batch;
-    uint64_t sent; /* Messages that were confirmed. */
+    uint32_t window_bytes; /* Bodies in flight while filling. */
+    uint64_t sent;         /* Messages that were confirmed. */
     uint64_t batches;
 };
 

@@ -106,6 +106,13 @@ foreach(release ${releases})
                  "${build}/released/${version}/nemesis;--seed;21;--duration;10m" slow ${either})
 endforeach()
 
+# This release stops when a queue is purged on full disks.
+set(version 0.4.0)
+set(level 5)
+if(TARGET cluster_full_disks)
+    release_test(upgrade_full_disks holdfastd "$<TARGET_FILE:cluster_full_disks>;700;purge;upgrade" slow)
+endif()
+
 # These are about raising the level, so they need a release that lacks one.
 set(version 0.1.0)
 set(level 1)

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define LOOK_MS 50
+#define LOOK_MS 100
 
 static const struct {
     const char *name;
@@ -39,10 +39,48 @@ void mechanism_note(const char *text)
     }
 }
 
+/* A line of LMDB's table of readers ends with the transaction, or with a dash. */
+static int note_reader(const char *line, void *ctx)
+{
+    const char *last = strrchr(line, ' ');
+    const uint64_t id = last != NULL ? strtoull(last, NULL, 10) : 0;
+    uint64_t *oldest = ctx;
+
+    *oldest = id != 0 && id < *oldest ? id : *oldest;
+    return 0;
+}
+
+static bool counts_are_right(struct store *store)
+{
+    const struct store_sizes sizes = store_sizes(store);
+    uint64_t oldest = UINT64_MAX, free_bytes = 0, held_bytes = 0;
+    MDB_cursor *cursor;
+    MDB_val key, list;
+    MDB_txn *txn;
+
+    CHECK(mdb_txn_begin(store->env, NULL, MDB_RDONLY, &txn) == 0);
+    CHECK(mdb_reader_list(store->env, note_reader, &oldest) == 0);
+    CHECK(mdb_cursor_open(txn, FREE_DBI, &cursor) == 0);
+    while (mdb_cursor_get(cursor, &key, &list, MDB_NEXT) == 0) {
+        free_bytes += word_of(&list, 0) * STORE_PAGE;
+        held_bytes += word_of(&key, 0) >= oldest ? word_of(&list, 0) * STORE_PAGE : 0;
+    }
+    mdb_cursor_close(cursor);
+    mdb_txn_abort(txn);
+    return held_bytes == sizes.held_bytes &&
+           free_bytes + sizes.live_bytes == store_file_bytes(store);
+}
+
 static void look_at(struct raftlog *r)
 {
     struct store *store = machine_store(r->machine);
 
+    if (verdict_count(watch.verdict) == 0 && !counts_are_right(store)) {
+        violation(watch.verdict, "node %" PRIu64 " miscounts its free pages",
+                  r->config.node);
+    }
+    watch.ran[MECHANISM_repack] |= r->space.repacks > 0;
+    watch.ran[MECHANISM_hole] |= r->space.punches > 0;
     watch.ran[MECHANISM_periodic_digest] |=
         r->compare.index != 0 && r->compare.done == NULL;
     watch.ran[MECHANISM_sorted_run] |= store_run_count(store, TREE_DUE) > 0;

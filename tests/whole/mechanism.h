@@ -1,5 +1,6 @@
 /* mechanism.h: which of a node's mechanisms ran in a seed. A run that never reaches one proves
- * nothing about it, so a default run fails then. */
+ * nothing about it, so a default run fails then. Each look at a node also compares its counts of
+ * free pages with LMDB's own lists. */
 #ifndef HF_TESTS_WHOLE_MECHANISM_H
 #define HF_TESTS_WHOLE_MECHANISM_H
 
@@ -21,6 +22,9 @@ enum { IN_TROUBLE = 1, IN_SPACE = 2, IN_BOTH = 3 };
     X(resumed_refill, IN_TROUBLE, "MiB for the next sender")                           \
     X(rejection, IN_SPACE, "sends are rejected")                                       \
     X(stall, IN_SPACE, "writes wait until")                                            \
+    X(ended_reader, IN_SPACE, "a digest was cancelled")                                \
+    X(repack, IN_SPACE, NULL)                                                          \
+    X(hole, IN_SPACE, NULL)                                                            \
     X(shrink, IN_SPACE, "the data file was shrunk")
 
 enum mechanism {

@@ -211,6 +211,24 @@ static void another_program_fills_the_disks(void)
     }
 }
 
+static void dead_letters_leave_the_last_room(void)
+{
+    struct backlog *b = &scene.backlog;
+
+    expect(backlog_fill(b, 100), HF_OK, "filling");
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        volume_squeeze(host, 90 * MIB);
+    }
+    probe_pause(2000);
+    expect(backlog_remove(b, REMOVAL_reject), HF_E_DISK_LOW, "a reject");
+    expect(backlog_remove(b, REMOVAL_expire_to_dead), HF_E_TIMEOUT, "the expiry");
+    require(backlog_count(b, "dead") == 0, "dead letters have used the reserve", 0);
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        volume_enlarge(host, 300 * MIB);
+    }
+    expect(backlog_remove(b, REMOVAL_expire_to_dead), HF_OK, "the expiry with room");
+}
+
 /* Scattered deletes copy many pages, but write little log. */
 static void cancels_keep_the_file_small(void)
 {
@@ -258,13 +276,13 @@ static bool refill_has_begun(void)
     return host_refilled() != 0;
 }
 
-static void pass_messages(uint64_t bytes)
+static void pass_messages(uint64_t bytes, int pause_ms)
 {
     for (uint64_t sent = 0; sent < bytes; sent += 16 * MIB) {
         expect(backlog_send_more(&scene.backlog, messages_in(16 * MIB), 0), HF_OK,
                "a send");
         expect(queue_purge(&scene.backlog.caller, "keep"), HF_OK, "a purge");
-        probe_pause(200);
+        probe_pause(pause_ms);
     }
 }
 
@@ -274,14 +292,12 @@ static void a_stuck_refill_holds_no_log(void)
 
     scene.backlog.body_bytes = BACKLOG_BODY_MAX;
     expect(backlog_fill(&scene.backlog, messages_in(100 * MIB)), HF_OK, "filling");
-    pass_messages(600 * MIB);
+    pass_messages(200 * MIB, 1000);
     stuck = wipe_follower();
-    host_delay_jobs(stuck, 120000);
+    host_delay_jobs(stuck, 180000);
     await(refill_has_begun, "no refill begins");
     host_delay_jobs(stuck, 0);
-    probe_pause(70000);
-    pass_messages(600 * MIB);
-    probe_pause(6000);
+    pass_messages(560 * MIB, 4000);
     for (unsigned host = 1; host <= scene.nodes; host++) {
         require(volume_log_bytes(host) < 400 * MIB,
                 "the log is held for a stuck refill, in MiB",
@@ -301,6 +317,7 @@ static const struct story stories[SPACE_STORIES] = {
     {another_program_fills_the_disks, BY_NOTHING, REMOVAL_purge, 0},
     {cancels_keep_the_file_small, BY_NOTHING, REMOVAL_purge, 0},
     {a_stuck_refill_holds_no_log, BY_NOTHING, REMOVAL_purge, 0},
+    {dead_letters_leave_the_last_room, BY_NOTHING, REMOVAL_purge, 0},
 };
 
 /* The first seeds follow the table. Later ones also draw their hazards and messages. */
@@ -311,7 +328,8 @@ void space_draw(struct host_options *o)
 
     scene.chance = chance_of(o->seed, 's');
     scene.story = stories[(o->seed - 1) % SPACE_STORIES];
-    scene.backlog = (struct backlog){.body_bytes = 1000, .batch = 1};
+    scene.backlog =
+        (struct backlog){.body_bytes = 1000, .batch = 1, .window_bytes = 128000};
     if (o->seed > SPACE_STORIES && scene.story.limit != BY_NOTHING) {
         scene.story.hazards = (unsigned)chance_below(c, HAZARDS);
         scene.backlog.body_bytes = body_bytes[chance_below(c, 6)];

@@ -106,14 +106,16 @@ static void leader_give_way(const struct leader *l, struct leader_fire *fire,
 static bool leader_defer_timers(struct leader *l, struct leader_queue *q,
                                 int64_t now_ms)
 {
-    if (!q->routes || !raftlog_disk_critical(l->log)) {
+    if (q->routes ? !raftlog_disk_critical(l->log)
+                  : raftlog_may_fire(l->log, q->number)) {
         return false;
     }
     if (now_ms >= l->timers_warn_ms) {
         l->timers_warn_ms = now_ms + LEADER_WARN_MS;
-        log_line(LOG_WARN, "topic",
-                 "due timers wait because there is no space for their copies: consume "
-                 "messages or add space");
+        log_line(LOG_WARN, q->routes ? "topic" : "queue",
+                 "due timers wait because there is no space for their %s: consume "
+                 "messages or add space",
+                 q->routes ? "copies" : "dead letters");
     }
     wheel_arm(&l->due, &q->due, now_ms + LEADER_NO_SPACE_MS);
     return true;

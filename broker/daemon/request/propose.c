@@ -148,6 +148,9 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
          request->topic_decide.kind == DECISION_COMMIT) ||
         (request->op == OP_TOPIC_MODIFY && request->topic_modify.kind != MODIFY_CANCEL);
 
+    if (request->op == OP_SETTLE && request->settle.kind >= SETTLE_FAIL) {
+        return raftlog_disk_exhausted(d->log);
+    }
     return routes ? raftlog_disk_critical(d->log)
                   : command_needs_room(request) && raftlog_disk_low(d->log);
 }

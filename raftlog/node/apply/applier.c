@@ -25,8 +25,7 @@ static const char *applier_remedy(int rc)
     case HF_E_VERSION_UNSUPPORTED:
         return LATER_VERSION_REMEDY;
     default:
-        return "check the disk; if you remove the data directory, the node will "
-               "resync from the others";
+        return "check the disk, then restart the node";
     }
 }
 
@@ -79,26 +78,22 @@ void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slic
 /* ---- write stalls ---- */
 
 /* Every write copies pages, and the old ones can be reused only after a checkpoint, and after any
- * backup, digest or other view that reads them. If those are slow, acks and deletes alone would
- * overflow the map, which stops the node. So entries wait once such pages take half of the space
- * that the state leaves. Neither a checkpoint nor a view needs further entries to end. */
+ * view that reads them. So acks and deletes alone could fill the disk or the map. */
 static bool must_stall(const struct raftlog *r)
 {
-    const struct store *store = machine_store(r->machine);
-
-    return store_held_bytes(store) > store_writable_bytes(store) &&
-           (machine_applied(r->machine) > machine_durable(r->machine) ||
-            store_has_views(store));
+    return r->space.verdict.pressure == PRESSURE_STALL;
 }
 
 bool applier_admits(struct raftlog *r)
 {
+    r->space.stalls += !r->apply_stalled && must_stall(r);
     r->apply_stalled = !r->failed && must_stall(r);
     if (r->apply_stalled && node_mono(r) >= r->stall_warn_ms) {
         r->stall_warn_ms = node_mono(r) + STALL_WARN_MS;
         node_note(r, RAFTLOG_WARN,
-                  "writes wait until freed pages can be reused, because the map is "
-                  "nearly full: raise map-bytes");
+                  "writes wait until freed pages can be reused, because the %s",
+                  r->space.verdict.map_is_limit ? "map is nearly full: raise map-bytes"
+                                                : "disk is nearly full");
     }
     return !r->apply_stalled;
 }
@@ -130,8 +125,8 @@ static bool may_buffer(const struct raftlog *r)
     const struct raftlog_config *c = &r->config;
 
     return !space_is_scarce(r) &&
-           r->disk_free > c->disk_refuse_bytes + c->write_buffer_bytes +
-                              CHECKPOINT_LOG_FACTOR * c->checkpoint_bytes;
+           space_has_room(r, c->write_buffer_bytes +
+                                 CHECKPOINT_LOG_FACTOR * c->checkpoint_bytes);
 }
 
 static void size_buffer(struct raftlog *r)
@@ -199,7 +194,7 @@ static void checkpoint_after(uv_work_t *work, int status)
 static void hurry_when_awaited(struct raftlog *r)
 {
     if (r->checkpoint != NULL && r->driver != NULL &&
-        (r->apply_stalled || replica_staged(r) ||
+        (r->space.verdict.pressure >= PRESSURE_READERS || replica_staged(r) ||
          driver_log_bytes(r->driver) > r->checkpoint_hurry_bytes)) {
         r->checkpoint_hurry = true;
     }
@@ -213,14 +208,16 @@ static bool log_is_long(const struct raftlog *r)
                r->config.checkpoint_bytes / 4;
 }
 
-/* Freed pages can be reused only after a checkpoint. A short log can free many of them,
- * for example by deleting queues, and fill the map before the usual checkpoint is due. */
 static bool space_needs_checkpoint(const struct raftlog *r)
 {
-    const struct store *store = machine_store(r->machine);
+    return machine_durable(r->machine) < r->space.removal_index ||
+           r->space.verdict.pressure >= PRESSURE_CHECKPOINT;
+}
 
-    return machine_durable(r->machine) < r->removal_index ||
-           store_held_bytes(store) > store_room_bytes(store);
+bool applier_has_changes(const struct raftlog *r)
+{
+    return machine_applied(r->machine) > machine_durable(r->machine) ||
+           !store_is_checkpointed(machine_store(r->machine));
 }
 
 static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
@@ -231,7 +228,7 @@ static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
         return true; /* a stop waits for it too */
     }
     if (replica_staged(r) || (r->phase != NODE_RUNNING && !clients_wait) ||
-        machine_applied(r->machine) <= machine_durable(r->machine)) {
+        !applier_has_changes(r)) {
         return false;
     }
     return r->apply_stalled ||
@@ -330,11 +327,11 @@ void applier_final_checkpoint(struct raftlog *r)
 
 bool applier_busy(const struct raftlog *r)
 {
-    return r->checkpoint != NULL || r->compare.digest != NULL;
+    return r->checkpoint != NULL;
 }
 
-void applier_stop_jobs(struct raftlog *r)
+void applier_yield(struct raftlog *r, enum yield_reason why)
 {
-    r->compare.stop = true;
+    (void)why;
     r->checkpoint_hurry = true;
 }

@@ -110,6 +110,9 @@ static void digest_after(uv_work_t *work, int status)
         compare_judge(r);
     } else if (r->compare.status == HF_E_CORRUPT) {
         compare_damaged(r, "it cannot be read completely");
+    } else if (r->compare.stop && r->phase == NODE_RUNNING) {
+        r->compare.status = HF_E_DISK_LOW;
+        node_note(r, RAFTLOG_WARN, "a digest was cancelled because space is short");
     }
     if (r->compare.done != NULL) {
         r->compare.done(r->compare.ctx, r->compare.status, r->compare.run_index,
@@ -127,6 +130,17 @@ static int digest_begin(struct raftlog *r)
         CHECK(uv_queue_work(r->loop, &r->compare.work, digest_work, digest_after) == 0);
     }
     return rc;
+}
+
+bool compare_busy(const struct raftlog *r)
+{
+    return r->compare.digest != NULL;
+}
+
+void compare_yield(struct raftlog *r, enum yield_reason why)
+{
+    (void)why;
+    r->compare.stop = true;
 }
 
 static int digest_admit(const struct raftlog *r)

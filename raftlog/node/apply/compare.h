@@ -2,7 +2,7 @@
 #ifndef HF_RAFTLOG_COMPARE_H
 #define HF_RAFTLOG_COMPARE_H
 
-#include "raftlog/raftlog.h"
+#include "raftlog/node/space/space.h"
 
 #include <stdatomic.h>
 
@@ -25,6 +25,8 @@ uint32_t compare_program(void);
 /* Compare the newest digest with those that other nodes reported. */
 void compare_judge(struct raftlog *r);
 void compare_tick(struct raftlog *r);
+bool compare_busy(const struct raftlog *r);
+void compare_yield(struct raftlog *r, enum yield_reason why);
 /* The state differs from that of the others, as `how` says. This node serves nobody from now on,
  * and is refilled when they can do without it. */
 void compare_damaged(struct raftlog *r, const char *how);

@@ -165,6 +165,7 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
         out->log_writes = disk_posix_syncs(r->disk);
         out->log_write_us = disk_posix_sync_us(r->disk);
     }
+    space_status(r, out);
     replica_status(r, out);
     if (r->net != NULL) {
         peer_net_traffic(r->net, &out->peer_in, &out->peer_out);

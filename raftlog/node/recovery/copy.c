@@ -163,7 +163,6 @@ static int export_begin(struct raftlog_copy *c)
 int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
 {
     struct raftlog_copy *c;
-    uint64_t available = 0;
     int rc;
 
     if (r->failed || r->phase != NODE_RUNNING || r->driver == NULL || replica_staged(r) ||
@@ -173,10 +172,7 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
     if (r->exports.copy != NULL) {
         return HF_E_CONFLICT;
     }
-    if (disk_posix_free_bytes(r->disk, &available) != HF_OK) {
-        return HF_E_IO;
-    }
-    if (available < machine_store_bytes(r->machine) + r->config.disk_refuse_bytes) {
+    if (!space_fits_export(r)) {
         return HF_E_DISK_LOW;
     }
     c = calloc(1, sizeof *c);
@@ -345,15 +341,15 @@ void copy_tick(struct raftlog *r)
     }
     if (node_mono(r) - c->looked_ms > COPY_SILENCE_MS) {
         copy_cancel(c, HF_E_TIMEOUT);
-    } else if (r->disk_low || r->disk_free < r->config.disk_refuse_bytes) {
-        copy_cancel(c, HF_E_DISK_LOW);
     }
 }
 
-void copy_stop(struct raftlog *r)
+void copy_yield(struct raftlog *r, enum yield_reason why)
 {
-    if (r->exports.copy != NULL && !r->exports.copy->closing) {
-        copy_cancel(r->exports.copy, HF_E_UNAVAILABLE);
+    struct raftlog_copy *c = r->exports.copy;
+
+    if (c != NULL && !c->closing && (why != YIELD_PAGES || c->export != NULL)) {
+        copy_cancel(c, why == YIELD_STOP ? HF_E_UNAVAILABLE : HF_E_DISK_LOW);
     }
 }
 

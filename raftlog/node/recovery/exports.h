@@ -3,10 +3,7 @@
 #ifndef HF_RAFTLOG_EXPORTS_H
 #define HF_RAFTLOG_EXPORTS_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
-struct raftlog;
+#include "raftlog/node/space/space.h"
 
 struct exports {
     struct raftlog_copy *copy; /* The backup under way; NULL once its file is closed. */
@@ -14,7 +11,7 @@ struct exports {
 };
 
 void copy_tick(struct raftlog *r);
-void copy_stop(struct raftlog *r);
+void copy_yield(struct raftlog *r, enum yield_reason why);
 /* Does the backup still read the machine? */
 bool copy_busy(const struct raftlog *r);
 

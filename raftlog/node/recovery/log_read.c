@@ -1,6 +1,7 @@
 /* log_read.c: committed entries for an archive; see raftlog.h. They are read from disk off the loop.
  * A stop waits for these reads as for any other of the log. */
 #include "proto/bytes.h"
+#include "proto/planted.h"
 #include "raftlog/node/node.h"
 
 #include <stdlib.h>
@@ -42,6 +43,7 @@ static void on_read(void *ctx, uint64_t first, const struct slice *payloads,
         if (i > 0 && data.len + sizeof head + len > read->max_bytes) {
             break;
         }
+        len = PLANTED(log_read_empties_last) && i > 0 && i + 1 == count ? 0 : len;
         bytes_put_u64(head, driver_entry_term(r->driver, first + i));
         bytes_put_u32(head + 8, len);
         op_buffer_append(&data, head, sizeof head);

@@ -60,9 +60,6 @@ void replica_tick(struct raftlog *r)
 
 void replica_cancel(struct raftlog *r)
 {
-    if (r->replica.out.transfer != NULL) {
-        transfer_out_cancel(r->replica.out.transfer, HF_E_CLOSED);
-    }
     if (r->replica.in.transfer != NULL) {
         transfer_in_cancel(r->replica.in.transfer, HF_E_CLOSED, "the node is stopping");
     }

@@ -13,7 +13,9 @@
 #define HF_RAFTLOG_REPLICA_H
 
 #include "raftlog/node/refill/transfer.h"
+#include "raftlog/node/space/space.h"
 
+#define REPLICA_STUCK_MS     60000 /* A refill without progress is given up after this. */
 #define REPLICA_QUEUE        16u
 #define REPLICA_REMOVED_DIRS 4u
 
@@ -34,6 +36,7 @@ struct replica_out {
     uint64_t index;
     bool needs_leader;    /* the receiver takes a state only from its leader */
     uint64_t spill_bytes; /* the size of the data file at which the export must hurry */
+    bool spills;          /* the export goes to a file */
     uint64_t sent_bytes;  /* since the start */
 };
 
@@ -41,6 +44,8 @@ struct replica_in {
     struct transfer_in *transfer;
     uint64_t number;     /* of the state directory being built; 0 = none */
     uint64_t told_index; /* what the reports last said */
+    uint64_t progress;   /* changes whenever the transfer advances */
+    int64_t progress_ms;
     bool staged;
     uint64_t staged_term;
     struct snapshot_mark staged_mark;
@@ -60,6 +65,7 @@ struct replica_hold {
     uint64_t goal;      /* it has caught up when it has applied this; 0 = not set yet */
     uint64_t lag_bytes; /* the least so far */
     int64_t until_ms;
+    bool receiving; /* by its last report */
 };
 
 struct replica {
@@ -71,7 +77,7 @@ struct replica {
 /* ---- replica.c ---- */
 
 void replica_tick(struct raftlog *r);
-/* The node stops. */
+/* The node stops: give up the state that it receives. */
 void replica_cancel(struct raftlog *r);
 bool replica_busy(const struct raftlog *r);
 void replica_status(const struct raftlog *r, struct raftlog_status *out);
@@ -92,6 +98,7 @@ void replica_out_tick(struct raftlog *r);
 bool replica_fills(const struct raftlog *r, uint64_t raft_id);
 /* A transfer to another node may be reading the state. */
 bool replica_sends(const struct raftlog *r);
+void replica_out_yield(struct raftlog *r, enum yield_reason why);
 
 /* ---- replica_in.c ---- */
 

@@ -4,10 +4,11 @@
  * the refill would have to begin again. So every node keeps the log after that state until the
  * receiver has caught up, because any of them may be the leader by then.
  *
- * A hold also ends when the receiver has not come closer for HOLD_MS, or the disk is nearly full. */
+ * A hold also ends when the receiver has not come closer for a minute, when it gives up a
+ * transfer, or when the disk is full. */
 #include "raftlog/node/node.h"
 
-#define HOLD_MS 60000
+#define RESUME_MS 5000 /* for a transfer that has ended without a state */
 
 static struct replica_hold *hold_find(struct raftlog *r, uint64_t raft_id)
 {
@@ -44,7 +45,7 @@ static void hold_set(struct raftlog *r, uint64_t raft_id, uint64_t index)
         *h = (struct replica_hold){.raft_id = raft_id,
                                    .index = index,
                                    .lag_bytes = UINT64_MAX,
-                                   .until_ms = node_mono(r) + HOLD_MS};
+                                   .until_ms = node_mono(r) + REPLICA_STUCK_MS};
     }
 }
 
@@ -82,7 +83,7 @@ static bool hold_follow(struct raftlog *r, struct replica_hold *h, uint64_t appl
     lag_bytes = driver_bytes_above(r->driver, applied);
     if (lag_bytes < h->lag_bytes) {
         h->lag_bytes = lag_bytes;
-        h->until_ms = node_mono(r) + HOLD_MS;
+        h->until_ms = node_mono(r) + REPLICA_STUCK_MS;
     }
     return true;
 }
@@ -91,11 +92,14 @@ static bool hold_lasts(struct raftlog *r, struct replica_hold *h)
 {
     const struct peer_report *p = report_of(r, h->raft_id);
 
-    if (node_mono(r) >= h->until_ms ||
-        (r->disk_seen && r->disk_free < r->config.disk_refuse_bytes) ||
+    if (node_mono(r) >= h->until_ms || r->space.verdict.fullness >= SPACE_FULL ||
         roster_find(driver_membership(r->driver), h->raft_id) == NULL) {
         return false;
     }
+    if (p != NULL && h->receiving && p->refill_index == 0 && p->applied < h->index) {
+        h->until_ms = node_mono(r) + RESUME_MS;
+    }
+    h->receiving = p != NULL && p->refill_index != 0;
     return p == NULL || p->refill_index != 0 || p->applied < h->index ||
            hold_follow(r, h, p->applied);
 }
@@ -111,7 +115,7 @@ void replica_hold_tick(struct raftlog *r)
             hold_set(r, p->raft_id, p->refill_index);
         }
     }
-    if (replica_sends(r)) {
+    if (replica_sends(r) && !transfer_out_ends(r->replica.out.transfer)) {
         hold_set(r, r->replica.out.to, r->replica.out.index);
     }
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {

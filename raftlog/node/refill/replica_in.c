@@ -5,6 +5,7 @@
 #include "raftlog/node/node.h"
 
 #include "proto/check.h"
+#include "proto/planted.h"
 
 #include <inttypes.h>
 
@@ -113,6 +114,7 @@ static int in_start(struct raftlog *r)
     rc = transfer_in_start(&config, &in->transfer);
     if (rc == HF_OK) {
         in->number = number;
+        in->progress = 0;
     }
     return rc;
 }
@@ -170,6 +172,7 @@ static int in_swap(void *ctx)
                    "check the disk, then restart the node");
         return rc;
     }
+    space_open(r);
     r->due.applied = true;
     return HF_OK;
 }
@@ -179,7 +182,7 @@ static void in_install(struct raftlog *r)
     struct replica_in *in = &r->replica.in;
     int rc;
 
-    if (!in->staged || applier_busy(r) || copy_busy(r) || replica_sends(r)) {
+    if (!in->staged || readers_busy(r)) {
         return;
     }
     rc = driver_adopt(r->driver, in->staged_term, &in->staged_mark, in_swap, r);
@@ -195,16 +198,34 @@ static void in_install(struct raftlog *r)
     transfer_in_answer(in->transfer, rc);
 }
 
+/* The other nodes keep their logs for as long as this one reports a transfer. A staged state may
+ * wait for a leader or a backup. A part that was kept is read again, at 1 MB/s or more. */
+static bool is_stuck(struct raftlog *r, const struct transfer_progress *p)
+{
+    struct replica_in *in = &r->replica.in;
+
+    if (!p->active || p->index + p->bytes != in->progress ||
+        (in->staged && !applier_busy(r))) {
+        in->progress = p->index + p->bytes;
+        in->progress_ms = node_mono(r);
+    }
+    return node_mono(r) - in->progress_ms >
+           REPLICA_STUCK_MS + (int64_t)(p->kept / 1000);
+}
+
 static void in_watch(struct raftlog *r)
 {
     struct replica_in *in = &r->replica.in;
     struct transfer_progress p = transfer_in_progress(in->transfer);
 
-    if (r->disk_free < space_refill_floor_bytes(r) && !in->staged) {
+    if (space_refill_bytes(r) == 0 && !in->staged) {
         transfer_in_cancel(in->transfer, HF_E_DISK_LOW, "the disk is nearly full");
     } else if (!p.active && p.index != 0 && p.index <= driver_applied(r->driver)) {
         transfer_in_cancel(in->transfer, HF_E_CONFLICT,
                            "this node has caught up from the log instead");
+    } else if (is_stuck(r, &p) && !PLANTED(stuck_refill_goes_on)) {
+        transfer_in_cancel(in->transfer, HF_E_TIMEOUT,
+                           "it has made no progress for a minute");
     }
     transfer_in_tick(in->transfer);
 }

@@ -4,8 +4,8 @@
  * follower, which spares its own disk and event loop; if that comes to nothing, it sends the state
  * itself. While the node reports that it is receiving, the leader only waits.
  *
- * A sender may need room for a copy of the state (spool.h). Without that room nothing is begun: a
- * disk that fills up ends its node, and the next leader's would be next. */
+ * A sender without room for a copy of the state (spool.h) can only stream it, and gives up if that
+ * holds too many pages. */
 #include "raftlog/node/node.h"
 
 #include "proto/bytes.h"
@@ -73,9 +73,10 @@ static void on_finished(void *ctx, int status, uint64_t bytes, int64_t took_ms)
 static uint64_t estimate_bytes(struct raftlog *r, uint64_t raft_id)
 {
     const struct store *store = machine_store(r->machine);
-    uint64_t live_bytes = store_live_bytes(store);
+    uint64_t live_bytes = store_used_bytes(store);
 
-    return level_of(r, raft_id) >= TRANSFER_ESTIMATE_LEVEL && !r->replica.out.exact &&
+    return level_of(r, raft_id) >= TRANSFER_ESTIMATE_LEVEL &&
+                   !(r->replica.out.exact && space_has_room(r, live_bytes)) &&
                    !r->apply_stalled &&
                    store_room_bytes(store) > live_bytes + 2 * GROWTH_BYTES_MIN
                ? live_bytes
@@ -115,7 +116,8 @@ static int begin_transfer(struct raftlog *r, uint64_t raft_id)
         .purpose = PURPOSE_TRANSFER, .node = e.node, .disk_id = e.disk_id};
     config.address = e.peer_address;
     config.other = welcome_address(r, &e);
-    if (space_room_bytes(r) < machine_store_bytes(r->machine)) {
+    if (!space_fits_export(r) && (estimate_bytes(r, raft_id) == 0 ||
+                                  r->space.verdict.fullness >= SPACE_EXHAUSTED)) {
         out->retry_ms = node_mono(r) + ROOM_MS;
         return HF_E_DISK_LOW;
     }
@@ -136,6 +138,7 @@ static int begin_transfer(struct raftlog *r, uint64_t raft_id)
     out->to = raft_id;
     out->index = config.mark.index;
     out->needs_leader = level_of(r, raft_id) < TRANSFER_ANY_SENDER_LEVEL;
+    out->spills = config.estimate == 0;
     out->spill_bytes = spill_bytes(r, config.estimate);
     replica_hold(r, raft_id, out->index);
     node_note(r, RAFTLOG_INFO,
@@ -156,6 +159,32 @@ static bool send_state(struct raftlog *r, uint64_t raft_id)
     return rc == HF_OK;
 }
 
+/* False: there is no room for the rest of the export. */
+static bool spill(struct raftlog *r)
+{
+    struct replica_out *out = &r->replica.out;
+
+    if (!out->spills && transfer_out_reads(out->transfer)) {
+        if (!space_has_room(r, machine_store_bytes(r->machine))) {
+            return false;
+        }
+        out->spills = true;
+        transfer_out_spill(out->transfer);
+    }
+    return true;
+}
+
+void replica_out_yield(struct raftlog *r, enum yield_reason why)
+{
+    struct replica_out *out = &r->replica.out;
+
+    if (out->transfer != NULL && why == YIELD_STOP) {
+        transfer_out_cancel(out->transfer, HF_E_CLOSED);
+    } else if (out->transfer != NULL && (why == YIELD_DISK ? out->spills : !spill(r))) {
+        transfer_out_cancel(out->transfer, HF_E_DISK_LOW);
+    }
+}
+
 static void watch_transfer(struct raftlog *r)
 {
     struct replica_out *out = &r->replica.out;
@@ -166,11 +195,8 @@ static void watch_transfer(struct raftlog *r)
     } else if (transfer_out_waits(out->transfer) && is_receiving(r, out->to)) {
         transfer_out_cancel(out->transfer,
                             HF_E_CONFLICT); /* another sender was first */
-    } else if (r->disk_free < r->config.disk_refuse_bytes) {
-        transfer_out_cancel(out->transfer, HF_E_DISK_LOW);
-    } else if (r->apply_stalled ||
-               store_file_bytes(machine_store(r->machine)) > out->spill_bytes) {
-        transfer_out_spill(out->transfer);
+    } else if (store_file_bytes(machine_store(r->machine)) > out->spill_bytes) {
+        (void)spill(r);
     }
     transfer_out_tick(out->transfer);
 }

@@ -103,6 +103,10 @@ void transfer_out_cancel(struct transfer_out *t, int status);
 void transfer_out_spill(struct transfer_out *t);
 /* The receiver has not let it in yet. */
 bool transfer_out_waits(const struct transfer_out *t);
+/* Its read transaction is still open. */
+bool transfer_out_reads(const struct transfer_out *t);
+/* It has ended, and only waits for its workers. */
+bool transfer_out_ends(const struct transfer_out *t);
 /* Every few ms. */
 void transfer_out_tick(struct transfer_out *t);
 /* Events of a link that this transfer dialled (peer_link_target tells). */
@@ -135,6 +139,7 @@ struct transfer_progress {
     bool active;     /* it is at work, or has sent everything */
     uint64_t index;  /* of its state; 0 before the first BEGIN */
     uint64_t bytes;  /* of the state that are here */
+    uint64_t kept;   /* bytes from earlier streams */
     uint64_t total;  /* as far as is known */
     uint64_t rate;   /* by which `bytes` has lately grown per second */
 };

@@ -302,7 +302,7 @@ static bool in_fits(struct transfer_in *t, uint64_t bytes)
     if (bytes > t->room_bytes - t->room_bytes / 5) {
         in_end(t, HF_E_DISK_LOW,
                "there is no room for it next to the current state: free space, or "
-               "remove the data directory and let the node rejoin");
+               "remove the data directory while the other nodes have a leader");
     }
     return !t->ending;
 }
@@ -510,9 +510,10 @@ struct transfer_progress transfer_in_progress(const struct transfer_in *t)
 
     return (struct transfer_progress){
         .sender = s->sender,
-        .active = in_is_active(t),
+        .active = in_is_active(t) && t->status == HF_OK,
         .index = s->begin.mark.index,
         .bytes = bytes,
+        .kept = t->kept_bytes,
         .total = total > bytes ? total : bytes,
         .rate = s->rate,
     };

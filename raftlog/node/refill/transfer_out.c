@@ -323,6 +323,16 @@ bool transfer_out_waits(const struct transfer_out *t)
     return !t->accepted && t->state < OUT_BEGUN;
 }
 
+bool transfer_out_reads(const struct transfer_out *t)
+{
+    return t->config.export != NULL;
+}
+
+bool transfer_out_ends(const struct transfer_out *t)
+{
+    return t->ending;
+}
+
 void transfer_out_tick(struct transfer_out *t)
 {
     int64_t now = out_now(t);

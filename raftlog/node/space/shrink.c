@@ -61,11 +61,23 @@ static void note_failure(struct raftlog *r, const char *why)
     shrink_has_ended(&r->shrink.rule, node_mono(r), 0);
 }
 
-void shrink_cancel(struct raftlog *r, const char *why)
+static void shrink_cancel(struct raftlog *r, const char *why)
 {
     if (r->shrink.phase == SHRINK_COPYING && !r->shrink.stop) {
         r->shrink.stop = true;
         note_failure(r, why);
+    }
+}
+
+bool shrink_busy(const struct raftlog *r)
+{
+    return r->shrink.phase == SHRINK_COPYING && r->shrink.busy;
+}
+
+void shrink_yield(struct raftlog *r, enum yield_reason why)
+{
+    if (why != YIELD_PAGES || shrink_busy(r)) {
+        shrink_cancel(r, why == YIELD_STOP ? "the node is stopping" : "space is short");
     }
 }
 
@@ -128,7 +140,7 @@ void shrink_tick(struct raftlog *r)
         remove_other(r);
     } else if (!compaction_is_ready(r->shrink.compaction)) {
         begin_round(r);
-    } else if (applier_busy(r) || copy_busy(r) || replica_sends(r)) {
+    } else if (readers_busy(r)) {
         r->shrink.rounds = 0; /* it has caught up, and waits for readers of the file */
     } else {
         exchange(r);
@@ -176,7 +188,7 @@ static void look_at_members(const struct raftlog *r, struct shrink_facts *facts)
     }
 }
 
-static void begin(struct raftlog *r)
+static void begin(struct raftlog *r, const struct shrink_facts *facts)
 {
     struct shrink *s = &r->shrink;
     char path[STATEDIR_PATH_BYTES];
@@ -184,8 +196,8 @@ static void begin(struct raftlog *r)
 
     s->other_number = r->state_number + 1;
     statedir_path(r->config.dir, s->other_number, path);
-    rc = compaction_open(machine_store(r->machine), path, r->file_bytes + r->disk_free,
-                         &s->compaction);
+    rc = compaction_open(machine_store(r->machine), path,
+                         facts->file_bytes + r->disk_free, &s->compaction);
     if (rc != HF_OK) {
         note_failure(r, status_text(rc));
         return;
@@ -194,20 +206,19 @@ static void begin(struct raftlog *r)
     s->stop = false;
     s->rounds = 0;
     s->begun_ms = node_mono(r);
-    s->former_bytes = r->file_bytes;
+    s->former_bytes = facts->file_bytes;
     node_note(r, RAFTLOG_INFO,
               "shrinking the data file: %" PRIu64 " of its %" PRIu64 " MiB are in use",
-              r->live_bytes >> 20, r->file_bytes >> 20);
+              facts->live_bytes >> 20, facts->file_bytes >> 20);
 }
 
 void shrink_consider(struct raftlog *r, int64_t now)
 {
-    uint64_t stop_bytes = r->config.disk_stop_bytes;
     struct shrink_facts facts = {
         .now_ms = now,
-        .file_bytes = r->file_bytes,
-        .live_bytes = r->live_bytes,
-        .spare_bytes = r->disk_free > stop_bytes ? r->disk_free - stop_bytes : 0,
+        .file_bytes = store_file_bytes(machine_store(r->machine)),
+        .live_bytes = machine_store_bytes(r->machine),
+        .spare_bytes = bytes_above(r->disk_free, space_floor_bytes(&r->space.facts, 0)),
         .scarce = space_is_scarce(r),
     };
 
@@ -217,6 +228,6 @@ void shrink_consider(struct raftlog *r, int64_t now)
     }
     look_at_members(r, &facts);
     if (shrink_is_due(&r->shrink.rule, &facts)) {
-        begin(r);
+        begin(r, &facts);
     }
 }

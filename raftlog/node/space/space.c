@@ -1,76 +1,35 @@
-/* space.c: free space on the disk of a node.
+/* space.c: see space.h.
  *
- *   scarce                   the log is cut early, and the data file shrinks sooner
- *   below twice the next     the leader removes expendable acked messages
- *   below disk_refuse_bytes  sends are refused, and leadership goes to a node with room
- *   halfway to the next      topics stop routing held messages
- *   below disk_stop_bytes    the node stops, while there is still room to do so in order
- *
- * The space between the last two is the reserve. Free pages of the data file take new messages,
- * so they count as room, but for at most half of the reserve: the log cannot use them.
- *
- * The disk is looked at each second, and after every SPACE_LOOK_BYTES of entries, because a burst
- * of sends can use up the reserve within a second. WEAK: statvfs may wait for a disk that hangs;
- * so would the log. */
+ * The rule is asked after each entry. The disk is measured each second, after each commit of the
+ * store, and after every SPACE_LOOK_BYTES of entries, because a burst can use up the reserve within
+ * a second. WEAK: statvfs and holes may wait for a disk that hangs; so would a commit. */
 #include "raftlog/node/node.h"
 
-#include "raftlog/store/store.h"
+#include "raftlog/machine/state.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define SPACE_LOOK_BYTES SCALED(4u << 20)
 #define TRAILING_BYTES   SCALED(1u << 20) /* of the log, kept even when space is scarce */
 
-static uint64_t reserve_bytes(const struct raftlog *r)
+bool space_has_room(const struct raftlog *r, uint64_t bytes)
 {
-    const struct raftlog_config *c = &r->config;
-
-    return c->disk_refuse_bytes > c->disk_stop_bytes
-               ? c->disk_refuse_bytes - c->disk_stop_bytes
-               : 0;
-}
-
-static uint64_t free_above(const struct raftlog *r, uint64_t floor_bytes)
-{
-    uint64_t available = 0;
-
-    return disk_posix_free_bytes(r->disk, &available) == HF_OK &&
-                   available > floor_bytes
-               ? available - floor_bytes
-               : 0;
-}
-
-uint64_t space_room_bytes(const struct raftlog *r)
-{
-    return free_above(r, r->config.disk_refuse_bytes);
-}
-
-uint64_t space_refill_floor_bytes(const struct raftlog *r)
-{
-    return r->config.disk_refuse_bytes - reserve_bytes(r) / 4 * 3;
+    return r->disk_free >= r->config.disk_refuse_bytes + bytes;
 }
 
 uint64_t space_refill_bytes(const struct raftlog *r)
 {
-    return free_above(r, space_refill_floor_bytes(r));
+    return bytes_above(r->disk_free, space_floor_bytes(&r->space.facts, 1));
 }
 
 bool space_is_scarce(const struct raftlog *r)
 {
-    return r->disk_free <
-           r->config.disk_refuse_bytes + shrink_copy_bytes(r->live_bytes);
+    return !space_has_room(r, shrink_copy_bytes(machine_store_bytes(r->machine)));
 }
 
 /* ---- whether sends are refused ---- */
-
-static bool disk_is_full(const struct raftlog *r)
-{
-    uint64_t unused = r->file_bytes > r->live_bytes ? r->file_bytes - r->live_bytes : 0;
-    uint64_t counted = unused < reserve_bytes(r) / 2 ? unused : reserve_bytes(r) / 2;
-
-    return r->disk_free + counted < r->config.disk_refuse_bytes;
-}
 
 /* A voter with a full disk, if those with room are no majority: more sends would stop the full
  * ones, and then receives and acks would end too. 0 otherwise. */
@@ -99,16 +58,16 @@ static uint64_t full_voter_needed(const struct raftlog *r)
 }
 
 /* Why this node takes no sends, or "". */
-static void explain(struct raftlog *r)
+static void explain(struct raftlog *r, uint64_t full)
 {
-    uint64_t full = node_leads(r) ? full_voter_needed(r) : 0;
-
     if (r->disk_full) {
         (void)snprintf(
             r->disk_why, sizeof r->disk_why,
             "node %" PRIu64 " has %" PRIu64 " MiB free on its disk, and sends "
             "need %" PRIu64 " MiB (disk-refuse-bytes)",
-            r->config.node, r->disk_free >> 20, r->config.disk_refuse_bytes >> 20);
+            r->config.node,
+            bytes_above(r->disk_free, r->space.facts.store.coming_bytes) >> 20,
+            r->config.disk_refuse_bytes >> 20);
     } else if (r->disk_low) {
         (void)snprintf(r->disk_why, sizeof r->disk_why,
                        "the state of node %" PRIu64 " has %" PRIu64
@@ -128,14 +87,21 @@ static void explain(struct raftlog *r)
 
 void space_judge(struct raftlog *r)
 {
+    uint64_t full = r->driver != NULL ? full_voter_needed(r) : 0;
     bool refused = r->disk_why[0] != '\0';
 
-    if (!r->disk_seen || r->failed || r->machine == NULL) {
+    if (r->failed || r->machine == NULL) {
         return;
     }
-    r->disk_full = disk_is_full(r);
+    if (full == 0 || machine_store_bytes(r->machine) < r->space.accepted_bytes) {
+        r->space.accepted_bytes = machine_store_bytes(r->machine);
+    }
+    if (!r->disk_full && r->space.verdict.fullness >= SPACE_FULL) {
+        r->second_ms = 0; /* the next tick tells the other nodes */
+    }
+    r->disk_full = r->space.verdict.fullness >= SPACE_FULL;
     r->disk_low = r->disk_full || machine_store_full(r->machine);
-    explain(r);
+    explain(r, node_leads(r) ? full : 0);
     if (!refused && r->disk_why[0] != '\0') {
         node_note(r, RAFTLOG_WARN, "sends are rejected: %s; its data is in %.250s",
                   r->disk_why, r->config.dir);
@@ -147,47 +113,59 @@ void space_judge(struct raftlog *r)
     }
 }
 
+/* Less than this part of the map is not in use. */
+static bool map_is_below(const struct raftlog *r, uint64_t map_bytes, unsigned part)
+{
+    return machine_store_bytes(r->machine) > map_bytes - map_bytes / part;
+}
+
 bool raftlog_disk_critical(const struct raftlog *r)
 {
-    uint64_t unused = r->file_bytes > r->live_bytes ? r->file_bytes - r->live_bytes : 0;
-    uint64_t counted = unused < reserve_bytes(r) / 4 ? unused : reserve_bytes(r) / 4;
-    uint64_t map_room;
+    /* If other nodes are full, they do not report how full. */
+    return raftlog_disk_low(r) && (!r->disk_low || r->machine == NULL ||
+                                   r->space.verdict.fullness >= SPACE_CRITICAL ||
+                                   map_is_below(r, r->space.facts.store.map_bytes, 8));
+}
 
-    if (!raftlog_disk_low(r)) {
-        return false;
-    }
-    if (!r->disk_low || r->machine == NULL) {
-        return true; /* other nodes are full, and they do not report how full */
-    }
-    map_room = store_room_bytes(machine_store(r->machine));
-    return map_room < (map_room + machine_store_bytes(r->machine)) / 8 ||
-           r->disk_free + counted < r->config.disk_stop_bytes + reserve_bytes(r) / 2;
+bool raftlog_disk_exhausted(const struct raftlog *r)
+{
+    const struct space *s = &r->space;
+
+    /* The state of those other nodes has grown as much as this one. */
+    return raftlog_disk_low(r) && r->machine != NULL &&
+           (s->verdict.fullness >= SPACE_EXHAUSTED ||
+            map_is_below(r, s->facts.store.limit_bytes, 8) ||
+            bytes_above(machine_store_bytes(r->machine), s->accepted_bytes) >
+                space_floor_bytes(&s->facts, 3) - s->facts.stop_bytes);
+}
+
+bool raftlog_may_fire(const struct raftlog *r, uint32_t queue)
+{
+    const struct queue *q = raftlog_disk_exhausted(r)
+                                ? queue_find_number(&r->machine->queues, queue)
+                                : NULL;
+
+    return q == NULL || (q->flags & (QUEUE_DELETED | QUEUE_SWEEPING)) != 0 ||
+           q->config.value[QUEUE_on_expire] != EXPIRE_DEAD_LETTERS;
 }
 
 void raftlog_note_removal(struct raftlog *r)
 {
-    r->removal_index = machine_applied(r->machine);
+    r->space.removal_index = machine_applied(r->machine);
 }
 
 uint64_t raftlog_excess_bytes(const struct raftlog *r)
 {
-    uint64_t wanted = 2 * r->config.disk_refuse_bytes;
     uint64_t excess;
 
-    if (machine_durable(r->machine) < r->removal_index) {
+    if (machine_durable(r->machine) < r->space.removal_index) {
         return 0;
     }
-    excess = machine_store_excess_bytes(r->machine);
-    if (r->disk_seen && r->disk_free < wanted) {
-        /* The file does not grow while it has free pages. */
-        uint64_t room = r->disk_free + r->file_bytes;
-
-        wanted += store_live_bytes(machine_store(r->machine));
-        excess = wanted > room + excess ? wanted - room : excess;
-    }
+    excess =
+        MAX(machine_store_excess_bytes(r->machine), r->space.verdict.lacking_bytes);
     /* A smaller state also helps a follower, and lets a file with free pages shrink. */
     if (excess == 0 && raftlog_disk_low(r) && !machine_store_full(r->machine)) {
-        excess = r->live_bytes / 16;
+        excess = machine_store_bytes(r->machine) / 16;
     }
     return excess;
 }
@@ -196,35 +174,118 @@ uint64_t raftlog_excess_bytes(const struct raftlog *r)
 
 static bool measure(struct raftlog *r)
 {
-    struct store *store = machine_store(r->machine);
+    struct space_facts *f = &r->space.facts;
 
     if (disk_posix_free_bytes(r->disk, &r->disk_free) != HF_OK) {
         node_fatal(r, "the data directory cannot be examined", "statvfs failed",
                    "check the disk");
         return false;
     }
-    r->disk_seen = true;
-    r->unseen_bytes = 0;
-    r->file_bytes = store_file_bytes(store);
-    r->live_bytes = store_live_bytes(store);
+    r->space.unseen_bytes = 0;
+    f->free_bytes = r->disk_free;
+    f->file_disk_bytes = store_disk_bytes(machine_store(r->machine));
+    f->may_punch = node_mono(r) >= r->space.punch_ms;
+    if (r->driver != NULL) {
+        f->old_log_bytes = bytes_above(
+            driver_bytes_above(r->driver, driver_first_index(r->driver) - 1),
+            driver_bytes_above(r->driver, machine_applied(r->machine)));
+    }
     return true;
+}
+
+/* True: the disk was measured. */
+static bool ask_rule(struct raftlog *r, bool measures)
+{
+    struct space *s = &r->space;
+    const uint64_t commits = s->facts.store.commits;
+
+    s->facts.store = store_sizes(machine_store(r->machine));
+    s->facts.may_checkpoint = applier_has_changes(r);
+    measures = (measures || s->facts.store.commits != commits) && measure(r);
+    s->verdict = space_rule(&s->facts);
+    return measures;
+}
+
+/* Sends are rejected at once, but accepted again only each second. */
+static void look(struct raftlog *r, bool measures)
+{
+    if (r->failed) {
+        return;
+    }
+    (void)ask_rule(r, measures);
+    if ((!r->disk_full && r->space.verdict.fullness >= SPACE_FULL) ||
+        (!r->disk_low && machine_store_full(r->machine))) {
+        space_judge(r);
+    }
+}
+
+bool space_fits_export(struct raftlog *r)
+{
+    look(r, true);
+    return space_has_room(r, machine_store_bytes(r->machine));
 }
 
 void space_applied(struct raftlog *r, uint64_t entry_bytes)
 {
-    bool was_full = r->disk_full;
+    struct space *s = &r->space;
 
-    r->unseen_bytes += entry_bytes;
-    if (r->disk_low || r->failed) {
+    s->unseen_bytes += entry_bytes;
+    look(r, s->unseen_bytes >= SPACE_LOOK_BYTES);
+    if (s->facts.store.copied_bytes > s->verdict.writable_bytes / 4 &&
+        store_commit_filed(machine_store(r->machine)) == HF_OK) {
+        look(r, false); /* Only a commit shows how many pages were copied. */
+    }
+}
+
+static void punch_holes(struct raftlog *r)
+{
+    r->space.punches++;
+    if (!store_punch_holes(machine_store(r->machine))) {
+        r->space.punch_ms = node_mono(r) + NODE_SECOND_MS;
+    }
+}
+
+void space_open(struct raftlog *r)
+{
+    struct space *s = &r->space;
+
+    s->facts.refuse_bytes = r->config.disk_refuse_bytes;
+    s->facts.stop_bytes = r->config.disk_stop_bytes;
+    s->accepted_bytes = machine_store_bytes(r->machine);
+    while (ask_rule(r, true) && s->verdict.punch &&
+           s->verdict.pressure == PRESSURE_STALL) {
+        punch_holes(r);
+    }
+}
+
+/* Those come and go without a commit of the store. */
+static bool jobs_have_files(const struct raftlog *r)
+{
+    return r->shrink.phase != SHRINK_IDLE || r->exports.copy != NULL || replica_busy(r);
+}
+
+void space_tick(struct raftlog *r)
+{
+    const struct space_verdict *v = &r->space.verdict;
+
+    if (v->punch && !r->failed) {
+        punch_holes(r);
+    }
+    look(r, v->punch || jobs_have_files(r));
+    if (r->failed || r->driver == NULL) {
         return;
     }
-    if (r->unseen_bytes >= SPACE_LOOK_BYTES ? measure(r)
-                                            : machine_store_full(r->machine)) {
-        space_judge(r);
+    readers_yield(r, YIELD_DISK);
+    if (v->pressure >= PRESSURE_READERS && r->space.facts.store.view_is_oldest) {
+        readers_yield(r, YIELD_PAGES);
     }
-    if (r->disk_full && !was_full) {
-        r->second_ms = 0; /* the next tick tells the other nodes */
-    }
+    repacker_tick(r);
+}
+
+void space_status(const struct raftlog *r, struct raftlog_status *out)
+{
+    out->held_bytes = r->space.facts.store.held_bytes;
+    out->stalls = r->space.stalls;
 }
 
 static void stop_node(struct raftlog *r)
@@ -240,15 +301,9 @@ static void stop_node(struct raftlog *r)
 
 void space_watch(struct raftlog *r)
 {
-    if (r->failed || !measure(r)) {
-        return;
-    }
-    if (r->disk_free >= r->config.disk_stop_bytes) {
-        space_judge(r);
-    } else if (r->shrink.phase != SHRINK_IDLE) {
-        shrink_cancel(r, "the disk is full"); /* one of its two files goes soon */
-        space_judge(r);
-    } else {
+    look(r, true);
+    space_judge(r);
+    if (r->space.verdict.fullness == SPACE_NONE && !jobs_have_files(r)) {
         stop_node(r);
     }
 }
@@ -261,15 +316,16 @@ void space_cut_log(struct raftlog *r)
 
     /* After a start, the state is ahead of what the log knows to be committed. */
     if (r->failed || r->driver == NULL || r->phase != NODE_RUNNING ||
-        machine_durable(r->machine) > driver_commit(r->driver) || !measure(r)) {
+        machine_durable(r->machine) > driver_commit(r->driver)) {
         return;
     }
     if (space_is_scarce(r)) {
         /* For a follower that lags, a small state is as cheap as a long log. */
-        uint64_t worth =
-            r->live_bytes > TRAILING_BYTES ? r->live_bytes : TRAILING_BYTES;
+        uint64_t worth = r->space.verdict.fullness < SPACE_CRITICAL
+                             ? machine_store_bytes(r->machine)
+                             : 0;
 
-        trailing_bytes = worth < trailing_bytes ? worth : trailing_bytes;
+        trailing_bytes = MIN(trailing_bytes, MAX(worth, TRAILING_BYTES));
     } else if (driver_log_bytes(r->driver) <= r->config.checkpoint_bytes) {
         return;
     }

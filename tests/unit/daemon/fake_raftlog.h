@@ -233,6 +233,19 @@ bool raftlog_disk_low(const struct raftlog *r)
     return fake.disk_low;
 }
 
+bool raftlog_disk_exhausted(const struct raftlog *r)
+{
+    (void)r;
+    return false;
+}
+
+bool raftlog_may_fire(const struct raftlog *r, uint32_t queue)
+{
+    (void)r;
+    (void)queue;
+    return true;
+}
+
 bool raftlog_disk_critical(const struct raftlog *r)
 {
     (void)r;

@@ -242,6 +242,7 @@ static void foreign_and_damaged_folders_are_refused(void **state)
     (void)system(command); /* what it did is seen in the next line */
     assert_int_equal(nodes_start(n, 1), HF_E_CORRUPT);
     assert_non_null(strstr(x->why, "remove the data directory"));
+    assert_non_null(strstr(x->why, "only while the other nodes have a leader"));
 }
 
 /* Bad configurations are refused with a sentence. */
@@ -738,7 +739,10 @@ static void a_full_disk_stops_the_node(void **state)
         while (n->node[1].fatal[0] == '\0') {
             (void)uv_run(&n->loop, UV_RUN_ONCE);
         }
-        _exit(strstr(n->node[1].fatal, "disk-stop-bytes requires") != NULL ? 7 : 8);
+        _exit(strstr(n->node[1].fatal, "disk-stop-bytes requires") != NULL &&
+                      strstr(n->node[1].fatal, "MiB more in") != NULL
+                  ? 7
+                  : 8);
     }
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));

@@ -249,12 +249,12 @@ static void a_compaction_leaves_the_free_pages_out(void **state)
         store_put(s->store, TREE, key_of(n), slice_of(large, sizeof large));
     }
     assert_int_equal(store_commit(s->store), HF_OK);
-    assert_true(store_live_bytes(s->store) > 4000 * VALUE);
+    assert_true(store_used_bytes(s->store) > 4000 * VALUE);
     for (uint32_t n = 0; n < 4000; n++) {
         put(s, n);
     }
     assert_int_equal(store_commit(s->store), HF_OK);
-    assert_true(store_live_bytes(s->store) < 1u << 20);
+    assert_true(store_used_bytes(s->store) < 1u << 20);
     assert_true(store_file_bytes(s->store) > 4000 * VALUE);
     c = compaction_of(s, 1);
     assert_int_equal(compaction_round_begin(c), HF_OK);

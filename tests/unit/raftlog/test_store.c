@@ -641,10 +641,10 @@ static void free_pages_beyond_a_small_map_are_not_room(void **state)
         assert_true(store_delete(p->store, TREE_MSG, key_of(i)));
     }
     assert_int_equal(store_commit(p->store), HF_OK);
-    assert_true(store_held_bytes(p->store) > (48u << 20));
+    assert_true(store_sizes(p->store).held_bytes > (48u << 20));
     store_put(p->store, TREE_META, slice_text("m"), slice_text("as machine_commit does"));
     checkpoint(p, 2);
-    assert_true(store_held_bytes(p->store) < (1u << 20));
+    assert_true(store_sizes(p->store).held_bytes < (1u << 20));
     assert_in_range(store_room_bytes(p->store), 12u << 20, 16u << 20);
 }
 
@@ -662,7 +662,7 @@ static void the_first_checkpoint_of_a_file_holds_pages_too(void **state)
         assert_true(store_delete(p->store, TREE_MSG, key_of(i)));
         assert_true(i % 100 != 0 || store_commit(p->store) == HF_OK);
     }
-    assert_true(store_held_bytes(p->store) > (48u << 20));
+    assert_true(store_sizes(p->store).held_bytes > (48u << 20));
     store_pin_drop(pin);
 }
 

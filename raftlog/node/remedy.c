@@ -1,0 +1,37 @@
+/* remedy.c: the last word on what an error that ends a node tells the operator to do.
+ *
+ * The code that meets a failure knows neither the disk nor the cluster. On a full disk, a short
+ * write looks like a broken one. And what ended this node may have ended all of them. */
+#include "raftlog/node/node.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/param.h>
+
+#define WORK_BYTES (2ULL * DISK_SEGMENT_BYTES)
+
+bool remedy_for_full_disk(const struct raftlog *r, char *text, size_t size)
+{
+    const uint64_t least = MAX(r->config.disk_stop_bytes, 1U << 20);
+    uint64_t free_bytes;
+
+    if (r->disk == NULL || disk_posix_free_bytes(r->disk, &free_bytes) != HF_OK ||
+        free_bytes >= least) {
+        return false;
+    }
+    (void)snprintf(text, size,
+                   "free disk space for at least %" PRIu64
+                   " MiB more in %s, without deleting "
+                   "the node's own files, then restart the node",
+                   (uint64_t)(least + WORK_BYTES - free_bytes) >> 20, r->config.dir);
+    return true;
+}
+
+void remedy_protect_last_copy(char *text, size_t size)
+{
+    const size_t len = strlen(text);
+
+    if (strstr(text, "remove the data directory") != NULL) {
+        (void)snprintf(text + len, size - len, "%s", RAFTLOG_LAST_COPY);
+    }
+}

@@ -1,0 +1,50 @@
+/* repacker.c: run store/repack.h while space is short. It goes on for a while after that, so that
+ * all of a large removal becomes room. */
+#include "raftlog/node/node.h"
+
+#include "proto/planted.h"
+
+#define LINGER_MS 60000
+
+static void search_work(uv_work_t *work)
+{
+    struct raftlog *r = work->data;
+
+    repack_search(&r->space.repack);
+}
+
+static void search_after(uv_work_t *work, int status)
+{
+    struct raftlog *r = work->data;
+
+    CHECK(status == 0);
+    r->space.repacks += repack_end(machine_store(r->machine), &r->space.repack);
+    space_applied(r, 0);
+    repacker_tick(r);
+}
+
+void repacker_tick(struct raftlog *r)
+{
+    struct space *s = &r->space;
+
+    if (s->verdict.fullness >= SPACE_SHORT ||
+        machine_store_excess_bytes(r->machine) > 0) {
+        s->repack_until_ms = node_mono(r) + LINGER_MS;
+    }
+    /* It pauses before its own writes would make entries wait. */
+    if (s->repack_until_ms == 0 || node_mono(r) > s->repack_until_ms ||
+        repacker_busy(r) || s->verdict.pressure >= PRESSURE_READERS ||
+        r->phase != NODE_RUNNING || r->failed || r->damaged ||
+        r->shrink.phase != SHRINK_IDLE || r->replica.in.staged ||
+        PLANTED(pages_never_repacked) ||
+        !repack_begin(machine_store(r->machine), &s->repack)) {
+        return;
+    }
+    s->repack_work.data = r;
+    CHECK(uv_queue_work(r->loop, &s->repack_work, search_work, search_after) == 0);
+}
+
+bool repacker_busy(const struct raftlog *r)
+{
+    return r->space.repack.view != NULL;
+}

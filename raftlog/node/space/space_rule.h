@@ -1,0 +1,62 @@
+/* space_rule.h: the one budget for a node's disk and map. No I/O and no clock.
+ *
+ * The reserve is the space between disk_stop_bytes and disk_refuse_bytes. The room is the free
+ * space, plus the free pages of the data file, less what is about to be written there.
+ *
+ * There are two scales, and each step includes those before it. Fullness lasts until somebody
+ * removes messages. Pressure comes from held pages and ends by itself, so it rejects no send and
+ * moves no leader. */
+#ifndef HF_RAFTLOG_SPACE_RULE_H
+#define HF_RAFTLOG_SPACE_RULE_H
+
+#include "raftlog/store/store.h"
+
+/* The log cannot use free pages, so a step is reached by the room or by the free space alone. The
+ * figures are MiB, with the default options.
+ *                   room  free */
+enum fullness {
+    SPACE_AMPLE,
+    SPACE_SHORT, /* 512       Pages are repacked, and expendable acked messages removed. */
+    SPACE_FULL, /* 256  160  Sends are rejected. Backups and holds of the log end. */
+    SPACE_CRITICAL, /* 160  112  Topics route no held messages. Little log is kept. */
+    SPACE_EXHAUSTED, /* 112   64  No message fails or becomes a dead letter. A shrink ends. */
+    SPACE_NONE       /*  64       Even without its old log. The node stops. */
+};
+
+/* By the held pages, as a part of what may still be written. */
+enum pressure {
+    PRESSURE_NONE,
+    PRESSURE_CHECKPOINT, /* 1/2  Checkpoints come early. */
+    PRESSURE_READERS,    /* 3/4  Readers end, if they are what holds the pages. */
+    PRESSURE_STALL       /* 1    Entries wait. */
+};
+
+struct space_facts {
+    uint64_t refuse_bytes, stop_bytes;
+    uint64_t free_bytes;
+    uint64_t file_disk_bytes; /* store_disk_bytes */
+    uint64_t old_log_bytes;   /* Entries that are applied. */
+    struct store_sizes store;
+    bool may_checkpoint; /* The state has changed since the last one. */
+    bool may_punch;
+};
+
+struct space_verdict {
+    enum fullness fullness;
+    enum pressure pressure;
+    bool punch;              /* Give reusable pages back to the file system. */
+    bool map_is_limit;       /* The map is tighter than the disk. */
+    uint64_t writable_bytes; /* What the store may still write. */
+    uint64_t lacking_bytes;  /* Of the room, for SPACE_AMPLE. */
+};
+
+struct space_verdict space_rule(const struct space_facts *f);
+/* stop_bytes plus so many quarters of the reserve. */
+uint64_t space_floor_bytes(const struct space_facts *f, unsigned quarters);
+
+static inline uint64_t bytes_above(uint64_t bytes, uint64_t floor_bytes)
+{
+    return bytes > floor_bytes ? bytes - floor_bytes : 0;
+}
+
+#endif
