@@ -8,29 +8,39 @@
 
 static const struct health_condition conditions[] = {
     [CONDITION_OK] = {HEALTH_OK, "ok", "none", "healthy"},
-    [CONDITION_CATCHING_UP] = {HEALTH_CATCHING_UP, "catching_up", "none",
-        "catching up with the leader: wait before you stop another node"},
+    [CONDITION_CATCHING_UP] =
+        {HEALTH_CATCHING_UP, "catching_up", "none",
+         "catching up with the leader: wait before you stop another node"},
     [CONDITION_SLOW_SYNC] = {HEALTH_SLOW, "slow", "sync",
-        "slow: its log syncs take much longer than those of the others: check its disk"},
+                             "slow: its log syncs take much longer than those of the "
+                             "others: check its disk"},
     [CONDITION_SLOW_APPLY] = {HEALTH_SLOW, "slow", "apply",
-        "slow: it reads and applies much more slowly than the others: check its disk and memory"},
-    [CONDITION_SLOW_CPU] = {HEALTH_SLOW, "slow", "cpu",
-        "slow: its event loop is often paused: check its CPU limit, load and memory"},
+                              "slow: it reads and applies much more slowly than the "
+                              "others: check its disk and memory"},
+    [CONDITION_SLOW_CPU] =
+        {HEALTH_SLOW, "slow", "cpu",
+         "slow: its event loop is often paused: check its CPU limit, load and memory"},
     [CONDITION_SLOW_LINK] = {HEALTH_SLOW, "slow", "link",
-        "slow: its round trips take much longer than those of the others: check its network"},
-    [CONDITION_STUCK_SYNC] = {HEALTH_STUCK, "stuck", "sync",
-        "stuck: a log sync has not finished for 10 s: check its disk"},
+                             "slow: its round trips take much longer than those of the "
+                             "others: check its network"},
+    [CONDITION_STUCK_SYNC] =
+        {HEALTH_STUCK, "stuck", "sync",
+         "stuck: a log sync has not finished for 10 s: check its disk"},
     [CONDITION_STUCK_APPLY] = {HEALTH_STUCK, "stuck", "apply",
-        "stuck: reads or committed entries have waited for 10 s: check its disk and memory"},
-    [CONDITION_STUCK_CHECKPOINT] = {HEALTH_STUCK, "stuck", "checkpoint",
-        "stuck: a checkpoint has not finished for a minute: check its disk"},
-    [CONDITION_STUCK_BEHIND] = {HEALTH_STUCK, "stuck", "behind",
-        "stuck: it is more than 10 s behind the leader: check its disk and network"},
+                               "stuck: reads or committed entries have waited for 10 "
+                               "s: check its disk and memory"},
+    [CONDITION_STUCK_CHECKPOINT] =
+        {HEALTH_STUCK, "stuck", "checkpoint",
+         "stuck: a checkpoint has not finished for a minute: check its disk"},
+    [CONDITION_STUCK_BEHIND] =
+        {HEALTH_STUCK, "stuck", "behind",
+         "stuck: it is more than 10 s behind the leader: check its disk and network"},
 };
 
 const struct health_condition *health_condition(unsigned condition)
 {
-    return &conditions[condition < sizeof conditions / sizeof *conditions ? condition : 0];
+    return &conditions[condition < sizeof conditions / sizeof *conditions ? condition
+                                                                          : 0];
 }
 
 static uint32_t majority(const struct health *h)

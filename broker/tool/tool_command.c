@@ -961,7 +961,7 @@ const struct tool_command tool_commands[] = {
      "each problem or change in progress, its effect on the service, and what to do. "
      "The command exits with 0 if there is a leader; with --check, only if there is "
      "no problem. A node that rejects your login counts as healthy if the other "
-     "nodes can reach it.\n"
+     "nodes can reach it. So does a slow node, but not one that is stuck or catching up.\n"
      "With --json, the first line is a summary: `well` is true if there is no "
      "problem, `findings` has the descriptions, and `may_fail` is the number of "
      "voting nodes that can still fail without stopping the service. `compared_now` is "

@@ -1,4 +1,6 @@
 /* tool_health.c: see tool_health.h. */
+#include "proto/op.h" /* Before holdfast.h, which would define the statuses again. */
+
 #include "broker/tool/tool_health.h"
 
 #include "broker/tool/tool_format.h"
@@ -196,16 +198,26 @@ static const struct hf_member *named_by(const struct hf_node *n, uint64_t node)
 }
 
 /* The worse of two views: the leader's may be a moment old, and release 0.4.0 has none. */
-const struct health_condition *tool_health_condition(const struct tool_health *h, uint64_t node)
+const struct health_condition *tool_health_condition(const struct tool_health *h,
+                                                     uint64_t node)
 {
     const struct hf_node *views[] = {find_node(h->nodes, h->members, node), h->best};
-    const struct health_condition *worst = health_condition(0);
+    const struct hf_member *listed =
+        h->leader != NULL ? named_by(h->leader, node) : NULL;
+    /* After a quick restart, the leader may not have missed the node yet. */
+    bool unnoticed = listed != NULL && listed->reachable &&
+                     listed->role == HF_ROLE_VOTER && views[0] != NULL &&
+                     answered(views[0]) && views[0]->leader_id == 0 &&
+                     strcmp(views[0]->state, "follower") == 0;
+    const struct health_condition *worst =
+        health_condition(unnoticed ? CONDITION_CATCHING_UP : CONDITION_OK);
 
     for (size_t i = 0; i < 2; i++) {
         const struct hf_member *m =
             views[i] != NULL && answered(views[i]) ? named_by(views[i], node) : NULL;
 
-        if (m != NULL && health_condition((unsigned)m->condition)->grade > worst->grade) {
+        if (m != NULL &&
+            health_condition((unsigned)m->condition)->grade > worst->grade) {
             worst = health_condition((unsigned)m->condition);
         }
     }
@@ -278,7 +290,8 @@ static void judge_member(const struct hf_node *nodes, struct tool_health *h,
     const struct hf_node *n = find_node(nodes, h->members, m->node);
     const struct health_condition *condition = tool_health_condition(h, m->node);
 
-    if (condition->grade != HEALTH_OK && (n == NULL || !answered(n) || is_fit(n->state))) {
+    if (condition->grade != HEALTH_OK &&
+        (n == NULL || !answered(n) || is_fit(n->state))) {
         say(h, lags(h, m), "node %" PRIu64 " is %s", m->node, condition->text);
         h->doubt |= condition->grade == HEALTH_CATCHING_UP;
         if (lags(h, m)) {
@@ -344,7 +357,8 @@ static bool misses(const struct hf_node *nodes, const struct tool_health *h,
         self = named_by(n, node);
         m = named_by(n, other);
     }
-    return self != NULL && self->reachable && m != NULL && !m->reachable && m->condition == 0;
+    return self != NULL && self->reachable && m != NULL && !m->reachable &&
+           m->condition == CONDITION_OK;
 }
 
 /* The leader hears both, so nothing is missing now. But they could not elect another one. */

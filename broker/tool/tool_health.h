@@ -39,7 +39,8 @@ size_t tool_health_sort(struct hf_node *nodes, size_t count);
 void tool_health_judge(struct hf_node *nodes, size_t count, struct tool_health *out);
 
 /* Whether this member is slow, stuck or catching up. */
-const struct health_condition *tool_health_condition(const struct tool_health *h, uint64_t node);
+const struct health_condition *tool_health_condition(const struct tool_health *h,
+                                                     uint64_t node);
 /* It did not answer, but says that it runs. */
 bool tool_health_refused(const struct hf_node *n);
 /* "voter", "foreign", "none", ... */

@@ -180,7 +180,7 @@ static void f10_one_way_loss_does_not_flap(void **state)
 }
 
 /* The others answer so slowly that the leader is never sure of them when a read comes:
- * it waits for them, and sends nobody away. */
+ * it waits for them, and sends nobody away. All links are slow, or it would hand over. */
 static void reads_are_answered_though_peers_are_slow(void **state)
 {
     struct cluster *c = *state;
@@ -200,10 +200,8 @@ static void reads_are_answered_though_peers_are_slow(void **state)
         int delay_ms = step * ELECTION_MS / 12;
 
         for (int i = 1; i <= 3; i++) {
-            if (i != leader) {
-                link_delay(c, leader, i, delay_ms);
-                link_delay(c, i, leader, delay_ms);
-            }
+            link_delay(c, i % 3 + 1, i, delay_ms);
+            link_delay(c, i, i % 3 + 1, delay_ms);
         }
         probe_pause(ELECTION_MS); /* answers from before are old then */
     }

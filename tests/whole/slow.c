@@ -231,6 +231,29 @@ static void pulse(void *ctx)
     clockwork_after(200, pulse, ctx);
 }
 
+/* Only messages that have left the write buffer are read from disk. */
+static void store_backlog(unsigned host)
+{
+    static struct op_send_entry entries[LIMIT_BATCH];
+    struct answer a = {0};
+    struct caller k;
+    uint64_t index;
+
+    for (uint32_t i = 0; i < LIMIT_BATCH; i++) {
+        entries[i].body = slice_text("m");
+    }
+    cluster_caller(scene.cluster, &k, "backlog");
+    for (int i = 0; i < 16; i++) {
+        CHECK(queue_send_batch(&k, "q", entries, LIMIT_BATCH, &a) == HF_OK);
+    }
+    index = a.reply.stamp.index;
+    while (machine_durable(raftlog_machine(host_log(host))) < index) {
+        probe_pause(100);
+    }
+    answer_done(&a);
+    caller_done(&k);
+}
+
 static void afflict(unsigned host, enum ailment what)
 {
     int64_t ms = 30 << chance_below(&scene.chance, 6);
@@ -299,6 +322,9 @@ static void node_slows_down(unsigned host, enum ailment what)
     uint64_t terms = term() + (host == host_leader());
     int64_t after_ms;
 
+    if (what == READS) {
+        store_backlog(host);
+    }
     afflict(host, what);
     probe_pause(CURE_MS);
     expect_named(host, causes[what]);
@@ -374,6 +400,7 @@ static void leader_hangs(int what)
 {
     unsigned leader = host_leader();
 
+    store_backlog(leader);
     afflict(leader, (enum ailment)what);
     expect_send(5000, "another node takes over");
     probe_pause(NOTICE_MS);
@@ -404,11 +431,15 @@ static void follower_cannot_apply(int what)
 {
     unsigned host = first_follower();
 
+    store_backlog(host);
     afflict(host, (enum ailment)what);
     probe_pause(NOTICE_MS);
     expect_named(host, "apply");
     scene.load_bytes = BODY_BYTES;
-    probe_pause(2000);
+    scene.count = 0;
+    while (scene.count * BODY_BYTES < 3 * host_log(host)->config.cache_bytes) {
+        probe_pause(100);
+    }
     expect(status_of(host).log_memory < 2 * host_log(host)->config.cache_bytes,
            "waiting entries stay within the cache",
            (int64_t)status_of(host).log_memory);
@@ -436,6 +467,9 @@ static void follower_returns_on_a_narrow_link(int bytes_per_second)
     expect(check_passes() && status_of(host).applied >= commit,
            "the check passes once the node has caught up",
            (int64_t)status_of(host).applied);
+    host_kill(host, false);
+    host_start(host);
+    expect(!check_passes(), "the check fails right after a quick restart", host);
 }
 
 static void random_faults(int count)

@@ -34,7 +34,8 @@ static void take_member(struct hf_client *client, struct archiver_view *v,
     (void)snprintf(addresses + len, sizeof v->origin.addresses - len, "%s%.*s",
                    len > 0 ? "," : "", (int)m->client_address.len,
                    (const char *)m->client_address.data);
-    if (m->reachable && m->node != leader && v->node_count + 1 < HF_MEMBERS_MAX) {
+    if (m->reachable && m->condition == CONDITION_OK && m->node != leader &&
+        v->node_count + 1 < HF_MEMBERS_MAX) {
         v->nodes[v->node_count++] = node;
     }
 }

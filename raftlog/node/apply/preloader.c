@@ -312,7 +312,8 @@ void preloader_tick(struct raftlog *r, int64_t now_ms)
     p->plan.reads_disk = now_ms < p->reads_disk_until_ms;
     requests_tick(&p->plan.requests, now_ms);
     if (r->driver != NULL && !r->failed && !PLANTED(waiting_entries_kept)) {
-        driver_trim_waiting(r->driver); /* A follower keeps receiving entries while it waits. */
+        driver_trim_waiting(
+            r->driver); /* A follower keeps receiving entries while it waits. */
     }
 }
 

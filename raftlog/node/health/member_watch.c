@@ -179,8 +179,8 @@ static struct member_seen *seen_of(struct raftlog *r, uint64_t node)
     return place;
 }
 
-static void say_condition(struct raftlog *r, struct member_seen *s, enum condition condition,
-                          enum seen_state state)
+static void say_condition(struct raftlog *r, struct member_seen *s,
+                          enum condition condition, enum seen_state state)
 {
     if (condition != s->condition && (condition != CONDITION_OK || state == s->state)) {
         node_note(r, condition != CONDITION_OK ? RAFTLOG_WARN : RAFTLOG_INFO,
@@ -211,10 +211,11 @@ static void watch_members(struct raftlog *r)
             continue; /* Its return is logged when it has caught up. */
         }
         say_condition(r, s, member_condition(r, &m->members[i]), state);
-        if (state != s->state) {
+        if (state != s->state && (state != SEEN_WORKS || s->state != SEEN_LAGS ||
+                                  s->condition == CONDITION_OK)) {
             say_member(r, node, s->state, state);
-            s->state = state;
         }
+        s->state = state;
     }
 }
 

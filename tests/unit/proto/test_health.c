@@ -27,7 +27,10 @@ static void what_may_fail_is_said(void **state)
         {{2, 1, 0}, 0, "NO SERVICE: 1 of 2 voting nodes are healthy, 2 are needed: "},
         {{3, 1, 0}, 0, "NO SERVICE: 1 of 3 voting nodes are healthy, 2 are needed: "},
         {{3, 0, 0}, 0, "NO SERVICE: 0 of 3 voting nodes are healthy, 2 are needed: "},
-        {{3, 0, 3}, 0, "NO SERVICE: 0 of 3 voting nodes are healthy, 2 are needed: the others are stuck"},
+        {{3, 0, 3},
+         0,
+         "NO SERVICE: 0 of 3 voting nodes are healthy, 2 are needed: the others are "
+         "stuck"},
         {{5, 2, 0}, 0, "NO SERVICE: 2 of 5 voting nodes are healthy, 3 are needed: "},
     };
     char sentence[HEALTH_SENTENCE];

@@ -35,13 +35,12 @@ static json_t *members_of(const struct op_node_status_reply *node)
             m->condition != CONDITION_OK ? health_condition(m->condition)->text : NULL;
 
         if (json_array_append_new(
-                members, json_pack("{s:I, s:i, s:I, s:b, s:s*, s:o*, s:o*}", "node",
-                                   (json_int_t)m->node, "role", (int)m->role, "match",
-                                   (json_int_t)m->match, "reachable", m->reachable,
-                                   "condition", condition,
-                                   "client_address", console_text(m->client_address),
-                                   "peer_address", console_text(m->peer_address))) !=
-            0) {
+                members,
+                json_pack("{s:I, s:i, s:I, s:b, s:s*, s:o*, s:o*}", "node",
+                          (json_int_t)m->node, "role", (int)m->role, "match",
+                          (json_int_t)m->match, "reachable", m->reachable, "condition",
+                          condition, "client_address", console_text(m->client_address),
+                          "peer_address", console_text(m->peer_address))) != 0) {
             json_decref(members);
             return NULL;
         }

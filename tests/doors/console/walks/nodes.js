@@ -52,7 +52,7 @@ exports.a_full_or_lagging_node_and_an_old_level_are_named = async (reader) => {
     const altered = (one) => ({
       ...one,
       level: 1,
-      last_index: one.last_index + 50000,
+      members: one.members.map((member) => (member.node === 3 ? { ...member, condition: "slow: its disk" } : member)),
       disk_free: one.node === 2 ? 2 ** 29 : 2 ** 40,
     });
     window.fetch = async (path, options) => {
@@ -61,7 +61,7 @@ exports.a_full_or_lagging_node_and_an_old_level_are_named = async (reader) => {
     };
   });
   await reader.sees("Node 2 is low on disk space: 512");
-  await reader.sees("entries behind", "#findings");
+  await reader.sees("Node 3 is slow: its disk", "#findings");
   await reader.does("Raise the level", {}, "is raised");
   await reader.page.reload();
 };
