@@ -16,6 +16,10 @@ list(FILTER ATTACK_SOURCES EXCLUDE REGEX "/(main|faults|gateways|test_judge)\\.c
 add_library(clients STATIC EXCLUDE_FROM_ALL ${ATTACK_SOURCES})
 target_include_directories(clients PRIVATE ${CMAKE_SOURCE_DIR})
 
+# Delays the syncs of a real process, for the nemesis and cluster/slow_nodes.py.
+add_executable(slow_sync power/slow_sync.c)
+target_link_libraries(slow_sync PRIVATE proto)
+
 # For programs whose calls of LMDB can fail: tests/lib/lmdb_calls.h.
 set(LMDB_CALLS "")
 foreach(call env_create env_open env_sync dbi_open txn_begin txn_commit put cursor_open cursor_get cursor_put

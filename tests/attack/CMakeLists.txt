@@ -2,7 +2,7 @@
 add_executable(nemesis main.c faults.c gateways.c)
 target_compile_definitions(nemesis PRIVATE HOLDFAST_SOURCE="${CMAKE_SOURCE_DIR}")
 target_link_libraries(nemesis PRIVATE clients testlib)
-add_dependencies(nemesis holdfastd holdfast-gateway)
+add_dependencies(nemesis holdfastd holdfast holdfast-gateway slow_sync)
 
 function(nemesis_test name tier)
     add_layer_test(nemesis ${name} "${ARGN}" ${tier})
@@ -13,6 +13,7 @@ nemesis_test(nemesis_gateways full nemesis --gateways --duration 45s --seed 20)
 # With clocks left alone the clients' own clock is a witness, too. The first seeds are those that have found something.
 nemesis_test(nemesis_real_time slow nemesis --no-skew --duration 30s --seed 821)
 nemesis_test(nemesis_real_time_tight_log slow nemesis --no-skew --duration 30s --seed 820)
+nemesis_test(nemesis_slow_disks slow ${SEEDED} 0 $<TARGET_FILE:nemesis> --slow-disks --duration 8m --seed SEED)
 # An hour of faults. Healing and judging take time too, so each step has ten minutes of it.
 foreach(part RANGE 1 6)
     nemesis_test(nemesis_hour_${part} slow ${SEEDED} ${part} $<TARGET_FILE:nemesis> --duration 10m --seed SEED)

@@ -14,6 +14,8 @@
 #define TERM_MS TIMELY_MS(30000) /* 10 s are promised */
 #define REFILL_WAIT_MS 6000
 #define HOLD_MS 4000
+#define NOTICE_MS 15000 /* after so long, a check that passes must be true */
+#define SERVICE_MS 30000
 
 const char *const fault_texts[FAULTS] = {
 #define X(name, weight, text) text,
@@ -314,6 +316,59 @@ static void transfer(struct nemesis *n, int from, int to)
     answer_done(&a);
 }
 
+/* ---- disks ---- */
+
+static void delay_syncs(struct nemesis *n, int node, int ms)
+{
+    char path[4200];
+    FILE *file;
+
+    if (n->slow_disks && runs(n, node)) {
+        snprintf(path, sizeof path, "%s/sync-delay.%d", n->c->dir, (int)n->c->node[node].pid);
+        file = fopen(path, "w");
+        CHECK(file != NULL && fprintf(file, "%d", ms) > 0 && fclose(file) == 0);
+    }
+}
+
+static void expect_send(struct nemesis *n, const char *when)
+{
+    int64_t end_ms = probe_mono_ms() + SERVICE_MS;
+    struct caller k;
+    int rc;
+
+    cluster_caller(n->c, &k, "nemesis");
+    k.attempt_ms = 10000;
+    do {
+        rc = queue_text(&k, "probe", "m").status;
+        if (rc == HF_E_QUEUE_NOT_FOUND) {
+            (void)queue_create(&k, "probe", "");
+        }
+    } while (rc != HF_OK && probe_mono_ms() < end_ms);
+    caller_done(&k);
+    if (rc != HF_OK) {
+        violation(n->v, "the check passed, but a send %s ended with %s", when, status_name(rc));
+        nemesis_describe(n);
+    }
+}
+
+static void passing_check_is_true(struct nemesis *n)
+{
+    int victim = any_node(n);
+    struct run r;
+
+    probe_pause(NOTICE_MS);
+    cluster_cli(cluster_addresses(n->c), "cluster status --check", NULL, 0, &r);
+    printf("  after 15 s of disk faults the check %s\n", r.exit_code == 0 ? "passes" : "fails");
+    if (r.exit_code == 0) {
+        expect_send(n, "with all nodes");
+        note(n, FAULT_KILL, victim, false);
+        kill_node(n, victim);
+        expect_send(n, "without one node");
+        note(n, FAULT_KILL, victim, true);
+    }
+    run_done(&r);
+}
+
 /* ---- steps ---- */
 
 static enum fault draw_fault(struct nemesis *n)
@@ -426,6 +481,12 @@ static int begin(struct nemesis *n, enum fault fault)
     case FAULT_SKEW:
         skew_node(n, node);
         break;
+    case FAULT_SLOW_DISK:
+        delay_syncs(n, node, 20 + (int)below(n, 500));
+        break;
+    case FAULT_HUNG_DISK:
+        delay_syncs(n, node, INT32_MAX);
+        break;
     case FAULT_ANY:
     case FAULTS:
         CHECK(!"no fault of its own");
@@ -444,6 +505,7 @@ static void heal(struct nemesis *n)
     for (int i = 0; i < n->c->count; i++) {
         int node = 1 + (first + i) % n->c->count;
 
+        delay_syncs(n, node, 0);
         if (runs(n, node) && n->c->node[node].paused) {
             node_resume(n->c, node);
         } else if (!runs(n, node)) {
@@ -483,6 +545,7 @@ static void interrupt_refill(struct nemesis *n)
 bool nemesis_step(struct nemesis *n)
 {
     int count = below(n, 3) == 0 ? 2 : 1, i;
+    bool disks = n->slow_disks && below(n, 2) == 0;
     enum fault faults[2];
     int nodes[2];
 
@@ -494,10 +557,13 @@ bool nemesis_step(struct nemesis *n)
         n->troubled = true;
     }
     for (i = 0; i < count; i++) {
-        faults[i] = draw_fault(n);
+        faults[i] = !disks ? draw_fault(n) : below(n, 3) == 0 ? FAULT_HUNG_DISK : FAULT_SLOW_DISK;
         nodes[i] = begin(n, faults[i]);
         /* Mostly short: what is half done when the next thing happens. */
         probe_pause((int)below(n, below(n, 3) == 0 ? HOLD_MS : HOLD_MS / 6));
+    }
+    if (disks) {
+        passing_check_is_true(n);
     }
     if (!nemesis_check_alive(n)) {
         return false;

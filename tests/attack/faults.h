@@ -39,6 +39,8 @@
     X(WIPE, 6, "disk wiped")                                                           \
     X(REPLACE, 5, "removed from the membership, disk wiped, added again")              \
     X(ROT, 5, "bits flipped in a file")                                                \
+    X(SLOW_DISK, 0, "slow syncs")                                                      \
+    X(HUNG_DISK, 0, "syncs hang")                                                      \
     X(SKEW, 5, "wall clock wrong")
 
 enum fault {
@@ -54,6 +56,7 @@ struct nemesis {
     struct verdict *v;
     uint64_t random;
     const char *skew_library; /* NULL = clocks are left alone */
+    bool slow_disks;          /* the nodes run under tests/power/slow_sync.c */
     int patience_ms;          /* until a cluster without faults must be well */
     int wiped;                /* this node has lost its disk and is no voter yet */
     int rotten;               /* so was what this one has on its disk: it may end */

@@ -46,6 +46,7 @@ static struct {
     int rate;
     bool skew;
     bool first;
+    bool slow_disks;
     bool gateways;
 } options = {.duration_ms = 60000, .nodes = 3, .rate = 400, .skew = true};
 
@@ -299,7 +300,7 @@ static void print_summary(const struct attack *a)
         printf("again: tests/nemesis --duration %" PRId64 "s --seed %" PRIu64
                " --nodes %d --rate %d%s\n",
                options.duration_ms / 1000, options.seed, options.nodes, options.rate,
-               options.gateways ? " --gateways" : "");
+               options.gateways ? " --gateways" : options.slow_disks ? " --slow-disks" : "");
     }
     fflush(stdout);
 }
@@ -331,12 +332,15 @@ static void run(void **state)
     struct cluster_options o = {.nodes = options.nodes,
                                 .relayed = true,
                                 .client_relayed = true,
+                                .program = options.slow_disks ? "slow_sync" : NULL,
                                 .flags = log_flags()};
     int64_t end_ms = probe_mono_ms() + options.duration_ms;
     bool go_on = true;
 
     wire_expect_frozen_nodes();
     a->c = cluster_prepare(&o);
+    setenv("SLOW_SYNC_PROGRAM", cluster_program("holdfastd"), 1);
+    setenv("SLOW_SYNC_DIR", a->c->dir, 1);
     if (chdir(a->c->dir) != 0) { /* where a core would go */
         fail_msg("cannot enter %s", a->c->dir);
     }
@@ -349,6 +353,7 @@ static void run(void **state)
                             .h = a->h,
                             .v = a->v,
                             .random = options.seed,
+                            .slow_disks = options.slow_disks,
                             .skew_library = options.skew && !SANITIZED &&
                                                     access(SKEW_LIBRARY, R_OK) == 0
                                                 ? SKEW_LIBRARY
@@ -452,6 +457,10 @@ static void parse(int argc, char **argv)
             continue;
         } else if (strcmp(argv[i], "--first") == 0) {
             options.first = true;
+            continue;
+        } else if (strcmp(argv[i], "--slow-disks") == 0) {
+            options.slow_disks = true;
+            options.skew = false;
             continue;
         } else if (strcmp(argv[i], "--gateways") == 0) {
             options.gateways = true;

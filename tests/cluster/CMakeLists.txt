@@ -196,6 +196,12 @@ foreach(first 1 101)
     add_cluster_test(disaster_accidents_from_${first} "${accidents};--seed;${first};--histories;100;--parallel;16" slow)
 endforeach()
 add_cluster_test(disaster_site ${CMAKE_SOURCE_DIR}/tests/cluster/disaster_site.py slow)
+# Slow and hung machines, with default options and beside etcd.
+foreach(part Elections OneSlowNode Checks EquallySlow FullLoad)
+    string(TOLOWER ${part} name)
+    add_cluster_test(slow_nodes_${name} "${CMAKE_SOURCE_DIR}/tests/cluster/slow_nodes.py;${part}" slow)
+    set_tests_properties(slow_nodes_${name} PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/slow_sync)
+endforeach()
 # `holdfast drill`.
 set(drill ${CMAKE_SOURCE_DIR}/tests/drill)
 foreach(part local real workers)
