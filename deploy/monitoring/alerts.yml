@@ -20,6 +20,26 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} leaders instead of one: the cluster is unavailable"
+      - alert: HoldfastNodeStuck
+        expr: max by (member, cause) (holdfast_member_condition{state="stuck"})
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.member }} is stuck: {{ $labels.cause }}"
+      - alert: HoldfastNodeSlow
+        expr: max by (member, cause) (holdfast_member_condition{state="slow"})
+        for: 15s
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.member }} is much slower than the others: {{ $labels.cause }}"
+      - alert: HoldfastLeaderUnreachable
+        # Clients keep asking the followers for the leader, which receives nothing from any client.
+        expr: >-
+          rate(holdfast_received_bytes_total[45s]) == 0 and holdfast_leader == 1
+          and on () sum(rate(holdfast_request_seconds_count{op=~"HELLO|NODE_STATUS"}[45s])) > 0.2
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients reach the followers, but not the leader {{ $labels.instance }}"
       - alert: HoldfastDiskNearlyFull
         expr: holdfast_disk_free_bytes < 1073741824
         labels: {severity: critical}
@@ -43,11 +63,11 @@ groups:
         annotations:
           summary: "The 99th percentile of commit latency is {{ $value | humanizeDuration }}"
       - alert: HoldfastNodeBehind
-        expr: holdfast_commit_index - holdfast_applied_index > 10000
+        expr: max by (member) (holdfast_member_condition{state="catching_up"})
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value }} log entries behind"
+          summary: "Node {{ $labels.member }} has not caught up with the leader"
       - alert: HoldfastDeadLetters
         expr: max by (queue) (increase(holdfast_queue_dead_lettered_total[10m])) > 0
         labels: {severity: warning}

@@ -20,6 +20,47 @@ tests:
         exp_alerts:
           - {exp_labels: {severity: critical}, exp_annotations: {summary: "One more node failure will stop the service"}}
       - {eval_time: 60s, alertname: HoldfastNoLeader, exp_alerts: []}
+  - name: one node is slow and then stuck, and another one catches up
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_member_condition{instance="a", member="1", state="ok", cause="none"}', values: "1x30"}
+      - {series: 'holdfast_member_condition{instance="a", member="2", state="slow", cause="sync"}', values: "1x5 stale"}
+      - {series: 'holdfast_member_condition{instance="a", member="2", state="stuck", cause="sync"}', values: "_x6 1x9"}
+      - {series: 'holdfast_member_condition{instance="b", member="2", state="stuck", cause="sync"}', values: "_x6 1x9"}
+      - {series: 'holdfast_member_condition{instance="a", member="3", state="catching_up"}', values: "1x30"}
+    alert_rule_test:
+      - {eval_time: 10s, alertname: HoldfastNodeSlow, exp_alerts: []}
+      - eval_time: 20s
+        alertname: HoldfastNodeSlow
+        exp_alerts:
+          - exp_labels: {severity: warning, member: 2, cause: sync}
+            exp_annotations: {summary: "Node 2 is much slower than the others: sync"}
+      - {eval_time: 20s, alertname: HoldfastNodeStuck, exp_alerts: []}
+      - eval_time: 30s
+        alertname: HoldfastNodeStuck
+        exp_alerts:
+          - exp_labels: {severity: critical, member: 2, cause: sync}
+            exp_annotations: {summary: "Node 2 is stuck: sync"}
+      - {eval_time: 30s, alertname: HoldfastNodeBehind, exp_alerts: []}
+      - eval_time: 70s
+        alertname: HoldfastNodeBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, member: 3}
+            exp_annotations: {summary: "Node 3 has not caught up with the leader"}
+  - name: clients are busy, then idle, and then cut off from the leader
+    interval: 15s
+    input_series:
+      - {series: 'holdfast_leader{instance="a"}', values: "1x26"}
+      - {series: 'holdfast_received_bytes_total{instance="a"}', values: "0+900x8 7200x17"}
+      - {series: 'holdfast_request_seconds_count{instance="b", op="NODE_STATUS"}', values: "0+15x8 120x8 120+15x8"}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: HoldfastLeaderUnreachable, exp_alerts: []}
+      - {eval_time: 4m, alertname: HoldfastLeaderUnreachable, exp_alerts: []}
+      - eval_time: 6m
+        alertname: HoldfastLeaderUnreachable
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "Clients reach the followers, but not the leader a"}
   - name: a disk fills up
     interval: 5s
     input_series:
