@@ -2,6 +2,7 @@
 
 import collections
 import concurrent.futures
+import fcntl
 import os
 import resource
 import time
@@ -49,6 +50,7 @@ def measure(t, start, status_of):
 def overload(t):
     start_node(t)
     client, sent = t.driver(timeout_ms=10_000), message(BODY)
+    fcntl.fcntl(client.process.stdin, fcntl.F_SETPIPE_SZ, 1 << 20)  # one command exceeds the default
     measure(
         t,
         lambda: client.start("send", queue=t.queue, message=sent),
