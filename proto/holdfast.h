@@ -745,8 +745,8 @@ struct hf_cancel {
  * and a delivery, and exactly one of them happens. HF_E_INVALID_ARGUMENT: it stands
  * elsewhere, see error->message_state. HF_E_IN_FLIGHT: a consumer holds it.
  * HF_E_MESSAGE_NOT_FOUND: it is gone already, see error->gone. HF_E_VERSION_MISMATCH.
- * Repeated after a lost answer; when the repeat finds the message cancelled that is
- * success, with HF_MESSAGE_DELETED before. */
+ * Repeated after a lost answer, with the first result. Below cluster level 6, a repeat that
+ * finds the message cancelled succeeds, with HF_MESSAGE_DELETED before. */
 HF_API int hf_cancel(struct hf_client *client, const char *queue, struct hf_id id,
                      const struct hf_cancel *options, int *state_before,
                      struct hf_error *error);
@@ -786,8 +786,8 @@ struct hf_changed {
 /* Change what is planned. Rescheduling and firing are for scheduled messages, a
  * priority also for ready ones. Refusals as for hf_cancel; with a key only when no
  * message of it could be changed. out may be NULL. A change whose answer was lost is
- * repeated when that cannot do harm, else HF_E_UNKNOWN_OUTCOME; a cancel that was
- * repeated and finds nothing left is success, with a count of 0. */
+ * repeated when that cannot do harm, else HF_E_UNKNOWN_OUTCOME. Below cluster level 6, that
+ * is also the result of a repeated cancel by key that finds nothing. */
 HF_API int hf_change(struct hf_client *client, const char *queue,
                      const struct hf_change *change, struct hf_changed *out,
                      struct hf_error *error);

@@ -11,7 +11,7 @@
 #define PREFIX_BYTES    5u
 
 struct slice keys_index_key(uint8_t at[KEYED_BYTES_MAX], uint32_t queue,
-                              struct slice key, uint64_t id)
+                            struct slice key, uint64_t id)
 {
     bytes_put_u32(at, queue);
     at[4] = (uint8_t)key.len;
