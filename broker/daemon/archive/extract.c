@@ -121,7 +121,7 @@ static int find_command(struct extraction *x)
 static void cursor_keep(struct cursor *kept, struct slice cursor)
 {
     kept->len = cursor.len;
-    if (cursor.len > 0) {
+    if (cursor.data != NULL) {
         memcpy(kept->bytes, cursor.data, cursor.len);
     }
 }
