@@ -227,6 +227,24 @@ bool preloader_admits(struct raftlog *r, uint64_t index, struct slice entry)
     return false;
 }
 
+/* ---- before a read ---- */
+
+bool raftlog_read_waits(struct raftlog *r, enum op_code op, struct slice fields,
+                        struct raftlog_read_wait *wait)
+{
+    struct preload_plan *plan = &r->preloader.plan;
+    const struct command read = {.type = (uint8_t)op, .body = fields};
+
+    if (!is_running(r) || !raftlog_may_show(r)) {
+        return false;
+    }
+    if (wait->ticket <= plan->requests.loaded && wait->rounds++ < PLAN_ROUNDS_MAX) {
+        wait->ticket = preload_plan_command(plan, r->machine, &read, 0);
+        start_workers(r);
+    }
+    return wait->ticket > plan->requests.loaded;
+}
+
 /* ---- workers ---- */
 
 static struct rusage thread_usage(void)
