@@ -217,7 +217,7 @@ static void on_leads(void *ctx, unsigned node)
             client_land(c, call);
         }
     }
-    c->admission.response_ms = 0;
+    c->admission.response_ms = c->admission.overloaded_until_ms = 0;
     client_subscriptions_move(c, node);
 }
 
