@@ -94,6 +94,7 @@ class Call {
   lastError;
   /** @type {NodeJS.Timeout | undefined} */
   pause;
+  startedAt = performance.now();
   requestId = 0;
   rejections = 0;
   inDoubt = false;

@@ -217,7 +217,9 @@ class Dispatcher {
   #rejected(call, error) {
     const pause = call.backsOff || call.inDoubt ? this.pauseBefore(call.deadline, call.rejections, error) : undefined;
     if (pause === undefined) {
-      return this.#end(call, call.inDoubt ? judge(call.request, error, this.timeout) : error);
+      // A stall lets a call outlast its timeout.
+      const span = Math.max(this.timeout, performance.now() - call.startedAt);
+      return this.#end(call, call.inDoubt ? judge(call.request, error, span) : error);
     }
     call.rejections++;
     call.lastError = error;

@@ -45,11 +45,11 @@ function nameCancel(request) {
 /**
  * @param {Request} request
  * @param {HoldfastError} error
- * @param {number} timeout
+ * @param {number} span All attempts were made within the last so many milliseconds.
  * @returns {Outcome}
  */
-function judge(request, error, timeout) {
-  if ((error.details.attemptWindow ?? 0) > timeout) {
+function judge(request, error, span) {
+  if ((error.details.attemptWindow ?? 0) > span) {
     return error;
   }
   if (repeatSucceeded(request, error.code, error.details.gone ?? 0)) {

@@ -63,6 +63,8 @@ class Call:
     on_more: Callable[[Reply], None] | None = None
     """Makes the call a stream, which ends with its connection."""
     link: "Link | None" = field(default=None, init=False)
+    started_at: float = field(default=0.0, init=False)
+    """By the host's clock, which includes stalls."""
     request_id: int = field(default=0, init=False)
     in_doubt: bool = field(default=False, init=False)
     rejections: int = field(default=0, init=False)

@@ -51,6 +51,7 @@ class Dispatcher:
         if self.closed:
             return call.done(Closed("the client is closed"))
         self._calls[call] = None
+        call.started_at = self.host.now()
         if self._timer is None or self._interval != TICK:
             self._arm(TICK)
         if self.finder.leader is None:
@@ -144,7 +145,8 @@ class Dispatcher:
             if pause is not None:
                 call.rejections, call.last_error = call.rejections + 1, error
                 return self._resume_after(call, pause)
-        self._end(call, judge(call.request, error, self.timeout) if call.in_doubt else error)
+        span = max(self.timeout, self.host.now() - call.started_at)  # a stall lets a call outlast its timeout
+        self._end(call, judge(call.request, error, span) if call.in_doubt else error)
 
     def _resume_after(self, call: Call, pause: float) -> None:
         def resume() -> None:

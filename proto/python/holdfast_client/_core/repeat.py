@@ -32,8 +32,9 @@ def name_cancel(request: Request) -> Request:
     return Request(op, {**fields, Field.ATTEMPT: (time.time_ns() // 10**6).to_bytes(8, "big") + os.urandom(8)})
 
 
-def judge(request: Request, error: HoldfastError, timeout: float) -> Outcome:
-    if error.details.attempt_window.total_seconds() > timeout:
+def judge(request: Request, error: HoldfastError, span: float) -> Outcome:
+    """All attempts were made within the last `span` seconds."""
+    if error.details.attempt_window.total_seconds() > span:
         return error
     if repeat_succeeded(request.op, request.fields, error.code, error.details.gone):
         return Reply({}, repeated=True)
