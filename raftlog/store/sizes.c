@@ -98,6 +98,9 @@ void sizes_recount(struct store *s)
         rc = count_freed(txn, uncounted_id, &c->held);
         rc = rc == 0 ? count_live(s, txn) : rc;
         mdb_txn_abort(txn);
+        /* LMDB has no checksums, and a damaged count must not stall the node. */
+        c->live = MIN(c->live, c->file);
+        c->held = MIN(c->held, c->file - c->live);
     }
     if (rc != 0) {
         fail_lmdb(s, rc);

@@ -32,6 +32,11 @@ void mechanism_ran(enum mechanism which)
     watch.ran[which] = 1;
 }
 
+bool mechanism_has_run(enum mechanism which)
+{
+    return watch.ran[which] != 0;
+}
+
 void mechanism_note(const char *text)
 {
     for (int i = 0; i < MECHANISMS; i++) {

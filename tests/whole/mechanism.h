@@ -19,7 +19,8 @@ enum { IN_TROUBLE = 1, IN_SPACE = 2, IN_BOTH = 3 };
     X(preload, IN_BOTH, NULL)                                                          \
     X(large_buffer, IN_SPACE, NULL)                                                    \
     X(refill, IN_BOTH, "installed the snapshot")                                       \
-    X(resumed_refill, IN_TROUBLE, "MiB for the next sender")                           \
+    X(resumed_refill, IN_SPACE, "MiB for the next sender")                             \
+    X(failed_refill, IN_SPACE, "was not installed")                                    \
     X(rejection, IN_SPACE, "sends are rejected")                                       \
     X(stall, IN_SPACE, "writes wait until")                                            \
     X(ended_reader, IN_SPACE, "a digest was cancelled")                                \
@@ -37,6 +38,7 @@ enum mechanism {
 /* Look at the nodes from now on, and set ran[mechanism] to 1. */
 void mechanism_watch(uint64_t ran[MECHANISMS], unsigned nodes, struct verdict *v);
 void mechanism_ran(enum mechanism which);
+bool mechanism_has_run(enum mechanism which);
 void mechanism_note(const char *text);
 /* Print in how many seeds each has run. False: one that `runs` must reach has not. */
 bool mechanism_report(const uint64_t seeds[MECHANISMS], unsigned runs);

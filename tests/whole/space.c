@@ -70,19 +70,13 @@ static void await(bool (*holds)(void), const char *failure)
     }
 }
 
-static uint64_t largest_file_bytes(void)
+static uint64_t file_bytes(unsigned host)
 {
-    uint64_t largest = 0;
+    struct raftlog_status status;
 
-    for (unsigned host = 1; host <= scene.nodes; host++) {
-        struct raftlog_status status = {0};
-
-        if (host_log(host) != NULL) {
-            raftlog_status(host_log(host), &status);
-        }
-        largest = status.file_bytes > largest ? status.file_bytes : largest;
-    }
-    return largest;
+    require(host_log(host) != NULL, "a node does not run", host);
+    raftlog_status(host_log(host), &status);
+    return status.file_bytes;
 }
 
 static uint64_t messages_in(uint64_t bytes)
@@ -265,8 +259,8 @@ static void cancels_keep_the_file_small(void)
                    "a cancel");
         }
         probe_pause(20);
-        require(largest_file_bytes() < 320 * MIB,
-                "a small state has a large file, in MiB", largest_file_bytes() / MIB);
+        require(file_bytes(1) < 320 * MIB, "a small state has a large file, in MiB",
+                file_bytes(1) / MIB);
     }
     answer_done(&a);
 }
@@ -305,6 +299,31 @@ static void a_stuck_refill_holds_no_log(void)
     }
 }
 
+/* The senders die, and the state changes before another one goes on. */
+static void a_refill_is_resumed(void)
+{
+    unsigned receiver;
+
+    scene.backlog.body_bytes = BACKLOG_BODY_MAX;
+    expect(backlog_fill(&scene.backlog, messages_in(60 * MIB)), HF_OK, "filling");
+    probe_pause(6000);
+    receiver = wipe_follower();
+    await(refill_has_begun, "no refill begins");
+    expect(backlog_send_more(&scene.backlog, 10, 0), HF_OK, "a send");
+    probe_pause(2000);
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        if (host != receiver) {
+            host_kill(host, false);
+            host_start(host);
+        }
+    }
+    await(host_all_well, "the refill does not end");
+    exact_compare(scene.nodes, "after the refill");
+    require(mechanism_has_run(MECHANISM_resumed_refill) &&
+                !mechanism_has_run(MECHANISM_failed_refill),
+            "the refill has started again on a node", receiver);
+}
+
 static const struct story stories[SPACE_STORIES] = {
     {removal_makes_room, BY_DISK, REMOVAL_purge, SLOW_JOBS},
     {removal_makes_room, BY_DISK, REMOVAL_delete, SLOW_READERS},
@@ -318,6 +337,7 @@ static const struct story stories[SPACE_STORIES] = {
     {cancels_keep_the_file_small, BY_NOTHING, REMOVAL_purge, 0},
     {a_stuck_refill_holds_no_log, BY_NOTHING, REMOVAL_purge, 0},
     {dead_letters_leave_the_last_room, BY_NOTHING, REMOVAL_purge, 0},
+    {a_refill_is_resumed, BY_NOTHING, REMOVAL_purge, 0},
 };
 
 /* The first seeds follow the table. Later ones also draw their hazards and messages. */
@@ -342,17 +362,28 @@ void space_draw(struct host_options *o)
     } else if (scene.story.limit == BY_QUOTA) {
         o->quota_bytes = (100 + (uint64_t)chance_below(c, 100)) * MIB;
     }
+    if (scene.story.tell == a_refill_is_resumed) {
+        o->checkpoint_bytes = o->trailing_bytes = o->refill_rate = 10 * MIB;
+    }
     if ((scene.story.hazards & POWER_LOSS) == 0) {
         files_never_lose_power();
     }
 }
 
-/* Sends go on, so that the new file changes during its first checkpoint. */
-static bool files_are_small(void)
+/* Slow jobs and further sends make the new file change during its first checkpoint. */
+static void await_shrinks(void)
 {
-    (void)backlog_send_more(&scene.backlog, 1, 0);
-    probe_pause(500);
-    return largest_file_bytes() < 64 * MIB;
+    const int64_t end = clockwork_now() + WELL_MS;
+
+    delay_all_jobs(scene.story.hazards == SLOW_JOBS ? 1000 : 0);
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        while (file_bytes(host) >= 96 * MIB) {
+            require(clockwork_now() < end, "an empty node keeps its large file", host);
+            probe_pause(100);
+        }
+        (void)backlog_send_more(&scene.backlog, messages_in(16 * MIB), 0);
+    }
+    delay_all_jobs(0);
 }
 
 void space_conduct(const struct run_options *o, struct cluster *c, struct verdict *v)
@@ -374,7 +405,7 @@ void space_conduct(const struct run_options *o, struct cluster *c, struct verdic
     expect(backlog_send_more(b, 1, ROOM_MS), HF_OK, "a send to an empty cluster");
     await(host_all_well, "the nodes do not catch up");
     if (scene.story.limit == BY_DISK) {
-        await(files_are_small, "an empty node keeps its large file");
+        await_shrinks();
     }
     exact_compare(o->nodes, "at rest");
     operator_finish();

@@ -25,7 +25,8 @@ static const char *applier_remedy(int rc)
     case HF_E_VERSION_UNSUPPORTED:
         return LATER_VERSION_REMEDY;
     default:
-        return "check the disk, then restart the node";
+        return "check the disk, then restart the node; if this happens again, "
+               "remove the data directory, and the node will resync from the others";
     }
 }
 

@@ -93,9 +93,9 @@ void space_judge(struct raftlog *r)
     if (r->failed || r->machine == NULL) {
         return;
     }
-    if (full == 0 || machine_store_bytes(r->machine) < r->space.accepted_bytes) {
-        r->space.accepted_bytes = machine_store_bytes(r->machine);
-    }
+    r->space.accepted_bytes =
+        full == 0 ? UINT64_MAX
+                  : MIN(r->space.accepted_bytes, machine_store_bytes(r->machine));
     if (!r->disk_full && r->space.verdict.fullness >= SPACE_FULL) {
         r->second_ms = 0; /* the next tick tells the other nodes */
     }
