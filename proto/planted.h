@@ -24,7 +24,7 @@
     X(holes_never_punched, "free pages never go back to the file system")              \
     X(held_pages_punched, "pages of the last checkpoint go back too")                  \
     X(stuck_refill_goes_on, "a refill without progress is never given up")             \
-    X(run_heads_stale, "a read misses what was just added to a sorted run")            \
+    X(runs_not_loaded, "a start overlooks the records in all sorted runs")             \
     X(resume_trusts_length, "a resumed refill keeps any range of equal length")        \
     X(log_read_empties_last, "an archive gets the last entry of a read empty")         \
     X(segment_not_ended,                                                               \

@@ -5,7 +5,6 @@
  * tier that it passes, which is twice for 50 million records. Merges are paid for by the
  * records that arrive, a few moves for each, so their cost is spread evenly. */
 #include "proto/check.h"
-#include "proto/planted.h"
 #include "raftlog/store/store_inside.h"
 
 /* The base takes new records if at most this many of its own are rewritten for each. */
@@ -56,7 +55,7 @@ static void put_in_run(struct store *s, enum store_tree tree, unsigned run,
     struct runs *r = store_runs(s, tree);
 
     CHECK(runs_may_hold(tree, key)); /* R3 */
-    r->known = r->known && PLANTED(run_heads_stale);
+    r->known = false;
     r->used |= bit_of(run);
     records_file(s, run_table(tree, run), key, value, append);
 }

@@ -2,6 +2,8 @@
  * are opened and created. */
 #include "raftlog/store/store_lmdb.h"
 
+#include "proto/planted.h"
+
 #include <stdio.h>
 
 static const char *const tree_names[STORE_TREES] = {
@@ -157,7 +159,8 @@ static int open_runs(struct store *s, MDB_txn *txn, enum store_tree tree)
         rc = rc == 0 ? mdb_stat(txn, dbi, &st) : rc;
         if (rc == 0) {
             s->dbi[table] = dbi;
-            store_runs(s, tree)->used |= (uint64_t)(st.ms_entries > 1) << run;
+            store_runs(s, tree)->used |=
+                st.ms_entries > 1 && !PLANTED(runs_not_loaded) ? 1ULL << run : 0;
         }
     }
     return rc;
