@@ -93,6 +93,9 @@ def three_hosts(one, two, three, other):
     other.block("Three hosts, one command on each", 5)
     other.run("holdfast queue create without-login", code=1)
     one.run("holdfast queue create kept && holdfast send kept first")
+    one.is_whole()
+    one.inline("holdfast cluster transfer")
+    one.is_whole()
     assert "PASS" in one.block("Test the failover", 1)
     one.block("A backup every night", 1)
     assert "passed a test restore" in one.inline("journalctl -u holdfast-backup")
@@ -159,6 +162,7 @@ def archive(one, far):
 def stuck_message(one):
     one.run("holdfast send mail stuck && holdfast receive mail --lease 1h")
     one.inline("queue show Q")
+    assert "mail" in one.inline("holdfast stats")
     assert "leased 1" in one.inline("stats Q")
     assert "leased" in one.inline("holdfast explain QUEUE", QUEUE="mail")
     held = one.json("peek mail --state leased")[0]
