@@ -6,6 +6,7 @@ import example.holdfast.wire.Wire;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 
 /** What every part of a client needs to make a call. */
 record Caller(Finder finder, Threads threads, long timeout, Hooks hooks) {
@@ -16,10 +17,10 @@ record Caller(Finder finder, Threads threads, long timeout, Hooks hooks) {
     /** Runs a request within the client's timeout, to which a long poll adds its wait. */
     <R extends Fields> R call(Request<R> request) {
         if (request instanceof Wire.ModifyRequest r && r.kind() == Wire.ModifyKind.CANCEL) {
-            return cancel(request, r.attempt(), r::attempt);
+            return cancel(request, r::attempt, r::attempt);
         }
         if (request instanceof Wire.TopicModifyRequest r && r.kind() == Wire.ModifyKind.CANCEL) {
-            return cancel(request, r.attempt(), r::attempt);
+            return cancel(request, r::attempt, r::attempt);
         }
         Duration wait = request instanceof Wire.ReceiveRequest receive ? receive.waitTime()
                 : request instanceof Wire.TopicCheckRequest check ? check.waitTime() : null;
@@ -27,16 +28,18 @@ record Caller(Finder finder, Threads threads, long timeout, Hooks hooks) {
     }
 
     /** Gives a cancel an attempt id, unless it has one. The caller may use the request again for another cancel. */
-    private <R extends Fields> R cancel(Request<R> request, byte[] given, Consumer<byte[]> setAttempt) {
-        if (given.length > 0) {
-            return new Call<>(this, request, deadline()).run();
-        }
-        // Nodes store attempts in order, so they begin with the time.
-        setAttempt.accept(ByteBuffer.wrap(Session.randomId()).putLong(System.currentTimeMillis()).array());
-        try {
-            return new Call<>(this, request, deadline()).run();
-        } finally {
-            setAttempt.accept(null);
+    private <R extends Fields> R cancel(Request<R> request, Supplier<byte[]> given, Consumer<byte[]> setAttempt) {
+        synchronized (request) { // Two threads that share it must not share the id.
+            if (given.get().length > 0) {
+                return new Call<>(this, request, deadline()).run();
+            }
+            // Nodes store attempts in order, so they begin with the time.
+            setAttempt.accept(ByteBuffer.wrap(Session.randomId()).putLong(System.currentTimeMillis()).array());
+            try {
+                return new Call<>(this, request, deadline()).run();
+            } finally {
+                setAttempt.accept(null);
+            }
         }
     }
 }
