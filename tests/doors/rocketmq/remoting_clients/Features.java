@@ -35,6 +35,7 @@ public class Features {
 
     static DefaultMQPushConsumer consumer(String group) {
         var consumer = new DefaultMQPushConsumer(prefix + "-" + group, hook, new AllocateMessageQueueAveragely());
+        consumer.setMqClientApiTimeout(60000);
         consumer.setNamesrvAddr(server);
         consumer.setInstanceName(UUID.randomUUID().toString());
         return consumer;
@@ -146,6 +147,7 @@ public class Features {
         var payer = new TransactionMQProducer(prefix + "-payers", hook);
         payer.setNamesrvAddr(server);
         payer.setSendMsgTimeout(60000);
+        payer.setMqClientApiTimeout(60000);
         payer.setTransactionListener(new TransactionListener() {
             public LocalTransactionState executeLocalTransaction(Message m, Object state) {
                 return (LocalTransactionState) state;
@@ -171,6 +173,7 @@ public class Features {
             producer = new DefaultMQProducer(prefix + "-senders", hook);
             producer.setNamesrvAddr(server);
             producer.setSendMsgTimeout(60000);
+            producer.setMqClientApiTimeout(60000);
             producer.start();
             sends();
             if (!Boolean.getBoolean("short")) {
