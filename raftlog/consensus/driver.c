@@ -59,7 +59,7 @@ bool driver_stepped(struct driver *d, int rc)
     } else if (rc == HF_E_CORRUPT) {
         driver_fail(d, "the log contradicts the leader's",
                     "a committed entry differs from the leader's entry",
-                    "compare the nodes' digests; remove this data directory and let "
+                    "compare the nodes' digests; remove the data directory and let "
                     "the node rejoin");
     }
     return !d->failed;
