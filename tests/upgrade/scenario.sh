@@ -421,6 +421,12 @@ if [ "$level" -ge 2 ]; then
         hf schedule cancel scattered --key cancelled
         hf publish later cancelled --delay 300d --route-when-due --key cancelled
         hf schedule cancel later --topic --key cancelled
+        # The progress of an undo that has finished, and of one that has not.
+        hf queue create recovered retention=365d
+        for total in 1 2; do
+            api recover "{\"queue\": \"recovered\", \"hash\": \"$(printf %064d $total)\", \"epoch\": 1,
+                \"total\": $total, \"entries\": [{\"body\": \"back\"}], \"done\": true}" | grep '"offset":1'
+        done
     fi
     end 4 -TERM
 fi
