@@ -107,6 +107,7 @@ static const char *best_for(const struct archive_folders *all,
 {
     const char *best = all->items[0].path;
     int64_t best_ms = 0;
+    bool best_is_faulty = false;
 
     for (const struct archive_folder *f = all->items; f < all->items + all->count;
          f++) {
@@ -117,9 +118,11 @@ static const char *best_for(const struct archive_folders *all,
         if (archive_catalog_load(&c, f->path, &ignored) == HF_OK &&
             f->cluster_id == all->items[0].cluster_id &&
             archive_route_to(&c, target, &route, &ignored) != HF_E_NOT_FOUND &&
-            route.to_ms > best_ms && (best_ms == 0 || f->ending == ARCHIVE_CONTINUES)) {
+            (route.to_ms > best_ms || (route.to_ms == best_ms && best_is_faulty)) &&
+            (best_ms == 0 || f->ending == ARCHIVE_CONTINUES)) {
             best = f->path;
             best_ms = route.to_ms;
+            best_is_faulty = route.faulty;
         }
         archive_catalog_done(&c);
     }

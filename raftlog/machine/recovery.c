@@ -103,6 +103,11 @@ static void store_entries(struct machine *m, const struct apply *a)
 
         if (op->route_when_due) {
             publish_hold(m, q, &audience, &e, result);
+        } else if (q->config.value[QUEUE_on_full] != FULL_REFUSES &&
+                   queue_is_full(q, (uint64_t)e.body.len + e.attributes.len)) {
+            (void)refuse(&m->arena, &result->error, HF_E_QUEUE_FULL, "queue",
+                         "the queue is full, and an undo displaces nothing: consume "
+                         "messages, or raise max_messages and max_bytes");
         } else {
             e.park = op->park && e.dedup_id.data == NULL;
             send_entry(m, q, &e, result);

@@ -236,6 +236,22 @@ class Recover(Site):
         tool(recover + " --again")
         self.assertEqual([m["body"] for m in messages("q", "ready") if m.get("group")], group * 2)
 
+    def test_an_undo_displaces_no_message_and_notices_a_replaced_queue(self):
+        self.begin("queue create q max_messages=3 on_full=delete_oldest")
+        send("q", "abc")
+        recover = self.mistake("queue purge q")
+        send("q", "xy")
+        self.assertIn("stopped after 1 of 3", tool(recover, code=1).stderr)
+        tool("queue set q max_messages=6")
+        self.assertIn("continuing after message 1.", tool(recover).stderr)
+        self.assertEqual([m["body"] for m in messages("q", "ready")], list("xyabc"))
+        self.assertIn("stopped after 1 of 3", tool(recover + " --again", code=1).stderr)
+        tool("queue delete q --force")
+        tool("queue create q")
+        self.assertIn("the queue was deleted", tool(recover, code=1).stderr)
+        tool(recover + " --again")
+        self.assertEqual([m["body"] for m in messages("q", "ready")], list("abc"))
+
     def test_another_cluster_is_named_and_does_not_use_up_the_undo(self):
         self.begin("queue create q", "send q x")
         recover = self.mistake("queue purge q")
@@ -383,6 +399,28 @@ class Verdict(Site):
         self.assertEqual(outcome(next(Path("bucket").glob(old["cluster_id"] + "*")))["queues"], 1)
         for verb in "verify", "events":
             self.assertIn(old["folder"], tool(f"archive {verb} archive").stderr)
+
+    def test_a_file_that_was_missing_when_its_turn_came_does_not_count_as_copied(self):
+        self.start()
+        tool("queue create q")
+        flags = "--close-after", "1s", "--on-close", f"test -e go && {copy_to('bucket')}"
+        archiver = self.archiver(*flags)
+        folder = Path(archiver.catch_up()["folder"])
+        for body in "ab":
+            send("q", body)
+            last = archiver.catch_up()["last_entry"]
+            until(lambda last=last: any(int(f.stem) > last for f in folder.glob("*.open")), "the file is closed")
+        moved = sorted(folder.glob("*.log"))[-2]
+        moved.rename("aside")
+        Path("go").touch()
+        archiver.stop()
+        os.rename("aside", moved)
+        restored("bucket", code=1)
+        tool("archive status archive --check", code=1)
+        self.assertIn(f"delete {folder}/copied", Path("archiver.log").read_text())
+        (folder / "copied").unlink()
+        self.archiver(*flags).copied()
+        self.assertEqual(outcome("bucket")["messages"], 2)
 
     def test_a_copy_that_hangs_is_ended_and_repeated(self):
         self.start()

@@ -52,13 +52,19 @@ static bool store_one(struct model *m, const struct op_recover *op, uint32_t i,
                                            .due_ms = got->due_ms};
     struct op_send_entry e = op->entries[i];
     bool accepted = false;
+    int queue;
 
     if (op->route_when_due) {
         return model_hold_timer(m, &m->topics[op->queue.data[1] - '0'], &e, &held,
                                 &accepted);
     }
+    queue = model_queue_of(m, op->queue);
+    if (m->queues[queue].config.on_full != 0 &&
+        model_is_full(m, queue, (uint64_t)e.body.len + e.attributes.len)) {
+        return model_same_status(m, got->error.status, HF_E_QUEUE_FULL);
+    }
     e.park = op->park && e.dedup_id.data == NULL;
-    return model_send_one(m, model_queue_of(m, op->queue), &e, got, &accepted);
+    return model_send_one(m, queue, &e, got, &accepted);
 }
 
 static int verdict(struct model *m, const struct op_recover *op)

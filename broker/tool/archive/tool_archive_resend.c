@@ -193,12 +193,21 @@ static int hand_over(struct resend *r, uint32_t epoch)
     return advance(r, 0);
 }
 
-static bool is_missing(struct resend *r)
+/* A queue that has had fewer messages than the undo has stored is a new one. */
+static bool was_deleted(struct resend *r)
 {
+    struct client_answer *answer;
     struct hf_error error;
-    int rc = resend_show(r->tool, r->to_topic, r->queue, NULL, &error);
+    int rc = resend_show(r->tool, r->to_topic, r->queue, &answer, &error);
+    bool is_new;
 
-    return rc == HF_E_QUEUE_NOT_FOUND || rc == HF_E_NOT_FOUND;
+    if (rc != HF_OK) {
+        return rc == HF_E_QUEUE_NOT_FOUND || rc == HF_E_NOT_FOUND;
+    }
+    is_new = !r->to_topic && answer->reply.queue_list.count == 1 &&
+             answer->reply.queue_list.queues->sent < r->progress.next;
+    client_answer_free(answer);
+    return is_new;
 }
 
 int resend_open(struct resend *r, bool again)
@@ -221,7 +230,7 @@ int resend_open(struct resend *r, bool again)
             ? "an earlier run used a copy of the archive that has more or less of this "
               "purge"
         : r->progress.finished ? "this entry was already recovered into that queue"
-        : r->progress.next > 0 && is_missing(r)
+        : r->progress.next > 0 && was_deleted(r)
             ? "the queue was deleted after an earlier run had sent some of the messages"
             : NULL;
     if (code == TOOL_DONE && obstacle != NULL && again) {
@@ -229,6 +238,12 @@ int resend_open(struct resend *r, bool again)
         return hand_over(r, r->epoch + 1);
     }
     code = code == TOOL_DONE && r->epoch == 0 ? hand_over(r, 1) : code;
+    if (code == TOOL_DONE && obstacle == NULL && r->progress.next > 0) {
+        fprintf(stderr,
+                "holdfast: archive recover: continuing after message %" PRIu64
+                ". If a purge or delete has removed the earlier ones, undo that too\n",
+                r->progress.next);
+    }
     return code == TOOL_DONE && obstacle != NULL
                ? tool_failed(r->tool, obstacle,
                              "to send all its messages once more, add --again")

@@ -229,6 +229,26 @@ static int open_copy(struct archiver *a, struct copy *c)
 
 /* ---- the folders ---- */
 
+/* Repairing the archive later does not repair the copy, which counts again only from its next base. */
+static void note_break(struct copy *c, const struct archive_file *log)
+{
+    const size_t i = (size_t)(log - c->catalog.logs);
+    const uint64_t base = c->copied[COPIED_BASE_INDEX];
+    struct archive_error ignored;
+
+    if (log->fault != ARCHIVE_SOUND
+            ? log->end.index >= base
+            : log->header.previous.index > base &&
+                  (i == 0 || archive_check_link(&c->catalog, i, &ignored) != HF_OK)) {
+        c->copied[COPIED_SINCE_MS] = c->copied[COPIED_BASE_MS] + 1;
+        log_line(
+            LOG_ERROR, "archive",
+            "the copy is broken until its next base, because %s is damaged or the "
+            "file before it is missing: repair that, and delete %s/" ARCHIVE_COPIED,
+            log->name, c->catalog.path);
+    }
+}
+
 static int copy_folder(struct archiver *a, struct copy *c)
 {
     int rc = open_copy(a, c);
@@ -240,6 +260,9 @@ static int copy_folder(struct archiver *a, struct copy *c)
            (rc = run_hook(a, c, f)) == HF_OK) {
         bool is_base = f->kind == ARCHIVE_FILE_BASE;
 
+        if (!is_base) {
+            note_break(c, f);
+        }
         c->copied[is_base ? COPIED_BASE_INDEX : COPIED_LOG_FIRST] = f->first;
         c->copied[is_base ? COPIED_BASE_MS : COPIED_LOG_MS] = (uint64_t)f->time_ms;
         rc = save_note(a, c);
