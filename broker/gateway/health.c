@@ -6,7 +6,9 @@
 #include "broker/gateway/push/pusher.h"
 #include "proto/client/embed.h"
 #include "proto/clock.h"
+#include "proto/health.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define READY_TIMEOUT_MS 1500
@@ -16,67 +18,123 @@
 #define GRPC_SERVICE "apache.rocketmq.v2.MessagingService"
 enum { TAG_SERVICE = 0x0a, TAG_STATUS = 0x08, SERVING = 1, NOT_SERVING = 2 };
 
+typedef void (*answer_fn)(void *ctx, bool ready, const char *text);
+
+struct probe {
+    struct hf_client *client;
+    int64_t deadline_ms;
+    answer_fn answer;
+    void *ctx;
+};
+
 /* A node that wants a login was reached, and requests bring logins of their own. */
-static bool is_ready(int status)
+static bool wants_login(int status)
 {
-    return status == HF_OK || status == HF_E_AUTH_FAILED ||
-           status == HF_E_ACCESS_DENIED;
+    return status == HF_E_AUTH_FAILED || status == HF_E_ACCESS_DENIED;
 }
 
-static void on_read(struct client_call *call, const struct hf_error *error,
-                    const struct op_reply *reply, struct client_answer *kept)
+/* All gateways fail together, so only what stops sends counts. A follower that is stuck in a
+ * checkpoint or in applying still stores entries. */
+static bool sends_are_stuck(const struct op_node_status_reply *leader)
 {
-    (void)reply;
+    struct health storing = {0};
+    bool sync_hangs = false;
+
+    for (uint32_t i = 0; i < leader->member_count; i++) {
+        const struct op_member *m = &leader->members[i];
+        bool hangs = m->condition == CONDITION_STUCK_SYNC;
+
+        if (m->node == leader->leader_id &&
+            (hangs || m->condition == CONDITION_STUCK_APPLY)) {
+            return true;
+        }
+        if (m->role == NODE_VOTER) {
+            storing.voters++;
+            storing.working += !hangs && (m->reachable || m->condition != CONDITION_OK);
+            sync_hangs |= hangs;
+        }
+    }
+    return sync_hangs && !health_serves(&storing);
+}
+
+static void end_probe(struct probe *p, bool ready, const char *text)
+{
+    p->answer(p->ctx, ready, text);
+    free(p);
+}
+
+static void ask(struct probe *p, enum op_code op);
+
+static void on_reply(struct client_call *call, const struct hf_error *error,
+                     const struct op_reply *reply, struct client_answer *kept)
+{
+    struct probe *p = call->ctx;
+
     (void)kept;
-    if (!is_ready(error->status)) {
-        http_answer_text(call->ctx, 503, error->sentence);
+    if (wants_login(error->status)) {
+        end_probe(p, true, "ready: the cluster requires a login");
+    } else if (error->status != HF_OK) {
+        end_probe(p, false, error->sentence);
+    } else if (call->request.op == OP_QUEUE_LIST) {
+        end_probe(p, true, "ready");
+    } else if (sends_are_stuck(&reply->node_status)) {
+        end_probe(p, false, "stuck nodes block sends: see 'holdfast cluster status'");
     } else {
-        http_answer_text(
-            call->ctx, 200,
-            error->status == HF_OK ? "ready" : "ready: the cluster requires a login");
+        /* A leader that has lost its majority still reports its status, but serves no read. */
+        ask(p, OP_QUEUE_LIST);
     }
 }
 
-/* Returns NULL if `done` will be called, and otherwise why the gateway is not ready. A leader
- * that has lost its majority would still answer a PING, but not a read. */
-static const char *probe(struct gateway *g, client_done_fn done, void *ctx)
+static void ask(struct probe *p, enum op_code op)
 {
-    struct client_call *call;
+    struct client_call *call = client_call_new(op);
+
+    if (call == NULL) {
+        end_probe(p, false, "out of memory");
+        return;
+    }
+    if (op == OP_QUEUE_LIST) {
+        call->request.queue_list.limit = 1;
+    }
+    call->read = true;
+    call->deadline_ms = p->deadline_ms;
+    call->done = on_reply;
+    call->ctx = p;
+    client_begin(p->client, call);
+}
+
+/* Calls `answer` exactly once, perhaps before it returns. */
+static void probe(struct gateway *g, answer_fn answer, void *ctx)
+{
+    struct probe *p = g->net.draining ? NULL : malloc(sizeof *p);
 
     g->probed_ms = clock_mono_ms();
-    if (g->net.draining) {
-        return "stopping";
+    if (p == NULL) {
+        answer(ctx, false, g->net.draining ? "stopping" : "out of memory");
+        return;
     }
-    call = client_call_new(OP_QUEUE_LIST);
-    if (call == NULL) {
-        return "out of memory";
-    }
-    call->request.queue_list.limit = 1;
-    call->read = true;
-    call->deadline_ms = client_now_ms() + READY_TIMEOUT_MS;
-    call->done = done;
-    call->ctx = ctx;
-    client_begin(logins_own(g->logins), call);
-    return NULL;
+    *p = (struct probe){.client = logins_own(g->logins),
+                        .deadline_ms = client_now_ms() + READY_TIMEOUT_MS,
+                        .answer = answer,
+                        .ctx = ctx};
+    ask(p, OP_NODE_STATUS);
 }
 
-static void answer_grpc(struct grpc_call *call, bool ready)
+static void answer_http(void *request, bool ready, const char *text)
+{
+    http_answer_text(request, ready ? 200 : 503, text);
+}
+
+static void answer_grpc(void *call, bool ready, const char *text)
 {
     uint8_t *message = grpc_add(call, 2);
 
+    (void)text;
     if (message != NULL) {
         message[0] = TAG_STATUS;
         message[1] = ready ? SERVING : NOT_SERVING;
     }
     grpc_end(call, GRPC_OK, NULL);
-}
-
-static void on_read_for_grpc(struct client_call *call, const struct hf_error *error,
-                             const struct op_reply *reply, struct client_answer *kept)
-{
-    (void)reply;
-    (void)kept;
-    answer_grpc(call->ctx, is_ready(error->status));
 }
 
 static bool names_service(struct slice request, const char *name)
@@ -90,8 +148,8 @@ void health_handle_grpc(struct gateway *g, struct grpc_call *call)
     if (call->message.len > 0 && !names_service(call->message, "") &&
         !names_service(call->message, GRPC_SERVICE)) {
         grpc_end(call, GRPC_NOT_FOUND, "the only service is " GRPC_SERVICE);
-    } else if (probe(g, on_read_for_grpc, call) != NULL) {
-        answer_grpc(call, false);
+    } else {
+        probe(g, answer_grpc, call);
     }
 }
 
@@ -129,10 +187,6 @@ void health_handle(struct gateway *g, struct http_request *request)
     } else if (strcmp(request->path, "/metrics") == 0) {
         answer_metrics(g, request);
     } else {
-        const char *why = probe(g, on_read, request);
-
-        if (why != NULL) {
-            http_answer_text(request, 503, why);
-        }
+        probe(g, answer_http, request);
     }
 }

@@ -19,7 +19,7 @@ sys.path += [str(Path(__file__).resolve().parents[2] / path) for path in ("tests
 import holdfast_client
 from peer.memory import empty_page_cache
 from slow_systems import Etcd, Holdfast, System, fetch
-from support import TIMING, until
+from support import BUILD, TIMING, Gateway, until
 
 SECONDS = int(os.environ.get("HOLDFAST_SECONDS", "600"))
 CURE_SECONDS = 10
@@ -120,6 +120,8 @@ class OneSlowNode(Case):
 
 class Checks(Case):
     def hang(self, system: Holdfast, nodes: list[int]) -> None:
+        cluster = ",".join(system.client.values())
+        gateway = self.enterContext(Gateway("--cluster", cluster, program=BUILD / "holdfast-gateway"))
         start = time.monotonic()
         for node in nodes:
             system.slow_syncs(node, HANG_MS)
@@ -130,6 +132,9 @@ class Checks(Case):
         print(f"{len(nodes)} hung disks were noticed after {time.monotonic() - start:.1f} s", flush=True)
         self.assert_timely(time.monotonic() - start, NOTICE_SECONDS)
         self.assertNotEqual(check.returncode, 0)
+        expected = "ready" if len(nodes) == 1 else "stuck nodes block sends"
+        until(lambda: fetch(gateway.address, "/readyz")[1].startswith(expected), expected, interval=0.2)
+        self.assertEqual(fetch(gateway.address, "/readyz")[0], 200 if len(nodes) == 1 else 503)
         metrics = fetch(system.http[system.leader()], "/metrics")[1]
         self.assertIn("holdfast_may_fail 0", metrics)
         for node in nodes:
@@ -138,10 +143,15 @@ class Checks(Case):
             system.slow_syncs(node, 0)
         self.assertIn("is stuck: a log sync", system.logs())
         until(lambda: system.cli("cluster status --check").returncode == 0, "the check passes again")
+        until(lambda: fetch(gateway.address, "/readyz")[0] == 200, "the gateway is ready again")
 
     def test_one_idle_disk_hangs(self) -> None:
         with Holdfast() as system:
             self.hang(system, [system.follower()])
+
+    def test_the_disks_of_both_followers_hang(self) -> None:
+        with Holdfast() as system:
+            self.hang(system, sorted(set(system.nodes) - {system.leader()}))
 
     def test_all_disks_hang(self) -> None:
         with Holdfast() as system:
