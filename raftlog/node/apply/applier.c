@@ -191,11 +191,13 @@ static void checkpoint_after(uv_work_t *work, int status)
     space_cut_log(r);
 }
 
-/* A checkpoint may hold up stalled entries, a received state, or the truncation of the log. */
+/* A checkpoint may hold up stalled entries, a received state, or the truncation of the log.
+ * And writing a large state piece by piece must not make a healthy node count as stuck. */
 static void hurry_when_awaited(struct raftlog *r)
 {
     if (r->checkpoint != NULL && r->driver != NULL &&
         (r->space.verdict.pressure >= PRESSURE_READERS || replica_staged(r) ||
+         r->pace.facts.checkpoint_age_ms >= PACE_STUCK_CHECKPOINT_MS / 2 ||
          driver_log_bytes(r->driver) > r->checkpoint_hurry_bytes)) {
         r->checkpoint_hurry = true;
     }

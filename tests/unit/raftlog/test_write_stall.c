@@ -93,6 +93,24 @@ static void slow_checkpoints_do_not_overflow_the_map(void **state)
     assert_true(nodes_noted(&nodes, 1, "writes wait until freed pages"));
 }
 
+static void a_long_checkpoint_hurries_before_it_counts_as_stuck(void **state)
+{
+    struct raftlog *r;
+
+    (void)state;
+    start(1);
+    r = nodes.node[nodes_leader(&nodes)].r;
+    nodes_wait_ms(&nodes, PATIENCE_MS, r->checkpoint == NULL);
+    block_checkpoints(r);
+    nodes_fill(&nodes, 1U << 20);
+    nodes_wait_ms(&nodes, PATIENCE_MS,
+                  r->checkpoint != NULL && r->pace.checkpoint_ms == r->checkpoint_ms);
+    assert_false(r->checkpoint_hurry);
+    r->pace.facts.checkpoint_age_ms = PACE_STUCK_CHECKPOINT_MS / 2;
+    nodes_wait_ms(&nodes, PATIENCE_MS, r->checkpoint_hurry);
+    assert_int_not_equal(r->pace.condition, CONDITION_STUCK_CHECKPOINT);
+}
+
 static void a_follower_waits_for_a_slow_backup_in_bounded_memory(void **state)
 {
     struct raftlog *r;
@@ -143,6 +161,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(slow_checkpoints_do_not_overflow_the_map, teardown),
         cmocka_unit_test_teardown(a_follower_waits_for_a_slow_backup_in_bounded_memory,
+                                  teardown),
+        cmocka_unit_test_teardown(a_long_checkpoint_hurries_before_it_counts_as_stuck,
                                   teardown),
         cmocka_unit_test(held_pages_are_no_reason_to_remove_acked_messages),
     };
