@@ -112,6 +112,9 @@ set(level 5)
 if(TARGET cluster_full_disks)
     release_test(upgrade_full_disks holdfastd "$<TARGET_FILE:cluster_full_disks>;700;purge;upgrade" slow)
 endif()
+# Its nodes do not report a hung disk.
+release_test(upgrade_hung_disks holdfastd "${CMAKE_SOURCE_DIR}/tests/cluster/slow_nodes.py;OldFollowers" slow)
+set_tests_properties(upgrade_hung_disks PROPERTIES REQUIRED_FILES ${build}/slow_sync)
 
 # These are about raising the level, so they need a release that lacks one.
 set(version 0.1.0)

@@ -12,6 +12,8 @@
 #define INHERITED_MS 900000 /* How long the figures of a slow leader count as normal. */
 #define SLACK_MS_MAX                                                                   \
     2000 /* The longest sync that a transfer of leadership allows for. */
+/* A follower that knows the cause reports it first. */
+#define UNCOMMITTED_MS (PACE_STUCK_MS + 2000)
 
 /* ---- measuring ---- */
 
@@ -72,6 +74,16 @@ static void measure_apply(struct raftlog *r, int64_t waited_ms)
         pace_meter_add(&p->meters[PACE_APPLY], MAX(apply_ms, read_ms));
     }
     p->facts.read_age_ms = p->read.age_ms;
+}
+
+static void measure_commit(struct raftlog *r, int64_t step_ms)
+{
+    if (node_leads(r)) {
+        (void)timer_step(&r->pace.commit, driver_commit(r->driver),
+                         driver_last_index(r->driver), step_ms);
+    } else {
+        r->pace.commit = (struct pace_timer){0};
+    }
 }
 
 /* The leader's commit index moves on, so a node chases it in rounds, until one is short or no
@@ -194,6 +206,7 @@ void pace_tick(struct raftlog *r, int64_t now)
     p->facts.applied = driver_applied(r->driver);
     pace_meter_add(&p->meters[PACE_CPU], waited_ms - NODE_TICK_MS);
     measure_disk(r, at.writes, MIN(step_ms, STEP_MS_MAX));
+    measure_commit(r, MIN(step_ms, STEP_MS_MAX));
     measure_catch_up(r, &at, step_ms);
     measure_apply(r, MIN(waited_ms, STEP_MS_MAX));
     judge(r);
@@ -258,6 +271,14 @@ void pace_read(struct raftlog *r, struct peer_report *p, int64_t echo_ms,
     }
 }
 
+/* Followers compare themselves with the commit index, so only the leader sees it stand still. */
+static bool blocks_commit(const struct raftlog *r, uint64_t raft_id)
+{
+    return r->pace.commit.age_ms >= UNCOMMITTED_MS && node_leads(r) &&
+           membership_is_voter(driver_membership(r->driver), raft_id) &&
+           driver_match(r->driver, raft_id) < r->pace.commit.goal;
+}
+
 enum condition pace_condition(const struct raftlog *r, uint64_t raft_id)
 {
     const struct peer_report *p = report_fresh(r, raft_id);
@@ -269,6 +290,10 @@ enum condition pace_condition(const struct raftlog *r, uint64_t raft_id)
                membership_is_voter(driver_membership(r->driver), raft_id)) {
         condition = pace_rule(&(struct pace_facts){.applied = p->applied,
                                                    .overdue = r->pace.facts.overdue});
+    }
+    if (p != NULL && health_condition(condition)->grade <= HEALTH_SLOW &&
+        blocks_commit(r, raft_id)) {
+        return CONDITION_STUCK_BEHIND;
     }
     /* Without a leader there is nothing to catch up with. */
     return condition == CONDITION_CATCHING_UP &&

@@ -31,7 +31,8 @@ struct pace {
     struct pace_facts facts;
     struct pace_meter meters[PACE_WAITS];
     struct pace_timer sync, apply, read;
-    int64_t tick_ms, cpu_ms; /* Both clocks at the last tick. */
+    struct pace_timer commit; /* Of a leader's own entries. */
+    int64_t tick_ms, cpu_ms;  /* Both clocks at the last tick. */
     int64_t turn_ms[2]; /* The longest delay of a tick, in this second and the last. */
     uint64_t writes;
     int64_t written_ms;
