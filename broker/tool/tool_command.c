@@ -128,8 +128,8 @@ static const struct tool_flag receive_flags[] = {
 
 static const struct tool_flag cluster_status_flags[] = {
     {"check", NULL, false,
-     "exit with 1 if there is a problem: a node is down, one more failure would stop "
-     "the service, a disk is nearly full, the nodes' states differ, or a second "
+     "exit with 1 if there is a problem: a node is down, stuck or catching up, one more "
+     "failure would stop the service, a disk is nearly full, the nodes' states differ, or a second "
      "cluster responds"},
     {NULL, NULL, false, NULL},
 };
@@ -183,7 +183,7 @@ static const struct tool_flag archive_recover_flags[] = {
     {"until", "TIME", false, "instead of --entry: recover all that a queue held at this time"},
     {"queue", "QUEUE", false, "which queue, with --until or if the entry affects several"},
     {"into", "QUEUE", false, "send the messages to this queue instead"},
-    {"dry-run", NULL, false, "only count what would be recovered"},
+    {"dry-run", NULL, false, "only count what is left to recover; without a cluster, count everything"},
     {"again", NULL, false, "send everything once more if an earlier run has finished"},
     WORK_FLAG,
     {NULL, NULL, false, NULL},
@@ -390,7 +390,8 @@ static const struct tool_flag drill_flags[] = {
     {"set", "NAME=VALUE", true, "an attribute of the worker's queue (default: lease=10s)"},
     {"grace", "DURATION", false, "how long the worker may take to exit after SIGTERM (default: 30s)"},
     {"check", "COMMAND", false,
-     "a shell command that runs at the end, and must succeed; use it to check the worker's side effects"},
+     "a shell command that checks side effects and must succeed; it runs at the end, "
+     "and for a worker also before the jobs are replayed"},
     {NULL, NULL, false, NULL},
 };
 
@@ -1027,8 +1028,8 @@ const struct tool_command tool_commands[] = {
      "needs holdfastd, and does not contact a cluster.",
      archive_verify_flags, tool_archive_verify},
     {"archive events", "DIR", 1, 1, "list the deletes and purges in an archive",
-     "Shows the entry, the time, the user or else the client, and the command. This command needs "
-     "holdfastd, and does not contact a cluster.",
+     "Shows the entry, the time, the user or else the client, and the command, even if it failed or removed "
+     "nothing. This command needs holdfastd, and does not contact a cluster.",
      archive_events_flags, tool_archive_events},
     {"archive recover", "DIR", 1, 1, "undo a delete or purge while the cluster runs",
      "Creates the queue if it is missing, and sends the messages that the command removed, with their due "

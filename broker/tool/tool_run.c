@@ -81,7 +81,7 @@ static const char *remedy(int status)
     case HF_E_QUEUE_FULL:
         return "wait until messages are acked, or raise the queue's limit";
     case HF_E_DISK_LOW:
-        return "free disk space on the nodes";
+        return "drain or purge queues, or give the nodes more disk space";
     case HF_E_PAUSED:
         return "resume the queue, or wait";
     case HF_E_NO_LEADER:

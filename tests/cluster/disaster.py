@@ -236,6 +236,32 @@ class Recover(Site):
         tool(recover + " --again")
         self.assertEqual([m["body"] for m in messages("q", "ready") if m.get("group")], group * 2)
 
+    def test_a_dry_run_counts_what_earlier_runs_have_left(self):
+        self.begin("queue create q max_messages=3")
+        send("q", "abc")
+        recover = self.mistake("queue purge q")
+        dry = recover + " --dry-run"
+        send("q", "xy")
+        self.assertIn("stopped after 1 of 3", tool(recover, code=1).stderr)
+        tool("queue set q max_messages=0")
+        self.assertIn("would recover the remaining 2 of 3 messages", tool(dry).stdout)
+        tool(recover)
+        self.assertIn("would recover 3 messages", tool(dry + " --again").stdout)
+        self.assertRegex(tool(dry).stdout, "^would recover nothing: .*already recovered.*--again\n$")
+        self.assertEqual([rows(dry + more)[0]["remaining"] for more in ("", " --into other")], [0, 3])
+        self.assertEqual([m["body"] for m in messages("q", "ready")], list("xyabc"))
+
+    def test_the_undo_of_a_failed_cancel_says_that_it_removed_nothing(self):
+        self.begin("queue create q", "send q x --key k --delay 1h")
+        self.assertNotIn("removed no messages", tool(self.mistake("schedule cancel q --key k")).stdout)
+        tool("schedule cancel q --key other", code=1)
+        self.running.catch_up()
+        self.assertIn("commands that failed", tool("archive events archive --all").stderr)
+        entry = rows("archive events archive --all")[-1]["entry"]
+        for flag in "--dry-run", "":
+            said = tool(f"archive recover archive --entry {entry} {flag}").stdout
+            self.assertIn(f"Entry {entry} removed no messages", said)
+
     def test_an_undo_displaces_no_message_and_notices_a_replaced_queue(self):
         self.begin("queue create q max_messages=3 on_full=delete_oldest")
         send("q", "abc")
@@ -332,7 +358,8 @@ class Recover(Site):
         self.assertIn(f"--entry {event['entry'] - 1}", restored("archive", "--until", event["time"]).stderr)
         self.assertEqual(restored("archive", "--until", before).stderr, "")
         tool("archive recover archive --queue q --until", rfc3339(before).replace("T", " ").replace("Z", " UTC"))
-        self.assertIn("already", tool("archive recover archive --queue q --until", before, code=1).stderr)
+        repeated = tool("archive recover archive --queue q --until", before, code=1)
+        self.assertIn("these messages were already recovered", repeated.stderr)
         self.assertIn("did not exist", tool("archive recover archive --queue x --until", before, code=1).stderr)
         self.assertEqual([m["body"] for m in messages("q", "scheduled")], ["timer"])
 

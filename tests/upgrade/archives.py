@@ -10,6 +10,7 @@ usage: HOLDFAST_BUILD=build tests/upgrade/archives.py [TEST...]
 
 import json
 import shutil
+import socket
 import sys
 import unittest
 from pathlib import Path
@@ -84,6 +85,9 @@ class Stored(Site):
 
     def test_every_stored_archive_is_read(self):
         self.assertTrue(STORED)
+        closed = self.enterContext(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        no_cluster = f"--cluster 127.0.0.1:{closed.getsockname()[1]} --timeout 100ms"
         for stored in STORED:
             self.unpack(stored)
             for entry, wanted in json.loads(Path("facts.json").read_text()).items():
@@ -92,7 +96,8 @@ class Stored(Site):
             # --since counts back from the present, so the CLI gets a clock from before the first release.
             events = run("faketime", "2020-01-01", BUILD / "holdfast", "archive", "events", "archive", "--json")
             (event,) = map(json.loads, events.stdout.splitlines())
-            plan = rows(f"archive recover archive --entry {event['entry']} --dry-run")[0]
+            plan = rows(f"archive recover archive --entry {event['entry']} --dry-run {no_cluster}")[0]
+            self.assertIsNone(plan["remaining"])
             self.assertEqual((plan["queue"], plan["messages"], plan["scheduled"]), ("archived", 2, 1))
 
     def test_a_bad_file_is_named_and_never_skipped(self):
@@ -160,6 +165,8 @@ class Continued(Site):
                 early = b"\1\1" + data[6:12] + (1).to_bytes(8) + bytes(8) + data[28:]
                 file.write_bytes(crc32c(early).to_bytes(4) + early)
         run(earlier / "holdfast", *recover.split(), "finished")
+        for queue, remaining in ("full", 300), ("finished", 0), ("new", 600):
+            self.assertEqual(rows(f"{recover} {queue} --dry-run")[0]["remaining"], remaining)
         self.assertIn("below level 6", tool(recover, "level5").stderr)
 
         archiver = self.archiver(*flags)

@@ -189,6 +189,11 @@ int archive_events(struct archive_job *job)
     if (failure == HF_OK && !job->json && c->log_count > 0) {
         format_time(archive_newest_ms(c), time);
         (void)fflush(stdout);
+        if (job->all && listing.count > 0) {
+            fputs("(commands that failed or removed nothing are listed too: check one "
+                  "with 'holdfast archive recover --dry-run')\n",
+                  stderr);
+        }
         if (listing.cancels > 0) {
             fprintf(stderr, "(add --all to list the cancels by key: %" PRIu64 ")\n",
                     listing.cancels);

@@ -32,6 +32,7 @@ struct recovery {
     bool differs; /* The queue exists with other attributes or labels. */
     bool paused;
     bool pause_left_out;
+    bool previewed; /* A dry run has read the progress of earlier runs. */
     FILE *plan;
     struct arena arena; /* Of one item. */
     json_t *summary;
@@ -328,17 +329,21 @@ static int check_level(struct recovery *r)
     return TOOL_DONE;
 }
 
+static int open_progress(struct recovery *r)
+{
+    name_recovery(r);
+    (void)snprintf(r->resend.queue, sizeof r->resend.queue, "%s", text_of(r, "into"));
+    r->resend.total = number_of(r, "messages");
+    return resend_open(&r->resend, tool_flag(r->tool, "again") != NULL);
+}
+
 static int carry_out(struct recovery *r)
 {
     struct resend *resend = &r->resend;
     struct slice bytes = {0};
     uint32_t kind = PLAN_SUMMARY;
-    int code;
+    int code = open_progress(r);
 
-    name_recovery(r);
-    (void)snprintf(resend->queue, sizeof resend->queue, "%s", text_of(r, "into"));
-    resend->total = number_of(r, "messages");
-    code = resend_open(resend, tool_flag(r->tool, "again") != NULL);
     progress_start(r->tool->progress, stderr, "recover", PROGRESS_MESSAGES);
     while (code == TOOL_DONE && kind != 0) {
         arena_reset(&r->arena);
@@ -458,10 +463,18 @@ static void print_result(struct recovery *r, bool dry_run)
 {
     uint64_t messages = number_of(r, "messages");
     uint64_t rules = number_of(r, "rules") - r->rules_kept;
+    uint64_t remaining = r->previewed ? resend_remaining(&r->resend) : messages;
 
     count_missed(r, dry_run);
     drop_needless_definitions(r);
     json_object_del(r->summary, "kind");
+    if (dry_run) {
+        json_object_update_new(
+            r->summary,
+            json_pack("{s:o, s:s?}", "remaining",
+                      r->previewed ? json_integer((json_int_t)remaining) : json_null(),
+                      "rejected", r->resend.obstacle));
+    }
     if (r->tool->json) {
         json_object_update_new(
             r->summary,
@@ -472,11 +485,19 @@ static void print_result(struct recovery *r, bool dry_run)
         tool_print(json_incref(r->summary));
         return;
     }
+    if (r->resend.obstacle != NULL) {
+        printf("would recover nothing: %s: " RESEND_AGAIN_ADVICE "\n",
+               r->resend.obstacle);
+        return;
+    }
+    fputs(dry_run ? "would recover " : "recovered ", stdout);
+    if (remaining < messages) {
+        printf("the remaining %" PRIu64 " of ", remaining);
+    }
     format_print(stdout,
-                 "%s %" PRIu64 " message%s (%" PRIu64 " scheduled, %" PRIu64
+                 "%" PRIu64 " message%s (%" PRIu64 " scheduled, %" PRIu64
                  " parked) and %" PRIu64 " recurring rule%s into %s\n",
-                 dry_run ? "would recover" : "recovered", messages,
-                 messages == 1 ? "" : "s", number_of(r, "scheduled"),
+                 messages, messages == 1 ? "" : "s", number_of(r, "scheduled"),
                  number_of(r, "parked"), rules, rules == 1 ? "" : "s",
                  text_of(r, "into"));
     if (r->rules_kept > 0) {
@@ -487,6 +508,11 @@ static void print_result(struct recovery *r, bool dry_run)
     if (json_is_true(json_object_get(r->summary, "unfinished"))) {
         puts("The archive does not have the end of this purge: it was interrupted, or "
              "its rest is in a gap.");
+    } else if (r->entry != 0 &&
+               messages + number_of(r, "acked") + number_of(r, "undecided") == 0) {
+        printf("Entry %" PRId64
+               " removed no messages: its command failed or found none.\n",
+               r->entry);
     }
     print_losses(r);
     print_definitions(r);
@@ -524,7 +550,7 @@ static int confirm_foreign(const struct recovery *r)
             "holdfast: archive recover: warning: the archive is of cluster %016" PRIx64
             ", but the messages go to another cluster, %016" PRIx64 "\n",
             r->cluster_id, r->foreign_id);
-    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+    if (r->resend.dry_run || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
         return TOOL_DONE;
     }
     fputs("Continue? [y/N] ", stderr);
@@ -558,6 +584,21 @@ static int check_cluster(struct recovery *r)
     return r->foreign_id != 0 ? confirm_foreign(r) : TOOL_DONE;
 }
 
+/* A dry run succeeds without a cluster or a login, as in release 0.4.0. */
+static void preview(struct recovery *r)
+{
+    r->resend.dry_run = true;
+    if (check_cluster(r) == TOOL_DONE) {
+        r->previewed = open_progress(r) == TOOL_DONE;
+        resend_close(&r->resend);
+    }
+    if (!r->previewed) {
+        fputs("holdfast: archive recover: warning: earlier runs cannot be checked, so "
+              "the count includes any messages that they have recovered\n",
+              stderr);
+    }
+}
+
 int tool_archive_recover(struct tool *t)
 {
     struct recovery r = {.tool = t, .resend = {.tool = t}};
@@ -583,6 +624,9 @@ int tool_archive_recover(struct tool *t)
     code = code == TOOL_DONE ? make_plan(&r) : code;
     code = code == TOOL_DONE && !dry_run ? check_level(&r) : code;
     code = code == TOOL_DONE && !dry_run ? carry_out(&r) : code;
+    if (code == TOOL_DONE && dry_run) {
+        preview(&r);
+    }
     if (code == TOOL_DONE) {
         print_result(&r, dry_run);
     }

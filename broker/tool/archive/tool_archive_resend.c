@@ -104,10 +104,14 @@ static int load(struct resend *r, bool again)
 
 static int open_file(struct resend *r, bool again)
 {
-    r->fd = open(r->path,
-                 O_RDWR | (r->remembers ? 0 : O_CREAT) | O_NOFOLLOW | O_CLOEXEC, 0600);
-    if (r->fd < 0 && r->remembers && errno == ENOENT) {
+    const int mode = r->dry_run ? O_RDONLY : r->remembers ? O_RDWR : O_RDWR | O_CREAT;
+
+    r->fd = open(r->path, mode | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (r->fd < 0 && (mode & O_CREAT) == 0 && errno == ENOENT) {
         return TOOL_DONE;
+    }
+    if (r->fd >= 0 && r->dry_run) {
+        return load(r, again);
     }
     if (r->fd < 0 || !archive_sync_parent(r->path)) {
         return fail_file(
@@ -213,7 +217,6 @@ static bool was_deleted(struct resend *r)
 int resend_open(struct resend *r, bool again)
 {
     struct op_recover_reply recorded = {0};
-    const char *obstacle;
     struct hf_error error;
     int code;
 
@@ -225,28 +228,31 @@ int resend_open(struct resend *r, bool again)
     }
     r->epoch = recorded.epoch;
     code = r->epoch == 0 ? open_file(r, again) : TOOL_DONE;
-    obstacle =
+    r->obstacle =
         r->epoch != 0 && recorded.total != r->total
             ? "an earlier run used a copy of the archive that has more or less of this "
               "purge"
-        : r->progress.finished ? "this entry was already recovered into that queue"
+        : r->progress.finished ? "these messages were already recovered into that queue"
         : r->progress.next > 0 && was_deleted(r)
             ? "the queue was deleted after an earlier run had sent some of the messages"
             : NULL;
-    if (code == TOOL_DONE && obstacle != NULL && again) {
+    if (code == TOOL_DONE && r->obstacle != NULL && again) {
         r->progress = (struct resend_progress){0};
-        return hand_over(r, r->epoch + 1);
+        r->obstacle = NULL;
+        return r->dry_run ? TOOL_DONE : hand_over(r, r->epoch + 1);
+    }
+    if (r->dry_run) {
+        return code;
     }
     code = code == TOOL_DONE && r->epoch == 0 ? hand_over(r, 1) : code;
-    if (code == TOOL_DONE && obstacle == NULL && r->progress.next > 0) {
+    if (code == TOOL_DONE && r->obstacle == NULL && r->progress.next > 0) {
         fprintf(stderr,
                 "holdfast: archive recover: continuing after message %" PRIu64
                 ". If a purge or delete has removed the earlier ones, undo that too\n",
                 r->progress.next);
     }
-    return code == TOOL_DONE && obstacle != NULL
-               ? tool_failed(r->tool, obstacle,
-                             "to send all its messages once more, add --again")
+    return code == TOOL_DONE && r->obstacle != NULL
+               ? tool_failed(r->tool, r->obstacle, RESEND_AGAIN_ADVICE)
                : code;
 }
 
@@ -285,6 +291,16 @@ static int open_session(struct resend *r)
 static bool is_stored(const struct resend *r, uint32_t i)
 {
     return (r->progress.stored[i / 8] >> i % 8 & 1) != 0;
+}
+
+uint64_t resend_remaining(const struct resend *r)
+{
+    uint64_t stored = r->progress.next;
+
+    for (uint32_t i = 0; i < LIMIT_BATCH; i++) {
+        stored += is_stored(r, i);
+    }
+    return r->obstacle == NULL && stored < r->total ? r->total - stored : 0;
 }
 
 /* False: some were rejected, and `error` has the first reason. */

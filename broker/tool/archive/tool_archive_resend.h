@@ -16,6 +16,8 @@
 #include "broker/archive/files.h"
 #include "broker/tool/tool_command.h"
 
+#define RESEND_AGAIN_ADVICE "to send all the messages once more, add --again"
+
 struct resend_progress {
     uint8_t session[CLIENT_SESSION_BYTES];
     uint32_t epoch; /* 0: no session was opened yet. */
@@ -34,6 +36,8 @@ struct resend {
     struct resend_progress progress;
     bool remembers; /* The cluster is at level 6. */
     bool to_topic;
+    bool dry_run;         /* resend_open only reads the progress. */
+    const char *obstacle; /* Why a real run is rejected, or NULL. */
     uint8_t hash[32];
     uint32_t epoch; /* Of the undo in the cluster; 0: the progress is in the file. */
     uint64_t batch_first;
@@ -58,6 +62,9 @@ int resend_add(struct resend *r, struct slice fields);
 int resend_flush(struct resend *r);
 int resend_finish(struct resend *r);
 void resend_close(struct resend *r);
+
+/* How many messages a run would send. Call it after resend_open. */
+uint64_t resend_remaining(const struct resend *r);
 
 /* Send any request to the leader. `answer` may be NULL; otherwise it is given on success. */
 int resend_ask(struct tool *t, const struct op_request *request,
