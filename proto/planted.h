@@ -68,6 +68,7 @@
     X(slow_uncompared, "a node is slow although all others are as slow")               \
     X(slow_node_chosen, "elections and transfers ignore that a node is slow")          \
     X(waiting_entries_kept, "entries that wait for reads all stay in memory")          \
+    X(receive_overtakes, "a receive overtakes one that waits for the disk")            \
     X(ready_at_once, "a node that has just started counts as caught up")               \
     X(commit_trusted, "a remoting commit also acks what the client never got")         \
     X(client_trusts_silence, "a silent leader is waited for")                          \

@@ -681,11 +681,9 @@ uint64_t machine_store_excess_bytes(const struct machine *m)
     uint64_t used = store_used_bytes(m->store);
     /* Not the room: removing messages gains none while a reader holds their pages. */
     uint64_t most = store_map_bytes(m->store) / 4 * 3;
-    uint64_t live;
 
     most = (m->quota_bytes != 0 && m->quota_bytes < most ? m->quota_bytes : most) / 4 * 3;
-    live = used > most ? store_live_bytes(m->store) : 0; /* `used` costs less to ask */
-    return live > most ? live - most : 0;
+    return used > most ? used - most : 0;
 }
 
 uint64_t machine_store_bytes(const struct machine *m)

@@ -245,7 +245,6 @@ struct store_sizes {
 struct store_sizes store_sizes(const struct store *s);
 /* Live and coming bytes. */
 uint64_t store_used_bytes(const struct store *s);
-#define store_live_bytes store_used_bytes
 /* The length of the file, with its free pages; and what it takes on disk, without its holes. */
 uint64_t store_file_bytes(const struct store *s);
 uint64_t store_disk_bytes(const struct store *s);

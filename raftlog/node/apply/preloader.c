@@ -76,7 +76,8 @@ static int propose_delayed(struct raftlog *r, const struct delayed_receive *d)
 
 static bool follows_delayed(const struct preloader *p, const struct command *c)
 {
-    return p->delayed != NULL && (p->delayed_order_bits & c->order_bits) != 0;
+    return p->delayed != NULL && (p->delayed_order_bits & c->order_bits) != 0 &&
+           !PLANTED(receive_overtakes);
 }
 
 /* `done` may propose again, so it runs only when the list is in order again. */
