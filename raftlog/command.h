@@ -23,6 +23,8 @@
  * FIRE body:  u16 count, u16 limit, then per queue u32 number: move what is due in it at the stamp, at most
  *             `limit` messages in all. What is due is decided while applying, from the records, never by the
  *             wheel. Older ones have no limit in them: it is LIMIT_FIRE.
+ *             From level 6 on, a number may have the bit FIRE_SAVES_SPACE: no lease of that queue expires, and for
+ *             queue 0, no recurring rule fires and no redrive goes on.
  * GRACE body: i64 until: no lease expires before it (a new leader gives holders time to renew).
  * LEVEL body: u32: from the next command on the cluster is at this level (level.h). Release 0.1.0 does not know the
  *             type and stops before it.
@@ -98,6 +100,7 @@ int entry_peek(struct slice bytes, struct entry_reader *r);
 int entry_next(struct entry_reader *r, struct command *c);
 
 /* FIRE and GRACE bodies. The packers return the length written. A limit is 1..LIMIT_FIRE. */
+#define FIRE_SAVES_SPACE 0x80000000u
 #define COMMAND_FIRE_BYTES(queues) (4u + 4u * (size_t)(queues))
 size_t command_pack_fire(uint32_t limit, const uint32_t *queues, uint32_t count, uint8_t *out, size_t capacity);
 int command_unpack_fire(struct slice body, uint32_t *limit, uint32_t *queues, uint32_t capacity, uint32_t *count);

@@ -173,8 +173,16 @@ bool raftlog_disk_critical(const struct raftlog *r);
 /* Three quarters of that space are used. A failed message and a dead letter take more room than a
  * waiting one, so neither may be created. */
 bool raftlog_disk_exhausted(const struct raftlog *r);
-/* False: a FIRE of this queue would create dead letters then. */
-bool raftlog_may_fire(const struct raftlog *r, uint32_t queue);
+/* The state has kept growing since then. A delivered message takes more room than a new one, so
+ * deliveries must keep pace with acks. */
+bool raftlog_limits_leases(const struct raftlog *r);
+/* What there is space for in a FIRE of this queue. */
+enum fire_scope {
+    FIRE_ALL,
+    FIRE_SAVING, /* With FIRE_SAVES_SPACE. */
+    FIRE_NOTHING
+};
+enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue);
 /* How much of the state should be removed to stay well clear of that; usually 0. */
 uint64_t raftlog_excess_bytes(const struct raftlog *r);
 /* Something was removed for that reason. Its pages are free only after a checkpoint, so one

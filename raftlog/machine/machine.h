@@ -94,6 +94,7 @@ struct machine_queue {
     struct bucket bucket;
     bool has_rate; /* `rate` or `group_rate` is set */
     uint64_t leased;
+    uint64_t received, acked; /* since the queue was created */
     /* A lower bound of the earliest deadline of any kind; INT64_MAX = none. */
     int64_t next_due_ms;
     bool deleted; /* nothing to wait for; fire it while it has a deadline, then it is gone */

@@ -55,6 +55,8 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->stalled = q->stalled;
     out->has_rate = queue_has_rate(q);
     out->leased = q->leased;
+    out->received = q->received;
+    out->acked = q->acked_total;
     out->active = q->active;
 }
 

@@ -176,11 +176,17 @@ bool raftlog_disk_exhausted(const struct raftlog *r)
     return false;
 }
 
-bool raftlog_may_fire(const struct raftlog *r, uint32_t queue)
+bool raftlog_limits_leases(const struct raftlog *r)
+{
+    (void)r;
+    return false;
+}
+
+enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
 {
     (void)r;
     (void)queue;
-    return true;
+    return FIRE_ALL;
 }
 
 bool raftlog_disk_critical(const struct raftlog *r)

@@ -6,6 +6,7 @@
 #include "tests/whole/operator.h"
 #include "tests/whole/volume.h"
 
+#include "raftlog/machine/state.h"
 #include "raftlog/store/scale.h"
 #include "tests/lib/backlog.h"
 #include "tests/lib/probe.h"
@@ -205,6 +206,16 @@ static void another_program_fills_the_disks(void)
     }
 }
 
+/* The alert and `cluster status --check` both go by this. */
+static void require_alarm(void)
+{
+    struct raftlog_status status;
+
+    require(host_leader() != 0, "there is no leader", 0);
+    raftlog_status(host_log(host_leader()), &status);
+    require(status.disk_why[0] != '\0', "work waits, but the status is good", 0);
+}
+
 static void dead_letters_leave_the_last_room(void)
 {
     struct backlog *b = &scene.backlog;
@@ -217,6 +228,7 @@ static void dead_letters_leave_the_last_room(void)
     expect(backlog_remove(b, REMOVAL_reject), HF_E_DISK_LOW, "a reject");
     expect(backlog_remove(b, REMOVAL_expire_to_dead), HF_E_TIMEOUT, "the expiry");
     require(backlog_count(b, "dead") == 0, "dead letters have used the reserve", 0);
+    require_alarm();
     for (unsigned host = 1; host <= scene.nodes; host++) {
         volume_enlarge(host, 300 * MIB);
     }
@@ -324,6 +336,218 @@ static void a_refill_is_resumed(void)
             "the refill has started again on a node", receiver);
 }
 
+/* ---- what grows without a send ---- */
+
+#define SMALL_MESSAGES 30000U
+
+static int call(struct op_request request)
+{
+    struct answer a = {0};
+    int rc = caller_call(&scene.backlog.caller, &request, true, &a);
+
+    answer_done(&a);
+    return rc;
+}
+
+/* Another program takes the rest, also what the nodes then give back. */
+static void leave_room(uint64_t bytes)
+{
+    for (int round = 0; round < 5; round++) {
+        for (unsigned host = 1; host <= scene.nodes; host++) {
+            volume_squeeze(host, bytes);
+        }
+        probe_pause(2000);
+    }
+}
+
+static void add_room(void)
+{
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        volume_enlarge(host, 400 * MIB);
+    }
+}
+
+static void send_small_messages(void)
+{
+    scene.backlog.body_bytes = 8;
+    expect(backlog_send_more(&scene.backlog, SMALL_MESSAGES, 0), HF_OK, "filling");
+}
+
+/* Until nothing comes. Returns how many messages it got. */
+static uint64_t receive_without_acks(int64_t lease_ms)
+{
+    struct slice queue = slice_text("keep");
+    struct op_request request = {.op = OP_RECEIVE};
+    struct answer a = {0};
+    uint64_t count = 0;
+
+    request.receive = (struct op_receive){
+        .queues = &queue,
+        .queue_count = 1,
+        .max = LIMIT_BATCH,
+        .lease = {true, lease_ms},
+        .consumer =
+            slice_text("a-worker-with-a-long-name.in-a-namespace.of-a-cluster")};
+    do {
+        expect(caller_call(&scene.backlog.caller, &request, true, &a), HF_OK,
+               "a receive");
+        count += a.reply.receive.count;
+    } while (a.reply.receive.count > 0);
+    answer_done(&a);
+    return count;
+}
+
+static void drain(const char *queue, uint64_t count)
+{
+    const int64_t end = clockwork_now() + ROOM_MS;
+    const uint64_t acked =
+        queue_drain(&scene.backlog.caller, queue, count, 15000, NULL, NULL);
+
+    require(acked >= count && clockwork_now() < end, "the drain is too slow", acked);
+}
+
+static void new_leases_leave_the_last_room(void)
+{
+    struct op_settle_entry entry = {.reason = slice_text("it is stored")};
+    struct op_tx_item item = {
+        .queue = slice_text("keep"), .kind = TX_REJECT, .settle = &entry};
+    struct op_request release = {.op = OP_SETTLE};
+    struct op_request take = {.op = OP_MODIFY};
+    struct taken first;
+    uint64_t leased;
+
+    send_small_messages();
+    leave_room(85 * MIB);
+    first = queue_take(&scene.backlog.caller, "keep", 0, 3600000);
+    leased = 1 + receive_without_acks(3600000);
+    probe_pause(3000);
+    require_alarm();
+
+    entry.receipt = slice_of(first.receipt, RECEIPT_BYTES);
+    release.settle = (struct op_settle){
+        .queue = item.queue, .kind = SETTLE_RELEASE, .entries = &entry, .count = 1};
+    take.modify = (struct op_modify){.queue = item.queue,
+                                     .kind = MODIFY_TAKE,
+                                     .has_id = true,
+                                     .id = first.id,
+                                     .lease = {true, 1000}};
+    expect(call((struct op_request){.op = OP_TX, .tx = {.items = &item, .count = 1}}),
+           HF_E_DISK_LOW, "a reject in a transaction");
+    expect(call(release), HF_E_DISK_LOW, "a release with a reason");
+    expect(call(take), HF_E_DISK_LOW, "taking a message");
+    drain("keep", SMALL_MESSAGES - leased);
+    add_room();
+}
+
+static void expiring_leases_leave_the_last_room(void)
+{
+    struct caller *k = &scene.backlog.caller;
+
+    expect(queue_set(k, "keep", "max_failures=1"), HF_OK, "setting the limit");
+    send_small_messages();
+    (void)receive_without_acks(20000);
+    expect(queue_later(k, "keep", "timer", 24000).status, HF_OK, "scheduling");
+    leave_room(80 * MIB);
+    probe_pause(15000);
+    require(queue_stats(k, "keep", NULL).leased > 0, "all leases have ended", 0);
+    require_alarm();
+    drain("keep", 1);
+    drain("dead", SMALL_MESSAGES);
+    add_room();
+}
+
+static bool redrive_has_ended(void)
+{
+    return backlog_count(&scene.backlog, "drop") == SMALL_MESSAGES;
+}
+
+static void a_redrive_waits_for_room(void)
+{
+    struct op_request start = {.op = OP_REDRIVE_START};
+
+    start.redrive_start = (struct op_redrive_start){
+        .queue = slice_text("keep"), .target = slice_text("drop"), .rate = 1000};
+    send_small_messages();
+    expect(call(start), HF_OK, "the redrive");
+    leave_room(75 * MIB);
+    probe_pause(25000);
+    require(!redrive_has_ended(), "the redrive has used the reserve", 0);
+    require_alarm();
+    add_room();
+    await(redrive_has_ended, "the redrive does not go on");
+}
+
+static bool rule_has_fired(void)
+{
+    return backlog_count(&scene.backlog, "keep") > 0;
+}
+
+static void recurring_rules_wait_for_room(void)
+{
+    static const uint8_t body[30000];
+    struct caller *k = &scene.backlog.caller;
+    struct op_send_entry message = {.body = slice_of(body, sizeof body)};
+    struct op_request set = {.op = OP_RECUR_SET};
+    const struct machine *m;
+    uint64_t applied;
+
+    set.recur_set = (struct op_recur_set){.queue = slice_text("keep"),
+                                          .key = slice_text("rule"),
+                                          .template = &message,
+                                          .every_ms = 1000,
+                                          .catch_up = CATCH_UP_SKIP,
+                                          .overlap = OVERLAP_ALLOW};
+    expect(call(set), HF_OK, "setting the rule");
+    drain("keep", 1);
+    leave_room(170 * MIB);
+    applied = machine_applied(raftlog_machine(host_log(1)));
+    probe_pause(LIMIT_ACK_MEMORY_MS + 60000);
+    require_alarm();
+    m = raftlog_machine(host_log(1));
+    require(m->gone_due_ms == INT64_MAX, "the record of an old ack is not removed", 0);
+    require(machine_applied(m) < applied + 200, "waiting fills the log",
+            machine_applied(m));
+    expect(queue_purge(k, "keep"), HF_OK, "a purge");
+    add_room();
+    await(rule_has_fired, "the rule does not go on");
+    expect(call((struct op_request){.op = OP_RECUR_REMOVE,
+                                    .recur_remove = {.queue = set.recur_set.queue,
+                                                     .key = set.recur_set.key}}),
+           HF_OK, "removing the rule");
+}
+
+static bool is_well_under_supervisor(void)
+{
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        host_start(host);
+    }
+    return host_all_well();
+}
+
+/* It misses more than the log keeps, and has no room for a second state. */
+static void a_full_follower_comes_back(void)
+{
+    struct backlog *b = &scene.backlog;
+    unsigned follower;
+
+    b->body_bytes = BACKLOG_BODY_MAX;
+    expect(backlog_fill(b, messages_in(120 * MIB)), HF_OK, "filling");
+    await(host_all_well, "the nodes do not catch up");
+    probe_pause(6000);
+    follower = host_leader() % scene.nodes + 1;
+    host_kill(follower, false);
+    expect(backlog_fill(b, messages_in(160 * MIB)), HF_OK, "filling");
+    leave_room(125 * MIB);
+    host_start(follower);
+    leave_room(125 * MIB);
+    probe_pause(75000); /* It keeps its state while the new one would not fit alone. */
+    (void)remove_half();
+    host_expect_exit(follower, "the state is outdated");
+    await(is_well_under_supervisor, "the follower does not come back");
+    require(mechanism_has_run(MECHANISM_failed_refill), "the refill had room", 0);
+    add_room();
+}
+
 static const struct story stories[SPACE_STORIES] = {
     {removal_makes_room, BY_DISK, REMOVAL_purge, SLOW_JOBS},
     {removal_makes_room, BY_DISK, REMOVAL_delete, SLOW_READERS},
@@ -338,6 +562,11 @@ static const struct story stories[SPACE_STORIES] = {
     {a_stuck_refill_holds_no_log, BY_NOTHING, REMOVAL_purge, 0},
     {dead_letters_leave_the_last_room, BY_NOTHING, REMOVAL_purge, 0},
     {a_refill_is_resumed, BY_NOTHING, REMOVAL_purge, 0},
+    {new_leases_leave_the_last_room, BY_NOTHING, REMOVAL_purge, 0},
+    {expiring_leases_leave_the_last_room, BY_NOTHING, REMOVAL_purge, 0},
+    {a_redrive_waits_for_room, BY_NOTHING, REMOVAL_purge, 0},
+    {recurring_rules_wait_for_room, BY_NOTHING, REMOVAL_purge, 0},
+    {a_full_follower_comes_back, BY_NOTHING, REMOVAL_purge, 0},
 };
 
 /* The first seeds follow the table. Later ones also draw their hazards and messages. */

@@ -243,6 +243,7 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     q->held = seen->held;
     q->stalled = seen->stalled;
     q->active = seen->active;
+    leader_update_allowance(q, seen);
     if (seen->ends_unused && !wheel_armed(&q->look)) {
         q->asked = true;
         wheel_arm(&l->looks, &q->look, raftlog_now_ms(l->log));

@@ -17,8 +17,6 @@
 #define LEADER_FIRE_PER_MS 50  /* messages of a full FIRE, for a round of 1 ms */
 #define LEADER_FIRE_MIN    256 /* but this many at least, and LIMIT_FIRE at most */
 #define LEADER_LONG_MS     1000
-#define LEADER_NO_SPACE_MS 200   /* between two looks at timers that wait for space */
-#define LEADER_WARN_MS     60000 /* between two warnings about them */
 
 struct leader_fire *leader_idle_fire(struct leader *l)
 {
@@ -28,6 +26,12 @@ struct leader_fire *leader_idle_fire(struct leader *l)
         }
     }
     return NULL;
+}
+
+static struct leader_queue *leader_fired_queue(const struct leader_fire *fire,
+                                               uint32_t i)
+{
+    return leader_find(fire->leader, fire->queues[i] & ~FIRE_SAVES_SPACE);
 }
 
 static void leader_fire_done(void *ctx, int status, const struct op_reply *reply)
@@ -45,7 +49,7 @@ static void leader_fire_done(void *ctx, int status, const struct op_reply *reply
         l->metrics->fires++;
     }
     for (uint32_t i = 0; i < fire->count; i++) {
-        struct leader_queue *q = leader_find(l, fire->queues[i]);
+        struct leader_queue *q = leader_fired_queue(fire, i);
         int64_t late_ms = now_ms - fire->due_ms[i];
 
         if (q == NULL) {
@@ -97,28 +101,34 @@ static void leader_give_way(const struct leader *l, struct leader_fire *fire,
 {
     if (fire->count == 1 && now_ms - fire->due_ms[0] > LEADER_LONG_MS &&
         now_ms - l->shared_ms < LEADER_IDLE_MS &&
-        !leader_find(l, fire->queues[0])->deleted) { /* a sweep has its own pace */
+        !leader_fired_queue(fire, 0)->deleted) { /* a sweep has its own pace */
         fire->limit /= 2;
         fire->records = fire->records < fire->limit ? fire->records : fire->limit;
     }
 }
 
-static bool leader_defer_timers(struct leader *l, struct leader_queue *q,
+static enum fire_scope leader_fire_scope(const struct leader *l,
+                                         const struct leader_queue *q)
+{
+    if (q->routes) {
+        return raftlog_disk_critical(l->log) ? FIRE_NOTHING : FIRE_ALL;
+    }
+    return raftlog_fire_scope(l->log, q->number);
+}
+
+static void leader_defer_timers(struct leader *l, struct leader_queue *q,
                                 int64_t now_ms)
 {
-    if (q->routes ? !raftlog_disk_critical(l->log)
-                  : raftlog_may_fire(l->log, q->number)) {
-        return false;
-    }
     if (now_ms >= l->timers_warn_ms) {
         l->timers_warn_ms = now_ms + LEADER_WARN_MS;
         log_line(LOG_WARN, q->routes ? "topic" : "queue",
                  "due timers wait because there is no space for their %s: consume "
                  "messages or add space",
-                 q->routes ? "copies" : "dead letters");
+                 q->routes        ? "copies"
+                 : q->number == 0 ? "recurring or redriven messages"
+                                  : "dead letters");
     }
     wheel_arm(&l->due, &q->due, now_ms + LEADER_NO_SPACE_MS);
-    return true;
 }
 
 void leader_fire_due(struct leader *l, int64_t now_ms)
@@ -133,8 +143,10 @@ void leader_fire_due(struct leader *l, int64_t now_ms)
         while (fire->count < fire->limit &&
                (item = wheel_pop(&l->due, now_ms)) != NULL) {
             struct leader_queue *q = OWNER(item, struct leader_queue, due);
+            const enum fire_scope scope = leader_fire_scope(l, q);
 
-            if (leader_defer_timers(l, q, now_ms)) {
+            if (scope == FIRE_NOTHING) {
+                leader_defer_timers(l, q, now_ms);
                 continue;
             }
             if (fire->count == 0) {
@@ -146,7 +158,8 @@ void leader_fire_due(struct leader *l, int64_t now_ms)
             q->firing = true;
             q->fired_ms = now_ms;
             fire->due_ms[fire->count] = q->next_due_ms;
-            fire->queues[fire->count++] = q->number;
+            fire->queues[fire->count++] =
+                q->number | (scope == FIRE_SAVING ? FIRE_SAVES_SPACE : 0);
         }
         if (fire->count == 0) {
             return;
@@ -155,7 +168,7 @@ void leader_fire_due(struct leader *l, int64_t now_ms)
         if (leader_propose_fire(l, fire) != HF_OK) {
             /* The log is full, or the term is ending: once more in a moment. */
             for (uint32_t i = 0; i < fire->count; i++) {
-                struct leader_queue *q = leader_find(l, fire->queues[i]);
+                struct leader_queue *q = leader_fired_queue(fire, i);
 
                 CHECK(q != NULL);
                 q->firing = false;

@@ -8,6 +8,9 @@
 #define LEADER_BUSY_MS 10  /* the log takes nothing at the moment: fire again after */
 #define LEADER_IDLE_MS 100 /* no queue was used for so long: nothing gives way */
 
+#define LEADER_NO_SPACE_MS 200   /* between two looks at what waits for space */
+#define LEADER_WARN_MS     60000 /* between two warnings about it */
+
 #define OWNER(item, type, member)                                                      \
     ((type *)(void *)((char *)(item)-offsetof(type, member)))
 
@@ -27,6 +30,11 @@ struct leader_queue {
     struct bucket_rule rate;
     struct bucket bucket;
     struct wheel_item rate_wake;
+    struct {                      /* FULL DISKS in leader_wake_receives.c */
+        uint64_t received, acked; /* see machine_queue */
+        uint64_t deliveries;      /* that are allowed now */
+        int64_t probe_ms;         /* when one is allowed without an ack */
+    } allowance;
     uint64_t claimed;
     int64_t next_due_ms;
     int64_t fired_ms; /* when it was put into a FIRE last */
@@ -72,6 +80,7 @@ struct leader {
     int64_t timer_ms;              /* cluster time for which the timer is set */
     int64_t timer_wake_ms;         /* when it runs, by the monotonic clock */
     int64_t timers_warn_ms;        /* the next warning that timers wait for space */
+    int64_t leases_warn_ms;        /* the same for deliveries */
     int64_t released_ms; /* the stamp of the last FIRE that was applied; 0 = long ago */
     int64_t wake_ms;     /* cluster time at which paused answers may leave */
     int64_t used_ms;     /* when a queue that is not deleted was touched last */
@@ -107,6 +116,7 @@ int leader_propose_request(struct leader *l, const struct op_request *request,
 
 /* ---- leader_wake_receives.c ---- */
 
+void leader_update_allowance(struct leader_queue *q, const struct machine_queue *seen);
 /* Offer the ready messages of the queue to its line. */
 void leader_serve(struct leader *l, struct leader_queue *q);
 bool leader_time_over(struct leader *l, struct waiter *w);

@@ -14,9 +14,58 @@
  * remaining leases have ended.
  *
  * RATE LIMIT. Only messages that the rate allows count as ready, so no claim is proposed while
- * the queue waits. A timer serves the line again when the rate allows one more. */
+ * the queue waits. A timer serves the line again when the rate allows one more.
+ *
+ * FULL DISKS. While raftlog_limits_leases, each ack allows two more deliveries, as in TCP's slow
+ * start. A queue without acks delivers one message every PROBE_MS, so that a drain can begin. A
+ * limit on the number of leases would not do: one consumer could hold them all for hours, and a
+ * message stays larger after its lease. */
 #include "broker/daemon/leader/leader_inside.h"
+#include "broker/base/log.h"
 #include "proto/check.h"
+
+#include <sys/param.h>
+
+#define PROBE_MS      10000
+#define ALLOWANCE_MAX 1024
+
+void leader_update_allowance(struct leader_queue *q, const struct machine_queue *seen)
+{
+    /* `received` falls when a delivery is taken back. */
+    const int64_t deliveries =
+        (int64_t)q->allowance.deliveries +
+        2 * ((int64_t)seen->acked - (int64_t)q->allowance.acked) -
+        ((int64_t)seen->received - (int64_t)q->allowance.received);
+
+    q->allowance.deliveries = (uint64_t)MIN(MAX(deliveries, 0), ALLOWANCE_MAX);
+    q->allowance.received = seen->received;
+    q->allowance.acked = seen->acked;
+}
+
+/* True: the line waits for acks or for space. It is served again soon. */
+static bool leader_awaits_acks(struct leader *l, struct leader_queue *q)
+{
+    int64_t now_ms;
+
+    if (q->allowance.deliveries > q->claimed || !raftlog_limits_leases(l->log)) {
+        return false;
+    }
+    now_ms = raftlog_now_ms(l->log);
+    if (q->claimed == 0 && now_ms >= q->allowance.probe_ms) {
+        q->allowance.probe_ms = now_ms + PROBE_MS;
+        q->allowance.deliveries = 1;
+        return false;
+    }
+    if (now_ms >= l->leases_warn_ms) {
+        l->leases_warn_ms = now_ms + LEADER_WARN_MS;
+        log_line(LOG_WARN, "queue",
+                 "deliveries wait because there is no space for more leases: ack or "
+                 "purge messages, or add space");
+    }
+    wheel_arm(&l->rate_wakes, &q->rate_wake, now_ms + LEADER_NO_SPACE_MS);
+    leader_set_timer(l);
+    return true;
+}
 
 static uint64_t leader_ready(const struct leader *l, const struct leader_queue *q)
 {
@@ -24,6 +73,9 @@ static uint64_t leader_ready(const struct leader *l, const struct leader_queue *
                         ? UINT64_MAX
                         : bucket_room(q->bucket, q->rate, raftlog_now_ms(l->log));
 
+    if (raftlog_limits_leases(l->log)) {
+        room = MIN(room, q->allowance.deliveries);
+    }
     return q->ready < room ? q->ready : room;
 }
 
@@ -54,7 +106,7 @@ static void leader_reserve(struct leader *l, struct leader_queue *q, struct wait
  * what fits, if nobody else waits for it. */
 static uint32_t leader_reserve_more(struct leader *l, struct waiter *w, uint32_t share)
 {
-    bool contested = false;
+    bool contested = raftlog_limits_leases(l->log);
 
     for (uint32_t i = 0; i < w->want_count; i++) {
         struct leader_queue *q = leader_find(l, w->wants[i].queue);
@@ -150,7 +202,7 @@ static void leader_offer(struct leader *l, struct leader_queue *q, struct waiter
 
 void leader_serve(struct leader *l, struct leader_queue *q)
 {
-    while (q->line.count > 0 && q->ready > q->claimed) {
+    while (q->line.count > 0 && q->ready > q->claimed && !leader_awaits_acks(l, q)) {
         uint64_t free_count = leader_free(l, q);
         struct waiter *w;
         uint32_t share;

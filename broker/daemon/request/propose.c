@@ -141,6 +141,17 @@ static void request_note_settled(struct request *r, const struct op_tx *op)
     }
 }
 
+static bool settle_lacks_space(const struct dispatch *d, enum settle_kind kind,
+                               const struct op_settle_entry *entries, uint32_t count)
+{
+    for (uint32_t i = 0; kind == SETTLE_RELEASE && i < count; i++) {
+        if (entries[i].reason.len > 0) {
+            return raftlog_limits_leases(d->log);
+        }
+    }
+    return kind >= SETTLE_FAIL && raftlog_disk_exhausted(d->log);
+}
+
 static bool lacks_space(const struct dispatch *d, const struct op_request *request)
 {
     bool routes =
@@ -148,8 +159,20 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
          request->topic_decide.kind == DECISION_COMMIT) ||
         (request->op == OP_TOPIC_MODIFY && request->topic_modify.kind != MODIFY_CANCEL);
 
-    if (request->op == OP_SETTLE && request->settle.kind >= SETTLE_FAIL) {
-        return raftlog_disk_exhausted(d->log);
+    if (request->op == OP_SETTLE) {
+        return settle_lacks_space(d, request->settle.kind, request->settle.entries,
+                                  request->settle.count);
+    }
+    for (uint32_t i = 0; request->op == OP_TX && i < request->tx.count; i++) {
+        const struct op_tx_item *item = &request->tx.items[i];
+
+        if (item->settle != NULL &&
+            settle_lacks_space(d, (enum settle_kind)item->kind, item->settle, 1)) {
+            return true;
+        }
+    }
+    if (request->op == OP_MODIFY && request->modify.kind != MODIFY_CANCEL) {
+        return raftlog_limits_leases(d->log);
     }
     return routes ? raftlog_disk_critical(d->log)
                   : command_needs_room(request) && raftlog_disk_low(d->log);

@@ -206,7 +206,8 @@ static void examine_fire(struct examination *x, const struct command *c)
         return;
     }
     for (uint32_t i = 0; i < count && limit > 0; i++) {
-        const struct queue *q = queue_find_number(&x->reads.m->queues, queues[i]);
+        const struct queue *q =
+            queue_find_number(&x->reads.m->queues, queues[i] & ~FIRE_SAVES_SPACE);
 
         if (queues[i] == 0) {
             reads_of_redrives(&x->reads, limit);

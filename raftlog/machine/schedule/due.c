@@ -6,6 +6,8 @@
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/lease/consumer.h"
 
+#include <sys/param.h>
+
 _Static_assert(STORE_SCATTERED_LANES == (1U << LANE_SCHEDULED | 1U << LANE_EXPIRE),
                "the store keeps the lanes with distant deadlines in runs");
 
@@ -84,11 +86,13 @@ void due_settle_bound(struct machine *m, struct queue *q, enum lane lane)
 
 int64_t due_next_ms(const struct machine *m, const struct queue *q)
 {
-    int64_t next = q->earliest_ms[LANE_LEASE];
+    return MIN(MAX(q->earliest_ms[LANE_LEASE], m->grace_ms), due_next_saving_ms(m, q));
+}
 
-    if (next < m->grace_ms) {
-        next = m->grace_ms;
-    }
+int64_t due_next_saving_ms(const struct machine *m, const struct queue *q)
+{
+    int64_t next = INT64_MAX;
+
     for (int lane = LANE_SCHEDULED; lane < LANES; lane++) {
         next = q->earliest_ms[lane] < next ? q->earliest_ms[lane] : next;
     }
@@ -106,11 +110,14 @@ int64_t due_next_ms(const struct machine *m, const struct queue *q)
 
 int64_t due_next_chore_ms(const struct machine *m)
 {
+    return MIN(MIN(m->redrive_due_ms, m->recur_due_ms), due_next_saving_chore_ms(m));
+}
+
+int64_t due_next_saving_chore_ms(const struct machine *m)
+{
     int64_t next = consumer_next_ms(m);
 
     next = m->session_due_ms < next ? m->session_due_ms : next;
     next = m->attempt_due_ms < next ? m->attempt_due_ms : next;
-    next = m->redrive_due_ms < next ? m->redrive_due_ms : next;
-    next = m->recur_due_ms < next ? m->recur_due_ms : next;
     return m->gone_due_ms < next ? m->gone_due_ms : next;
 }

@@ -42,5 +42,8 @@ void due_settle_bound(struct machine *m, struct queue *q, enum lane lane);
 int64_t due_next_ms(const struct machine *m, const struct queue *q);
 /* The same for queue 0. */
 int64_t due_next_chore_ms(const struct machine *m);
+/* Both, for a FIRE with FIRE_SAVES_SPACE. */
+int64_t due_next_saving_ms(const struct machine *m, const struct queue *q);
+int64_t due_next_saving_chore_ms(const struct machine *m);
 
 #endif

@@ -161,7 +161,8 @@ static void fire_ttl(struct machine *m, struct queue *q, uint32_t *budget)
     due_settle_bound(m, q, LANE_EXPIRE);
 }
 
-static void fire_queue(struct machine *m, struct queue *q, uint32_t *budget)
+static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
+                       uint32_t *budget)
 {
     if ((q->flags & QUEUE_DELETED) != 0) {
         if (group_rate_fire(m, q, budget) && plan_sweep(m, q, budget) &&
@@ -173,7 +174,7 @@ static void fire_queue(struct machine *m, struct queue *q, uint32_t *budget)
         }
         return;
     }
-    if (q->earliest_ms[LANE_LEASE] <= m->now_ms && m->grace_ms <= m->now_ms &&
+    if (!saves_space && q->earliest_ms[LANE_LEASE] <= m->now_ms && m->grace_ms <= m->now_ms &&
         !(PLANTED(lease_not_ended) && q->earliest_ms[LANE_LEASE] <= m->grace_ms)) {
         fire_leases(m, q, budget);
     }
@@ -210,25 +211,29 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
     uint32_t budget = limit;
 
     for (uint32_t i = 0; i < count; i++) {
+        const uint32_t number = m->level >= 6 ? queues[i] & ~FIRE_SAVES_SPACE : queues[i];
+        const bool saves_space = number != queues[i];
         struct queue *q;
 
-        if (queues[i] == 0) {
+        if (number == 0) {
             spend(&budget, gone_sweep(m, budget));
             spend(&budget, attempt_sweep(m, budget));
             spend(&budget, session_sweep(m, budget));
             spend(&budget, consumer_sweep(m, budget));
-            spend(&budget, recur_fire(m, budget));
-            spend(&budget, redrive_fire(m, budget));
+            if (!saves_space) {
+                spend(&budget, recur_fire(m, budget));
+                spend(&budget, redrive_fire(m, budget));
+            }
             m->chores_touched = true;
             continue;
         }
-        q = queue_find_number(&m->queues, queues[i]);
+        q = queue_find_number(&m->queues, number);
         if (q == NULL) {
-            queue_touch_number(&m->queues, queues[i]);
+            queue_touch_number(&m->queues, number);
         } else if (budget == 0) {
             queue_touch(&m->queues, q);
         } else {
-            fire_queue(m, q, &budget);
+            fire_queue(m, q, saves_space, &budget);
         }
     }
     return limit - budget;

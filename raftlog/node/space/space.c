@@ -5,6 +5,8 @@
  * a second. WEAK: statvfs and holes may wait for a disk that hangs; so would a commit. */
 #include "raftlog/node/node.h"
 
+#include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/state.h"
 
 #include <inttypes.h>
@@ -139,14 +141,52 @@ bool raftlog_disk_exhausted(const struct raftlog *r)
                 space_floor_bytes(&s->facts, 3) - s->facts.stop_bytes);
 }
 
-bool raftlog_may_fire(const struct raftlog *r, uint32_t queue)
+/* Leases may take a quarter of what was left, so an ordinary drain is never limited. */
+bool raftlog_limits_leases(const struct raftlog *r)
 {
-    const struct queue *q = raftlog_disk_exhausted(r)
-                                ? queue_find_number(&r->machine->queues, queue)
-                                : NULL;
+    const struct space *s = &r->space;
 
-    return q == NULL || (q->flags & (QUEUE_DELETED | QUEUE_SWEEPING)) != 0 ||
-           q->config.value[QUEUE_on_expire] != EXPIRE_DEAD_LETTERS;
+    return raftlog_disk_exhausted(r) &&
+           bytes_above(machine_store_bytes(r->machine), s->exhausted_bytes) >
+               MIN(s->verdict.left_bytes / 3,
+                   bytes_above(s->facts.refuse_bytes, s->facts.stop_bytes) / 16);
+}
+
+/* Otherwise leases must expire, or the queue could not be drained. */
+static bool has_ready_messages(const struct machine *m, const struct queue *q)
+{
+    const struct queue *dead = dead_letter_queue(m, q);
+
+    return queue_available(q) > 0 || (dead != NULL && queue_available(dead) > 0);
+}
+
+static enum fire_scope saving_scope(const struct raftlog *r, int64_t due_ms)
+{
+    if (due_ms > raftlog_now_ms(r)) {
+        return FIRE_NOTHING;
+    }
+    return r->machine->level >= 6 ? FIRE_SAVING : FIRE_ALL;
+}
+
+enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
+{
+    const struct machine *m = r->machine;
+    const struct queue *q;
+
+    if (queue == 0 && m != NULL && raftlog_disk_critical(r)) {
+        return saving_scope(r, due_next_saving_chore_ms(m));
+    }
+    q = raftlog_disk_exhausted(r) ? queue_find_number(&m->queues, queue) : NULL;
+    if (q == NULL || (q->flags & QUEUE_DELETED) != 0) {
+        return FIRE_ALL;
+    }
+    if (q->config.value[QUEUE_on_expire] == EXPIRE_DEAD_LETTERS &&
+        (q->flags & QUEUE_SWEEPING) == 0) {
+        return FIRE_NOTHING;
+    }
+    return raftlog_limits_leases(r) && has_ready_messages(m, q)
+               ? saving_scope(r, due_next_saving_ms(m, q))
+               : FIRE_ALL;
 }
 
 void raftlog_note_removal(struct raftlog *r)
@@ -184,7 +224,10 @@ static bool measure(struct raftlog *r)
     r->space.unseen_bytes = 0;
     f->free_bytes = r->disk_free;
     f->file_disk_bytes = store_disk_bytes(machine_store(r->machine));
-    f->may_punch = node_mono(r) >= r->space.punch_ms;
+    /* LMDB reuses the oldest pages first, so a burst could fill all holes within the pause. */
+    f->may_punch = node_mono(r) >= r->space.punch_ms ||
+                   (f->free_bytes < space_floor_bytes(f, 1) &&
+                    r->space.punched_index != machine_durable(r->machine));
     if (r->driver != NULL) {
         f->old_log_bytes = bytes_above(
             driver_bytes_above(r->driver, driver_first_index(r->driver) - 1),
@@ -217,6 +260,10 @@ static void look(struct raftlog *r, bool measures)
         (!r->disk_low && machine_store_full(r->machine))) {
         space_judge(r);
     }
+    r->space.exhausted_bytes =
+        raftlog_disk_exhausted(r)
+            ? MIN(r->space.exhausted_bytes, machine_store_bytes(r->machine))
+            : UINT64_MAX;
 }
 
 bool space_fits_export(struct raftlog *r)
@@ -242,6 +289,8 @@ static void punch_holes(struct raftlog *r)
     r->space.punches++;
     if (!store_punch_holes(machine_store(r->machine))) {
         r->space.punch_ms = node_mono(r) + NODE_SECOND_MS;
+        r->space.punched_index = r->space.pass_index;
+        r->space.pass_index = machine_durable(r->machine);
     }
 }
 
@@ -252,6 +301,7 @@ void space_open(struct raftlog *r)
     s->facts.refuse_bytes = r->config.disk_refuse_bytes;
     s->facts.stop_bytes = r->config.disk_stop_bytes;
     s->accepted_bytes = machine_store_bytes(r->machine);
+    s->exhausted_bytes = UINT64_MAX;
     while (ask_rule(r, true) && s->verdict.punch &&
            s->verdict.pressure == PRESSURE_STALL) {
         punch_holes(r);

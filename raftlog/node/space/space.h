@@ -13,7 +13,11 @@ struct space {
     uint64_t removal_index; /* The last removal of acked messages to make room. */
     uint64_t
         accepted_bytes; /* The state when a majority last had room, or less since. */
-    int64_t punch_ms;   /* No holes are punched before this time. */
+    uint64_t
+        exhausted_bytes; /* The state when space became exhausted, or less since. */
+    int64_t punch_ms;    /* The end of the pause after a pass that punched holes. */
+    /* The last complete pass, and the next one, began after these checkpoints. */
+    uint64_t punched_index, pass_index;
     uint64_t stalls, repacks, punches; /* Since the start. */
 
     struct repack repack;

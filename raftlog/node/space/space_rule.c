@@ -76,6 +76,8 @@ struct space_verdict space_rule(const struct space_facts *f)
         .punch = f->may_punch && f->free_bytes < f->refuse_bytes &&
                  reusable > working && !PLANTED(holes_never_punched),
         .map_is_limit = in_map < on_disk || PLANTED(disk_not_budgeted),
+        .left_bytes = MIN(bytes_above(room, f->stop_bytes),
+                          bytes_above(s->limit_bytes, s->live_bytes + s->coming_bytes)),
         .lacking_bytes = bytes_above(2 * f->refuse_bytes, room),
     };
 

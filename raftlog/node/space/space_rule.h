@@ -18,7 +18,7 @@ enum fullness {
     SPACE_AMPLE,
     SPACE_SHORT, /* 512       Pages are repacked, and expendable acked messages removed. */
     SPACE_FULL, /* 256  160  Sends are rejected. Backups and holds of the log end. */
-    SPACE_CRITICAL, /* 160  112  Topics route no held messages. Little log is kept. */
+    SPACE_CRITICAL, /* 160  112  Topic timers, rules and redrives wait. Little log is kept. */
     SPACE_EXHAUSTED, /* 112   64  No message fails or becomes a dead letter. A shrink ends. */
     SPACE_NONE       /*  64       Even without its old log. The node stops. */
 };
@@ -47,6 +47,7 @@ struct space_verdict {
     bool punch;              /* Give reusable pages back to the file system. */
     bool map_is_limit;       /* The map is tighter than the disk. */
     uint64_t writable_bytes; /* What the store may still write. */
+    uint64_t left_bytes;     /* By how much the state can grow before the node stops. */
     uint64_t lacking_bytes;  /* Of the room, for SPACE_AMPLE. */
 };
 
