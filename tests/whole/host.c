@@ -193,21 +193,12 @@ static void bury(void *ctx)
     }
 }
 
-static const char *expected_exits[HOSTS_MAX + 1];
-
-void host_expect_exit(unsigned host, const char *what)
-{
-    expected_exits[host] = what;
-}
-
 static void on_fatal(void *ctx, const char *what, const char *why, const char *remedy)
 {
     struct process *p = ctx;
 
     loop_kill(p->loop);
-    if (expected_exits[p->number] != NULL && strcmp(expected_exits[p->number], what) == 0) {
-        expected_exits[p->number] = NULL;
-    } else if (!disk_failed(p->number)) {
+    if (!disk_failed(p->number)) {
         char text[1024];
 
         snprintf(text, sizeof text, "node %u ended: %s: %s: %s", p->number, what, why,

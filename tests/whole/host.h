@@ -40,8 +40,6 @@ void host_start(unsigned host); /* without effect while it runs */
 void host_kill(unsigned host, bool power);
 /* The process ends, and its disk is empty. */
 void host_wipe(unsigned host);
-/* It may end by itself once, with this error. */
-void host_expect_exit(unsigned host, const char *what);
 /* As SIGTERM: in order. It runs until it has stopped. */
 void host_term(unsigned host);
 /* Leadership goes from it to this one; 0 = to whoever is most up to date. */

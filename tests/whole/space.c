@@ -516,15 +516,8 @@ static void recurring_rules_wait_for_room(void)
            HF_OK, "removing the rule");
 }
 
-static bool is_well_under_supervisor(void)
-{
-    for (unsigned host = 1; host <= scene.nodes; host++) {
-        host_start(host);
-    }
-    return host_all_well();
-}
-
-/* It misses more than the log keeps, and has no room for a second state. */
+/* It misses more than the log keeps, and has no room for a second state. It keeps its data until
+ * the operator removes it, as its log advises. */
 static void a_full_follower_comes_back(void)
 {
     struct backlog *b = &scene.backlog;
@@ -540,10 +533,11 @@ static void a_full_follower_comes_back(void)
     leave_room(125 * MIB);
     host_start(follower);
     leave_room(125 * MIB);
-    probe_pause(75000); /* It keeps its state while the new one would not fit alone. */
+    probe_pause(75000);
     (void)remove_half();
-    host_expect_exit(follower, "the state is outdated");
-    await(is_well_under_supervisor, "the follower does not come back");
+    host_wipe(follower);
+    host_start(follower);
+    await(host_all_well, "the follower does not come back");
     require(mechanism_has_run(MECHANISM_failed_refill), "the refill had room", 0);
     add_room();
 }

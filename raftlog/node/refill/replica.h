@@ -49,8 +49,6 @@ struct replica_in {
     bool staged;
     uint64_t staged_term;
     struct snapshot_mark staged_mark;
-    uint64_t no_room_index; /* what was applied when a state last had no room */
-    int64_t no_room_ms;     /* when that first happened at this index */
 
     uint64_t
         garbage[REPLICA_REMOVED_DIRS]; /* state directories to remove on a worker */

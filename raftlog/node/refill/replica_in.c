@@ -9,9 +9,6 @@
 
 #include <inttypes.h>
 
-#define NO_ROOM_MS                                                                     \
-    60000 /* Before the present state is given up for one that has no room. */
-
 static uint64_t sender_node(const struct raftlog *r)
 {
     return identity_node_of(transfer_in_progress(r->replica.in.transfer).sender);
@@ -56,55 +53,6 @@ static void garbage_tick(struct raftlog *r)
                         garbage_after) == 0);
 }
 
-/* ---- no room for both states ---- */
-
-/* A majority without this node has applied more than its log holds. */
-static bool is_superseded(const struct raftlog *r)
-{
-    const struct membership *m = driver_membership(r->driver);
-    uint32_t ahead = 0;
-
-    for (uint32_t i = 0; i < m->count; i++) {
-        const struct peer_report *p = report_fresh(r, m->members[i].raft_id);
-
-        ahead += m->members[i].role == MEMBER_VOTER && p != NULL && !p->damaged &&
-                 p->applied > driver_last_index(r->driver);
-    }
-    return driver_leader(r->driver) != 0 && ahead > membership_voters(m) / 2;
-}
-
-/* This node applies no removal, so its own state never shrinks, and it could never confirm an entry
- * again. If the new state fits alone, the node rejoins with an empty disk, as a damaged one does. */
-static void make_room(struct raftlog *r, uint64_t stream_bytes)
-{
-    const struct space_facts *f = &r->space.facts;
-    const uint64_t room_bytes =
-        bytes_above(f->free_bytes + f->file_disk_bytes + driver_log_bytes(r->driver),
-                    space_floor_bytes(f, 1));
-    struct replica_in *in = &r->replica.in;
-    struct disk disk = disk_posix_disk(r->disk);
-    int rc;
-
-    if (in->no_room_index != machine_applied(r->machine)) {
-        in->no_room_index = machine_applied(r->machine);
-        in->no_room_ms = node_mono(r);
-    }
-    if (!r->config.auto_rejoin || in->no_room_index == 0 ||
-        node_mono(r) - in->no_room_ms < NO_ROOM_MS || stream_bytes == 0 ||
-        !transfer_fits(stream_bytes, room_bytes) || !is_superseded(r)) {
-        return;
-    }
-    rc = identity_renew(&disk, &r->identity);
-    if (rc != HF_OK) {
-        node_fatal(r, "the disk's identity cannot be written", status_text(rc),
-                   "check the disk, then restart the node");
-        return;
-    }
-    node_fatal(r, "the state is outdated",
-               "the disk has no room for a snapshot next to it",
-               "restart the node: it will resync from the others");
-}
-
 /* ---- receiving ---- */
 
 static void in_staged(void *ctx, uint64_t term, const struct snapshot_mark *mark)
@@ -133,10 +81,6 @@ static void in_finished(void *ctx, int status, const char *why)
         node_note(r, RAFTLOG_WARN,
                   "the snapshot from node %" PRIu64 " was not installed: %s: %s",
                   sender_node(r), status_text(status), why);
-    }
-    if (status == HF_E_DISK_LOW && r->phase == NODE_RUNNING && !r->failed &&
-        r->driver != NULL) {
-        make_room(r, transfer_in_progress(in->transfer).total);
     }
     in->transfer = NULL;
     in->staged = false;

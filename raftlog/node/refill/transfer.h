@@ -144,12 +144,6 @@ struct transfer_progress {
     uint64_t rate;   /* by which `bytes` has lately grown per second */
 };
 
-/* A store takes somewhat more than its stream. */
-static inline bool transfer_fits(uint64_t stream_bytes, uint64_t room_bytes)
-{
-    return stream_bytes <= room_bytes - room_bytes / 5;
-}
-
 /* HF_E_MEMORY_LOW. */
 int transfer_in_start(const struct transfer_in_config *config,
                       struct transfer_in **out);

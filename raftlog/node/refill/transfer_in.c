@@ -296,10 +296,10 @@ static void in_prepare(struct transfer_in *t)
     t->summarized = false;
 }
 
-/* Ends the transfer if a stream of this length has no room. */
+/* Ends the transfer if a stream of this length has no room. As a store it takes some more. */
 static bool in_fits(struct transfer_in *t, uint64_t bytes)
 {
-    if (!transfer_fits(bytes, t->room_bytes)) {
+    if (bytes > t->room_bytes - t->room_bytes / 5) {
         in_end(t, HF_E_DISK_LOW,
                "there is no room for it next to the current state: free space, or "
                "remove the data directory while the other nodes have a leader");
