@@ -1,5 +1,6 @@
 """Workers for twins.py. Each is correct, except for the flaw that the variable FLAW names."""
 
+import importlib
 import os
 import signal
 import socket
@@ -80,9 +81,9 @@ def sqs():
 
 
 def celery():
-    import holdfast_client.celery  # noqa: F401
     from celery import Celery
 
+    importlib.import_module("holdfast_client.celery")  # It registers the transport.
     app = Celery(broker="holdfast:///shop")
     app.conf.task_acks_late = FLAW != "acks_early"
 
