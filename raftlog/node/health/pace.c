@@ -149,7 +149,8 @@ static int64_t baseline_ms(struct raftlog *r, int wait, int64_t now)
     }
     if (since_ms > INHERITED_MS ||
         (since_ms > (int64_t)PACE_SAMPLES * NODE_SECOND_MS &&
-         PACE_FACTOR * pace_meter_worst(&p->meters[wait]) < p->inherited_ms[wait])) {
+         PACE_FACTOR * pace_meter_worst(&p->meters[wait], (enum pace_wait)wait) <
+             p->inherited_ms[wait])) {
         p->inherited_ms[wait] = 0;
     }
     return others != PACE_UNKNOWN && node_leads(r) ? MAX(others, p->inherited_ms[wait])
@@ -247,7 +248,8 @@ void pace_write(const struct raftlog *r, const struct peer_report *p,
         out, (uint8_t)(r->driver != NULL ? r->pace.condition : CONDITION_CATCHING_UP));
     bytes_write_u32(out, p != NULL ? (uint32_t)(node_mono(r) - p->reported_ms) : 0);
     for (int wait = 0; wait < PACE_WAITS; wait++) {
-        bytes_write_u32(out, (uint32_t)pace_meter_worst(&r->pace.meters[wait]));
+        bytes_write_u32(out, (uint32_t)pace_meter_worst(&r->pace.meters[wait],
+                                                        (enum pace_wait)wait));
     }
 }
 

@@ -56,10 +56,10 @@ void pace_meter_end_second(struct pace_meter *m, int64_t unfinished_ms)
     m->sum = m->weight = 0;
 }
 
-int64_t pace_meter_worst(const struct pace_meter *m)
+int64_t pace_meter_worst(const struct pace_meter *m, enum pace_wait wait)
 {
-    return m->count < SAMPLES_MIN ? PACE_UNKNOWN
-                                  : nth_largest(m->samples_ms, PACE_SAMPLES, 1);
+    return m->count < waits[wait].samples ? PACE_UNKNOWN
+                                          : nth_largest(m->samples_ms, PACE_SAMPLES, 1);
 }
 
 int64_t pace_meter_usual(const struct pace_meter *m, enum pace_wait wait)

@@ -34,7 +34,7 @@ struct pace_meter {
 void pace_meter_add(struct pace_meter *m, int64_t wait_ms);
 void pace_meter_end_second(struct pace_meter *m, int64_t unfinished_ms);
 /* What the others compare themselves with; PACE_UNKNOWN until there are enough samples. */
-int64_t pace_meter_worst(const struct pace_meter *m);
+int64_t pace_meter_worst(const struct pace_meter *m, enum pace_wait wait);
 /* What the node itself is judged by. */
 int64_t pace_meter_usual(const struct pace_meter *m, enum pace_wait wait);
 

@@ -37,13 +37,14 @@ static void two_bad_seconds_count_only_for_the_others(void **state)
     pace_meter_end_second(&m, 900);
     pace_meter_end_second(&m, 1900);
     pace_meter_end_second(&m, 0); /* An idle second is no sample. */
-    assert_int_equal(pace_meter_worst(&m), PACE_UNKNOWN);
+    assert_int_equal(pace_meter_worst(&m, PACE_SYNC), PACE_UNKNOWN);
     for (int i = 0; i < 95; i++) {
         pace_meter_add(&m, i == 0 ? 50 : 1);
     }
     pace_meter_end_second(&m, 0);
     assert_int_equal(pace_meter_usual(&m, PACE_SYNC), 3);
-    assert_int_equal(pace_meter_worst(&m), 1900);
+    assert_int_equal(pace_meter_worst(&m, PACE_SYNC), 1900);
+    assert_int_equal(pace_meter_worst(&m, PACE_LINK), PACE_UNKNOWN);
 }
 
 static void the_baseline_is_what_half_of_the_others_achieve(void **state)
