@@ -3,7 +3,7 @@
 
 bool api_batch_has_statuses(enum op_code op)
 {
-    return op == OP_SEND || op == OP_PUBLISH || op == OP_SETTLE;
+    return op == OP_SEND || op == OP_PUBLISH || op == OP_SETTLE || op == OP_RECOVER;
 }
 
 /* The status of entry i, or NULL after the last entry. */
@@ -16,6 +16,8 @@ static const struct op_error *entry_error(const struct op_reply *reply, uint32_t
         return i < reply->publish.count ? &reply->publish.results[i].error : NULL;
     case OP_SETTLE:
         return i < reply->settle.count ? &reply->settle.results[i].error : NULL;
+    case OP_RECOVER:
+        return i < reply->recover.count ? &reply->recover.results[i].error : NULL;
     default:
         return NULL;
     }
