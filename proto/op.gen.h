@@ -348,7 +348,7 @@ struct op_error {
     struct slice moved_to;
     bool has_item;
     int64_t item; /* TX: index of the item that failed, from 0 */
-    /* a cancel with `attempt`: this request has not succeeded in the last so many ms */
+    /* a cancel with `attempt`: this request has not succeeded within this many ms */
     int64_t attempt_window_ms;
 };
 

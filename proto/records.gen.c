@@ -113,7 +113,7 @@ static const struct field op_error_fields[] = {
     {.number = FIELD_ATTEMPT_WINDOW, .kind = KIND_I64, .flags = FIELD_NOT_JSON,
      .offset = offsetof(struct op_error, attempt_window_ms), .low = INT64_MIN,
      .high = INT64_MAX,
-     .meaning = "a cancel with `attempt`: this request has not succeeded in the last so many ms"},
+     .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
 static const struct record op_error_record = RECORD(op_error);
@@ -2397,7 +2397,7 @@ static const struct field op_send_result_fields[] = {
     {.number = FIELD_ATTEMPT_WINDOW, .kind = KIND_I64, .flags = FIELD_NOT_JSON,
      .offset = offsetof(struct op_send_result, error.attempt_window_ms),
      .low = INT64_MIN, .high = INT64_MAX,
-     .meaning = "a cancel with `attempt`: this request has not succeeded in the last so many ms"},
+     .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
 static const struct record op_send_result_record = RECORD(op_send_result);
@@ -2624,7 +2624,7 @@ static const struct field op_settle_result_fields[] = {
     {.number = FIELD_ATTEMPT_WINDOW, .kind = KIND_I64, .flags = FIELD_NOT_JSON,
      .offset = offsetof(struct op_settle_result, error.attempt_window_ms),
      .low = INT64_MIN, .high = INT64_MAX,
-     .meaning = "a cancel with `attempt`: this request has not succeeded in the last so many ms"},
+     .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
 static const struct record op_settle_result_record = RECORD(op_settle_result);
@@ -2839,7 +2839,7 @@ static const struct field op_publish_result_fields[] = {
     {.number = FIELD_ATTEMPT_WINDOW, .kind = KIND_I64, .flags = FIELD_NOT_JSON,
      .offset = offsetof(struct op_publish_result, error.attempt_window_ms),
      .low = INT64_MIN, .high = INT64_MAX,
-     .meaning = "a cancel with `attempt`: this request has not succeeded in the last so many ms"},
+     .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
 static const struct record op_publish_result_record = RECORD(op_publish_result);

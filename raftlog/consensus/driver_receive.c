@@ -19,7 +19,7 @@ static bool is_too_early_to_vote(const struct driver *d, const struct rpc *m)
            driver_now_ms(d) - d->opened_ms < (int64_t)d->config.election_ms;
 }
 
-/* Time spent on disks is not a sign of failure: on the own vote, or on that of a successor. */
+/* Time spent on disks is not a sign of failure: on its own vote, or on that of a successor. */
 static bool waits_for_disk(const struct driver *d)
 {
     return driver_vote_pending(d) ||

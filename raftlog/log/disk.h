@@ -36,7 +36,7 @@ enum disk_write_kind {
     DISK_WRITE_PROBE    /* Change no data, to see whether an idle disk still syncs. */
 };
 
-/* One write and its sync. Owned by whoever submitted it. */
+/* One write and its sync. Owned by the caller. */
 struct disk_write {
     enum disk_write_kind kind;
     enum disk_slot slot;

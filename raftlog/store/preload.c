@@ -14,7 +14,7 @@
 #define VALUE_PAGES_MAX  16384U
 /* An index leaf that is half full holds at least this many records. */
 #define RECORDS_PER_LEAF 24U
-/* After a record, the store may try so many following ones before it searches again. */
+/* After a record, the store may try this many following ones before it searches again. */
 #define CURSOR_STEPS 2U
 
 struct preload {

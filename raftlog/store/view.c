@@ -96,7 +96,7 @@ bool store_view_has(struct store_view *v, enum store_tree tree)
     MDB_stat st;
     int rc = mdb_stat(v->txn, v->dbi[tree], &st);
 
-    /* A failure is met by whoever reads the tree. */
+    /* The reader of the tree reports a failure. */
     return rc != 0 || st.ms_entries > 1 || (int)tree < STORE_TREES_FIRST;
 }
 

@@ -14,7 +14,7 @@
 #define TERM_MS TIMELY_MS(30000) /* 10 s are promised */
 #define REFILL_WAIT_MS 6000
 #define HOLD_MS 4000
-#define NOTICE_MS 15000 /* after so long, a check that passes must be true */
+#define NOTICE_MS 15000 /* after this long, a check that passes must be true */
 #define SERVICE_MS 30000
 
 const char *const fault_texts[FAULTS] = {

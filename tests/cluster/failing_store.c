@@ -1,6 +1,6 @@
 /* failing_store.c: goes into a holdfastd of its own (holdfastd_failing) whose calls of
  * LMDB can fail. The file HOLDFAST_FAIL names holds a number, in memory that the test
- * shares: 0 = all is well; 1 = every call fails. A single failure could hit a preload,
+ * shares: 0 = no call fails; 1 = every call fails. A single failure could hit a preload,
  * which may fail without harm. */
 #include "tests/lib/lmdb_calls.h"
 

@@ -20,7 +20,7 @@ void disk_weather(const struct disk_weather *w);
 struct simdisk *disk_of_host(unsigned host);
 /* The next write to its log fails. */
 void disk_fail_next(unsigned host);
-/* Its syncs and reads take at least so long, also those that are under way. */
+/* Its syncs and reads take at least this long, also those that are under way. */
 void disk_delay(unsigned host, int64_t sync_ms, int64_t read_ms);
 #define DISK_HANGS INT32_MAX
 /* No more of that, and none dies (simdisk.die_in). */

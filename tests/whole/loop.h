@@ -28,7 +28,7 @@ bool loop_killed(const uv_loop_t *loop);
 /* As after SIGSTOP: for so long nothing runs, and then everything that waited. 0: it
  * goes on now. */
 void loop_freeze(uv_loop_t *loop, int64_t ms);
-/* The loop that is running, if any, waits for so long in a system call. */
+/* The loop that is running, if any, waits this long in a system call. */
 void loop_block(int64_t us);
 /* On this machine, preloads take at least `read_ms`, and other jobs `sync_ms`. Jobs under way
  * notice a change within LOOP_DELAY_STEP_MS. */

@@ -204,7 +204,7 @@ static void name_alias(const struct archiver *a, struct copy *c)
     (void)snprintf(c->alias, sizeof c->alias, "%s/%s", a->dir, name);
 }
 
-/* A folder that gets no more files keeps its copy, whoever made it. */
+/* A folder that gets no more files keeps its copy, from any archiver. */
 static int open_copy(struct archiver *a, struct copy *c)
 {
     const char *writing = strrchr(a->writer.path, '/');

@@ -27,7 +27,7 @@ struct jobs {
     size_t count;
     size_t sent;
     size_t allowed; /* The limit of `sent` in this step. */
-    size_t warm_up; /* So many of the first jobs may be replayed. */
+    size_t warm_up; /* This many of the first jobs may be replayed. */
     size_t replays;
     struct hf_attribute settings[LIMIT_ATTRIBUTES]; /* Of --set. */
     size_t setting_count;

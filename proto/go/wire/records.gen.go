@@ -28,7 +28,7 @@ type ErrorDetail struct {
 	MovedTo string
 	// Item: TX: index of the item that failed, from 0.
 	Item *int64
-	// AttemptWindow: a cancel with attempt: this request has not succeeded in the last so many ms.
+	// AttemptWindow: a cancel with attempt: this request has not succeeded within this many ms.
 	AttemptWindow time.Duration
 }
 

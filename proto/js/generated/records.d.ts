@@ -1176,7 +1176,7 @@ export interface ErrorDetails {
   movedTo: string;
   /** TX: index of the item that failed, from 0 */
   item?: number;
-  /** a cancel with `attempt`: this request has not succeeded in the last so many ms */
+  /** a cancel with `attempt`: this request has not succeeded within this many ms */
   attemptWindow: number;
 }
 
@@ -1557,7 +1557,7 @@ export interface SendResult {
   movedTo: string;
   /** TX: index of the item that failed, from 0 */
   item?: number;
-  /** a cancel with `attempt`: this request has not succeeded in the last so many ms */
+  /** a cancel with `attempt`: this request has not succeeded within this many ms */
   attemptWindow: number;
 }
 
@@ -1701,7 +1701,7 @@ export interface SettleResult {
   movedTo: string;
   /** TX: index of the item that failed, from 0 */
   item?: number;
-  /** a cancel with `attempt`: this request has not succeeded in the last so many ms */
+  /** a cancel with `attempt`: this request has not succeeded within this many ms */
   attemptWindow: number;
 }
 
@@ -1832,7 +1832,7 @@ export interface PublishResult {
   movedTo: string;
   /** TX: index of the item that failed, from 0 */
   item?: number;
-  /** a cancel with `attempt`: this request has not succeeded in the last so many ms */
+  /** a cancel with `attempt`: this request has not succeeded within this many ms */
   attemptWindow: number;
 }
 

@@ -326,7 +326,7 @@ class Error:
     item: int | None
     """TX: index of the item that failed, from 0"""
     attempt_window: timedelta
-    """a cancel with `attempt`: this request has not succeeded in the last so many ms"""
+    """a cancel with `attempt`: this request has not succeeded within this many ms"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1247,7 +1247,7 @@ class SendResult:
     item: int | None
     """TX: index of the item that failed, from 0"""
     attempt_window: timedelta
-    """a cancel with `attempt`: this request has not succeeded in the last so many ms"""
+    """a cancel with `attempt`: this request has not succeeded within this many ms"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1473,7 +1473,7 @@ class SettleResult:
     item: int | None
     """TX: index of the item that failed, from 0"""
     attempt_window: timedelta
-    """a cancel with `attempt`: this request has not succeeded in the last so many ms"""
+    """a cancel with `attempt`: this request has not succeeded within this many ms"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1712,7 +1712,7 @@ class PublishResult:
     item: int | None
     """TX: index of the item that failed, from 0"""
     attempt_window: timedelta
-    """a cancel with `attempt`: this request has not succeeded in the last so many ms"""
+    """a cancel with `attempt`: this request has not succeeded within this many ms"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:

@@ -16,7 +16,7 @@
 #define AHEAD_OF_STEP 256U
 /* As long as a request is remembered. */
 #define DUE_AHEAD_MS 2000
-/* The histories of so many consecutive ids are one range. */
+/* The histories of this many consecutive ids are one range. */
 #define HISTORY_IDS 16U
 /* Such a message is filed under a field of its record. */
 #define SLOT_FILED (SLOT_TAGGED | SLOT_KEYED | SLOT_GROUPED)

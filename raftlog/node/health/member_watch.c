@@ -152,7 +152,7 @@ static void say_member(struct raftlog *r, uint64_t node, enum seen_state before,
                   node);
         break;
     case SEEN_LAGS:  /* say_condition names the cause */
-    case SEEN_COMES: /* whoever fills it says so */
+    case SEEN_COMES: /* the node that refills it logs that */
         break;
     }
 }

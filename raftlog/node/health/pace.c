@@ -6,7 +6,7 @@
 #include <sys/param.h>
 #include <sys/resource.h>
 
-#define PROBE_MS 3000 /* A disk that was idle for so long is probed. */
+#define PROBE_MS 3000 /* A disk that was idle this long is probed. */
 #define STEP_MS_MAX                                                                    \
     250 /* After a pause of the process, finished work is not seen at once. */
 #define INHERITED_MS 900000 /* How long the figures of a slow leader count as normal. */
@@ -273,7 +273,7 @@ void pace_read(struct raftlog *r, struct peer_report *p, int64_t echo_ms,
     }
 }
 
-/* Followers compare themselves with the commit index, so only the leader sees it stand still. */
+/* Followers compare themselves with the commit index, so only the leader sees it stall. */
 static bool blocks_commit(const struct raftlog *r, uint64_t raft_id)
 {
     return r->pace.commit.age_ms >= UNCOMMITTED_MS && node_leads(r) &&

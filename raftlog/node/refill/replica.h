@@ -15,7 +15,7 @@
 #include "raftlog/node/refill/transfer.h"
 #include "raftlog/node/space/space.h"
 
-#define REPLICA_STUCK_MS     60000 /* A refill without progress is given up after this. */
+#define REPLICA_STUCK_MS     60000 /* A refill without progress is abandoned after this. */
 #define REPLICA_QUEUE        16u
 #define REPLICA_REMOVED_DIRS 4u
 

@@ -52,7 +52,7 @@ struct space_verdict {
 };
 
 struct space_verdict space_rule(const struct space_facts *f);
-/* stop_bytes plus so many quarters of the reserve. */
+/* stop_bytes plus this many quarters of the reserve. */
 uint64_t space_floor_bytes(const struct space_facts *f, unsigned quarters);
 
 static inline uint64_t bytes_above(uint64_t bytes, uint64_t floor_bytes)

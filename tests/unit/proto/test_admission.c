@@ -12,7 +12,7 @@ struct load {
     int64_t every_ms;
     int64_t latency_ms;
     int64_t
-        stall_ms; /* In the middle of the run, all responses are held back for so long. */
+        stall_ms; /* In the middle of the run, all responses are held back this long. */
 };
 
 struct counts {

@@ -45,7 +45,7 @@ function nameCancel(request) {
 /**
  * @param {Request} request
  * @param {HoldfastError} error
- * @param {number} span All attempts were made within the last so many milliseconds.
+ * @param {number} span All attempts were made within the last `span` milliseconds.
  * @returns {Outcome}
  */
 function judge(request, error, span) {

@@ -1084,7 +1084,7 @@ public final class Wire {
         public ErrorDetail item(Long value) { item = value; return this; }
 
         Duration attemptWindow;
-        /** A cancel with attempt: this request has not succeeded in the last so many ms. Null if absent. */
+        /** A cancel with attempt: this request has not succeeded within this many ms. Null if absent. */
         public Duration attemptWindow() { return attemptWindow; }
         public ErrorDetail attemptWindow(Duration value) { attemptWindow = value; return this; }
 
