@@ -143,6 +143,7 @@ add_custom_command(TARGET holdfast_static POST_BUILD VERBATIM
     COMMAND ${CMAKE_COMMAND} -E rm holdfast_whole.o)
 add_library(holdfast_shared SHARED $<TARGET_OBJECTS:proto_objects>)
 set_target_properties(holdfast_shared PROPERTIES OUTPUT_NAME holdfast VERSION ${PROJECT_VERSION} SOVERSION 0)
+target_link_options(holdfast_shared PRIVATE -Wl,-z,nodelete) # a name lookup can outlast dlclose
 target_include_directories(holdfast_shared PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(holdfast_shared PRIVATE PkgConfig::MSGPACK PkgConfig::OPENSSL Threads::Threads m)
 

@@ -10,6 +10,7 @@
 #include "proto/tls.h"
 
 #include "proto/check.h"
+#include "proto/crc32c.h"
 #include "proto/frame.h"
 
 #include <arpa/inet.h>
@@ -22,7 +23,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #define CIPHERS_12       "ECDHE+AESGCM:ECDHE+CHACHA20"
 #define CERTS_BYTES      (32u << 10) /* of the other end's chain */
@@ -40,9 +43,11 @@
 struct tls_context {
     SSL_CTX *ssl;
     BIO_METHOD *ends;
-    enum tls_demand demand;
-    bool insecure;
     int64_t expires;
+    struct tls_options options; /* with `paths` */
+    char *paths[3];
+    uid_t ca_owner;
+    uint32_t stamp;
     atomic_uint refs; /* the owner's and one per connection */
 };
 
@@ -520,6 +525,50 @@ static bool set_rules(SSL_CTX *ssl)
            SSL_CTX_set_cipher_list(ssl, CIPHERS_12) == 1;
 }
 
+/* Absolute, because the program may change its directory. Links stay: Kubernetes replaces them. */
+static bool keep_paths(struct tls_context *c)
+{
+    const char **given[] = {&c->options.cert, &c->options.key, &c->options.ca};
+    char here[PATH_MAX];
+    bool known = getcwd(here, sizeof here) != NULL;
+
+    for (size_t i = 0; i < sizeof given / sizeof given[0]; i++) {
+        const char *path = *given[i];
+        bool extend = path != NULL && path[0] != '/' && known;
+
+        if (path != NULL && asprintf(&c->paths[i], "%s%s%s", extend ? here : "", extend ? "/" : "", path) < 0) {
+            c->paths[i] = NULL;
+            return false;
+        }
+        *given[i] = c->paths[i];
+    }
+    return true;
+}
+
+static uid_t owner_of(const char *path)
+{
+    struct stat st;
+
+    return path != NULL && stat(path, &st) == 0 ? st.st_uid : 0;
+}
+
+uint32_t tls_context_changes(const struct tls_context *c)
+{
+    uint32_t stamp = 0;
+
+    for (size_t i = 0; c != NULL && i < sizeof c->paths / sizeof c->paths[0]; i++) {
+        struct stat st = {.st_mode = S_IFREG};
+
+        /* A pipe cannot be read twice. */
+        if ((c->paths[i] != NULL && stat(c->paths[i], &st) != 0) || !S_ISREG(st.st_mode)) {
+            return 0;
+        }
+        stamp = crc32c(stamp, (int64_t[]){(int64_t)st.st_ino, st.st_size, st.st_ctim.tv_sec, st.st_ctim.tv_nsec},
+                       4 * sizeof(int64_t));
+    }
+    return c != NULL && stamp != c->stamp ? stamp : 0;
+}
+
 int tls_context_open(const struct tls_options *options, struct tls_context **out,
                      char *why, size_t size)
 {
@@ -532,13 +581,14 @@ int tls_context_open(const struct tls_options *options, struct tls_context **out
     }
     ERR_clear_error();
     atomic_init(&c->refs, 1);
-    c->demand = options->demand;
-    c->insecure = options->insecure;
+    c->options = *options;
     c->ends = ends_method();
     c->ssl = SSL_CTX_new(TLS_method());
-    if (c->ends == NULL || c->ssl == NULL || !set_rules(c->ssl)) {
+    if (c->ends == NULL || c->ssl == NULL || !set_rules(c->ssl) || !keep_paths(c)) {
         goto fail;
     }
+    c->stamp = tls_context_changes(c); /* before the reads, so that no change is missed */
+    c->ca_owner = owner_of(options->ca);
     rc = load_own(c, options, why, size);
     if (rc == HF_OK) {
         rc = load_authorities(c, options, why, size);
@@ -571,6 +621,9 @@ void tls_context_close(struct tls_context *c)
     }
     SSL_CTX_free(c->ssl);
     BIO_meth_free(c->ends);
+    for (size_t i = 0; i < sizeof c->paths / sizeof c->paths[0]; i++) {
+        free(c->paths[i]);
+    }
     free(c);
 }
 
@@ -582,6 +635,54 @@ void tls_context_speak(struct tls_context *c, const char *protocol)
 int64_t tls_context_expires(const struct tls_context *c)
 {
     return c->expires;
+}
+
+const char *tls_context_untimely(const struct tls_context *c)
+{
+    const X509 *cert = c != NULL ? SSL_CTX_get0_certificate(c->ssl) : NULL;
+
+    if (cert != NULL && c->expires <= time(NULL)) {
+        return "a new certificate has already expired";
+    }
+    if (cert != NULL && X509_cmp_current_time(X509_get0_notBefore(cert)) > 0) {
+        return "a new certificate is not valid yet";
+    }
+    return NULL;
+}
+
+bool tls_context_trusts_itself(const struct tls_context *c)
+{
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    STACK_OF(X509) *chain = NULL;
+    bool trusted = check != NULL && SSL_CTX_get0_chain_certs(c->ssl, &chain) == 1 &&
+                   X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(c->ssl),
+                                       SSL_CTX_get0_certificate(c->ssl), chain) == 1 &&
+                   X509_verify_cert(check) == 1;
+
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return trusted;
+}
+
+void tls_context_refresh(struct tls_context *c)
+{
+    struct tls_context *fresh;
+    char why[TLS_WHY];
+
+    if (tls_context_changes(c) == 0 || tls_context_open(&c->options, &fresh, why, sizeof why) != HF_OK) {
+        return;
+    }
+    /* If the CA was in a temporary file, another user could have taken its name. */
+    if (tls_context_untimely(fresh) == NULL &&
+        (fresh->ca_owner == c->ca_owner || fresh->ca_owner == 0 || fresh->ca_owner == geteuid())) {
+        SSL_CTX *old = c->ssl; /* Open connections hold references to it. */
+
+        c->ssl = fresh->ssl;
+        c->stamp = fresh->stamp;
+        c->expires = fresh->expires;
+        fresh->ssl = old;
+    }
+    tls_context_close(fresh);
 }
 
 /* ---- connections ---- */
@@ -609,9 +710,9 @@ static bool expect_name(struct tls *t, const char *name)
 static int verify_mode(const struct tls *t)
 {
     if (t->end == TLS_CONNECT) {
-        return t->context->insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER;
+        return t->context->options.insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER;
     }
-    switch (t->context->demand) {
+    switch (t->context->options.demand) {
     case TLS_DEMAND_OFFERED:
         return SSL_VERIFY_PEER;
     case TLS_DEMAND_ALWAYS:
@@ -661,7 +762,7 @@ struct tls *tls_open(struct tls_context *c, enum tls_end end, const char *name)
         return t;
     }
     SSL_set_connect_state(t->ssl);
-    if (name != NULL && !c->insecure && !expect_name(t, name)) {
+    if (name != NULL && !c->options.insecure && !expect_name(t, name)) {
         goto fail;
     }
     handshake(t);

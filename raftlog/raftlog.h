@@ -101,6 +101,10 @@ int raftlog_open(uv_loop_t *loop, const struct raftlog_config *config,
  * raftlog_close; not for switching TLS on or off. */
 void raftlog_set_peer_tls(struct raftlog *r, struct tls_context *tls);
 
+/* A member that this node reaches by name, but that has not connected to this node; 0: none. Its
+ * name server probably still has this node's old address. */
+uint64_t raftlog_not_found_by(const struct raftlog *r);
+
 /* Change refill_rate, also for a transfer that is under way. */
 void raftlog_set_refill_rate(struct raftlog *r, uint64_t bytes_per_second);
 

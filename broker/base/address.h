@@ -2,14 +2,28 @@
 #ifndef HF_BROKER_BASE_ADDRESS_H
 #define HF_BROKER_BASE_ADDRESS_H
 
+#include "proto/names.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Bind a TCP socket, non-blocking, to an address that host_port_split accepts. Resolves
+struct sockets {
+    unsigned count;
+    int fd[NAMES_ADDRESSES_MAX];
+};
+
+void sockets_close(struct sockets *s);
+
+/* Wait until this machine has the address, which a VPN or DHCP may add late. False, with the cause
+ * printed: not within a minute, or the process was told to stop. The limit turns a typing error into
+ * a failure, and is long enough that systemd keeps restarting the service. */
+bool address_wait(const char *option, const char *address);
+
+/* Bind a non-blocking TCP socket to each local address of HOST:PORT, which must be valid. Resolves
  * names, so it may wait: before the loop turns only. An address of another socket that
  * listens is refused; one that lingers from an earlier process is not.
  * HF_E_IO: `why` says what the system said. */
-int address_bind(const char *address, int *fd, char *why, size_t size);
+int address_bind(const char *address, struct sockets *out, char *why, size_t size);
 
 /* Is it HOST:0, which asks for a free port? */
 bool address_has_port_0(const char *address);

@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
+
+#define RETRY_LOOKS 60
 
 /* The options of one port. */
 struct files {
@@ -134,25 +135,51 @@ int certificates_load(struct certificate_paths paths, struct certificates *out,
     return HF_OK;
 }
 
+/* Open links would hide such a fault until the next restart. */
+static const char *fault_of(const struct certificates *fresh, const struct certificates *old)
+{
+    const char *fault = tls_context_untimely(fresh->client);
+
+    if (fault == NULL) {
+        fault = tls_context_untimely(fresh->peer);
+    }
+    if (fault == NULL && old->peer != NULL && tls_context_trusts_itself(old->peer) &&
+        !tls_context_trusts_itself(fresh->peer)) {
+        fault = "peer-tls-ca no longer has the CA of peer-tls-cert";
+    }
+    return fault;
+}
+
 int certificates_reload(struct certificate_paths paths, struct certificates *c,
                         struct config_error *error)
 {
     struct certificates fresh;
     int rc = certificates_load(paths, &fresh, error);
+    const char *fault;
 
     if (rc != HF_OK) {
         return rc;
     }
-    if (certificates_expire(&fresh) != 0 && certificates_expire(&fresh) <= time(NULL)) {
+    fault = fault_of(&fresh, c);
+    if (fault != NULL) {
         certificates_done(&fresh);
         SAY(error->what, "TLS");
-        SAY(error->why, "a new certificate has already expired");
-        SAY(error->remedy, "install a valid certificate, then send SIGHUP again");
+        SAY(error->why, "%s", fault);
+        SAY(error->remedy, "install a valid certificate");
         return HF_E_INVALID_ARGUMENT;
     }
     certificates_done(c);
     *c = fresh;
     return HF_OK;
+}
+
+bool certificates_changed(struct certificates *c)
+{
+    uint64_t changes = (uint64_t)tls_context_changes(c->client) << 32 | tls_context_changes(c->peer);
+
+    c->looks = changes == c->changes ? c->looks + 1 : 0;
+    c->changes = changes;
+    return changes != 0 && c->looks % RETRY_LOOKS == 1;
 }
 
 void certificates_done(struct certificates *c)

@@ -21,6 +21,8 @@ struct certificate_paths {
 struct certificates {
     struct tls_context *client; /* of the client port */
     struct tls_context *peer;   /* between nodes */
+    uint64_t changes;           /* that certificates_changed saw last */
+    unsigned looks;             /* that saw the same since */
 };
 
 /* Read the files that the options name. HF_E_INVALID_ARGUMENT, HF_E_MEMORY_LOW: *out is
@@ -31,6 +33,9 @@ int certificates_load(struct certificate_paths paths, struct certificates *out,
  * an expired certificate cannot; connections that are open keep them. */
 int certificates_reload(struct certificate_paths paths, struct certificates *c,
                         struct config_error *error);
+/* Call it every second. True: reload, because the files changed and then rested for a second. While
+ * the reload fails, it is true once a minute. */
+bool certificates_changed(struct certificates *c);
 void certificates_done(struct certificates *c);
 
 /* Unix seconds when the first of the node's own certificates expires; 0: it has none.

@@ -13,6 +13,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
@@ -33,7 +34,8 @@ struct visitor {
 
 struct admin {
     struct MHD_Daemon *daemon;
-    int epoll_fd;
+    struct sockets listeners;
+    int epoll_fd; /* of the listeners and the daemon */
     TAILQ_HEAD(, visitor) visitors;
     unsigned visitor_count;
     /* While starting. */
@@ -388,6 +390,21 @@ static enum MHD_Result admin_on_request(void *ctx, struct MHD_Connection *connec
     return admin_send(connection, &a);
 }
 
+/* libmicrohttpd can listen on one socket only. The node reserves descriptors for these clients. */
+static void admin_serve(struct admin *a)
+{
+    for (unsigned i = 0; i < a->listeners.count; i++) {
+        union socket_address from;
+        socklen_t len = sizeof from;
+        int fd = accept4(a->listeners.fd[i], &from.any, &len, SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+        if (fd >= 0) {
+            (void)MHD_add_connection(a->daemon, fd, &from.any, len); /* closes it on failure */
+        }
+    }
+    (void)MHD_run(a->daemon); /* fails only without epoll */
+}
+
 /* ---- while the node starts ---- */
 
 static void admin_thread(void *ctx)
@@ -398,9 +415,7 @@ static void admin_thread(void *ctx)
 
     do {
         (void)poll(fds, 2, 1000); /* whatever it returns, MHD_run does what is to do */
-        if (MHD_run(a->daemon) != MHD_YES) {
-            return;
-        }
+        admin_serve(a);
     } while ((fds[1].revents & POLLIN) == 0);
 }
 
@@ -427,38 +442,46 @@ static void admin_on_error(void *ctx, const char *format, va_list args)
     log_line(LOG_DEBUG, "admin", "%s", text);
 }
 
+static bool admin_watch(struct admin *a, int fd)
+{
+    return epoll_ctl(a->epoll_fd, EPOLL_CTL_ADD, fd, &(struct epoll_event){.events = EPOLLIN}) == 0;
+}
+
 static int admin_start_daemon(struct admin *a, const char *address, char *why,
                               size_t size)
 {
-    const union MHD_DaemonInfo *epoll;
-    int fd;
-    int rc = address_bind(address, &fd, why, size);
+    bool good;
 
-    if (rc != HF_OK) {
-        return rc;
-    }
-    if (listen(fd, ADMIN_CONNECTIONS) != 0) {
-        snprintf(why, size, "%s", strerror(errno));
-        close(fd);
+    if (address_bind(address, &a->listeners, why, size) != HF_OK) {
         return HF_E_IO;
     }
-    /* The daemon takes the socket. */
     a->daemon = MHD_start_daemon(
-        MHD_USE_EPOLL | MHD_USE_ERROR_LOG, 0, NULL, NULL, admin_on_request, a,
-        MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
+        MHD_USE_EPOLL | MHD_USE_ERROR_LOG | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL,
+        admin_on_request, a, MHD_OPTION_EXTERNAL_LOGGER, admin_on_error, NULL,
+        MHD_OPTION_CONNECTION_LIMIT,
         2 * ADMIN_CONNECTIONS, /* with those that are on their way out */
         MHD_OPTION_CONNECTION_TIMEOUT, ADMIN_TIMEOUT_S, MHD_OPTION_NOTIFY_CONNECTION,
-        admin_on_visitor, a, MHD_OPTION_EXTERNAL_LOGGER,
-        admin_on_error, NULL, MHD_OPTION_END);
-    if (a->daemon == NULL) {
-        snprintf(why, size, "cannot start the HTTP server");
-        close(fd);
+        admin_on_visitor, a, MHD_OPTION_END);
+    good = a->daemon != NULL &&
+           admin_watch(a, MHD_get_daemon_info(a->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd);
+    for (unsigned i = 0; good && i < a->listeners.count; i++) {
+        good = listen(a->listeners.fd[i], ADMIN_CONNECTIONS) == 0 &&
+               admin_watch(a, a->listeners.fd[i]);
+    }
+    if (!good) {
+        snprintf(why, size, "cannot start the HTTP server: %s", strerror(errno));
         return HF_E_IO;
     }
-    epoll = MHD_get_daemon_info(a->daemon, MHD_DAEMON_INFO_EPOLL_FD);
-    CHECK(epoll != NULL);
-    a->epoll_fd = epoll->epoll_fd;
     return HF_OK;
+}
+
+static void admin_free(struct admin *a)
+{
+    MHD_stop_daemon(a->daemon);
+    sockets_close(&a->listeners);
+    close(a->epoll_fd);
+    arena_done(&a->arena);
+    free(a);
 }
 
 int admin_open(const char *address, struct admin **out, char *why, size_t size)
@@ -472,6 +495,7 @@ int admin_open(const char *address, struct admin **out, char *why, size_t size)
     }
     arena_init(&a->arena, ADMIN_ARENA_BYTES);
     TAILQ_INIT(&a->visitors);
+    a->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     rc = admin_start_daemon(a, address, why, size);
     if (rc != HF_OK) {
         goto fail_admin;
@@ -489,9 +513,8 @@ fail_daemon:
     if (a->wake_fd >= 0) {
         close(a->wake_fd);
     }
-    MHD_stop_daemon(a->daemon);
 fail_admin:
-    free(a);
+    admin_free(a);
     return rc;
 }
 
@@ -503,7 +526,7 @@ static void admin_run(struct admin *a)
 {
     MHD_UNSIGNED_LONG_LONG timeout_ms;
 
-    (void)MHD_run(a->daemon); /* fails only without epoll */
+    admin_serve(a);
     if (MHD_get_timeout(a->daemon, &timeout_ms) == MHD_YES) {
         /* Never 0: from the timer's own callback it would run again in the same turn.
          */
@@ -541,13 +564,6 @@ int admin_attach(struct admin *a, uv_loop_t *loop, const struct admin_calls *cal
     CHECK(uv_poll_start(&a->poll, UV_READABLE, admin_on_poll) == 0);
     admin_run(a);
     return HF_OK;
-}
-
-static void admin_free(struct admin *a)
-{
-    MHD_stop_daemon(a->daemon);
-    arena_done(&a->arena);
-    free(a);
 }
 
 static void admin_on_closed(uv_handle_t *handle)

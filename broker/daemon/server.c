@@ -68,7 +68,8 @@ struct server {
     struct arena arena; /* of one answer over HTTP */
     uint64_t parked_told; /* dead letters without a place that were told of */
     uint64_t parked_told_ns;
-    uv_tcp_t listener;
+    uv_tcp_t listeners[NAMES_ADDRESSES_MAX];
+    unsigned listener_count;
     uv_prepare_t prepare;
     uv_idle_t idle;
     uv_timer_t sweep;
@@ -82,6 +83,7 @@ struct server {
     uint64_t turn_idle_ns;
     uint64_t turn_cpu_ns;
     bool manager_told; /* that this node is ready */
+    bool was_ready;
     bool stopping;
     int exit_code;
 };
@@ -192,7 +194,6 @@ static void server_on_drained(void *ctx)
     s->leader = NULL;
     admin_close(s->admin);
     s->admin = NULL;
-    uv_stop(&s->loop); /* server_run goes on */
 }
 
 static void server_on_stopped(void *ctx)
@@ -221,7 +222,9 @@ static void server_stop(struct server *s)
     s->stopping = true;
     service_manager_tell("STOPPING=1");
     log_line(LOG_INFO, "server", "stopping connections=%u", s->conns.count);
-    uv_close((uv_handle_t *)&s->listener, NULL);
+    for (unsigned i = 0; i < s->listener_count; i++) {
+        uv_close((uv_handle_t *)&s->listeners[i], NULL);
+    }
     dev_gateway_stop(s->gateway);
     CHECK(uv_timer_start(&s->stop_timer, server_on_stop_time,
                          SERVER_STOP_MS - SERVER_DRAIN_MS, 0) == 0);
@@ -269,7 +272,7 @@ static void server_tell_expiry(struct server *s)
     if (certificates_expire(&s->certificates) != 0 && left_s < SERVER_EXPIRY_S) {
         log_line(LOG_WARN, "server",
                  "a certificate of this node %s hours=%" PRId64
-                 ": replace its file, then send SIGHUP",
+                 ": replace its file",
                  left_s > 0 ? "expires soon" : "has expired",
                  (left_s > 0 ? left_s : -left_s) / 3600);
     }
@@ -492,6 +495,9 @@ static void server_on_sweep(uv_timer_t *timer)
     server_tell_manager(s);
     conn_set_sweep(&s->conns);
     heap_sweep(&s->heap);
+    if (certificates_changed(&s->certificates)) {
+        server_reload_certificates(s);
+    }
     if (uv_hrtime() - s->expiry_told_ns > SERVER_EXPIRY_NS) {
         server_tell_expiry(s);
     }
@@ -558,9 +564,16 @@ static bool server_ready(void *ctx, char *why, size_t size)
         snprintf(why, size, "elected, but not serving yet");
     } else if (server_majority_is_stuck(&status)) {
         snprintf(why, size, "too many nodes are stuck: see 'holdfast cluster status'");
+    } else if (!s->was_ready && uv_hrtime() - s->began_ns < SERVER_PATIENCE_NS &&
+               raftlog_not_found_by(s->log) != 0) {
+        /* The next node of a rollout would not find it either. This holds only while it starts,
+         * because a firewall may allow connections in one direction for good. */
+        snprintf(why, size, "node %" PRIu64 " has not connected to this node yet: is DNS out of date?",
+                 raftlog_not_found_by(s->log));
     } else {
         /* Ready all the same: receives and acks go on, and bring the space back. */
         snprintf(why, size, "%s", status.disk_why);
+        s->was_ready = true;
         return true;
     }
     return false;
@@ -746,18 +759,26 @@ static void server_fail(const char *what, const char *why, const char *remedy)
 static int server_bind(struct server *s)
 {
     char why[256];
-    int fd;
+    struct sockets bound;
 
-    if (address_bind(s->config->listen, &fd, why, sizeof why) != HF_OK) {
+    if (!s->config->dev && !(address_wait("listen", s->config->listen) &&
+                             address_wait("peer-listen", s->config->peer_listen) &&
+                             address_wait("http-listen", s->config->http_listen))) {
+        return HF_E_IO;
+    }
+    if (address_bind(s->config->listen, &bound, why, sizeof why) != HF_OK) {
         char what[192];
 
         snprintf(what, sizeof what, "listening for clients on %s", s->config->listen);
         server_fail(what, why, "free the port, or choose another with listen");
         return HF_E_IO;
     }
-    CHECK(uv_tcp_init(&s->loop, &s->listener) == 0);
-    s->listener.data = s;
-    CHECK(uv_tcp_open(&s->listener, fd) == 0);
+    s->listener_count = bound.count;
+    for (unsigned i = 0; i < bound.count; i++) {
+        CHECK(uv_tcp_init(&s->loop, &s->listeners[i]) == 0);
+        s->listeners[i].data = s;
+        CHECK(uv_tcp_open(&s->listeners[i], bound.fd[i]) == 0);
+    }
     if (strcmp(s->config->http_listen, "off") == 0) {
         return HF_OK;
     }
@@ -955,7 +976,9 @@ static int server_start(struct server *s)
                     "set http-listen = off");
         return HF_E_IO;
     }
-    rc = uv_listen((uv_stream_t *)&s->listener, SERVER_BACKLOG, server_on_connection);
+    for (unsigned i = 0; i < s->listener_count && rc == 0; i++) {
+        rc = uv_listen((uv_stream_t *)&s->listeners[i], SERVER_BACKLOG, server_on_connection);
+    }
     if (rc != 0) {
         server_fail("listening for clients", uv_strerror(rc),
                     "choose another port with listen");
@@ -978,23 +1001,8 @@ static void server_remove_temporary(const struct config *config)
     }
 }
 
-static void count_handle(uv_handle_t *handle, void *count)
-{
-    (void)handle;
-    ++*(size_t *)count;
-}
-
-static bool server_has_handles(struct server *s)
-{
-    size_t count = 0;
-
-    uv_walk(&s->loop, count_handle, &count);
-    return count > 0;
-}
-
 int server_run(struct config *config, int argc, char **argv)
 {
-    bool ended;
     struct server *s = calloc(1, sizeof *s);
 
     server_mask_signals(SIG_BLOCK);
@@ -1020,22 +1028,15 @@ int server_run(struct config *config, int argc, char **argv)
         _exit(1); /* half-built: nothing of it needs an end */
     }
     uv_run(&s->loop, UV_RUN_DEFAULT);
-    while (server_has_handles(s)) {
-        uv_run(&s->loop, UV_RUN_ONCE);
-    }
 
     dev_gateway_wait(s->gateway);
     raftlog_close(s->log);
     dispatch_close(s->dispatch);
     certificates_done(&s->certificates);
     arena_done(&s->arena);
-    ended = uv_loop_close(&s->loop) == 0;
+    (void)uv_loop_close(&s->loop); /* the process ends anyway */
     server_remove_temporary(config);
     log_line(LOG_INFO, "server", "stopped");
-    if (!ended) { /* a thread waits for a name server, and an orderly end would wait for it */
-        fflush(NULL);
-        _exit(0);
-    }
     free(s);
     return 0;
 }

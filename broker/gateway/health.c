@@ -113,7 +113,7 @@ static void probe(struct gateway *g, answer_fn answer, void *ctx)
         answer(ctx, false, g->net.draining ? "stopping" : "out of memory");
         return;
     }
-    *p = (struct probe){.client = logins_own(g->logins),
+    *p = (struct probe){.client = logins_prober(g->logins),
                         .deadline_ms = client_now_ms() + READY_TIMEOUT_MS,
                         .answer = answer,
                         .ctx = ctx};

@@ -97,6 +97,13 @@ static void reload(const struct gateway_options *o)
     }
 }
 
+static void on_renewal(uv_timer_t *timer)
+{
+    if (server_tls_changed()) {
+        reload(timer->data);
+    }
+}
+
 static void drain_beanstalk(struct beanstalk *b)
 {
     if (b != NULL) {
@@ -230,6 +237,8 @@ int loop_init(struct loop *l, struct gateway *g)
     }
     CHECK(uv_timer_init(&g->loop, &l->wake) == 0);
     CHECK(uv_prepare_init(&g->loop, &l->turn) == 0);
+    CHECK(uv_timer_init(&g->loop, &l->renewal) == 0);
+    l->renewal.data = &g->options;
     l->turn.data = l;
     l->hold.data = l;
     CHECK(sigemptyset(&set) == 0);
@@ -248,6 +257,9 @@ void loop_run(struct loop *l)
 {
     CHECK(uv_prepare_start(&l->turn, on_turn) == 0);
     CHECK(uv_poll_start(&l->hold, UV_READABLE, on_hold_over) == 0);
+    if (l->gateway->options.tls_cert != NULL) {
+        CHECK(uv_timer_start(&l->renewal, on_renewal, 1000, 1000) == 0);
+    }
     (void)uv_run(&l->gateway->loop, UV_RUN_DEFAULT); /* it ends only by uv_stop */
 }
 
@@ -264,6 +276,7 @@ void loop_done(struct loop *l)
     }
     uv_close((uv_handle_t *)&l->turn, NULL);
     uv_close((uv_handle_t *)&l->wake, NULL);
+    uv_close((uv_handle_t *)&l->renewal, NULL);
     uv_close((uv_handle_t *)&l->hold, NULL);
     (void)close(l->hold_fd); /* nothing was written to it */
     CHECK(uv_run(&l->gateway->loop, UV_RUN_DEFAULT) == 0);

@@ -16,6 +16,7 @@ struct loop {
     struct gateway *gateway;
     uv_prepare_t turn;
     uv_timer_t wake;
+    uv_timer_t renewal;
     uv_signal_t signals[4];
     /* libuv's timers count milliseconds, and a batch is held for less. */
     int hold_fd;

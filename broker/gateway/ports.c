@@ -150,6 +150,9 @@ static int port_open(struct port *port, const struct port_row *row)
     if (strcmp(address, "off") == 0) {
         return HF_OK;
     }
+    if (!address_wait(row->option, address)) {
+        return HF_E_IO;
+    }
     port->listener.name = row->name;
     port->listener.connections_max = row->connections_max;
     if (listener_open(&port->listener, &g->net, address, why, sizeof why) == HF_OK) {

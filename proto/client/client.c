@@ -142,7 +142,7 @@ static void on_readable(struct hf_client *c, unsigned node, short revents,
     }
     if (rc != HF_OK && !n->greeted &&
         (rc == HF_E_AUTH_FAILED || rc == HF_E_PROTOCOL)) {
-        finder_deny(&c->finder, node, now_ms, rc, why);
+        finder_deny(&c->finder, node, now_ms, client_report_tls(c, node, rc, why), why);
     } else if (rc != HF_OK) {
         finder_lose(&c->finder, node, now_ms, why);
     }
@@ -298,6 +298,7 @@ static void step_finder(struct hf_client *c, int64_t now_ms)
     want.only_waiting = c->flying_count == c->polls_flying;
     client_subscriptions_want(c, &want);
     finder_step(&c->finder, &want, now_ms);
+    client_report_leader(c, now_ms);
 }
 
 static int poll_ms(const struct hf_client *c, int64_t until_ms, int64_t now_ms)

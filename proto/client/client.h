@@ -395,4 +395,10 @@ int client_leader_position(struct hf_client *c, struct op_stamp *position, struc
 int client_ask_messages(struct hf_client *c, struct client_call *call,
                         struct hf_messages **out, struct hf_error *error);
 
+/* ---- client_embed.c: see client_on_report ---- */
+
+void client_report_leader(struct hf_client *c, int64_t now_ms);
+/* Returns the status that calls get for this failed handshake. */
+int client_report_tls(struct hf_client *c, unsigned node, int status, const char *why);
+
 #endif

@@ -389,7 +389,8 @@ void client_end_late(struct hf_client *c, struct client_call *call)
                            "timed out waiting for a response");
         error.unreachable = 1;
     } else if (call->node >= 0) {
-        (void)client_error(&error, HF_E_NO_LEADER, "no response");
+        (void)client_error(&error, HF_E_NO_LEADER, "no response%s",
+                           c->finder.nodes[call->node].link.dial.asked_ms != 0 ? " from the name server" : "");
         error.unreachable = 1;
     } else {
         (void)client_no_leader(c, &error);

@@ -1,7 +1,11 @@
 /* client_embed.c: the functions of embed.h that stand in for the members of struct hf_client. */
 #include "proto/client/client.h"
 
+#include <stdio.h>
 #include <string.h>
+
+/* A failover that is shorter is reported only as a new leader. */
+#define LOST_AFTER_MS 1000
 
 _Static_assert(CLIENT_NODES_MAX == FINDER_NODES_MAX, "an index is that of the finder");
 
@@ -136,6 +140,60 @@ bool client_was_rejected(const struct hf_client *c)
         }
     }
     return false;
+}
+
+/* ---- reports ---- */
+
+void client_on_report(struct hf_client *first,
+                      void (*report)(bool good, const char *text))
+{
+    first->shared.report = report;
+}
+
+bool client_tls_failed(const struct hf_client *first)
+{
+    return first->shared.tls_failed;
+}
+
+int client_report_tls(struct hf_client *c, unsigned node, int status, const char *why)
+{
+    struct finder_shared *s = c->finder.shared;
+    char text[LIMIT_ADDRESS + FINDER_WHY + 32];
+
+    if (s == NULL || s->report == NULL) {
+        return status;
+    }
+    (void)snprintf(text, sizeof text, "TLS to %s failed: %s",
+                   c->finder.nodes[node].address, why);
+    s->report(false, text);
+    s->tls_failed = true;
+    return HF_E_UNAVAILABLE;
+}
+
+void client_report_leader(struct hf_client *c, int64_t now_ms)
+{
+    const struct finder *f = &c->finder;
+    struct finder_shared *s = f->shared;
+    struct hf_error error;
+
+    if (s == NULL || s->report == NULL) {
+        return;
+    }
+    if (s->leader[0] != '\0' && now_ms - s->heard_ms < LOST_AFTER_MS) {
+        if (s->reported_lost || s->reported_term != s->term) {
+            char text[LIMIT_ADDRESS + 32];
+
+            (void)snprintf(text, sizeof text, "found the leader address=%s", s->leader);
+            s->report(true, text);
+            s->reported_lost = false;
+            s->reported_term = s->term;
+        }
+    } else if (!s->reported_lost && f->search_ms >= 0 &&
+               now_ms - f->search_ms >= LOST_AFTER_MS && !client_was_rejected(c)) {
+        (void)client_no_leader(c, &error);
+        s->report(false, error.sentence);
+        s->reported_lost = true;
+    }
 }
 
 /* ---- what is known of the cluster ---- */

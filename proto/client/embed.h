@@ -265,6 +265,13 @@ void client_disconnect(struct hf_client *c, int64_t now_ms, const char *why);
 /* Before the first call of `c`: use the TLS context of `first`, and share what is known about the
  * leader with it. `first` joins itself, runs on the same thread, and is closed last. */
 void client_join(struct hf_client *c, struct hf_client *first);
+/* For a server, whose clients have joined `first`. `report` gets a log line when they lose or find
+ * the leader, or TLS to a node fails. Calls then end with HF_E_UNAVAILABLE: the certificates are
+ * the server's, so the caller's login is not at fault. */
+void client_on_report(struct hf_client *first,
+                      void (*report)(bool good, const char *text));
+/* TLS to a node has failed, and no new connection has reached the leader since. */
+bool client_tls_failed(const struct hf_client *first);
 /* Deriving the keys of a password would block the loop. `derive` starts that elsewhere, and
  * client_give_keys follows later. If it returns false, the login times out and is tried again. */
 typedef bool (*client_derive_fn)(void *ctx, const char *password,

@@ -179,9 +179,18 @@ static int64_t pace(const struct finder *f, int64_t now_ms)
 static void connect_to(struct finder *f, unsigned i, int64_t now_ms)
 {
     struct finder_node *n = &f->nodes[i];
+    int rc = link_open(&n->link, n->address, &f->tls, now_ms, n->why, sizeof n->why);
 
-    if (link_open(&n->link, n->address, &f->tls, now_ms, n->why, sizeof n->why) !=
-        HF_OK) {
+    if (rc == HF_E_UNAVAILABLE) {
+        int64_t waited_ms = now_ms - n->link.dial.asked_ms;
+
+        if (waited_ms >= FINDER_ADDRESS_MS) {
+            snprintf(n->why, sizeof n->why, "the name server does not respond");
+        }
+        n->try_ms = now_ms + (waited_ms < 4 * FINDER_PACE_MS ? 1 + waited_ms / 4 : FINDER_PACE_MS);
+        return;
+    }
+    if (rc != HF_OK) {
         n->refusal = HF_OK;
         n->shut = false;
         n->try_ms = now_ms + pace(f, now_ms);
@@ -208,6 +217,9 @@ static void follow(struct finder *f, unsigned node, uint64_t term, int64_t now_m
     f->learn_ms = now_ms;
     f->nodes[node].ping_id = 0;
     f->nodes[node].ask_ms = now_ms + FINDER_PACE_MS;
+    if (f->shared != NULL) {
+        f->shared->tls_failed = false;
+    }
     f->events->leads(f->ctx, node);
 }
 
@@ -289,6 +301,7 @@ void finder_disconnect(struct finder *f)
 void finder_lose(struct finder *f, unsigned node, int64_t now_ms, const char *why)
 {
     struct finder_node *n = &f->nodes[node];
+    bool has_other = link_has_other_address(&n->link);
 
     if (n->link.state == LINK_CLOSED) {
         return;
@@ -305,6 +318,10 @@ void finder_lose(struct finder *f, unsigned node, int64_t now_ms, const char *wh
         f->socket_closes(f->socket_closes_ctx, n->link.fd);
     }
     disconnect(n);
+    if (has_other) { /* Nothing was sent yet, and the node may still be reached. */
+        n->try_ms = f->wake_ms = now_ms;
+        return;
+    }
     n->try_ms = now_ms + pace(f, now_ms);
     f->events->lost(f->ctx, node);
 }
@@ -424,12 +441,16 @@ static void step_node(struct finder *f, unsigned i, bool needed, bool search,
         return;
     }
     if (!n->greeted || (n->status_id != 0 && f->leader != (int)i)) {
-        if (now_ms - n->asked_ms >= FINDER_HELLO_MS) {
+        /* Only the first round over a name's addresses hurries, so a slow one gets its time too. */
+        bool hurry = link_has_other_address(&n->link) && n->link.dial.failures < n->link.dial.count;
+        int64_t due_ms = n->asked_ms + (hurry ? FINDER_ADDRESS_MS : FINDER_HELLO_MS);
+
+        if (now_ms >= due_ms) {
             finder_lose(f, i, now_ms, "no response");
             wake_by(f, n->try_ms);
             return;
         }
-        wake_by(f, n->asked_ms + FINDER_HELLO_MS);
+        wake_by(f, due_ms);
     } else if (search && f->leader != (int)i) {
         if (now_ms >= n->ask_ms) {
             ask_status(f, n, now_ms);

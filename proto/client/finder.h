@@ -35,6 +35,7 @@
 #define FINDER_PING_MS       100
 #define FINDER_GIVE_UP_MS    2000
 #define FINDER_HELLO_MS      2000 /* a node that does not greet by then is tried anew */
+#define FINDER_ADDRESS_MS    250  /* to connect, before the next address of a name is tried */
 #define FINDER_IDLE_MS       2000 /* links that nobody needs are closed after this */
 #define FINDER_LEARN_MS      30000 /* how often the leader is asked for the members */
 #define FINDER_SHARED_MS     10000 /* the longest silence that other clients can excuse */
@@ -92,6 +93,10 @@ struct finder_shared {
     uint64_t term;
     int64_t heard_ms; /* when any client last heard from it */
     int64_t ping_ms;  /* the first ping after that, if it is later */
+    bool tls_failed;  /* after the last client found the leader */
+    void (*report)(bool good, const char *text); /* see client_on_report */
+    uint64_t reported_term;
+    bool reported_lost;
 };
 
 struct finder {

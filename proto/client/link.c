@@ -4,9 +4,9 @@
 #include "proto/check.h"
 #include "proto/host_port.h"
 #include "proto/limits.h"
+#include "proto/names.h"
 
 #include <errno.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -25,17 +25,17 @@ void link_init(struct link *l)
     l->fd = -1;
 }
 
-static int open_socket(struct link *l, const struct addrinfo *info)
+static int open_socket(struct link *l, const union socket_address *to)
 {
     int on = 1;
 
-    l->fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    l->fd = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (l->fd < 0) {
         return HF_E_IO;
     }
     (void)setsockopt(l->fd, IPPROTO_TCP, TCP_NODELAY, &on,
                      sizeof on); /* slower, not wrong */
-    if (connect(l->fd, info->ai_addr, info->ai_addrlen) == 0 || errno == EINPROGRESS) {
+    if (connect(l->fd, &to->any, socket_address_size(to)) == 0 || errno == EINPROGRESS) {
         return HF_OK;
     }
     close(l->fd);
@@ -45,49 +45,21 @@ static int open_socket(struct link *l, const struct addrinfo *info)
 
 /* A host may have several addresses ("localhost" often has two) of which not all are
  * listened on: each try begins with the one after the last that failed. */
-static int open_one_of(struct link *l, const struct addrinfo *list)
+static int open_one_of(struct link *l, const struct addresses *list)
 {
-    const struct addrinfo *info;
-    unsigned count = 0;
-    unsigned tries;
-
-    for (info = list; info != NULL; info = info->ai_next) {
-        count++;
-    }
-    for (tries = 0; tries < count; tries++) {
-        unsigned skip = l->turn % count;
-
-        for (info = list; skip > 0; skip--) {
-            info = info->ai_next;
+    l->dial.count = list->count;
+    while (open_socket(l, &list->at[l->dial.turn % list->count]) != HF_OK) {
+        l->dial.turn++;
+        if (++l->dial.failures % list->count == 0) {
+            return HF_E_IO;
         }
-        if (open_socket(l, info) == HF_OK) {
-            return HF_OK;
-        }
-        l->turn++;
     }
-    return HF_E_IO;
+    return HF_OK;
 }
 
-static struct addrinfo *look_up(const char *host, uint16_t port, char *why,
-                                size_t size)
+bool link_has_other_address(const struct link *l)
 {
-    struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *list = NULL;
-    char service[8];
-    int rc;
-
-    snprintf(service, sizeof service, "%u", port);
-    hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
-    rc = getaddrinfo(host, service, &hints, &list);
-    if (rc != 0) {
-        hints.ai_flags = AI_NUMERICSERV;
-        rc = getaddrinfo(host, service, &hints, &list);
-    }
-    if (rc != 0) {
-        snprintf(why, size, "cannot resolve '%.80s': %s", host, gai_strerror(rc));
-        return NULL;
-    }
-    return list;
+    return l->state == LINK_CONNECTING && (l->dial.failures + 1) % l->dial.count != 0;
 }
 
 static int secure(struct link *l, const struct link_tls *tls, const char *host,
@@ -96,6 +68,7 @@ static int secure(struct link *l, const struct link_tls *tls, const char *host,
     if (tls->context == NULL) {
         return HF_OK;
     }
+    tls_context_refresh(tls->context);
     l->tls = tls_open(tls->context, TLS_CONNECT, tls->name != NULL ? tls->name : host);
     if (l->tls == NULL) {
         snprintf(why, size, "out of memory");
@@ -107,7 +80,7 @@ static int secure(struct link *l, const struct link_tls *tls, const char *host,
 int link_open(struct link *l, const char *address, const struct link_tls *tls,
               int64_t now_ms, char *why, size_t size)
 {
-    struct addrinfo *list;
+    struct addresses list;
     char host[LIMIT_ADDRESS];
     uint16_t port;
     int rc;
@@ -117,15 +90,18 @@ int link_open(struct link *l, const char *address, const struct link_tls *tls,
         snprintf(why, size, "'%.80s' is not HOST:PORT", address);
         return HF_E_INVALID_ARGUMENT;
     }
-    list = look_up(host, port, why, size);
-    if (list == NULL) {
+    rc = names_find(host, port, &l->dial.asked_ms, &list);
+    if (rc == EAI_INPROGRESS) {
+        return HF_E_UNAVAILABLE;
+    }
+    if (rc != 0) {
+        snprintf(why, size, "cannot resolve '%.80s': %s", host, gai_strerror(rc));
         return HF_E_IO;
     }
-    rc = open_one_of(l, list);
+    rc = open_one_of(l, &list);
     if (rc != HF_OK) {
         snprintf(why, size, "%s", strerror(errno));
     }
-    freeaddrinfo(list);
     if (rc == HF_OK && secure(l, tls, host, why, size) != HF_OK) {
         close(l->fd);
         l->fd = -1;
@@ -143,20 +119,21 @@ int link_open(struct link *l, const char *address, const struct link_tls *tls,
 
 void link_close(struct link *l)
 {
-    unsigned turn = l->turn;
+    struct link_dial dial = l->dial;
 
     if (l->state == LINK_CLOSED) {
         return;
     }
     if (l->state == LINK_CONNECTING) {
-        turn++;
+        dial.turn++;
+        dial.failures++;
     }
     close(l->fd);
     frame_reader_done(&l->in);
     op_buffer_done(&l->out);
     tls_close(l->tls);
     link_init(l);
-    l->turn = turn;
+    l->dial = dial;
 }
 
 int link_request(struct link *l, const struct op_request *request)
@@ -292,6 +269,7 @@ static int finish_connecting(struct link *l, char *why, size_t size)
         return HF_E_IO;
     }
     l->state = LINK_OPEN;
+    l->dial.failures = 0;
     return HF_OK;
 }
 

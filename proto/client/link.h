@@ -21,6 +21,14 @@
 
 enum link_state { LINK_CLOSED, LINK_CONNECTING, LINK_OPEN };
 
+/* What survives link_close. */
+struct link_dial {
+    int64_t asked_ms;  /* since when it waits for a lookup; 0: it does not */
+    unsigned count;    /* of the host's addresses */
+    unsigned turn;     /* which of them comes next */
+    unsigned failures; /* to connect, in a row */
+};
+
 struct link {
     enum link_state state;
     int fd; /* -1 when closed */
@@ -31,7 +39,7 @@ struct link {
     size_t tls_sent; /* of tls_out, that the socket has taken */
     int64_t opened_ms; /* when link_open was called */
     int64_t heard_ms;  /* when bytes last arrived; opened_ms before the first */
-    unsigned turn; /* which of the host's addresses comes next; survives link_close */
+    struct link_dial dial;
 };
 
 /* How links are secured. No context: plain text. */
@@ -44,11 +52,14 @@ struct link_tls {
 void link_init(struct link *l);
 
 /* Begin to connect to HOST:PORT ([ADDR]:PORT for IPv6; port 7400 when there is none).
- * Numeric addresses do not block; a name is looked up by the C library, which may.
+ * HF_E_UNAVAILABLE: the name is being looked up; call again soon.
  * HF_E_INVALID_ARGUMENT: not an address. HF_E_IO: no such host, or refused at once. The
  * link is closed then; `why` says more. */
 int link_open(struct link *l, const char *address, const struct link_tls *tls,
               int64_t now_ms, char *why, size_t size);
+
+/* It is connecting, and if that fails, the host has an address that is still to be tried. */
+bool link_has_other_address(const struct link *l);
 
 /* Accepts a closed one. What was queued or half read is gone. */
 void link_close(struct link *l);

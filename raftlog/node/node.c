@@ -557,6 +557,11 @@ int raftlog_propose(struct raftlog *r, const struct command *command,
                : propose_add(&r->propose, command, done, ctx);
 }
 
+uint64_t raftlog_not_found_by(const struct raftlog *r)
+{
+    return r->net != NULL ? peer_net_not_found_by(r->net) : 0;
+}
+
 void raftlog_set_peer_tls(struct raftlog *r, struct tls_context *tls)
 {
     r->config.peer_tls = tls;

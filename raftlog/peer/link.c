@@ -79,14 +79,6 @@ void peer_link_close(struct peer_link *l)
         peer_target_lost(l->target, worked);
         l->target = NULL;
     }
-    if (l->lookup != NULL) {
-        l->lookup->link = NULL;
-        (void)uv_cancel((uv_req_t *)&l->lookup->request); /* it may be under way: let it */
-        l->lookup = NULL;
-        link_free(l);
-        return;
-    }
-    CHECK(l->has_handle);
     uv_close((uv_handle_t *)&l->tcp, link_on_closed);
 }
 

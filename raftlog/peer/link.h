@@ -2,8 +2,8 @@
  *
  * A link's life:
  *
- *     RESOLVING -> CONNECTING -> CHALLENGED -> PROVEN -> OPEN -> CLOSING  dialled
- *                                ACCEPTED -------------> OPEN -> CLOSING  accepted
+ *     CONNECTING -> CHALLENGED -> PROVEN -> OPEN -> CLOSING  dialled
+ *                   ACCEPTED -------------> OPEN -> CLOSING  accepted
  *
  * With TLS its handshake comes first, in CHALLENGED or ACCEPTED: the challenge is said
  * and awaited through it, and every byte after.
@@ -12,24 +12,17 @@
 #ifndef HF_RAFTLOG_LINK_H
 #define HF_RAFTLOG_LINK_H
 
+#include "proto/names.h"
 #include "proto/tls.h"
 #include "raftlog/peer/peer.h"
 
 enum link_state {
-    LINK_RESOLVING,
     LINK_CONNECTING,
     LINK_CHALLENGED, /* dialled: waits for the challenge */
     LINK_PROVEN,     /* dialled: waits for the answer */
     LINK_ACCEPTED,   /* accepted: waits for the proof */
     LINK_OPEN,
     LINK_CLOSING
-};
-
-/* A name that is looked up, in a thread. A name server takes as long as it likes, so this may
- * outlast its link, and the net. */
-struct peer_lookup {
-    uv_getaddrinfo_t request;
-    struct peer_link *link; /* NULL: nobody waits for it any more */
 };
 
 struct peer_link {
@@ -43,13 +36,11 @@ struct peer_link {
     bool opened; /* the owner knows it */
     bool paused;
     bool drained_due;
-    bool has_handle;
     int64_t since_ms;
     struct handshake_peer peer;
     uint64_t raft_id; /* of the peer, once it has proven itself */
     void *data;
     uv_connect_t connect;
-    struct peer_lookup *lookup; /* RESOLVING */
     uint8_t challenge[HANDSHAKE_CHALLENGE_BYTES];
     uint8_t proof[HANDSHAKE_PROOF_BYTES];
     uint8_t answer[HANDSHAKE_ANSWER_BYTES];
@@ -67,6 +58,8 @@ struct peer_target {
     char address[LIMIT_ADDRESS + 1];
     char other[LIMIT_ADDRESS + 1]; /* dialled in turn with it; "" = there is none */
     bool dials_other;
+    bool by_name;     /* the last dial */
+    int64_t asked_ms; /* see names_find */
     struct peer_link *link;
     uint32_t rounds; /* of dials that failed: the next one takes the next address of a name */
     int64_t dial_ms;   /* not before */
@@ -83,12 +76,12 @@ struct note_limit {
 
 struct peer_net {
     struct peer_config config;
-    uv_tcp_t listener;
+    uv_tcp_t listeners[NAMES_ADDRESSES_MAX];
+    unsigned listener_count; /* that are not closed yet */
     struct peer_link *links;
     struct peer_target *targets;
     uint32_t link_count;
     uint64_t bytes_in, bytes_out;
-    bool listener_gone;
     bool closing;
     void (*gone)(void *ctx);
     void *gone_ctx;

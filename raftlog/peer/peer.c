@@ -72,7 +72,7 @@ void peer_net_maybe_gone(struct peer_net *n)
     void (*gone)(void *ctx) = n->gone;
     void *ctx = n->gone_ctx;
 
-    if (!n->closing || !n->listener_gone || n->link_count > 0) {
+    if (!n->closing || n->listener_count > 0 || n->link_count > 0) {
         return;
     }
     free(n);
@@ -141,8 +141,7 @@ void peer_target_lost(struct peer_target *t, bool worked)
 }
 
 /* HOST:PORT or [HOST]:PORT; the address is valid (roster_address_valid). */
-static void address_split(const char *address, char host[PEER_HOST_BYTES],
-                          const char **port)
+static uint16_t address_split(const char *address, char host[PEER_HOST_BYTES])
 {
     const char *colon = strrchr(address, ':');
     size_t len = (size_t)(colon - address);
@@ -153,16 +152,29 @@ static void address_split(const char *address, char host[PEER_HOST_BYTES],
     }
     memcpy(host, address, len);
     host[len] = '\0';
-    *port = colon + 1;
+    return (uint16_t)atoi(colon + 1);
 }
 
-static bool address_numeric(const char *host, const char *port,
-                            struct sockaddr_storage *out)
+static bool target_dialled_us(const struct peer_target *t)
 {
-    int number = atoi(port);
+    for (const struct peer_link *l = t->net->links; l != NULL; l = l->next) {
+        if (l->state == LINK_OPEN && l->target == NULL && l->peer.purpose == t->wanted.purpose &&
+            l->peer.node == t->wanted.node) {
+            return true;
+        }
+    }
+    return false;
+}
 
-    return uv_ip4_addr(host, number, (struct sockaddr_in *)out) == 0 ||
-           uv_ip6_addr(host, number, (struct sockaddr_in6 *)out) == 0;
+uint64_t peer_net_not_found_by(const struct peer_net *n)
+{
+    for (const struct peer_target *t = n->targets; t != NULL; t = t->next) {
+        if (t->wanted.purpose == PURPOSE_RAFT && t->by_name && peer_target_link(t) != NULL &&
+            !target_dialled_us(t)) {
+            return t->wanted.node;
+        }
+    }
+    return 0;
 }
 
 static void link_on_connected(uv_connect_t *request, int status)
@@ -172,7 +184,9 @@ static void link_on_connected(uv_connect_t *request, int status)
     if (l->state == LINK_CLOSING) {
         return;
     }
-    if (status == UV_ECONNREFUSED && l->target != NULL) {
+    /* A name may lead to an old address, or to one of several, while the peer is alive. */
+    if (status == UV_ECONNREFUSED && l->target != NULL &&
+        !(l->target->by_name && target_dialled_us(l->target))) {
         l->net->config.callbacks->absent(l->net->config.ctx, &l->target->wanted);
     }
     if (status != 0) {
@@ -190,7 +204,6 @@ static void link_connect(struct peer_link *l, const struct sockaddr *address)
      * later. */
     CHECK(uv_tcp_init(l->net->config.loop, &l->tcp) == 0);
     l->tcp.data = l;
-    l->has_handle = true;
     l->state = LINK_CONNECTING;
     if (uv_tcp_connect(&l->connect, &l->tcp, address, link_on_connected) != 0) {
         peer_link_close(l);
@@ -199,93 +212,23 @@ static void link_connect(struct peer_link *l, const struct sockaddr *address)
 
 /* Of a name with several, as one for IPv6 and one for IPv4, each dial that fails leaves the
  * next one to the next: only one of them may lead to the peer. */
-static const struct addrinfo *choose_address(const struct addrinfo *info, uint32_t turn)
-{
-    const struct addrinfo *at;
-    uint32_t count = 0;
-
-    for (at = info; at != NULL; at = at->ai_next) {
-        count++;
-    }
-    turn = count > 0 ? turn % count : 0;
-    for (at = info; turn > 0; turn--) {
-        at = at->ai_next;
-    }
-    return at;
-}
-
-static void link_on_resolved(uv_getaddrinfo_t *request, int status,
-                             struct addrinfo *info)
-{
-    struct peer_lookup *lookup = request->data;
-    struct peer_link *l = lookup->link;
-    const struct addrinfo *chosen;
-    struct sockaddr_storage address;
-
-    free(lookup);
-    if (l == NULL) {
-        uv_freeaddrinfo(info);
-        return;
-    }
-    l->lookup = NULL;
-    chosen = status == 0 ? choose_address(info, l->target->rounds) : NULL;
-    if (chosen == NULL || chosen->ai_addrlen > sizeof address) {
-        uv_freeaddrinfo(info);
-        l->state = LINK_CLOSING;
-        peer_target_lost(l->target, false);
-        l->target = NULL;
-        link_free(l);
-        return;
-    }
-    memcpy(&address, chosen->ai_addr, chosen->ai_addrlen);
-    uv_freeaddrinfo(info);
-    l->since_ms = peer_net_now(l->net);
-    link_connect(l, (const struct sockaddr *)&address);
-}
-
-/* False: no memory, or no thread to be had. */
-static bool link_look_up(struct peer_link *l, const char *host, const char *port)
-{
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct peer_lookup *lookup = calloc(1, sizeof *lookup);
-
-    if (lookup == NULL) {
-        return false;
-    }
-    lookup->link = l;
-    lookup->request.data = lookup;
-    if (uv_getaddrinfo(l->net->config.loop, &lookup->request, link_on_resolved, host, port,
-                       &hints) != 0) {
-        free(lookup);
-        return false;
-    }
-    l->state = LINK_RESOLVING;
-    l->lookup = lookup;
-    return true;
-}
-
 static void target_dial(struct peer_target *t)
 {
-    struct sockaddr_storage address;
+    struct addresses found;
     char host[PEER_HOST_BYTES];
-    const char *port;
-    struct peer_link *l = link_new(t->net);
+    uint16_t port = address_split(t->dials_other ? t->other : t->address, host);
+    int rc = names_find(host, port, &t->asked_ms, &found);
 
-    if (l == NULL) {
-        return; /* tried again at the next tick */
-    }
-    l->target = t;
-    t->link = l;
-    address_split(t->dials_other ? t->other : t->address, host, &port);
-    if (address_numeric(host, port, &address)) {
-        link_connect(l, (const struct sockaddr *)&address);
-        return;
-    }
-    if (!link_look_up(l, host, port)) {
-        l->state = LINK_CLOSING;
+    if (rc != 0 && rc != EAI_INPROGRESS) {
         peer_target_lost(t, false);
-        link_free(l);
     }
+    t->link = rc == 0 ? link_new(t->net) : NULL;
+    if (t->link == NULL) {
+        return; /* tried again at a later tick */
+    }
+    t->link->target = t;
+    t->by_name = !found.numeric;
+    link_connect(t->link, &found.at[t->rounds % found.count].any);
 }
 
 struct peer_target *peer_target_add(struct peer_net *n,
@@ -385,7 +328,6 @@ static void net_on_connection(uv_stream_t *listener, int status)
           NULL); /* without memory for a link this node is of no use to its peers */
     l->state = LINK_ACCEPTED;
     CHECK(uv_tcp_init(n->config.loop, &l->tcp) == 0);
-    l->has_handle = true;
     l->tcp.data = l;
     if (uv_accept(listener, (uv_stream_t *)&l->tcp) != 0 ||
         handshake_challenge(l->challenge) != HF_OK) {
@@ -399,43 +341,27 @@ static void net_on_connection(uv_stream_t *listener, int status)
 
 /* ---- the net ---- */
 
-static int net_listen(struct peer_net *n, char *why, size_t size)
+static int net_listen(struct peer_net *n, const struct addresses *addresses, char *why,
+                      size_t size)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE};
-    struct sockaddr_storage address;
-    char host[PEER_HOST_BYTES];
-    const char *listen_address = n->config.listen;
-    const char *port;
-    int rc;
+    int rc = 0;
 
-    address_split(listen_address, host, &port);
-    if (!address_numeric(host, port, &address)) {
-        uv_getaddrinfo_t request;
+    for (unsigned i = 0; i < addresses->count && rc == 0; i++) {
+        uv_tcp_t *listener = &n->listeners[n->listener_count++];
 
-        /* Without a callback it resolves here and now; nothing runs on the loop yet. */
-        rc = uv_getaddrinfo(n->config.loop, &request, NULL, host, port, &hints);
-        if (rc != 0) {
-            (void)snprintf(
-                why, size,
-                "the peer address %s cannot be resolved: %s: correct the peer-listen "
-                "option",
-                listen_address, uv_strerror(rc));
-            return HF_E_INVALID_ARGUMENT;
+        CHECK(uv_tcp_init(n->config.loop, listener) == 0);
+        listener->data = n;
+        rc = uv_tcp_bind(listener, &addresses->at[i].any, 0);
+        if (rc == 0) {
+            rc = uv_listen((uv_stream_t *)listener, PEER_LISTEN_BACKLOG, net_on_connection);
         }
-        memcpy(&address, request.addrinfo->ai_addr, request.addrinfo->ai_addrlen);
-        uv_freeaddrinfo(request.addrinfo);
-    }
-    rc = uv_tcp_bind(&n->listener, (const struct sockaddr *)&address, 0);
-    if (rc == 0) {
-        rc = uv_listen((uv_stream_t *)&n->listener, PEER_LISTEN_BACKLOG,
-                       net_on_connection);
     }
     if (rc != 0) {
         (void)snprintf(
             why, size,
             "cannot listen for peers on %s: %s: free the port or correct the "
             "peer-listen option",
-            listen_address, uv_strerror(rc));
+            n->config.listen, uv_strerror(rc));
         return HF_E_IO;
     }
     return HF_OK;
@@ -445,7 +371,7 @@ static void net_on_listener_closed(uv_handle_t *handle)
 {
     struct peer_net *n = handle->data;
 
-    n->listener_gone = true;
+    n->listener_count--;
     peer_net_maybe_gone(n);
 }
 
@@ -457,6 +383,8 @@ static void net_nothing(void *ctx)
 int peer_net_open(const struct peer_config *config, struct peer_net **out, char *why,
                   size_t size)
 {
+    char host[PEER_HOST_BYTES];
+    struct addresses addresses;
     struct peer_net *n;
     int rc;
 
@@ -466,14 +394,19 @@ int peer_net_open(const struct peer_config *config, struct peer_net **out, char 
                        config->listen);
         return HF_E_INVALID_ARGUMENT;
     }
+    rc = names_to_listen(host, address_split(config->listen, host), &addresses);
+    if (rc != 0) {
+        (void)snprintf(why, size,
+                       "the peer address %s cannot be resolved: %s: correct the peer-listen option",
+                       config->listen, gai_strerror(rc));
+        return HF_E_INVALID_ARGUMENT;
+    }
     n = calloc(1, sizeof *n);
     if (n == NULL) {
         return HF_E_MEMORY_LOW;
     }
     n->config = *config;
-    CHECK(uv_tcp_init(config->loop, &n->listener) == 0);
-    n->listener.data = n;
-    rc = net_listen(n, why, size);
+    rc = net_listen(n, &addresses, why, size);
     if (rc != HF_OK) {
         peer_net_close(n, net_nothing, NULL);
         return rc;
@@ -497,7 +430,9 @@ void peer_net_close(struct peer_net *n, void (*gone)(void *ctx), void *ctx)
         next = l->next;
         peer_link_close(l);
     }
-    uv_close((uv_handle_t *)&n->listener, net_on_listener_closed);
+    for (unsigned i = 0; i < n->listener_count; i++) {
+        uv_close((uv_handle_t *)&n->listeners[i], net_on_listener_closed);
+    }
 }
 
 void peer_net_set_cluster(struct peer_net *n, uint64_t cluster_id)
@@ -531,9 +466,7 @@ void peer_net_tick(struct peer_net *n)
 
     for (l = n->links; l != NULL; l = next) {
         next = l->next;
-        /* A name server may take longer than a handshake. */
-        if (l->state < LINK_OPEN && l->state != LINK_RESOLVING &&
-            now - l->since_ms > PEER_HANDSHAKE_MS) {
+        if (l->state < LINK_OPEN && now - l->since_ms > PEER_HANDSHAKE_MS) {
             note_silence(l);
             peer_link_close(l);
         }

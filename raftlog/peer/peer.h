@@ -80,6 +80,8 @@ void peer_net_set_cluster(struct peer_net *n, uint64_t cluster_id);
 void peer_net_set_tls(struct peer_net *n, struct tls_context *tls);
 /* Every few ms: dials what is due, ends handshakes that take too long. */
 void peer_net_tick(struct peer_net *n);
+/* See raftlog_not_found_by. */
+uint64_t peer_net_not_found_by(const struct peer_net *n);
 /* Bytes of all links since the open, as on the wire. */
 void peer_net_traffic(const struct peer_net *n, uint64_t *in, uint64_t *out);
 

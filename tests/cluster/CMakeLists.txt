@@ -256,6 +256,7 @@ add_cluster_test(manual_browser ${CMAKE_SOURCE_DIR}/tests/manual/browser.sh slow
 foreach(release bookworm trixie)
     add_cluster_test(readme_${release} "${CMAKE_SOURCE_DIR}/tests/install/debian;${CMAKE_BINARY_DIR};${release}" slow)
 endforeach()
+add_cluster_test(names ${CMAKE_SOURCE_DIR}/tests/cluster/names.py)
 add_cluster_test(local_tls ${CMAKE_SOURCE_DIR}/tests/install/local_tls.sh)
 # The image, and the compose files.
 add_cluster_test(image "${CMAKE_SOURCE_DIR}/tests/install/image/run;${CMAKE_BINARY_DIR}" slow)

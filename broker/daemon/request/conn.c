@@ -9,6 +9,7 @@
 #include "broker/base/log.h"
 #include "proto/check.h"
 #include "proto/client/link.h"
+#include "proto/names.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -441,6 +442,7 @@ static bool conn_set_peer(struct conn *c)
     if (uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&at, &len) != 0) {
         return true; /* it is gone already */
     }
+    socket_address_unmap(&at);
     if (at.ss_family == AF_INET) {
         const struct sockaddr_in *in = (const void *)&at;
 

@@ -46,6 +46,7 @@ struct logins {
     struct pollers pollers;
     struct hasher hasher;
     struct login_client *own;
+    struct login_client *prober;   /* a lane of `own`, or NULL */
     struct login_client *by_token; /* main clients */
     size_t count;
     size_t count_max;
@@ -174,6 +175,9 @@ static void drop_one(struct logins *l, struct login_client *c)
         CHECK(l->by_token != NULL);
         HASH_DEL(l->by_token, c);
     }
+    if (c == l->prober) {
+        l->prober = NULL;
+    }
     l->count--;
     hasher_cancel(&l->hasher, c);
     poller_done(&c->poller);
@@ -205,6 +209,15 @@ static size_t fit_open_files(size_t clients_max)
     return files.rlim_cur / FILES_PER_CLIENT;
 }
 
+static void on_report(bool good, const char *text)
+{
+    if (good) { /* Each call has its own limit of repeats. */
+        log_line(LOG_INFO, "gateway", "%s", text);
+    } else {
+        log_line(LOG_WARN, "gateway", "cannot use the cluster: %s", text);
+    }
+}
+
 int logins_open(uv_loop_t *loop, const char *cluster, const struct hf_options *options,
                 bool auth, size_t clients_max, struct logins **out,
                 struct hf_error *error)
@@ -226,6 +239,7 @@ int logins_open(uv_loop_t *loop, const char *cluster, const struct hf_options *o
         free(l);
         return rc;
     }
+    client_on_report(l->own->client, on_report);
     *out = l;
     return HF_OK;
 }
@@ -321,7 +335,7 @@ static struct hf_client *lane_with_room(struct login_client *main, bool for_cons
 
     while (lane != NULL &&
            (lane->for_consumers != for_consumers || lane->poller.half_closed ||
-            client_waits(lane->client) >= WAITS_PER_LANE)) {
+            lane == l->prober || client_waits(lane->client) >= WAITS_PER_LANE)) {
         lane = lane->next_lane;
     }
     if (lane == NULL && (has_its_share(l, main) || !make_room(l) ||
@@ -373,6 +387,20 @@ bool logins_has(const struct logins *l, const char *token)
 struct hf_client *logins_own(const struct logins *l)
 {
     return l->own->client;
+}
+
+struct hf_client *logins_prober(struct logins *l)
+{
+    if (!client_tls_failed(l->own->client) ||
+        (l->prober == NULL &&
+         (!make_room(l) || add(l, "", l->own, &l->prober, NULL) != HF_OK))) {
+        return logins_own(l);
+    }
+    poller_touch(&l->prober->poller);
+    if (client_waits(l->prober->client) == 0) {
+        client_disconnect(l->prober->client, client_now_ms(), "");
+    }
+    return l->prober->client;
 }
 
 size_t logins_count(const struct logins *l)

@@ -1,7 +1,6 @@
 /* listener.c: see listener.h. */
 #include "broker/gateway/net/listener.h"
 
-#include "broker/base/address.h"
 #include "broker/base/log.h"
 #include "broker/gateway/net/stream.h"
 #include "proto/check.h"
@@ -60,7 +59,9 @@ static void pause_accepting(struct listener *l, const char *why)
              "the %s port is not accepting connections: %s connections=%zu", l->name,
              why, l->connections);
     l->paused = true;
-    CHECK(uv_poll_stop(&l->poll) == 0);
+    for (unsigned i = 0; i < l->sockets.count; i++) {
+        CHECK(uv_poll_stop(&l->polls[i]) == 0);
+    }
 }
 
 /* Packets with a smaller TTL are dropped. */
@@ -72,9 +73,9 @@ static void set_minimum_ttl(int fd, int ttl)
 }
 
 /* False: see errno. */
-static bool accept_one(struct listener *l)
+static bool accept_one(struct listener *l, int listening)
 {
-    int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int fd = accept4(listening, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
     if (fd < 0) {
         return false;
@@ -103,7 +104,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
         return;
     }
     for (int i = 0; i < ACCEPTS_PER_TURN && has_capacity(l); i++) {
-        if (!accept_one(l)) {
+        if (!accept_one(l, l->sockets.fd[poll - l->polls])) {
             if (i == 0 && (errno == EMFILE || errno == ENFILE || errno == ENOBUFS ||
                            errno == ENOMEM)) {
                 pause_accepting(l, strerror(errno));
@@ -113,12 +114,19 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     }
 }
 
+static void start_accepting(struct listener *l)
+{
+    l->paused = false;
+    for (unsigned i = 0; i < l->sockets.count; i++) {
+        CHECK(uv_poll_start(&l->polls[i], UV_READABLE, on_readable) == 0);
+    }
+}
+
 void net_resume(struct net *net)
 {
     for (struct listener *l = net->listeners; l != NULL; l = l->next) {
-        if (l->paused && l->fd >= 0 && has_capacity(l)) {
-            l->paused = false;
-            CHECK(uv_poll_start(&l->poll, UV_READABLE, on_readable) == 0);
+        if (l->paused && has_capacity(l)) {
+            start_accepting(l);
         }
     }
 }
@@ -148,21 +156,24 @@ static void set_socket_options(int fd, int64_t timeout_ms)
 int listener_open(struct listener *l, struct net *net, const char *address, char *why,
                   size_t size)
 {
-    int rc = address_bind(address, &l->fd, why, size);
+    int rc = address_bind(address, &l->sockets, why, size);
 
     if (rc != HF_OK) {
         return rc;
     }
-    set_socket_options(l->fd, net->timeout_ms);
-    rc =
-        listen(l->fd, BACKLOG) == 0 ? uv_poll_init(net->loop, &l->poll, l->fd) : -errno;
-    if (rc != 0) {
-        (void)snprintf(why, size, "%s", strerror(-rc));
-        (void)close(l->fd); /* nothing was written to it */
-        return HF_E_IO;
+    for (unsigned i = 0; i < l->sockets.count; i++) {
+        set_socket_options(l->sockets.fd[i], net->timeout_ms);
+        if (listen(l->sockets.fd[i], BACKLOG) != 0) {
+            (void)snprintf(why, size, "%s", strerror(errno));
+            sockets_close(&l->sockets);
+            return HF_E_IO;
+        }
+    }
+    for (unsigned i = 0; i < l->sockets.count; i++) {
+        CHECK(uv_poll_init(net->loop, &l->polls[i], l->sockets.fd[i]) == 0);
+        l->polls[i].data = l;
     }
     l->net = net;
-    l->poll.data = l;
     LL_PREPEND(net->listeners, l);
     return HF_OK;
 }
@@ -172,17 +183,16 @@ void listener_start(struct listener *l, bool (*accepted)(void *ctx, int fd), voi
     CHECK(l->accepted == NULL);
     l->accepted = accepted;
     l->ctx = ctx;
-    CHECK(uv_poll_start(&l->poll, UV_READABLE, on_readable) == 0);
+    start_accepting(l);
 }
 
 static void close_listeners(struct net *net)
 {
     for (struct listener *l = net->listeners; l != NULL; l = l->next) {
-        if (l->fd >= 0) {
-            uv_close((uv_handle_t *)&l->poll, NULL);
-            (void)close(l->fd); /* nothing was written to it */
-            l->fd = -1;
+        for (unsigned i = 0; i < l->sockets.count; i++) {
+            uv_close((uv_handle_t *)&l->polls[i], NULL);
         }
+        sockets_close(&l->sockets);
     }
 }
 
@@ -217,7 +227,9 @@ void net_hold_off(struct net *net)
 {
     for (struct listener *l = net->listeners; l != NULL; l = l->next) {
         l->held_off = true;
-        set_minimum_ttl(l->fd, UINT8_MAX);
+        for (unsigned i = 0; i < l->sockets.count; i++) {
+            set_minimum_ttl(l->sockets.fd[i], UINT8_MAX);
+        }
     }
 }
 
@@ -225,7 +237,11 @@ void net_stop(struct net *net)
 {
     CHECK(!net->stopping);
     for (struct listener *l = net->listeners; l != NULL; l = l->next) {
-        for (int i = 0; i < BACKLOG && has_capacity(l) && accept_one(l); i++) {
+        for (unsigned k = 0; k < l->sockets.count; k++) {
+            for (int i = 0;
+                 i < BACKLOG && has_capacity(l) && accept_one(l, l->sockets.fd[k]);
+                 i++) {
+            }
         }
     }
     net->draining = true;

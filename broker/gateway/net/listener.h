@@ -7,6 +7,8 @@
 #ifndef HF_BROKER_GATEWAY_NET_LISTENER_H
 #define HF_BROKER_GATEWAY_NET_LISTENER_H
 
+#include "broker/base/address.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -47,8 +49,8 @@ struct listener {
     struct listener *next;
     bool (*accepted)(void *ctx, int fd);
     void *ctx;
-    int fd; /* -1: closed */
-    uv_poll_t poll;
+    struct sockets sockets; /* none: closed */
+    uv_poll_t polls[NAMES_ADDRESSES_MAX];
     bool paused;
     bool held_off;
     bool had_input; /* a request was read; cleared by the gateway's loop */

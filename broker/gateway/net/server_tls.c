@@ -111,6 +111,11 @@ int server_tls_load(const char *cert, const char *key, struct config_error *erro
     return HF_OK;
 }
 
+bool server_tls_changed(void)
+{
+    return certificates_changed(&certificates);
+}
+
 struct tls_context *server_tls_context(void)
 {
     return certificates.client;

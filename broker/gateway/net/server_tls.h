@@ -1,4 +1,4 @@
-/* server_tls.h: the gateway's certificate, loaded at the start and again on SIGHUP.
+/* server_tls.h: the gateway's certificate, loaded at the start and again when it changes.
  *
  * The files are checked like those of holdfastd (broker/base/certificates.h). Streams use
  * them through proto/tls.h. libmicrohttpd can only use GnuTLS, which reads them once more.
@@ -9,6 +9,7 @@
 #include "broker/base/config_error.h"
 
 #include <microhttpd.h>
+#include <stdbool.h>
 
 /* Load or reload the certificate. Open connections keep the one they began with. Without
  * `cert`, create a self-signed one for streams only: RocketMQ clients use TLS by default
@@ -16,6 +17,8 @@
  * HF_E_INVALID_ARGUMENT, HF_E_MEMORY_LOW: `error` says why, and the old one stays in use. */
 int server_tls_load(const char *cert, const char *key, struct config_error *error);
 void server_tls_unload(void);
+/* See certificates_changed. */
+bool server_tls_changed(void);
 
 /* Unix seconds when the loaded certificate file expires; 0: there is none. */
 int64_t server_tls_expires(void);

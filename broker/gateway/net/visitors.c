@@ -3,6 +3,7 @@
 
 #include "proto/clock.h"
 #include "proto/crc32c.h"
+#include "proto/names.h"
 
 #include <linux/tcp.h>
 #include <netdb.h>
@@ -64,11 +65,12 @@ static char *put_text(char *to, const char *text, size_t size)
 static void read_peer(struct visitor_socket *s)
 {
     char port[8] = "0";
-    struct sockaddr_storage at;
+    struct sockaddr_storage at = {0};
     socklen_t len = sizeof at;
 
-    if (getpeername(s->fd, (struct sockaddr *)&at, &len) != 0 ||
-        getnameinfo((struct sockaddr *)&at, len, s->host, VISITOR_HOST, port,
+    (void)getpeername(s->fd, (struct sockaddr *)&at, &len); /* or getnameinfo fails */
+    socket_address_unmap(&at);
+    if (getnameinfo((struct sockaddr *)&at, len, s->host, VISITOR_HOST, port,
                     sizeof port, NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
         put_text(s->host, "?", VISITOR_HOST);
     }

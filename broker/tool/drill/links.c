@@ -216,11 +216,13 @@ struct links *links_start(void)
 bool links_open(struct links *l, unsigned node, const char *address, const char *target)
 {
     char why[128];
+    struct sockets bound;
     int fd;
 
-    if (address_bind(address, &fd, why, sizeof why) != HF_OK) {
+    if (address_bind(address, &bound, why, sizeof why) != HF_OK) {
         return false;
     }
+    fd = bound.fd[0]; /* The address is numeric, so there is one. */
     if (listen(fd, SOMAXCONN) != 0) {
         (void)close(fd);
         return false;

@@ -44,14 +44,18 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     static const char *const hosts[] = {"::1", "127.0.0.1"};
     struct addrinfo *list = NULL;
     char byte;
+    bool numeric = strcmp(host, hosts[1]) == 0;
 
-    (void)hints;
+    (void)port;
+    if (!numeric && (hints->ai_flags & AI_NUMERICHOST) != 0) {
+        return EAI_NONAME;
+    }
     __atomic_add_fetch(&asked, 1, __ATOMIC_SEQ_CST);
     if (strcmp(host, "slow") == 0) {
         (void)!read(answered[0], &byte, 1);
         return EAI_FAIL;
     }
-    for (int i = 1; i >= 0; i--) {
+    for (int i = 1; i >= numeric; i--) {
         struct addrinfo *a = calloc(1, sizeof *a + sizeof(struct sockaddr_in6));
 
         if (a == NULL) {
@@ -62,9 +66,9 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
         a->ai_socktype = SOCK_STREAM;
         a->ai_addrlen = i == 0 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
         if (i == 0) {
-            (void)uv_ip6_addr(hosts[0], atoi(port), (struct sockaddr_in6 *)a->ai_addr);
+            (void)uv_ip6_addr(hosts[0], 0, (struct sockaddr_in6 *)a->ai_addr);
         } else {
-            (void)uv_ip4_addr(hosts[1], atoi(port), (struct sockaddr_in *)a->ai_addr);
+            (void)uv_ip4_addr(hosts[1], 0, (struct sockaddr_in *)a->ai_addr);
         }
         a->ai_next = list;
         list = a;

@@ -336,6 +336,8 @@ int main(int argc, char **argv)
     options.password = getenv("HOLDFAST_PASSWORD");
     options.token = getenv("HOLDFAST_TOKEN");
     options.tls_ca = getenv("HOLDFAST_TLS_CA");
+    options.tls_cert = getenv("HOLDFAST_TLS_CERT");
+    options.tls_key = getenv("HOLDFAST_TLS_KEY");
     options.tls_server_name = getenv("HOLDFAST_TLS_SERVER_NAME");
     CHECK(hf_client_open(getenv("HOLDFAST_CLUSTER"), &options, &client, NULL) == HF_OK);
     hf_client_gather_sends(client, 1);
