@@ -82,6 +82,7 @@ int tool_read_login(struct tool *t)
         return tool_read_secret(t, "token-file", token_file, t->token);
     }
     if (user == NULL && take_environment("HOLDFAST_TOKEN", t->token)) {
+        t->token[strcspn(t->token, "\r\n")] = '\0'; /* as in a file, from which it often comes */
         return TOOL_DONE;
     }
     t->user = user != NULL ? user : getenv("HOLDFAST_USER");
