@@ -325,6 +325,13 @@
     X(ENSURE, 557, "ensure", "bool") \
     X(RETRYING, 558, "retrying", "uint") \
     X(ACCESS, 559, "access", "uint") \
+    X(PARTITION, 560, "partition", "uint") \
+    X(PARTITIONED, 561, "partitioned", "bool") \
+    X(UNORDERED, 562, "unordered", "bool") \
+    X(CHECKER, 563, "checker", "text") \
+    X(UNASSIGNED, 564, "unassigned", "bool") \
+    X(REPLACES, 565, "replaces", "text") \
+    X(COPY_FROM, 566, "copy_from", "text") \
     X(CONDITION, 577, "condition", "uint") \
     X(REQUEST_ID, 600, "request_id", "uint") \
     X(UNREACHABLE, 601, "unreachable", "bool") \

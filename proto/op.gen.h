@@ -577,7 +577,11 @@ struct op_send_entry {
      * stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if
      * `max_message_bytes` is 4 MiB. Ignored for recurring messages; 1..UINT32_MAX */
     uint32_t counted_bytes;
+    /* for gateways: its partition in a receive with `partitioned`; absent = 0.
+     * Ignored for recurring messages, and by topics below cluster level 6; 1..65535 */
+    uint32_t partition;
     struct slice publisher; /* set by the state machine: routing/publisher.h */
+    struct slice checker; /* set by the state machine, from a TOPIC_PREPARE */
     bool park; /* set by the state machine, from `park` of a SEND */
 };
 
@@ -638,6 +642,16 @@ struct op_receive {
     /* take at most this many messages of one group, and only one if the queue has a
      * rate limit or `max_inflight`; absent = no limit; 1..LIMIT_BATCH */
     uint32_t max_run;
+    /* for gateways: the messages leave their groups for good, so that nothing waits
+     * for them */
+    bool unordered;
+    /* for gateways: ready messages without a group join the group `queue-N` of their
+     * `partition` for good, and the receive takes one run. Overrides `unordered` */
+    bool partitioned;
+    /* with `partitioned`: continue the run that ends with this delivery, without
+     * waiting. The response is empty if that is not the last leased message of its
+     * group; 1..LIMIT_RECEIPT bytes */
+    struct slice receipt;
 };
 
 struct op_settle_entry {
@@ -1027,6 +1041,14 @@ struct op_topic_subscribe {
      * subscription of the topic has the same value, or if this one already has a
      * value and would change; 1..LIMIT_QUEUE_NAME bytes */
     struct slice unique_label;
+    /* for gateways: if the subscription is new, unsubscribe this queue in the same
+     * step; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice replaces;
+    /* for gateways: if the subscription is new, send `queue` copies of this queue's
+     * ready messages in the same step, whatever the filters: of the first 16,384,
+     * the newest 16 MiB. Copies that `queue` rejects are left out;
+     * 1..LIMIT_QUEUE_NAME bytes */
+    struct slice copy_from;
 };
 
 struct op_topic_unsubscribe {
@@ -1339,6 +1361,9 @@ struct op_topic_prepare {
     /* with `session`: number of this request, as for SEND; 1..INT64_MAX */
     uint64_t sequence;
     struct slice user; /* only in the log: the publisher; 1..LIMIT_USER bytes */
+    /* for gateways: who is to answer its checks. Ignored below cluster level 6;
+     * 1..LIMIT_TAG bytes */
+    struct slice checker;
 };
 
 struct op_topic_decide {
@@ -1359,6 +1384,10 @@ struct op_topic_check {
     struct slice filter;
     /* only in the log: the caller, unless it manages the topic; 1..LIMIT_USER bytes */
     struct slice user;
+    /* for gateways: take only the messages that were prepared with this `checker`.
+     * Ignored below cluster level 6; 1..LIMIT_TAG bytes */
+    struct slice checker;
+    bool unassigned; /* with `checker`: also take those that have none */
 };
 
 struct op_topic_peek {

@@ -413,6 +413,10 @@ static const struct field op_send_entry_fields[] = {
      .offset = offsetof(struct op_send_entry, counted_bytes), .low = 1,
      .high = UINT32_MAX,
      .meaning = "the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if `max_message_bytes` is 4 MiB. Ignored for recurring messages"},
+    {.number = FIELD_PARTITION, .kind = KIND_U32,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_send_entry, partition), .low = 1, .high = 65535,
+     .meaning = "for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and by topics below cluster level 6"},
 };
 
 static const struct record op_send_entry_record = RECORD(op_send_entry);
@@ -492,6 +496,18 @@ static const struct field op_receive_fields[] = {
     {.number = FIELD_MAX_RUN, .kind = KIND_U32, .flags = FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_receive, max_run), .low = 1, .high = LIMIT_BATCH,
      .meaning = "take at most this many messages of one group, and only one if the queue has a rate limit or `max_inflight`; absent = no limit"},
+    {.number = FIELD_UNORDERED, .kind = KIND_BOOL,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_receive, unordered), .high = 1,
+     .meaning = "for gateways: the messages leave their groups for good, so that nothing waits for them"},
+    {.number = FIELD_PARTITIONED, .kind = KIND_BOOL,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_receive, partitioned), .high = 1,
+     .meaning = "for gateways: ready messages without a group join the group `queue-N` of their `partition` for good, and the receive takes one run. Overrides `unordered`"},
+    {.number = FIELD_RECEIPT, .kind = KIND_BYTES,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_receive, receipt), .low = 1, .high = LIMIT_RECEIPT,
+     .meaning = "with `partitioned`: continue the run that ends with this delivery, without waiting. The response is empty if that is not the last leased message of its group"},
 };
 
 static const struct field op_settle_entry_fields[] = {
@@ -1015,6 +1031,16 @@ static const struct field op_topic_subscribe_fields[] = {
      .offset = offsetof(struct op_topic_subscribe, unique_label), .low = 1,
      .high = LIMIT_QUEUE_NAME,
      .meaning = "the one of `labels` that names the subscription: fail with InUse if another subscription of the topic has the same value, or if this one already has a value and would change"},
+    {.number = FIELD_REPLACES, .kind = KIND_TEXT,
+     .flags = FIELD_QUEUE_NAME | FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_topic_subscribe, replaces), .low = 1,
+     .high = LIMIT_QUEUE_NAME,
+     .meaning = "for gateways: if the subscription is new, unsubscribe this queue in the same step"},
+    {.number = FIELD_COPY_FROM, .kind = KIND_TEXT,
+     .flags = FIELD_QUEUE_NAME | FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_topic_subscribe, copy_from), .low = 1,
+     .high = LIMIT_QUEUE_NAME,
+     .meaning = "for gateways: if the subscription is new, send `queue` copies of this queue's ready messages in the same step, whatever the filters: of the first 16,384, the newest 16 MiB. Copies that `queue` rejects are left out"},
 };
 
 static const struct field op_topic_unsubscribe_fields[] = {
@@ -1506,6 +1532,10 @@ static const struct field op_topic_prepare_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_topic_prepare, user), .low = 1, .high = LIMIT_USER,
      .meaning = "only in the log: the publisher"},
+    {.number = FIELD_CHECKER, .kind = KIND_TEXT,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_topic_prepare, checker), .low = 1, .high = LIMIT_TAG,
+     .meaning = "for gateways: who is to answer its checks. Ignored below cluster level 6"},
 };
 
 static const struct field op_topic_decide_fields[] = {
@@ -1545,6 +1575,14 @@ static const struct field op_topic_check_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_topic_check, user), .low = 1, .high = LIMIT_USER,
      .meaning = "only in the log: the caller, unless it manages the topic"},
+    {.number = FIELD_CHECKER, .kind = KIND_TEXT,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_topic_check, checker), .low = 1, .high = LIMIT_TAG,
+     .meaning = "for gateways: take only the messages that were prepared with this `checker`. Ignored below cluster level 6"},
+    {.number = FIELD_UNASSIGNED, .kind = KIND_BOOL,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
+     .offset = offsetof(struct op_topic_check, unassigned), .high = 1,
+     .meaning = "with `checker`: also take those that have none"},
 };
 
 static const struct field op_topic_peek_fields[] = {

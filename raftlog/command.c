@@ -52,6 +52,11 @@ static bool tx_sends(const struct op_tx *op)
     return false;
 }
 
+static bool copies_messages(const struct op_topic_subscribe *op)
+{
+    return op->copy_from.data != NULL;
+}
+
 static bool may_create(const struct op_queue_create *op)
 {
     return !op->existed;

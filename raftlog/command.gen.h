@@ -24,7 +24,7 @@
     X(NOOP, noop, 1, true) \
     X(TOPIC_CREATE, topic_create, 1, true) \
     X(TOPIC_DELETE, topic_delete, 1, false) \
-    X(TOPIC_SUBSCRIBE, topic_subscribe, 1, false) \
+    X(TOPIC_SUBSCRIBE, topic_subscribe, 1, copies_messages(&request->topic_subscribe)) \
     X(TOPIC_UNSUBSCRIBE, topic_unsubscribe, 1, false) \
     X(REDRIVE_START, redrive_start, 1, true) \
     X(REDRIVE_CONTROL, redrive_control, 1, false) \

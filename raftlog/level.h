@@ -72,6 +72,8 @@
  *   6  release 0.5.0:
  *      the command RECOVER, and the progress of undos (recovery.h)
  *      a cancel with `attempt` is remembered with its result (cancel_attempt.h)
+ *      partitions (lease/partition.h): a receive with `partitioned`, `receipt` or `unordered`
+ *      the `checker` of a prepared message; a TOPIC_SUBSCRIBE with `replaces` or `copy_from`
  *      a FIRE can leave out what takes space (FIRE_SAVES_SPACE in command.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H

@@ -226,6 +226,9 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     }
     v->published_ready +=
         state == MESSAGE_READY && seen->has_publisher && (q->flags & QUEUE_PREPARED) != 0;
+    if (v->m->level >= 6) { /* I14 */
+        seen->grouped = (slot.flags & SLOT_GROUPED) != 0;
+    }
     v->tagged_first += state == MESSAGE_READY && seen->tagged && !seen->grouped;
     if (((slot.flags & SLOT_GROUPED) != 0) != seen->grouped) {
         return wrong(v, "slot and record of message %llu differ in SLOT_GROUPED",

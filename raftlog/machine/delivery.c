@@ -3,6 +3,7 @@
 
 #include "proto/error_text.h"
 #include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/routing/notice.h"
 
 /* Of the errors of a message's earlier moves: a full batch must fit into a frame. */
@@ -86,6 +87,11 @@ int delivery_describe(struct machine *m, const struct queue *q, uint64_t id,
     out->tag = message.field[FIELD_TAG];
     out->keys = message.field[FIELD_KEYS];
     out->group = message.field[FIELD_GROUP];
+    if (out->group.data == NULL && (slot->flags & SLOT_GROUPED) != 0) {
+        uint8_t name[LIMIT_GROUP];
+
+        out->group = copy_bytes(arena, name, partition_name(message.partition, name).len, &rc);
+    }
     out->priority = rank_priority(slot->priority);
     out->has_rank = out->priority != slot->priority;
     out->rank = out->has_rank ? slot->priority : 0;

@@ -145,8 +145,7 @@ static uint64_t first_of_group(struct explaining *x, enum message_state state,
             continue;
         }
         read++;
-        if (message_field(x->m->store, s.id, FIELD_GROUP, copy, sizeof copy, &name) ==
-                HF_OK &&
+        if (group_name_of(x->m, s.id, copy, &name) &&
             slice_equal(name, x->out->group)) {
             return s.id;
         }
@@ -269,9 +268,11 @@ static void explain_ready(struct explaining *x, uint64_t id, const struct slot *
 {
     struct group g = {.known = false};
     uint64_t head = id;
+    uint8_t copy[LIMIT_GROUP];
+    struct slice name;
 
-    if ((slot->flags & SLOT_GROUPED) != 0) {
-        x->out->group = field_of(x, id, FIELD_GROUP);
+    if ((slot->flags & SLOT_GROUPED) != 0 && group_name_of(x->m, id, copy, &name)) {
+        x->out->group = keep(x, name.data, name.len);
     }
     if (x->out->group.len > 0) {
         group_load(x->m, x->q, x->out->group, &g);

@@ -141,8 +141,8 @@ bool machine_find_checks(struct machine *m, struct slice topic, struct machine_q
 /* Whether the topic has `access = publisher`. In the next two, `user` is then the caller whose
  * messages count, or absent for all: see routing/publisher.h. */
 bool machine_topic_is_restricted(struct machine *m, struct slice topic);
-/* False if none of the due checks in this queue is for the user. */
-bool machine_may_check(struct machine *m, uint32_t queue, struct slice user, struct slice filter);
+/* False if none of the due checks in this queue is for this request. */
+bool machine_may_check(struct machine *m, uint32_t queue, const struct op_topic_check *check);
 /* Does the topic hold a timer with this key? */
 bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key, struct slice user);
 /* Timers and committed messages that matched no queue since the last call. */
@@ -158,6 +158,8 @@ uint32_t machine_topic_subscriptions(struct machine *m, struct slice name);
 bool machine_knows_attempt(struct machine *m, const struct op_receive *op);
 /* Which consumer this receive is of; 0: none but itself. */
 uint64_t machine_receiver(const struct op_receive *op);
+/* False: a receive with `partitioned` and `receipt` would get nothing. */
+bool machine_may_continue(struct machine *m, const struct op_receive *op);
 /* Does anything that is ready pass the filter (checked before)? `whole`: as in op_receive. */
 bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter,
                          bool whole);

@@ -173,6 +173,7 @@ static void entry_fields(const struct op_send_entry *e, uint8_t ttl[8],
     out[FIELD_DEDUP_ID] = e->dedup_id;
     out[FIELD_RETRY] = e->retry;
     out[FIELD_PUBLISHER] = e->publisher;
+    out[FIELD_CHECKER] = e->checker;
     out[FIELD_TTL] = (struct slice){NULL, 0};
     if (e->ttl.set) {
         bytes_put_i64(ttl, e->ttl.value);
@@ -311,6 +312,7 @@ static bool put_record(struct store *s, uint64_t id, enum put how, uint32_t queu
     header[8] = 1;
     header[9] = (uint8_t)((cut ? MESSAGE_CUT : 0) | (queue == 0 ? MESSAGE_ORIGINAL : 0) |
                           flags_of(how, e));
+    bytes_put_u16(header + 10, (uint16_t)e->partition);
     bytes_put_u32(header + 12, queue);
     bytes_put_i64(header + 16, sent_ms);
     bytes_put_i64(header + 24, position_ms);
@@ -403,6 +405,7 @@ void message_put_copy(struct store *s, uint64_t id, uint32_t queue, int64_t sent
     bytes_put_u32(at + 4, 1);
     at[8] = notice.len > 0 ? 2 : 1;
     at[9] = MESSAGE_COPY | (e->group.data != NULL ? MESSAGE_GROUPED : 0);
+    bytes_put_u16(at + 10, (uint16_t)e->partition);
     bytes_put_u32(at + 12, queue);
     bytes_put_i64(at + 16, sent_ms);
     bytes_put_i64(at + 24, position_ms);
@@ -430,6 +433,7 @@ static bool header_decode(struct slice value, struct message *m)
     m->unranked = (at[9] & MESSAGE_UNRANKED) != 0;
     m->is_original = (at[9] & MESSAGE_ORIGINAL) != 0;
     m->original = 0;
+    m->partition = bytes_get_u16(at + 10);
     m->queue = bytes_get_u32(at + 12);
     m->sent_ms = bytes_get_i64(at + 16);
     m->position_ms = bytes_get_i64(at + 24);

@@ -12,7 +12,7 @@
  *        group. From level 4 on, version = 2: a copy whose notice (routing/notice.h)
  *        follows that id. Flag 16, from level 4 on: a topic holds it and its sender gave no priority.
  *        A held message never has flag 8
- *    10  u16 reserved (0)
+ *    10  u16 from level 6 on, its partition (lease/partition.h); else 0
  *    12  u32 queue it was sent to
  *    16  i64 sent: the stamp of the send    24  i64 position: max(sent, deliver_at)
  *    32  u32 priority    36  u32 bytes of the body    40  u32 bytes of the fields
@@ -58,7 +58,8 @@ enum message_field {
     FIELD_RETRY = 6,
     FIELD_TTL = 7, /* i64 */
     FIELD_PUBLISHER = 8, /* from level 5 on: routing/publisher.h */
-    FIELDS = 9
+    FIELD_CHECKER = 9,   /* from level 6 on: the same */
+    FIELDS = 10
 };
 
 #define SLOT_CUT   1u /* the payload is in parts */
@@ -136,6 +137,7 @@ struct message {
     uint32_t priority;
     uint32_t body_bytes;
     uint32_t fields_bytes;
+    uint16_t partition;
     bool cut;
     uint64_t original; /* of a copy; else 0 */
     uint32_t since_publish; /* its id less that of the publish that made it alone; else 0 */

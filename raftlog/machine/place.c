@@ -360,22 +360,31 @@ static bool read_moved(struct machine *m, uint64_t id, struct moved *moved)
     return true;
 }
 
-/* In a place that has a key of its own, at this position. */
+static bool find_ready(struct machine *m, const struct queue *q, uint64_t id, bool grouped,
+                       uint32_t priority, int64_t position_ms, struct slot *slot)
+{
+    uint8_t key[GROUPED_KEY_BYTES];
+
+    if (grouped) {
+        return q->groups > 0 && group_find_ready(m, q, id, position_ms, key) &&
+               find_key(m, TREE_READY, slice_of(key, GROUPED_KEY_BYTES), slot);
+    }
+    return find_key(m, TREE_READY, ready_key(key, q->number, priority, position_ms, id), slot);
+}
+
+/* In a place that has a key of its own, at this position. `grouped` is from the message's record;
+ * from level 6 on, it may have joined or left a group since (lease/partition.h). */
 static bool find_placed(struct machine *m, const struct queue *q, uint64_t id,
                         bool grouped, enum message_state state, uint32_t priority,
                         int64_t position_ms, struct slot *slot)
 {
-    uint8_t key[GROUPED_KEY_BYTES];
+    uint8_t key[PARKED_KEY_BYTES];
 
-    if (state == MESSAGE_READY && grouped) {
-        return group_find_ready(m, q, id, position_ms, key) &&
-               find_key(m, TREE_READY, slice_of(key, GROUPED_KEY_BYTES), slot);
+    if (state != MESSAGE_READY) {
+        return find_key(m, TREE_PARKED, parked_key(key, q->number, position_ms, id), slot);
     }
-    return state == MESSAGE_READY
-               ? find_key(m, TREE_READY,
-                          ready_key(key, q->number, priority, position_ms, id), slot)
-               : find_key(m, TREE_PARKED, parked_key(key, q->number, position_ms, id),
-                          slot);
+    return find_ready(m, q, id, grouped, priority, position_ms, slot) ||
+           (m->level >= 6 && find_ready(m, q, id, !grouped, priority, position_ms, slot));
 }
 
 static bool find_moved(struct machine *m, const struct queue *q, uint64_t id,

@@ -10,6 +10,7 @@
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/line.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/push/breaker.h"
@@ -78,7 +79,8 @@ struct taking {
     uint32_t count;
     uint64_t bytes;   /* of bodies and attributes */
     uint32_t removed; /* expired and purged ones met on the way */
-    bool full;        /* the bytes of one answer are reached */
+    bool full;        /* the bytes of one answer, or `assigned`, are reached */
+    struct group_room assigned; /* with `partitioned`: from partition_assign */
 };
 
 static bool may_go_on(const struct taking *t)
@@ -130,7 +132,9 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
     if (!passes(t, claim)) {
         return false;
     }
-    if (t->count > 0 && t->bytes + claim->slot.bytes > LIMIT_BATCH_BYTES) {
+    if ((t->count > 0 && t->bytes + claim->slot.bytes > LIMIT_BATCH_BYTES) ||
+        (op->partitioned && ((claim->slot.flags & SLOT_GROUPED) == 0 ||
+                             !group_room_covers(&t->assigned, key)))) {
         t->full = true;
         return false;
     }
@@ -140,6 +144,9 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
         group_plain_turn(q);
     }
     claim->slot.flags &= (uint16_t)~SLOT_INDEPENDENT;
+    if (op->unordered && !op->partitioned && q->config.value[QUEUE_group_rate] == 0) {
+        claim->slot.flags &= (uint16_t)~SLOT_GROUPED;
+    }
     if (op->independent && (claim->slot.flags & SLOT_GROUPED) != 0) {
         claim->slot.flags |= SLOT_INDEPENDENT;
     }
@@ -198,31 +205,19 @@ static uint64_t longest_run(const struct op_receive *op, const struct queue *q)
                : op->max_run;
 }
 
-/* A run of one group: from its head on, as long as what follows passes the filter. */
-static void take_run(struct taking *t, struct queue *q, struct line *line,
-                     const struct spot *head, uint64_t limit)
+/* A run of one group: from its first ready message on, as long as what follows passes the filter. */
+static void take_of_group(struct taking *t, struct queue *q, const struct group *group,
+                          struct group_room room, uint64_t limit)
 {
-    uint32_t begin = t->count;
-    uint32_t before = t->removed;
+    const struct slice name = slice_of(group->key + 4, group->key_len - 4);
+    const uint64_t longest = longest_run(&t->a->request->receive, q);
+    const uint32_t begin = t->count;
     uint8_t from[GROUPED_KEY_BYTES];
-    uint8_t copy[LIMIT_GROUP];
-    struct slice name;
     struct slice key;
     struct slice value;
-    struct group g = {.known = false};
-    struct group_room room;
-    const uint64_t longest = longest_run(&t->a->request->receive, q);
+    struct group g = *group;
     uint64_t rate;
 
-    if (line_group(t->m, q, head, copy, &name)) {
-        group_load(t->m, q, name, &g);
-    }
-    if (!g.known || !g.open || g.head_id != head->id) {
-        line_drop(line, head);
-        t->removed++;
-        return;
-    }
-    room = group_room(t->m, q, &g, t->a->request->receive.independent);
     limit = room.count < limit ? room.count : limit;
     limit = longest < limit ? longest : limit;
     rate = group_rate_room(t->m, q, name);
@@ -247,7 +242,29 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     }
     if (t->count != begin) {
         group_served(t->m, q, name);
-    } else if (t->removed == before && !t->full) {
+    }
+}
+
+static void take_run(struct taking *t, struct queue *q, struct line *line,
+                     const struct spot *head, uint64_t limit)
+{
+    uint32_t begin = t->count;
+    uint32_t before = t->removed;
+    uint8_t copy[LIMIT_GROUP];
+    struct slice name;
+    struct group g = {.known = false};
+
+    if (line_group(t->m, q, head, copy, &name)) {
+        group_load(t->m, q, name, &g);
+    }
+    if (!g.known || !g.open || g.head_id != head->id) {
+        line_drop(line, head);
+        t->removed++;
+        return;
+    }
+    take_of_group(t, q, &g, group_room(t->m, q, &g, t->a->request->receive.independent), limit);
+    t->full = t->full || (t->a->request->receive.partitioned && t->count > 0);
+    if (t->count == begin && t->removed == before && !t->full) {
         store_fail(t->m->store, HF_E_CORRUPT); /* its head does not lead to it */
     }
     line_moved(line, name);
@@ -317,8 +334,24 @@ static void take_ordered(struct taking *t, struct queue *q, uint64_t limit)
     }
 }
 
+static void take_partition(struct taking *t, struct queue *q, uint64_t limit)
+{
+    const struct slice receipt = t->a->request->receive.receipt;
+    struct group g;
+
+    t->assigned = partition_assign(t->m, q);
+    if (receipt.data == NULL) {
+        take_ordered(t, q, limit);
+    } else if (partition_find_run(t->m, q, receipt, &g)) {
+        take_of_group(t, q, &g, (struct group_room){LIMIT_BATCH, INT64_MAX, 0}, limit);
+        t->full = t->full || t->count > 0;
+    }
+}
+
 static void take(struct taking *t, struct queue *q)
 {
+    const struct op_receive *op = &t->a->request->receive;
+    const bool continues = op->partitioned && op->receipt.data != NULL;
     uint64_t limit = free_leases(q);
     uint64_t rate = rate_room(t->m, q);
     bool probes = false;
@@ -329,10 +362,12 @@ static void take(struct taking *t, struct queue *q)
 
         limit = room < limit ? room : limit;
     }
-    if (pause_holds(t->m, q, PAUSE_RECEIVE) || !active_admits(q, t->consumer)) {
+    if (pause_holds(t->m, q, PAUSE_RECEIVE) || (!continues && !active_admits(q, t->consumer))) {
         limit = 0;
     }
-    if (probes && limit > 0) {
+    if (op->partitioned && limit > 0) {
+        take_partition(t, q, limit);
+    } else if (probes && limit > 0) {
         take_probe(t, q);
     } else if (q->groups == 0 && q->config.value[QUEUE_priority_aging] == 0 &&
         filter_is_open(t->a->request->receive.filter)) {
@@ -353,7 +388,7 @@ static bool follows(const struct claim *claims, const struct op_message *message
 {
     const struct queue *q = claims[i].queue;
 
-    return i > 0 && messages[i].group.len > 0 && claims[i - 1].queue == q &&
+    return i > 0 && (claims[i].slot.flags & SLOT_GROUPED) != 0 && claims[i - 1].queue == q &&
            q->config.value[QUEUE_max_inflight_per_group] == 1 &&
            slice_equal(messages[i - 1].group, messages[i].group);
 }
@@ -455,7 +490,8 @@ void receive_checks(struct machine *m, const struct apply *a, struct queue *q, s
     const struct slice filter = a->request->topic_check.filter;
     const uint32_t max = a->request->topic_check.max;
     const struct op_request plain = {.op = OP_RECEIVE, .receive.filter = filter};
-    struct publisher_search search = {0};
+    struct publisher_search search = {.user = publisher, .check = &a->request->topic_check};
+    const bool searches = publisher.data != NULL || search.check->checker.data != NULL;
     const struct apply receive = {.command = a->command, .request = &plain};
     struct taking t = {.m = m, .a = &receive, .capacity = max};
 
@@ -463,11 +499,10 @@ void receive_checks(struct machine *m, const struct apply *a, struct queue *q, s
     if (t.claims == NULL) {
         return;
     }
-    if (publisher.data == NULL) {
+    if (!searches) {
         take(&t, q);
     }
-    while (publisher.data != NULL && may_go_on(&t) &&
-           publisher_find_check(m, q, publisher, filter, &search) &&
+    while (searches && may_go_on(&t) && publisher_find_check(m, q, &search) &&
            take_spot(&t, q, NULL, &search.spot, 1)) {
     }
     for (uint32_t i = 0; i < t.count; i++) {
@@ -495,6 +530,20 @@ uint64_t machine_receiver(const struct op_receive *op)
         number = machine_mix(2, bytes_get_u64(op->attempt.data));
     }
     return number;
+}
+
+bool machine_may_continue(struct machine *m, const struct op_receive *op)
+{
+    for (uint32_t i = 0; i < op->queue_count; i++) {
+        struct queue *q = queue_find(&m->queues, op->queues[i]);
+        struct group g;
+
+        if (q != NULL && q->ready > 0 && free_leases(q) > 0 && !pause_holds(m, q, PAUSE_RECEIVE) &&
+            partition_find_run(m, q, op->receipt, &g) && (g.ready > 0 || q->ready > q->grouped)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter,

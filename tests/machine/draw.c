@@ -96,6 +96,7 @@ static void draw_entry(struct episode *e, struct op_send_entry *entry)
     if (one_in(e, 3)) {
         entry->group = slice_text(model_groups[1 + below(e, MODEL_GROUPS - 1)]);
     }
+    entry->partition = e->model.level >= 6 ? entry->body.len % 2 : 0;
     if (one_in(e, 3)) {
         entry->tag = slice_text(model_tags[1 + below(e, MODEL_TAGS - 1)]);
     }
@@ -253,6 +254,23 @@ static const struct receipt_seen *draw_receipt(struct episode *e, uint64_t windo
     } while ((msg == NULL || msg->state != MESSAGE_LEASED) && ++tries < 20 &&
              !one_in(e, 20));
     return r;
+}
+
+/* The model moves all messages of a queue into their partitions at once.
+ * test_partition has longer backlogs. */
+static void draw_order(struct episode *e, struct op_receive *op)
+{
+    if (e->model.level < 6 || e->model.count > 200 || !one_in(e, 4)) {
+        return;
+    }
+    op->unordered = one_in(e, 2);
+    op->partitioned = one_in(e, 2);
+    if (op->partitioned && e->receipt_count > 0 && one_in(e, 2)) {
+        const struct receipt_seen *r = draw_receipt(e, e->receipt_count < 8 ? e->receipt_count : 8);
+
+        op->receipt = slice_of(arena_copy(&e->rig.arena, r->bytes, RECEIPT_BYTES), RECEIPT_BYTES);
+        op->max_run = 0;
+    }
 }
 
 static void draw_settle(struct episode *e, struct op_request *q)
@@ -558,6 +576,7 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
         draw_send(e, q);
     } else if (dice < 600) {
         draw_receive(e, q);
+        draw_order(e, &q->receive);
     } else if (dice < 880 && e->receipt_count > 0) {
         draw_settle(e, q);
     } else if (dice < 893) {

@@ -53,6 +53,7 @@ static void draw_prepare(struct episode *e, struct slice topic, struct op_reques
         .session = send.send.session,
         .epoch = send.send.epoch,
         .sequence = send.send.sequence};
+    q->topic_prepare.checker = e->model.level >= 6 ? draw_caller(e) : (struct slice){0};
 }
 
 static void draw_modify(struct episode *e, int topic, struct op_request *q)
@@ -135,6 +136,10 @@ void draw_held(struct episode *e, struct op_request *q)
         q->topic_check.user = draw_caller(e);
         if (e->model.level >= 5 && one_in(e, 3)) {
             q->topic_check.filter = draw_filter(e);
+        }
+        if (e->model.level >= 6 && one_in(e, 2)) {
+            q->topic_check.checker = draw_caller(e);
+            q->topic_check.unassigned = one_in(e, 2);
         }
     } else {
         draw_set(e, name, q);

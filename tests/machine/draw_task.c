@@ -117,6 +117,12 @@ void draw_topic(struct episode *e, struct op_request *q)
             q->topic_subscribe.where =
                 slice_text(model_wheres[1 + below(e, MODEL_WHERES - 1)]);
         }
+        if (e->model.level >= 6 && one_in(e, 4)) {
+            q->topic_subscribe.replaces = draw_queue_name(e);
+        }
+        if (e->model.level >= 6 && e->model.count < 200 && one_in(e, 3)) {
+            q->topic_subscribe.copy_from = draw_queue_name(e);
+        }
     } else if (dice >= 20) {
         q->op = OP_TOPIC_LABEL;
         q->topic_label.topic = topic_name(e);

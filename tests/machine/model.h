@@ -103,6 +103,8 @@ struct model_message {
     int64_t first_due_ms;
     int queue;
     int group; /* in model_groups */
+    int own_group; /* as it was sent */
+    uint32_t partition;
     enum message_state state;
     int64_t due_ms; /* deadline or due time */
     int64_t first_deadline_ms;

@@ -4,7 +4,7 @@
  * number, and takes its turn like the others where groups take turns. */
 #include "tests/machine/model_inside.h"
 
-const char *const model_groups[MODEL_GROUPS] = {"", "a", "ab", "b", "z"};
+const char *const model_groups[MODEL_GROUPS] = {"", "a", "ab", "queue-0", "queue-1"};
 
 int model_group_of(struct slice name)
 {
@@ -274,8 +274,8 @@ void model_served(struct model *m, const struct model_message *msg,
                   struct model_run *run)
 {
     run->left--;
-    end_of_line(m, msg->queue, msg->group);
-    stand(m, msg->queue, msg->group, m->now_ms + 1);
+    end_of_line(m, msg->queue, run->group);
+    stand(m, msg->queue, run->group, m->now_ms + 1);
 }
 
 struct model_message *model_run_first(struct model *m, struct model_message *lapsed)
@@ -356,6 +356,44 @@ bool model_group_admits(struct model *m, const struct model_message *msg)
     admits = should_open(m, was.queue, was.group) && head_of(m, was.queue, was.group) == tried;
     *tried = was;
     return admits;
+}
+
+/* ---- partitions ---- */
+
+static struct model_message *first_without_group(struct model *m, int queue)
+{
+    struct model_message *first = NULL;
+
+    for (struct model_message *msg = m->messages; msg < m->messages + m->count; msg++) {
+        if (msg->queue == queue && msg->state == MESSAGE_READY && msg->group == 0 &&
+            (first == NULL || model_comes_before(msg, first))) {
+            first = msg;
+        }
+    }
+    return first;
+}
+
+void model_assign_partitions(struct model *m, int queue)
+{
+    struct model_message *msg;
+
+    while (m->count > 0 && (msg = first_without_group(m, queue)) != NULL) {
+        model_leave(m, msg);
+        msg->group = msg->own_group != 0 ? msg->own_group : MODEL_GROUPS - 2 + (int)msg->partition;
+        model_enter(m, msg, MESSAGE_READY);
+    }
+}
+
+bool model_ends_run(struct model *m, const struct model_message *last)
+{
+    for (const struct model_message *msg = m->messages; msg < m->messages + m->count; msg++) {
+        if (msg->queue == last->queue && msg->group == last->group &&
+            (msg->state == MESSAGE_LEASED ? is_before(last, msg)
+                                          : msg->state == MESSAGE_SCHEDULED && msg->retry)) {
+            return false;
+        }
+    }
+    return last->group != 0 && m->queues[last->queue].config.per_group == 1;
 }
 
 /* ---- a shortened delay ---- */

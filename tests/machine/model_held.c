@@ -54,8 +54,9 @@ static struct model_held *add(struct model *m, const struct op_send_entry *e)
     *h = (struct model_held){.id = m->next_id++, .sent_ms = m->now_ms, .entry = *e};
 
     struct slice *const parts[] = {
-        &h->entry.body,  &h->entry.attributes, &h->entry.tag,      &h->entry.keys,
-        &h->entry.group, &h->entry.retry,      &h->entry.dedup_id, &h->entry.publisher};
+        &h->entry.body,     &h->entry.attributes, &h->entry.tag,
+        &h->entry.keys,     &h->entry.group,      &h->entry.retry,
+        &h->entry.dedup_id, &h->entry.publisher,  &h->entry.checker};
 
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
         size += parts[i]->len;
@@ -212,6 +213,8 @@ static bool is_offered(const struct model_topic *t, const struct model_held *h,
         tag--;
     }
     return may_act(t, h, op->user) &&
+           (op->checker.data == NULL || slice_equal(op->checker, h->entry.checker) ||
+            (op->unassigned && h->entry.checker.data == NULL)) &&
            (model_filter_of(op->filter)->tags & 1u << tag) != 0;
 }
 
@@ -297,6 +300,7 @@ static bool prepare(struct model *m, struct model_topic *t,
         struct op_send_entry entry = *op->send;
 
         entry.publisher = op->user;
+        entry.checker = op->checker;
         status = hold(m, t, true, &entry, m->now_ms + after_ms, &wanted);
         if (s != NULL) {
             s->used_ms = m->now_ms;

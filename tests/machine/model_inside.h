@@ -119,6 +119,8 @@ void model_return_run(struct model *m, const struct model_message *ended,
                       bool undelivered);
 /* May a message that is READY again be leased again by who held it? */
 void model_group_review(struct model *m, int queue, int group);
+void model_assign_partitions(struct model *m, int queue);
+bool model_ends_run(struct model *m, const struct model_message *last);
 bool model_group_allows(struct model *m, const struct model_message *msg);
 /* Is it the next of its group, in whichever state it waits? */
 bool model_group_admits(struct model *m, const struct model_message *msg);

@@ -129,7 +129,8 @@ static void replace(struct model *m, const struct op_send_entry *e, int64_t due_
     msg->fill = e->body.len != 0 ? e->body.data[0] : 0;
     msg->expires_ms = e->ttl.set ? due_ms + e->ttl.value : 0;
     msg->due_ms = due_ms > m->now_ms ? due_ms : 0;
-    msg->group = model_group_of(e->group);
+    msg->group = msg->own_group = model_group_of(e->group);
+    msg->partition = e->partition;
     msg->keys = model_keys(e->keys);
     msg->tag = model_tag_of(e->tag);
     msg->retry_policy = model_retry_of(e->retry);

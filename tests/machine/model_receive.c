@@ -1,4 +1,5 @@
 /* model_receive.c: the order of the line, receives, and receives that are repeated. */
+#include "proto/bytes.h"
 #include "tests/machine/model_inside.h"
 
 uint32_t model_priority(const struct model_message *msg)
@@ -173,8 +174,13 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
     int consumer = consumer_of(op);
     const bool probes = op->push_version != 0 && model_push_probes(m, queue);
     struct model_spot spot = {0};
+    const bool continues = op->partitioned && op->receipt.data != NULL;
+    bool assigned = false;
 
-    if (q->config.single && model_count_state(m, queue, MESSAGE_LEASED) > 0 &&
+    if (op->partitioned && *n > 0) {
+        return true;
+    }
+    if (!continues && q->config.single && model_count_state(m, queue, MESSAGE_LEASED) > 0 &&
         (consumer == 0 || consumer != q->active)) {
         return true;
     }
@@ -188,11 +194,23 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
         if (op->push_version != 0 && !model_push_admits(m, queue)) {
             break;
         }
+        if (op->partitioned && !assigned) {
+            assigned = true;
+            model_assign_partitions(m, queue);
+            msg = continues ? model_find_receipt(m, op->receipt.data) : NULL;
+            if (msg != NULL && msg->queue == queue && msg->state == MESSAGE_LEASED &&
+                msg->epoch == bytes_get_u32(op->receipt.data + 15) && model_ends_run(m, msg)) {
+                run = (struct model_run){.group = msg->group, .left = LIMIT_BATCH};
+            }
+        }
         msg = model_run_next(m, queue, &run);
         if (msg != NULL && !model_is_expired(m, msg) &&
             (group_tags & 1u << msg->tag) == 0) {
             run.left = 0; /* what does not pass holds those behind it */
             msg = NULL;
+        }
+        if (msg == NULL && (continues || (op->partitioned && *n > 0))) {
+            break;
         }
         if (msg == NULL) {
             msg = probes ? model_push_next_probe(m, queue, &spot)
@@ -225,6 +243,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             q->active_since_ms = m->now_ms;
         }
         model_leave(m, msg);
+        msg->group = op->unordered && !op->partitioned && !q->config.group_rate ? 0 : msg->group;
         msg->independent = op->independent && msg->group != 0;
         model_lease(m, msg, lease);
         msg->excused = op->isolate && msg->expiries > 0;

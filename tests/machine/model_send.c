@@ -109,7 +109,8 @@ void model_add_message(struct model *m, int queue, const struct op_send_entry *e
     msg->expires_ms = e->ttl.set ? due_ms + e->ttl.value : 0;
     msg->due_ms = due_ms > m->now_ms ? due_ms : 0;
     msg->keys = model_keys(e->keys);
-    msg->group = model_group_of(e->group);
+    msg->group = msg->own_group = model_group_of(e->group);
+    msg->partition = e->partition;
     msg->tag = model_tag_of(e->tag);
     msg->retry_policy = model_retry_of(e->retry);
     model_enter(m, msg, due_ms > m->now_ms ? MESSAGE_SCHEDULED

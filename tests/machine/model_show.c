@@ -30,7 +30,7 @@ bool model_check_delivery(struct model *m, const struct model_message *msg,
             (int)got->state, (long long)got->first_received_at, msg->deliveries,
             msg->failures, (int)msg->state, (long long)msg->first_received_ms);
     }
-    if (!slice_equal(got->group, slice_text(model_groups[msg->group]))) {
+    if (!slice_equal(got->group, slice_text(model_groups[msg->group != 0 ? msg->group : msg->own_group]))) {
         return model_differ(m, "message %llu shows group %.*s, should be %s",
                             (unsigned long long)msg->id, (int)got->group.len,
                             (const char *)got->group.data, model_groups[msg->group]);
@@ -148,7 +148,8 @@ bool model_check_peek(struct model *m, int queue, enum message_state state,
     int group = 0;
 
     for (uint32_t n = 0; n < page->count; n++) {
-        int shown = state == MESSAGE_READY ? model_group_of(page->messages[n].group) : 0;
+        const struct model_message *msg = model_find(m, page->messages[n].id.low);
+        int shown = state == MESSAGE_READY && msg != NULL ? msg->group : 0;
 
         if (shown != group) {
             next = next_listed(m, queue, state, group, last);

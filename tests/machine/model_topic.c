@@ -94,6 +94,44 @@ static bool is_name_taken(const struct model_topic *t, int queue, uint8_t name,
             (filter != t->filter[queue] && (filter > 2 || t->filter[queue] > 2)));
 }
 
+/* The oldest ready message with an id above `after` and below `end`, or NULL. */
+static const struct model_message *next_ready(const struct model *m, int queue, uint64_t after,
+                                              uint64_t end)
+{
+    const struct model_message *next = NULL;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct model_message *msg = &m->messages[i];
+
+        if (msg->queue == queue && msg->state == MESSAGE_READY && msg->id > after &&
+            msg->id < end && msg->arrival < end && (next == NULL || msg->id < next->id)) {
+            next = msg;
+        }
+    }
+    return next;
+}
+
+static void copy_ready(struct model *m, int from, int to)
+{
+    const uint64_t end = m->next_id;
+    const struct model_message *next;
+
+    for (struct model_message msg = {0}; (next = next_ready(m, from, msg.id, end)) != NULL;) {
+        struct op_send_entry e = {.body = slice_of(&msg.fill, next->body_bytes),
+                                  .attributes = {NULL, next->bytes - next->body_bytes},
+                                  .partition = next->partition};
+        int64_t due_ms;
+
+        msg = *next;
+        e.group = msg.own_group != 0 ? slice_text(model_groups[msg.own_group]) : e.group;
+        if (model_send_verdict(m, to, &e, &due_ms) == HF_OK) {
+            model_add_message(m, to, &e, due_ms);
+            m->messages[m->count - 1].keys = msg.keys;
+            m->messages[m->count - 1].tag = msg.tag;
+        }
+    }
+}
+
 bool model_topic(struct model *m, const struct op_request *q,
                  const struct op_reply *reply)
 {
@@ -159,6 +197,12 @@ bool model_topic(struct model *m, const struct op_request *q,
         t->name[queue] = name;
     } else if (!existed) {
         t->name[queue] = 0;
+    }
+    if (!existed && sub->replaces.data != NULL && model_queue_of(m, sub->replaces) >= 0) {
+        t->filter[model_queue_of(m, sub->replaces)] = 0;
+    }
+    if (!existed && sub->copy_from.data != NULL && model_queue_of(m, sub->copy_from) != queue) {
+        copy_ready(m, model_queue_of(m, sub->copy_from), queue);
     }
     t->filter[queue] = 1 + (int)(model_filter_of(sub->filter) - model_filters);
     t->fallback[queue] = sub->fallback;

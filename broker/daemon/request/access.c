@@ -372,6 +372,10 @@ static int content_needs(const struct asking *q, const struct op_request *r)
     case OP_QUEUE_SET:
         return attributes_need(q, r->queue_set.attributes);
     case OP_TOPIC_SUBSCRIBE:
+        if (r->topic_subscribe.copy_from.data != NULL &&
+            !has(q, RIGHT_RECEIVE, r->topic_subscribe.copy_from)) {
+            return needs(q, RIGHT_RECEIVE, r->topic_subscribe.copy_from);
+        }
         return needs(q, RIGHT_MANAGE, r->topic_subscribe.queue);
     case OP_TOPIC_UNSUBSCRIBE:
         return has(q, RIGHT_MANAGE, r->topic_unsubscribe.queue)

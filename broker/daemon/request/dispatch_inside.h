@@ -49,10 +49,10 @@ struct receive {
     bool checks_attempt; /* once more, when its wait is over */
     bool repeat;        /* its attempt is known: to be claimed whatever is ready */
     bool whole;         /* as in op_receive */
+    bool continues;     /* a run, so it never stands in line */
     uint64_t push_version;
     struct slice filter; /* behind the fields; absent: every message */
-    struct slice topic; /* of a TOPIC_CHECK, behind the fields; else absent */
-    struct slice user;  /* the same */
+    struct op_topic_check check; /* of a TOPIC_CHECK; its texts are behind the fields */
     struct slice consumer; /* behind the fields; empty: the actor of the session */
     uint32_t fields_len;
     uint8_t fields[];

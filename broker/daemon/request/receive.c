@@ -80,7 +80,7 @@ static bool receive_resolve_check(struct dispatch *d, struct receive *r)
 {
     struct machine_queue q;
 
-    if (!machine_find_checks(raftlog_machine(d->log), r->topic, &q)) {
+    if (!machine_find_checks(raftlog_machine(d->log), r->check.topic, &q)) {
         return false;
     }
     leader_see(d->leader, &q);
@@ -106,7 +106,7 @@ static void receive_on_claimed(void *ctx, int status, const struct op_reply *out
     reply = outcome_reply(&r->request, outcome);
     if (reply.error.status == HF_OK && reply.receive.count == 0) {
         d->metrics->claims_empty++;
-        if (r->request.session == NULL) {
+        if (r->request.session == NULL || r->continues) {
             request_answer(&r->request, &reply);
         } else if (r->waiter.want_count == 0) { /* this check has created its queue */
             if (leader_active(d->leader) && receive_resolve_check(d, r)) {
@@ -170,8 +170,7 @@ static bool receive_could_take(struct dispatch *d, const struct receive *r)
     for (uint32_t i = 0; i < r->waiter.want_count; i++) {
         if (machine_may_receive(raftlog_machine(d->log), r->waiter.wants[i].queue,
                                 r->filter, r->whole) &&
-            machine_may_check(raftlog_machine(d->log), r->waiter.wants[i].queue, r->user,
-                              r->filter) &&
+            machine_may_check(raftlog_machine(d->log), r->waiter.wants[i].queue, &r->check) &&
             machine_may_push(raftlog_machine(d->log), r->waiter.wants[i].queue,
                              r->push_version)) {
             return true;
@@ -383,7 +382,7 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
         session_refuse(d, s, request, rc, &error, start_ns);
         return;
     }
-    if (op->filter.data != NULL || op->push_version != 0) {
+    if (op->filter.data != NULL || op->push_version != 0 || op->partitioned || op->unordered) {
         rc = machine_check(raftlog_machine(d->log), request, &error);
         if (rc != HF_OK) {
             session_refuse(d, s, request, rc, &error, start_ns);
@@ -419,11 +418,17 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
          * short. */
         deadline_ms = raftlog_now_ms(d->log) + wait_ms + 1;
     }
-    if (machine_knows_attempt(raftlog_machine(d->log), op)) {
+    r->continues = op->partitioned && op->receipt.data != NULL;
+    if (machine_knows_attempt(raftlog_machine(d->log), op) ||
+        (r->continues && machine_may_continue(raftlog_machine(d->log), op))) {
         /* For the case that nothing is held any more. */
         r->waiter.timeout.deadline_ms = deadline_ms;
         r->repeat = true;
         receive_on_offer(d, &r->waiter, op->max);
+        return;
+    }
+    if (r->continues) {
+        receive_found_nothing(r);
         return;
     }
     r->checks_attempt = wait_ms > 0 && op->session.data != NULL && op->attempt.data != NULL;
@@ -438,23 +443,28 @@ void receive_begin_check(struct dispatch *d, struct dispatch_session *s,
     int64_t deadline_ms = op->wait_ms > 0 ? raftlog_now_ms(d->log) + op->wait_ms + 1 : 0;
     struct op_error error = {0};
     struct receive *r = NULL;
+    uint8_t *end;
     int rc = check_waiters(d, s, &error);
 
     if (rc == HF_OK) {
         rc = machine_check(raftlog_machine(d->log), request, &error);
     }
     if (rc == HF_OK) {
-        r = calloc(1, sizeof *r + fields.len + op->topic.len + op->filter.len + op->user.len);
+        r = calloc(1, sizeof *r + fields.len + op->topic.len + op->filter.len + op->user.len +
+                          op->checker.len);
     }
     if (r == NULL) {
         session_refuse(d, s, request, rc != HF_OK ? rc : HF_E_MEMORY_LOW, &error, start_ns);
         return;
     }
     r->fields_len = receive_keep(r->fields, fields).len;
-    r->topic = receive_keep(r->fields + fields.len, op->topic);
-    r->filter = receive_keep(r->fields + fields.len + op->topic.len, op->filter);
-    r->user = receive_keep(r->fields + fields.len + op->topic.len + op->filter.len, op->user);
-    r->waiter.filters = op->filter.data != NULL || op->user.data != NULL;
+    r->check = *op;
+    r->check.topic = receive_keep(end = r->fields + fields.len, op->topic);
+    r->check.filter = r->filter = receive_keep(end += op->topic.len, op->filter);
+    r->check.user = receive_keep(end += op->filter.len, op->user);
+    r->check.checker = receive_keep(end + op->user.len, op->checker);
+    r->waiter.filters =
+        op->filter.data != NULL || op->user.data != NULL || op->checker.data != NULL;
     r->waiter.max = op->max;
     request_begin(d, s, &r->request, request->id, OP_TOPIC_CHECK, start_ns);
     if (receive_resolve_check(d, r)) {

@@ -144,16 +144,29 @@ int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
     return add_context(d, s, request) ? encode_again(d, request, fields) : HF_OK;
 }
 
-/* Clients give every cancel an attempt. Below level 6 it is skipped, as older nodes do. */
-static void skip_early_attempt(struct dispatch *d, struct op_request *request)
+/* Clients and gateways send these fields whatever the level. Below level 6 they are skipped, as
+ * older nodes do. */
+static void skip_early_fields(struct dispatch *d, struct op_request *request)
 {
     struct slice *attempt = op_modify_attempt(request);
 
-    if (attempt != NULL && attempt->data != NULL && dispatch_leads(d) &&
-        machine_level(raftlog_machine(d->log)) < 6) {
-        *attempt = (struct slice){0};
-        request->skipped = true;
+    if (request->level < 6 || !dispatch_leads(d) ||
+        machine_level(raftlog_machine(d->log)) >= 6) {
+        return;
     }
+    if (attempt != NULL) {
+        *attempt = (struct slice){0};
+    } else if (request->op == OP_TOPIC_PREPARE) {
+        request->topic_prepare.checker = (struct slice){0};
+        request->topic_prepare.send->partition = 0;
+    } else if (request->op == OP_TOPIC_CHECK) {
+        request->topic_check.checker = (struct slice){0};
+        request->topic_check.unassigned = false;
+    }
+    for (uint32_t i = 0; request->op == OP_PUBLISH && i < request->publish.count; i++) {
+        request->publish.entries[i].partition = 0;
+    }
+    request->skipped = true;
 }
 
 int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
@@ -164,7 +177,7 @@ int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
     struct slice origin = request->origin;
     int rc;
 
-    skip_early_attempt(d, request);
+    skip_early_fields(d, request);
     if (!request->skipped || !op_is_logged(op)) {
         return HF_OK;
     }

@@ -874,6 +874,9 @@ type SendEntry struct {
 	// of the stored size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64
 	// KiB more if max_message_bytes is 4 MiB. Ignored for recurring messages.
 	CountedBytes uint32
+	// Partition: for gateways: its partition in a receive with partitioned; absent = 0. Ignored for recurring
+	// messages, and by topics below cluster level 6.
+	Partition uint32
 }
 
 func (r *SendEntry) encode(e *encoder) {
@@ -928,6 +931,10 @@ func (r *SendEntry) encode(e *encoder) {
 		e.field(&m, 250)
 		e.uint(uint64(r.CountedBytes))
 	}
+	if r.Partition != 0 {
+		e.field(&m, 560)
+		e.uint(uint64(r.Partition))
+	}
 	e.endRecord(m)
 }
 
@@ -960,6 +967,8 @@ func (r *SendEntry) decode(d *decoder) {
 			r.Rank = Ptr(d.int())
 		case 250:
 			r.CountedBytes = uint32(d.uint())
+		case 560:
+			r.Partition = uint32(d.uint())
 		default:
 			d.skip()
 		}
@@ -1076,6 +1085,14 @@ type ReceiveRequest struct {
 	// MaxRun: take at most this many messages of one group, and only one if the queue has a rate limit or
 	// max_inflight; absent = no limit.
 	MaxRun uint32
+	// Unordered: for gateways: the messages leave their groups for good, so that nothing waits for them.
+	Unordered bool
+	// Partitioned: for gateways: ready messages without a group join the group queue-N of their partition for good,
+	// and the receive takes one run. Overrides unordered.
+	Partitioned bool
+	// Receipt: with partitioned: continue the run that ends with this delivery, without waiting. The response is
+	// empty if that is not the last leased message of its group.
+	Receipt []byte
 }
 
 func (r *ReceiveRequest) encode(e *encoder) {
@@ -1134,6 +1151,18 @@ func (r *ReceiveRequest) encode(e *encoder) {
 		e.field(&m, 555)
 		e.uint(uint64(r.MaxRun))
 	}
+	if r.Unordered {
+		e.field(&m, 562)
+		e.bool(r.Unordered)
+	}
+	if r.Partitioned {
+		e.field(&m, 561)
+		e.bool(r.Partitioned)
+	}
+	if r.Receipt != nil {
+		e.field(&m, 24)
+		e.bytes(r.Receipt)
+	}
 	e.endRecord(m)
 }
 
@@ -1168,6 +1197,12 @@ func (r *ReceiveRequest) decode(d *decoder) {
 			r.Isolate = d.bool()
 		case 555:
 			r.MaxRun = uint32(d.uint())
+		case 562:
+			r.Unordered = d.bool()
+		case 561:
+			r.Partitioned = d.bool()
+		case 24:
+			r.Receipt = d.bytes()
 		default:
 			d.skip()
 		}
@@ -2601,6 +2636,12 @@ type TopicSubscribeRequest struct {
 	// UniqueLabel: the one of labels that names the subscription: fail with InUse if another subscription of the
 	// topic has the same value, or if this one already has a value and would change.
 	UniqueLabel string
+	// Replaces: for gateways: if the subscription is new, unsubscribe this queue in the same step.
+	Replaces string
+	// CopyFrom: for gateways: if the subscription is new, send queue copies of this queue's ready messages in the
+	// same step, whatever the filters: of the first 16,384, the newest 16 MiB. Copies that queue rejects are left
+	// out.
+	CopyFrom string
 }
 
 func (r *TopicSubscribeRequest) encode(e *encoder) {
@@ -2629,6 +2670,14 @@ func (r *TopicSubscribeRequest) encode(e *encoder) {
 		e.field(&m, 252)
 		e.text(r.UniqueLabel)
 	}
+	if r.Replaces != "" {
+		e.field(&m, 565)
+		e.text(r.Replaces)
+	}
+	if r.CopyFrom != "" {
+		e.field(&m, 566)
+		e.text(r.CopyFrom)
+	}
 	e.endRecord(m)
 }
 
@@ -2649,6 +2698,10 @@ func (r *TopicSubscribeRequest) decode(d *decoder) {
 			r.Where = d.text()
 		case 252:
 			r.UniqueLabel = d.text()
+		case 565:
+			r.Replaces = d.text()
+		case 566:
+			r.CopyFrom = d.text()
 		default:
 			d.skip()
 		}
@@ -3957,6 +4010,8 @@ type TopicPrepareRequest struct {
 	Epoch uint32
 	// Sequence: with session: number of this request, as for SEND.
 	Sequence uint64
+	// Checker: for gateways: who is to answer its checks. Ignored below cluster level 6.
+	Checker string
 }
 
 func (r *TopicPrepareRequest) encode(e *encoder) {
@@ -3983,6 +4038,10 @@ func (r *TopicPrepareRequest) encode(e *encoder) {
 		e.field(&m, 16)
 		e.uint(r.Sequence)
 	}
+	if r.Checker != "" {
+		e.field(&m, 563)
+		e.text(r.Checker)
+	}
 	e.endRecord(m)
 }
 
@@ -4001,6 +4060,8 @@ func (r *TopicPrepareRequest) decode(d *decoder) {
 			r.Epoch = uint32(d.uint())
 		case 16:
 			r.Sequence = d.uint()
+		case 563:
+			r.Checker = d.text()
 		default:
 			d.skip()
 		}
@@ -4053,6 +4114,11 @@ type TopicCheckRequest struct {
 	Wait time.Duration
 	// Filter: tag filter: take only the prepared messages that match; absent = every message.
 	Filter string
+	// Checker: for gateways: take only the messages that were prepared with this checker. Ignored below cluster
+	// level 6.
+	Checker string
+	// Unassigned: with checker: also take those that have none.
+	Unassigned bool
 }
 
 func (r *TopicCheckRequest) encode(e *encoder) {
@@ -4071,6 +4137,14 @@ func (r *TopicCheckRequest) encode(e *encoder) {
 		e.field(&m, 22)
 		e.text(r.Filter)
 	}
+	if r.Checker != "" {
+		e.field(&m, 563)
+		e.text(r.Checker)
+	}
+	if r.Unassigned {
+		e.field(&m, 564)
+		e.bool(r.Unassigned)
+	}
 	e.endRecord(m)
 }
 
@@ -4085,6 +4159,10 @@ func (r *TopicCheckRequest) decode(d *decoder) {
 			r.Wait = d.duration()
 		case 22:
 			r.Filter = d.text()
+		case 563:
+			r.Checker = d.text()
+		case 564:
+			r.Unassigned = d.bool()
 		default:
 			d.skip()
 		}

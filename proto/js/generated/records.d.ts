@@ -268,6 +268,11 @@ export interface SendEntryInput {
    * if `max_message_bytes` is 4 MiB. Ignored for recurring messages
    */
   countedBytes?: number | bigint;
+  /**
+   * for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and
+   * by topics below cluster level 6
+   */
+  partition?: number | bigint;
 }
 
 export interface SendInput {
@@ -340,6 +345,18 @@ export interface ReceiveInput {
    * absent = no limit
    */
   maxRun?: number | bigint;
+  /** for gateways: the messages leave their groups for good, so that nothing waits for them */
+  unordered?: boolean;
+  /**
+   * for gateways: ready messages without a group join the group `queue-N` of their `partition` for good, and the
+   * receive takes one run. Overrides `unordered`
+   */
+  partitioned?: boolean;
+  /**
+   * with `partitioned`: continue the run that ends with this delivery, without waiting. The response is empty if
+   * that is not the last leased message of its group
+   */
+  receipt?: string;
 }
 
 export interface SettleEntryInput {
@@ -665,6 +682,13 @@ export interface TopicSubscribeInput {
    * same value, or if this one already has a value and would change
    */
   uniqueLabel?: string;
+  /** for gateways: if the subscription is new, unsubscribe this queue in the same step */
+  replaces?: string;
+  /**
+   * for gateways: if the subscription is new, send `queue` copies of this queue's ready messages in the same step,
+   * whatever the filters: of the first 16,384, the newest 16 MiB. Copies that `queue` rejects are left out
+   */
+  copyFrom?: string;
 }
 
 export interface TopicUnsubscribeInput {
@@ -988,6 +1012,8 @@ export interface TopicPrepareInput {
   epoch?: number | bigint;
   /** with `session`: number of this request, as for SEND */
   sequence?: number | bigint;
+  /** for gateways: who is to answer its checks. Ignored below cluster level 6 */
+  checker?: string;
 }
 
 export interface TopicDecideInput {
@@ -1008,6 +1034,10 @@ export interface TopicCheckInput {
   wait?: Duration;
   /** tag filter: take only the prepared messages that match; absent = every message */
   filter?: string;
+  /** for gateways: take only the messages that were prepared with this `checker`. Ignored below cluster level 6 */
+  checker?: string;
+  /** with `checker`: also take those that have none */
+  unassigned?: boolean;
 }
 
 export interface TopicPeekInput {
@@ -2023,6 +2053,11 @@ export interface SendEntry {
    * if `max_message_bytes` is 4 MiB. Ignored for recurring messages
    */
   countedBytes: number;
+  /**
+   * for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and
+   * by topics below cluster level 6
+   */
+  partition: number;
 }
 
 export interface RecurInfo {

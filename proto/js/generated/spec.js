@@ -166,6 +166,7 @@ const sendEntryRecord = {
   ttl: { number: 13, type: "duration", staysAbsent: true },
   rank: { number: 127, type: "int", staysAbsent: true },
   countedBytes: { number: 250, type: "uint" },
+  partition: { number: 560, type: "uint" },
 };
 
 /** @type {Table} */
@@ -195,6 +196,9 @@ const receiveRecord = {
   pushVersion: { number: 400, type: "uint" },
   isolate: { number: 552, type: "bool" },
   maxRun: { number: 555, type: "uint" },
+  unordered: { number: 562, type: "bool" },
+  partitioned: { number: 561, type: "bool" },
+  receipt: { number: 24, type: "hex" },
 };
 
 /** @type {Table} */
@@ -441,6 +445,8 @@ const topicSubscribeRecord = {
   labels: { number: 230, type: "map" },
   where: { number: 480, type: "text" },
   uniqueLabel: { number: 252, type: "text" },
+  replaces: { number: 565, type: "text" },
+  copyFrom: { number: 566, type: "text" },
 };
 
 /** @type {Table} */
@@ -675,6 +681,7 @@ const topicPrepareRecord = {
   session: { number: 14, type: "bytes" },
   epoch: { number: 15, type: "uint" },
   sequence: { number: 16, type: "uint" },
+  checker: { number: 563, type: "text" },
 };
 
 /** @type {Table} */
@@ -690,6 +697,8 @@ const topicCheckRecord = {
   max: { number: 18, type: "uint" },
   wait: { number: 19, type: "duration" },
   filter: { number: 22, type: "text" },
+  checker: { number: 563, type: "text" },
+  unassigned: { number: 564, type: "bool" },
 };
 
 /** @type {Table} */

@@ -342,6 +342,9 @@ def receive(
     push_version: int | None = None,
     isolate: bool | None = None,
     max_run: int | None = None,
+    unordered: bool | None = None,
+    partitioned: bool | None = None,
+    receipt: bytes | None = None,
 ) -> Plan[records.ReceiveReply]:
     """Receive and lease a batch of messages. The response comes when a majority of the nodes has stored the leases.
     With `wait`, it comes when a message is ready or the time is up; other requests on the connection are served
@@ -375,6 +378,12 @@ def receive(
         fields[552] = isolate
     if max_run is not None:
         fields[555] = max_run
+    if unordered is not None:
+        fields[562] = unordered
+    if partitioned is not None:
+        fields[561] = partitioned
+    if receipt is not None:
+        fields[24] = receipt
     return records.ReceiveReply.decode((yield Request(Op.RECEIVE, fields)).fields)
 
 
@@ -917,6 +926,8 @@ def topic_subscribe(
     labels: dict[str, Any] | None = None,
     where: str | None = None,
     unique_label: str | None = None,
+    replaces: str | None = None,
+    copy_from: str | None = None,
 ) -> Plan[records.ExistedReply]:
     """Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and `where`.
     Subscribing again replaces them. A topic has at most 256 subscriptions."""
@@ -933,6 +944,10 @@ def topic_subscribe(
         fields[480] = where
     if unique_label is not None:
         fields[252] = unique_label
+    if replaces is not None:
+        fields[565] = replaces
+    if copy_from is not None:
+        fields[566] = copy_from
     return records.ExistedReply.decode((yield Request(Op.TOPIC_SUBSCRIBE, fields)).fields)
 
 
@@ -1524,6 +1539,7 @@ def topic_prepare(
     session: bytes | None = None,
     epoch: int | None = None,
     sequence: int | None = None,
+    checker: str | None = None,
 ) -> Plan[records.TopicPrepareReply]:
     """Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never dropped. A repeat
     with the same `sequence`, or within five minutes with the same `dedup_id`, stores nothing and returns the first id.
@@ -1541,6 +1557,8 @@ def topic_prepare(
         fields[15] = epoch
     if sequence is not None:
         fields[16] = sequence
+    if checker is not None:
+        fields[563] = checker
     return records.TopicPrepareReply.decode((yield Request(Op.TOPIC_PREPARE, fields)).fields)
 
 
@@ -1571,6 +1589,8 @@ def topic_check(
     max: int | None = None,
     wait: timedelta | None = None,
     filter: str | None = None,
+    checker: str | None = None,
+    unassigned: bool | None = None,
 ) -> Plan[records.ReceiveReply]:
     """Take prepared messages whose check is due. Find out what became of each transaction, and answer with
     TOPIC_DECIDE; if you cannot tell, do nothing. Each message is leased for the topic's `check_interval` and then
@@ -1584,6 +1604,10 @@ def topic_check(
         fields[19] = milliseconds(wait)
     if filter is not None:
         fields[22] = filter
+    if checker is not None:
+        fields[563] = checker
+    if unassigned is not None:
+        fields[564] = unassigned
     return records.ReceiveReply.decode((yield Request(Op.TOPIC_CHECK, fields)).fields)
 
 

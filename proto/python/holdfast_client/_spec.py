@@ -422,6 +422,13 @@ class Field:
     ENSURE: Final = 557
     RETRYING: Final = 558
     ACCESS: Final = 559
+    PARTITION: Final = 560
+    PARTITIONED: Final = 561
+    UNORDERED: Final = 562
+    CHECKER: Final = 563
+    UNASSIGNED: Final = 564
+    REPLACES: Final = 565
+    COPY_FROM: Final = 566
     CONDITION: Final = 577
     REQUEST_ID: Final = 600
     UNREACHABLE: Final = 601

@@ -378,6 +378,9 @@ class SendEntry:
     """the size by the rules of the sender's protocol, which is compared with `max_message_bytes` instead of the stored
     size; it counts as at least the stored size less 4096. With it, a message of 4 MiB may have 64 KiB more if
     `max_message_bytes` is 4 MiB. Ignored for recurring messages"""
+    partition: int | None = None
+    """for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and by
+    topics below cluster level 6"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -395,6 +398,7 @@ class SendEntry:
             ttl=timedelta(milliseconds=fields[13]) if 13 in fields else None,
             rank=fields.get(127),
             counted_bytes=fields.get(250),
+            partition=fields.get(560),
         )
 
     def encode(self) -> Fields:
@@ -424,6 +428,8 @@ class SendEntry:
             fields[127] = self.rank
         if self.counted_bytes is not None:
             fields[250] = self.counted_bytes
+        if self.partition is not None:
+            fields[560] = self.partition
         return fields
 
 

@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/message.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/lease/group_rate.h"
@@ -82,10 +83,15 @@ void group_load(struct machine *m, const struct queue *q, struct slice name,
 bool group_name_of(struct machine *m, uint64_t id, uint8_t copy[LIMIT_GROUP],
                    struct slice *name)
 {
+    struct message message;
+
     if (message_field(m->store, id, FIELD_GROUP, copy, LIMIT_GROUP, name) != HF_OK ||
-        name->data == NULL) {
+        (name->data == NULL && (m->level < 6 || !message_peek(m->store, id, &message)))) {
         store_fail(m->store, HF_E_CORRUPT);
         return false;
+    }
+    if (name->data == NULL) {
+        *name = partition_name(message.partition, copy);
     }
     return true;
 }
@@ -545,6 +551,16 @@ void group_leave(struct machine *m, struct queue *q, enum message_state state,
 }
 
 /* ---- runs ---- */
+
+bool group_run_ends_with(struct machine *m, const struct queue *q, const struct group *g,
+                         uint64_t id, int64_t position_ms)
+{
+    int64_t deadline_ms;
+    uint64_t later;
+
+    return q->config.value[QUEUE_max_inflight_per_group] == 1 && !is_waiting(q, g) &&
+           !next_held(m, q, g, &position_ms, id, &later, &deadline_ms);
+}
 
 void group_return_run(struct machine *m, struct queue *q, uint64_t id,
                       const struct slot *slot, bool undelivered)

@@ -36,7 +36,7 @@
  * A purge raises the floor of the queue; records with a lower floor mean nothing any
  * more, and a group that is met again gets a new number. The sweep removes the rest.
  *
- * I14: a slot carries SLOT_GROUPED exactly when its message has a group.
+ * I14: a slot carries SLOT_GROUPED exactly when its message has a group, except as in partition.h.
  * I18: a group record counts its messages exactly, and is open exactly when it should
  *      be: a group never waits for something that does not come. */
 #ifndef HF_RAFTLOG_GROUP_H
@@ -116,6 +116,10 @@ bool group_allows(struct machine *m, const struct queue *q, uint64_t id);
 /* Would a SCHEDULED or PARKED message be the head of its group if it became READY? */
 bool group_admits(struct machine *m, const struct queue *q, uint64_t id,
                   const struct slot *slot, enum message_state state);
+
+/* Is this the group's last leased message, and does only its run keep the group closed? */
+bool group_run_ends_with(struct machine *m, const struct queue *q, const struct group *g,
+                         uint64_t id, int64_t position_ms);
 
 /* What one receive may take of a group that it finds open: at most `count` messages, and
  * only those that precede the message at (position_ms, id). */

@@ -5,6 +5,7 @@
  * time. If that part is too long to search, the message waits until that time. */
 #include "raftlog/machine/lease/group_delay.h"
 
+#include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/schedule/due.h"
@@ -33,11 +34,7 @@ static bool is_of_group(struct machine *m, const struct queue *q, uint64_t id,
         (slot.flags & (SLOT_GROUPED | SLOT_RETRY)) != SLOT_GROUPED) {
         return false;
     }
-    if (message_field(m->store, id, FIELD_GROUP, copy, sizeof copy, &name) != HF_OK) {
-        store_fail(m->store, HF_E_CORRUPT);
-        return false;
-    }
-    return slice_equal(name, group);
+    return group_name_of(m, id, copy, &name) && slice_equal(name, group);
 }
 
 /* The group's last due time from from_ms to until_ms, or a later one; 0 if it has none. */

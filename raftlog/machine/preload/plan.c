@@ -2,6 +2,7 @@
 #include "raftlog/machine/preload/plan.h"
 
 #include "proto/crc32c.h"
+#include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/preload/reads.h"
 
 #define SMALL_STATE_BYTES (32U << 20)
@@ -110,7 +111,7 @@ static void examine_receive(struct examination *x, const struct op_receive *op)
         }
         d = demand_of(x, q, op->filter);
         d->whole_groups |= op->whole;
-        d->messages += left;
+        d->messages += op->partitioned && q->ready > q->grouped ? PARTITION_STEP : left;
         d->receives++;
         d->longest_run = run > d->longest_run ? run : d->longest_run;
         if (op->filter.len == 0) {

@@ -38,6 +38,7 @@ static void prepare(struct machine *m, const struct apply *a,
     if (q != NULL && publish_audience(m, op->topic, &audience)) {
         e.delay = op->check_after;
         e.publisher = op->user;
+        e.checker = op->checker;
         publish_hold(m, q, &audience, &e, result);
     }
 }

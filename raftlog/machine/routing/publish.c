@@ -10,6 +10,11 @@
 #include "raftlog/machine/routing/notice.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/once.h"
+#include "raftlog/machine/lease/group.h"
+
+#include <stdlib.h>
+
+#define BACKLOG_BYTES (16u << 20) /* that one command copies */
 
 /* The work of routing a held message, in scheduled messages that a FIRE makes ready. */
 #define HELD_COST 3u
@@ -209,7 +214,7 @@ void publish_hold(struct machine *m, struct queue *q, const struct audience *aud
     }
 }
 
-/* A held message as an entry, in `arena`: its record is about to be deleted. */
+/* A stored message as an entry. It is in `arena`, so it survives writes to the store. */
 static int read_held(struct machine *m, uint64_t id, struct arena *arena,
                      struct op_send_entry *e, int64_t *sent_ms)
 {
@@ -230,6 +235,7 @@ static int read_held(struct machine *m, uint64_t id, struct arena *arena,
                                 .group = held.field[FIELD_GROUP],
                                 .retry = held.field[FIELD_RETRY],
                                 .publisher = held.field[FIELD_PUBLISHER],
+                                .partition = held.partition,
                                 .has_rank = !held.unranked,
                                 .rank = held.priority};
     if (held.field[FIELD_TTL].len == 8) {
@@ -308,6 +314,76 @@ static void hold_one(struct machine *m, struct queue *timers,
                                          .topic_message_id = sent.id,
                                          .duplicate = sent.duplicate,
                                          .due_ms = sent.due_ms};
+}
+
+/* ---- earlier messages for a new subscriber ---- */
+
+struct backlog_item {
+    uint64_t id;
+    uint32_t bytes;
+};
+
+static int newest_first(const void *a, const void *b)
+{
+    return ((const struct backlog_item *)a)->id < ((const struct backlog_item *)b)->id ? 1 : -1;
+}
+
+/* Returns their number, at most LIMIT_COPIES. */
+static uint32_t list_ready(struct machine *m, const struct queue *q, struct backlog_item *items)
+{
+    uint32_t count = 0, seen = 0;
+
+    for (uint32_t grouped = 0; grouped < 2; grouped++) {
+        uint8_t from[READY_KEY_BYTES];
+        struct slice key = ready_key(from, q->number | grouped * GROUPED_BIT, 0, 0, 0), value;
+        struct slot slot;
+
+        for (bool more = store_seek_within(m->store, TREE_READY, key, &key, &value);
+             more && seen++ < LIMIT_COPIES && place_slot(m, value, &slot);
+             more = store_next_within(m->store, TREE_READY, &key, &value)) {
+            const uint64_t id = bytes_get_u64(key.data + key.len - 8);
+
+            if (!place_is_purged(q, id, &slot)) {
+                items[count++] = (struct backlog_item){id, slot.bytes};
+            }
+        }
+    }
+    return count;
+}
+
+void publish_backlog(struct machine *m, const struct queue *from, struct queue *to)
+{
+    struct backlog_item *items = apply_array(m, LIMIT_COPIES, sizeof *items);
+    uint32_t count, left = 0;
+
+    if (items == NULL) {
+        return;
+    }
+    count = list_ready(m, from, items);
+    qsort(items, count, sizeof *items, newest_first);
+    for (uint64_t bytes = 0; left < count && bytes + items[left].bytes <= BACKLOG_BYTES; left++) {
+        bytes += items[left].bytes;
+    }
+    while (left-- > 0 && store_status(m->store) == HF_OK) {
+        struct op_send_result result = {0};
+        struct op_send_entry e;
+        struct arena arena;
+        int64_t sent_ms;
+        int rc;
+
+        arena_init(&arena, 2u * LIMIT_FRAME_BYTES);
+        rc = read_held(m, items[left].id, &arena, &e, &sent_ms);
+        if (rc == HF_OK) {
+            e.has_rank = e.ttl.set = false; /* a copy follows the settings of its queue */
+            e.retry = (struct slice){0};
+            /* Only a sender that counts just the body can have stored more. */
+            e.counted_bytes = items[left].bytes > LIMIT_MESSAGE_BYTES ? e.body.len : 0;
+            send_entry(m, to, &e, &result);
+        } else {
+            store_fail(m->store, rc);
+        }
+        arena_done(&arena);
+    }
 }
 
 /* ---- the command ---- */

@@ -27,4 +27,7 @@ uint32_t publish_held(struct machine *m, struct queue *q,
                       const struct audience *audience, struct topic *topic, uint64_t id,
                       const struct slot *slot, uint32_t *cost);
 
+/* Send `to` copies of the ready messages of `from`: see `copy_from` of TOPIC_SUBSCRIBE. */
+void publish_backlog(struct machine *m, const struct queue *from, struct queue *to);
+
 #endif

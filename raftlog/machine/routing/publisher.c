@@ -84,29 +84,53 @@ void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
     }
 }
 
-bool publisher_find_check(struct machine *m, const struct queue *q, struct slice user,
-                          struct slice filter, struct publisher_search *search)
+static bool is_wanted(struct machine *m, const struct op_topic_check *check,
+                      uint64_t id)
+{
+    uint8_t copy[LIMIT_TAG];
+
+    if (check->checker.data != NULL) {
+        const struct slice checker = field_of(m, id, FIELD_CHECKER, copy);
+
+        if (checker.data != NULL ? !slice_equal(checker, check->checker)
+                                 : !check->unassigned) {
+            return false;
+        }
+    }
+    return filter_is_open(check->filter) ||
+           filter_takes(check->filter, field_of(m, id, FIELD_TAG, copy));
+}
+
+bool publisher_find_check(struct machine *m, const struct queue *q,
+                          struct publisher_search *search)
 {
     struct spot *spot = &search->spot;
 
-    for (; search->skipped < LIMIT_CONTENTS; search->skipped++, spot->id++) {
-        uint8_t copy[LIMIT_TAG];
+    for (; search->skipped < LIMIT_CONTENTS; search->skipped++) {
+        struct spot last = *spot;
 
-        *spot = tags_seek(m, TREE_CHECKS, q->number, user, spot);
-        if (!spot->found || filter_is_open(filter) ||
-            filter_takes(filter, field_of(m, spot->id, FIELD_TAG, copy))) {
+        if (search->user.data != NULL) {
+            last.id += last.found;
+            *spot = tags_seek(m, TREE_CHECKS, q->number, search->user, &last);
+        } else {
+            spot->found = line_after(m, q, last.found ? &last : NULL, spot);
+        }
+        if (!spot->found || is_wanted(m, search->check, spot->id)) {
             return spot->found;
         }
     }
     return false;
 }
 
-bool machine_may_check(struct machine *m, uint32_t queue, struct slice user,
-                       struct slice filter)
+bool machine_may_check(struct machine *m, uint32_t queue,
+                       const struct op_topic_check *check)
 {
+    struct publisher_search search = {.check = check};
     const struct queue *q = queue_find_number(&m->queues, queue);
-    struct publisher_search search = {0};
 
-    return q == NULL || user.data == NULL || (q->flags & QUEUE_PUBLISHER_ONLY) == 0 ||
-           publisher_find_check(m, q, user, filter, &search);
+    if (q != NULL && (q->flags & QUEUE_PUBLISHER_ONLY) != 0) {
+        search.user = check->user;
+    }
+    return q == NULL || (search.user.data == NULL && check->checker.data == NULL) ||
+           publisher_find_check(m, q, &search);
 }

@@ -29,14 +29,16 @@ void publisher_file(struct machine *m, const struct queue *q, uint64_t id,
 void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
                       const struct slot *slot);
 
-/* A search among the due checks of one user. Zero-initialise. */
+/* A search among the due checks. */
 struct publisher_search {
+    struct slice user; /* from publisher_limit */
+    const struct op_topic_check *check;
     struct spot spot;
     uint32_t skipped; /* At LIMIT_CONTENTS, the search ends. */
 };
 
-/* Advance to the first check from `spot` on that passes the tag filter. */
-bool publisher_find_check(struct machine *m, const struct queue *q, struct slice user,
-                          struct slice filter, struct publisher_search *search);
+/* Advance to the next check that passes the request's `filter` and `checker`. */
+bool publisher_find_check(struct machine *m, const struct queue *q,
+                          struct publisher_search *search);
 
 #endif

@@ -6,6 +6,7 @@
 #include "raftlog/machine/access/user.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/holding.h"
+#include "raftlog/machine/routing/publish.h"
 #include "raftlog/rules/labels.h"
 #include "raftlog/rules/refuse.h"
 
@@ -507,6 +508,27 @@ void apply_topic_delete(struct machine *m, const struct apply *a)
     set_count(m, count_topics(m) - 1);
 }
 
+/* Does nothing if the queue does not subscribe. The caller stores the topic. */
+static void unsubscribe(struct machine *m, struct slice name, struct topic *topic,
+                        const struct queue *q)
+{
+    uint8_t key[SUB_KEY_MAX];
+
+    if (store_delete(m->store, TREE_TOPICSUB, sub_key(key, name, q->number))) {
+        store_delete(m->store, TREE_QUEUESUB, back_key(key, q->number, name));
+        topic->subscriptions--;
+    }
+}
+
+/* NULL if the name is absent, unknown, or that of `own`. */
+static const struct queue *other_queue(struct machine *m, struct slice name,
+                                       const struct queue *own)
+{
+    const struct queue *q = name.data != NULL ? queue_find(&m->queues, name) : NULL;
+
+    return q != own ? q : NULL;
+}
+
 void apply_topic_subscribe(struct machine *m, const struct apply *a)
 {
     const struct op_topic_subscribe *op = &a->request->topic_subscribe;
@@ -535,6 +557,15 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
         store_sub_labels(m, q->number, op->topic, labels);
     }
     if (!a->reply->existed.existed) {
+        const struct queue *replaced = other_queue(m, op->replaces, q);
+        const struct queue *source = other_queue(m, op->copy_from, q);
+
+        if (replaced != NULL) {
+            unsubscribe(m, op->topic, &topic, replaced);
+        }
+        if (source != NULL) {
+            publish_backlog(m, source, q);
+        }
         topic.subscriptions++;
         topic_store(m, op->topic, &topic);
     }
@@ -543,8 +574,6 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
 void apply_topic_unsubscribe(struct machine *m, const struct apply *a)
 {
     const struct op_topic_unsubscribe *op = &a->request->topic_unsubscribe;
-    uint8_t key[SUB_KEY_MAX];
-    uint8_t back[SUB_KEY_MAX];
     struct topic topic;
     struct queue *q;
 
@@ -553,9 +582,7 @@ void apply_topic_unsubscribe(struct machine *m, const struct apply *a)
         return;
     }
     q = queue_find(&m->queues, op->queue);
-    store_delete(m->store, TREE_TOPICSUB, sub_key(key, op->topic, q->number));
-    store_delete(m->store, TREE_QUEUESUB, back_key(back, q->number, op->topic));
-    topic.subscriptions--;
+    unsubscribe(m, op->topic, &topic, q);
     topic_store(m, op->topic, &topic);
 }
 

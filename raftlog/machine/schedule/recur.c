@@ -271,6 +271,7 @@ static struct op_send_entry message_of(const struct op_recur_set *op)
 {
     struct op_send_entry message = *op->template;
 
+    message.partition = 0;
     message.deliver_at.set = false;
     message.counted_bytes = 0;
     return message;

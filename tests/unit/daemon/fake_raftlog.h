@@ -495,9 +495,15 @@ bool machine_topic_is_restricted(struct machine *m, struct slice topic)
     return false;
 }
 
-bool machine_may_check(struct machine *m, uint32_t queue, struct slice user, struct slice filter)
+bool machine_may_continue(struct machine *m, const struct op_receive *op)
 {
-    (void)m, (void)queue, (void)user, (void)filter;
+    (void)m, (void)op;
+    return true;
+}
+
+bool machine_may_check(struct machine *m, uint32_t queue, const struct op_topic_check *check)
+{
+    (void)m, (void)queue, (void)check;
     return true;
 }
 

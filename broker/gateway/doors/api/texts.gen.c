@@ -461,7 +461,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "The queue gets a copy of each later message that matches both `filter` and `where`.\n"
         "Subscribing again replaces them. A topic has at most 256 subscriptions.\n"
         "\n"
-        "Permission: `manage` on `topic`; also `manage` on `queue`.\n",
+        "Permission: `manage` on `topic`; also `manage` on `queue`, and `receive` on `copy_from`.\n",
     },
     [OP_TOPIC_UNSUBSCRIBE] = {
         "Topics",

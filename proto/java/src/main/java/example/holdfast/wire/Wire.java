@@ -1949,9 +1949,17 @@ public final class Wire {
         public long countedBytes() { return countedBytes == null ? 0 : countedBytes; }
         public SendEntry countedBytes(long value) { countedBytes = value; return this; }
 
+        Long partition;
+        /**
+         * For gateways: its partition in a receive with partitioned; absent = 0. Ignored for recurring messages,
+         * and by topics below cluster level 6.
+         */
+        public long partition() { return partition == null ? 0 : partition; }
+        public SendEntry partition(long value) { partition = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {body, attributes, tag, keys, group, dedupId, retryPolicy, priority, delay,
-                deliverAt, ttl, rank, countedBytes});
+                deliverAt, ttl, rank, countedBytes, partition});
             out.bytes(3, body);
             out.values(4, attributes);
             out.text(5, tag);
@@ -1965,6 +1973,7 @@ public final class Wire {
             out.duration(13, ttl);
             out.signed(127, rank);
             out.unsigned(250, countedBytes);
+            out.unsigned(560, partition);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1982,6 +1991,7 @@ public final class Wire {
                 case 13 -> ttl = in.duration();
                 case 127 -> rank = in.signed();
                 case 250 -> countedBytes = in.unsigned();
+                case 560 -> partition = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -2158,6 +2168,27 @@ public final class Wire {
         public long maxRun() { return maxRun == null ? 0 : maxRun; }
         public ReceiveRequest maxRun(long value) { maxRun = value; return this; }
 
+        Boolean unordered;
+        /** For gateways: the messages leave their groups for good, so that nothing waits for them. */
+        public boolean unordered() { return unordered == null ? false : unordered; }
+        public ReceiveRequest unordered(boolean value) { unordered = value; return this; }
+
+        Boolean partitioned;
+        /**
+         * For gateways: ready messages without a group join the group queue-N of their partition for good, and the
+         * receive takes one run. Overrides unordered.
+         */
+        public boolean partitioned() { return partitioned == null ? false : partitioned; }
+        public ReceiveRequest partitioned(boolean value) { partitioned = value; return this; }
+
+        byte[] receipt;
+        /**
+         * With partitioned: continue the run that ends with this delivery, without waiting. The response is empty
+         * if that is not the last leased message of its group.
+         */
+        public byte[] receipt() { return receipt == null ? new byte[0] : receipt; }
+        public ReceiveRequest receipt(byte[] value) { receipt = value; return this; }
+
         @Override public int operation() { return 22; }
         @Override public ReceiveReply newReply() { return new ReceiveReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2167,7 +2198,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queues, max, waitTime, lease, attempt, filter, session, whole, consumer,
-                independent, partial, pushVersion, isolate, maxRun});
+                independent, partial, pushVersion, isolate, maxRun, unordered, partitioned, receipt});
             out.texts(17, queues);
             out.unsigned(18, max);
             out.duration(19, waitTime);
@@ -2182,6 +2213,9 @@ public final class Wire {
             out.unsigned(400, pushVersion);
             out.bool(552, isolate);
             out.unsigned(555, maxRun);
+            out.bool(562, unordered);
+            out.bool(561, partitioned);
+            out.bytes(24, receipt);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2200,6 +2234,9 @@ public final class Wire {
                 case 400 -> pushVersion = in.unsigned();
                 case 552 -> isolate = in.bool();
                 case 555 -> maxRun = in.unsigned();
+                case 562 -> unordered = in.bool();
+                case 561 -> partitioned = in.bool();
+                case 24 -> receipt = in.bytes();
                 default -> in.skip();
             }
         }
@@ -3673,6 +3710,20 @@ public final class Wire {
         public String uniqueLabel() { return uniqueLabel == null ? "" : uniqueLabel; }
         public TopicSubscribeRequest uniqueLabel(String value) { uniqueLabel = value; return this; }
 
+        String replaces;
+        /** For gateways: if the subscription is new, unsubscribe this queue in the same step. */
+        public String replaces() { return replaces == null ? "" : replaces; }
+        public TopicSubscribeRequest replaces(String value) { replaces = value; return this; }
+
+        String copyFrom;
+        /**
+         * For gateways: if the subscription is new, send queue copies of this queue's ready messages in the same
+         * step, whatever the filters: of the first 16,384, the newest 16 MiB. Copies that queue rejects are left
+         * out.
+         */
+        public String copyFrom() { return copyFrom == null ? "" : copyFrom; }
+        public TopicSubscribeRequest copyFrom(String value) { copyFrom = value; return this; }
+
         @Override public int operation() { return 54; }
         @Override public ExistedReply newReply() { return new ExistedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3681,7 +3732,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, queue, filter, fallback, labels, where, uniqueLabel});
+            out.begin(new Object[] {topic, queue, filter, fallback, labels, where, uniqueLabel, replaces,
+                copyFrom});
             out.text(45, topic);
             out.text(1, queue);
             out.text(22, filter);
@@ -3689,6 +3741,8 @@ public final class Wire {
             out.values(230, labels);
             out.text(480, where);
             out.text(252, uniqueLabel);
+            out.text(565, replaces);
+            out.text(566, copyFrom);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -3700,6 +3754,8 @@ public final class Wire {
                 case 230 -> labels = in.values();
                 case 480 -> where = in.text();
                 case 252 -> uniqueLabel = in.text();
+                case 565 -> replaces = in.text();
+                case 566 -> copyFrom = in.text();
                 default -> in.skip();
             }
         }
@@ -5075,6 +5131,11 @@ public final class Wire {
         public long sequence() { return sequence == null ? 0 : sequence; }
         public TopicPrepareRequest sequence(long value) { sequence = value; return this; }
 
+        String checker;
+        /** For gateways: who is to answer its checks. Ignored below cluster level 6. */
+        public String checker() { return checker == null ? "" : checker; }
+        public TopicPrepareRequest checker(String value) { checker = value; return this; }
+
         @Override public int operation() { return 87; }
         @Override public TopicPrepareReply newReply() { return new TopicPrepareReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5083,13 +5144,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, send, checkAfter, session, epoch, sequence});
+            out.begin(new Object[] {topic, send, checkAfter, session, epoch, sequence, checker});
             out.text(45, topic);
             out.record(123, send);
             out.duration(451, checkAfter);
             out.bytes(14, session);
             out.unsigned(15, epoch);
             out.unsigned(16, sequence);
+            out.text(563, checker);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5100,6 +5162,7 @@ public final class Wire {
                 case 14 -> session = in.bytes();
                 case 15 -> epoch = in.unsigned();
                 case 16 -> sequence = in.unsigned();
+                case 563 -> checker = in.text();
                 default -> in.skip();
             }
         }
@@ -5168,6 +5231,19 @@ public final class Wire {
         public String filter() { return filter == null ? "" : filter; }
         public TopicCheckRequest filter(String value) { filter = value; return this; }
 
+        String checker;
+        /**
+         * For gateways: take only the messages that were prepared with this checker. Ignored below cluster level
+         * 6.
+         */
+        public String checker() { return checker == null ? "" : checker; }
+        public TopicCheckRequest checker(String value) { checker = value; return this; }
+
+        Boolean unassigned;
+        /** With checker: also take those that have none. */
+        public boolean unassigned() { return unassigned == null ? false : unassigned; }
+        public TopicCheckRequest unassigned(boolean value) { unassigned = value; return this; }
+
         @Override public int operation() { return 89; }
         @Override public ReceiveReply newReply() { return new ReceiveReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5176,11 +5252,13 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, max, waitTime, filter});
+            out.begin(new Object[] {topic, max, waitTime, filter, checker, unassigned});
             out.text(45, topic);
             out.unsigned(18, max);
             out.duration(19, waitTime);
             out.text(22, filter);
+            out.text(563, checker);
+            out.bool(564, unassigned);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5189,6 +5267,8 @@ public final class Wire {
                 case 18 -> max = in.unsigned();
                 case 19 -> waitTime = in.duration();
                 case 22 -> filter = in.text();
+                case 563 -> checker = in.text();
+                case 564 -> unassigned = in.bool();
                 default -> in.skip();
             }
         }
