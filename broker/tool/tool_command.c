@@ -224,8 +224,13 @@ static const struct tool_flag explain_flags[] = {
     {"error", "ERROR", false, "the dead letters with this error: its ID, its line as " \
                               "listed, or its whole text"}
 
+#define TASK_FLAG                                                                      \
+    {"task", "NAME", false, "only the Celery or Django tasks with this name; the "     \
+                            "module can be left out, and * matches any text"}
+
 static const struct tool_flag failed_list_flags[] = {
     ERROR_FLAG,
+    TASK_FLAG,
     {"all", NULL, false, "list the dead letters, whatever their error"},
     {"limit", "N", false, "show up to N errors or messages (default: 20; with --json, all)"},
     {NULL, NULL, false, NULL},
@@ -233,6 +238,7 @@ static const struct tool_flag failed_list_flags[] = {
 
 static const struct tool_flag failed_flags[] = {
     ERROR_FLAG,
+    TASK_FLAG,
     {"all", NULL, false, "all dead letters of the queue"},
     {NULL, NULL, false, NULL},
 };
@@ -241,6 +247,7 @@ static const struct tool_flag peek_flags[] = {
     {"state", "STATE", false,
      "ready, scheduled, leased, parked or acked; or retrying, the scheduled messages that "
      "wait for a retry (default: ready)"},
+    TASK_FLAG,
     {"limit", "N", false, "show up to N messages (default: 10)"},
     STALE_FLAG,
     {NULL, NULL, false, NULL},
@@ -688,18 +695,18 @@ const struct tool_command tool_commands[] = {
      explain_flags, tool_explain},
     {"failed list", "QUEUE", 1, 1, "list a queue's dead letters, by error",
      "Dead letters are the queue's parked messages, and the messages in its dead-letter "
-     "queue that came from it. Without --error and --all, they are counted by error.",
+     "queue that came from it. Without --error, --task and --all, they are counted by error.",
      failed_list_flags, tool_failed_list},
     {"failed retry", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "retry dead letters",
      "Use this command to retry a queue's failed messages, whether they are parked or in "
      "its dead-letter queue. Use 'redrive start' to move a whole dead-letter queue in the "
      "background or at a limited rate, and 'kick' to retry a number of parked messages.\n"
-     "Give message IDs, --error or --all. The messages become ready in QUEUE, with their "
+     "Give message IDs, --all, or --error, --task or both. The messages become ready in QUEUE, with their "
      "counters at 0. Exits with 1 if a message was skipped, for example because the queue "
      "is full.",
      failed_flags, tool_failed_retry},
     {"failed delete", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "delete dead letters of a queue",
-     "Give message IDs, --error or --all. Exits with 1 if a message was skipped, for "
+     "Give message IDs, --all, or --error, --task or both. Exits with 1 if a message was skipped, for "
      "example because a consumer holds it.",
      failed_flags, tool_failed_delete},
     {"tx", "[FILE]", 0, 1, "run several operations in one transaction",

@@ -81,6 +81,8 @@ int tool_peek(struct tool *t);
  */
 struct hf_messages;
 void tool_show_peeked(const struct tool *t, const struct hf_messages *messages);
+/* The same for those that --task selects, while *left lasts. True: it did not last. */
+bool tool_show_selected(struct tool *t, const struct hf_messages *messages, int64_t *left);
 
 /* tool_schedule.c */
 int tool_schedule_list(struct tool *t);

@@ -4,11 +4,13 @@
 #include "broker/base/progress.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_task.h"
 #include "proto/encoding.h"
 #include "proto/error_text.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define LIST_DEFAULT 20
 #define ID_TEXT      (2 * ERROR_TEXT_ID_BYTES + 1)
@@ -17,6 +19,7 @@
 struct selection {
     struct tool *t;
     bool all;
+    const char *task;
     struct slice error_id;
     struct slice error;
     struct slice cursor;
@@ -28,7 +31,8 @@ static void read_selection(struct tool *t, struct selection *s)
 {
     const char *error = tool_flag(t, "error");
 
-    *s = (struct selection){.t = t, .all = tool_flag(t, "all") != NULL};
+    *s = (struct selection){
+        .t = t, .all = tool_flag(t, "all") != NULL, .task = tool_flag(t, "task")};
     if (error != NULL && strlen(error) == ID_TEXT - 1 &&
         encoding_from_hex(slice_text(error), s->id_bytes)) {
         s->error_id = slice_of(s->id_bytes, sizeof s->id_bytes);
@@ -94,20 +98,21 @@ static int list_messages(struct selection *s, int64_t limit)
     bool more = true;
 
     while (more && left > 0) {
-        struct op_request request = list_request(s, false, left);
+        struct op_request request =
+            list_request(s, false, s->task != NULL ? LIMIT_LIST : left);
         struct client_answer *answer = NULL;
         int rc = ask(s, &request, convert_page, &answer);
 
         if (rc != TOOL_DONE) {
             return rc;
         }
-        tool_show_peeked(s->t, &answer->messages);
-        left -= (int64_t)answer->messages.count;
-        more = turn_page(s, answer->reply.failed_list.cursor);
+        more = tool_show_selected(s->t, &answer->messages, &left) ||
+               turn_page(s, answer->reply.failed_list.cursor);
         client_answer_free(answer);
     }
     if (left == limit && !s->t->json) {
-        printf("no dead letters%s\n", s->all ? "" : " with this error");
+        printf("no dead letters%s%s\n", s->task != NULL ? " of this task" : "",
+               tool_flag(s->t, "error") != NULL ? " with this error" : "");
     } else if (more) {
         fprintf(stderr,
                 "holdfast: failed list: there are more; raise --limit to see them\n");
@@ -284,8 +289,9 @@ int tool_failed_list(struct tool *t)
     if (!has_limit) {
         limit = t->json ? INT64_MAX : LIST_DEFAULT;
     }
-    rc = s.all || tool_flag(t, "error") != NULL ? list_messages(&s, limit)
-                                                : list_errors(&s, limit);
+    rc = s.all || s.task != NULL || tool_flag(t, "error") != NULL
+             ? list_messages(&s, limit)
+             : list_errors(&s, limit);
     return rc == TOOL_DONE && !t->json ? hint_at_sources(&s) : rc;
 }
 
@@ -352,6 +358,56 @@ static int change_listed(struct selection *s, enum op_code op, struct totals *su
     return rc;
 }
 
+/* Append the selected tasks to `found`, as entries of a request. */
+static int find_tasks(struct selection *s, FILE *found)
+{
+    for (bool more = true; more;) {
+        struct op_request request = list_request(s, false, LIMIT_LIST);
+        struct client_answer *answer = NULL;
+        int rc = ask(s, &request, convert_page, &answer);
+
+        if (rc != TOOL_DONE) {
+            return rc;
+        }
+        for (size_t i = 0; i < answer->messages.count; i++) {
+            const struct hf_message *m = &answer->messages.items[i];
+            const struct op_failed_entry entry = {true, {m->id.high, m->id.low}};
+
+            if (tool_task_matches(m, s->task) &&
+                fwrite(&entry, sizeof entry, 1, found) != 1) {
+                client_answer_free(answer);
+                return tool_failed(s->t, "out of memory", "try again");
+            }
+        }
+        more = turn_page(s, answer->reply.failed_list.cursor);
+        client_answer_free(answer);
+    }
+    return TOOL_DONE;
+}
+
+/* All are found first, so that a task that fails again is not retried twice. */
+static int change_tasks(struct selection *s, enum op_code op, struct totals *sum)
+{
+    struct selection by_id = {.t = s->t};
+    char *bytes = NULL;
+    size_t size = 0;
+    FILE *found = open_memstream(&bytes, &size);
+    int rc = found != NULL ? find_tasks(s, found) : TOOL_REFUSED;
+
+    if (found == NULL || fclose(found) != 0) {
+        rc = tool_failed(s->t, "out of memory", "try again");
+    }
+    size /= sizeof(struct op_failed_entry);
+    for (size_t at = 0; at < size && rc == TOOL_DONE; at += LIMIT_BATCH) {
+        struct op_failed_entry *entries = (void *)bytes;
+
+        rc = change_page(&by_id, op, entries + at,
+                         (uint32_t)MIN(size - at, LIMIT_BATCH), sum);
+    }
+    free(bytes);
+    return rc;
+}
+
 static int change(struct tool *t, enum op_code op, const char *done)
 {
     struct totals sum = {0};
@@ -360,8 +416,11 @@ static int change(struct tool *t, enum op_code op, const char *done)
     int rc;
 
     read_selection(t, &s);
-    if ((t->word_count > 1) + (tool_flag(t, "error") != NULL) + s.all != 1) {
-        return tool_usage(t, "give exactly one of: message IDs, --error or --all");
+    if ((t->word_count > 1) + (tool_flag(t, "error") != NULL || s.task != NULL) +
+            s.all !=
+        1) {
+        return tool_usage(t, "give exactly one of: message IDs, --error or --all; "
+                             "--task goes alone or with --error");
     }
     for (unsigned i = 1; i < t->word_count; i++) {
         if (!format_read_id(t->words[i], &id)) {
@@ -375,6 +434,7 @@ static int change(struct tool *t, enum op_code op, const char *done)
     progress_start(t->progress, stderr, t->command->name, PROGRESS_MESSAGES);
     do {
         rc = t->word_count > 1 ? change_listed(&s, op, &sum)
+             : s.task != NULL  ? change_tasks(&s, op, &sum)
                                : change_page(&s, op, NULL, 0, &sum);
         progress_report(t->progress, sum.count, 0);
     } while (rc == TOOL_DONE && s.cursor.data != NULL);

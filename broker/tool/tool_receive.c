@@ -2,6 +2,7 @@
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_level.h"
+#include "broker/tool/tool_task.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -200,9 +201,12 @@ static void print_peeked(const struct hf_message *m, bool prepared)
     }
     printf("  deliveries %u, failures %u", m->deliveries, m->failures);
     print_names(m);
-    printf("  \"");
-    format_preview(stdout, m->body, PREVIEW);
-    putchar('"');
+    printf("  ");
+    if (!tool_task_print(stdout, m)) {
+        putchar('"');
+        format_preview(stdout, m->body, PREVIEW);
+        putchar('"');
+    }
     if (m->last_error.data != NULL && m->last_error.len > 0) {
         printf("  last error:");
         format_error(stdout, m->last_error);
@@ -237,6 +241,20 @@ void tool_show_peeked(const struct tool *t, const struct hf_messages *messages)
     }
 }
 
+bool tool_show_selected(struct tool *t, const struct hf_messages *messages, int64_t *left)
+{
+    for (size_t i = 0; i < messages->count; i++) {
+        if (tool_task_matches(&messages->items[i], tool_flag(t, "task"))) {
+            if (*left == 0) {
+                return true;
+            }
+            tool_show_peeked(t, &(struct hf_messages){.items = &messages->items[i], .count = 1});
+            --*left;
+        }
+    }
+    return false;
+}
+
 int tool_peek(struct tool *t)
 {
     const char *state_name = tool_flag(t, "state");
@@ -262,7 +280,7 @@ int tool_peek(struct tool *t)
         return tool_usage(t, "--state retrying needs cluster level 5: see 'holdfast cluster status'");
     }
     do {
-        unsigned page = limit < 100 ? (unsigned)limit : 100;
+        unsigned page = limit < 100 && tool_flag(t, "task") == NULL ? (unsigned)limit : 100;
 
         if ((retrying ? hf_retry_list(client, t->words[0], cursor, page, &messages, &error)
                       : hf_peek(client, t->words[0], state, cursor, page, &messages, &error)) !=
@@ -272,8 +290,7 @@ int tool_peek(struct tool *t)
         if (messages->count == 0 && cursor.data == NULL && state_name == NULL && isatty(STDOUT_FILENO)) {
             fprintf(stderr, "no ready messages; use --state to see the others\n");
         }
-        tool_show_peeked(t, messages);
-        limit -= (int64_t)messages->count;
+        (void)tool_show_selected(t, messages, &limit);
         cursor.data = NULL;
         if (messages->cursor.data != NULL &&
             messages->cursor.len <= sizeof cursor_bytes) {

@@ -85,9 +85,9 @@ groups:
           summary: "The oldest ready message of {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}"
       - alert: HoldfastNoConsumer
         # A consumer that polls without waiting shows only in the leases and deliveries, and a rate limit can
-        # keep those away. Push targets have their own alerts.
+        # keep those away. Push targets have their own alerts. A task result is ready for an instant as it expires.
         expr: >-
-          max by (queue) (holdfast_queue_messages{state="ready"}) > 0
+          max by (queue) (holdfast_queue_messages{state="ready", queue!~".*results/(celery|django)"}) > 0
           unless on (queue) holdfast_queue_consumers > 0
           unless on (queue) holdfast_queue_messages{state="leased"} > 0
           unless on (queue) delta(holdfast_queue_received_total[2m]) > 0

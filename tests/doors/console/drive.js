@@ -10,7 +10,7 @@ const BATCHES = LONG ? 4000 : 1; // of 250 messages
 const FILES = [
   "first",
   ...(LONG || process.env.WALKS
-    ? ["queues", "messages", "failed", "push", "topics", "users", "people", "figures", "nodes"]
+    ? ["queues", "messages", "failed", "tasks", "push", "topics", "users", "people", "figures", "nodes"]
     : []),
 ];
 

@@ -33,6 +33,36 @@ class Failed(unittest.TestCase):
         listed = {q["name"]: q for q in root("QUEUE_LIST", limit=1000)["queue_infos"]}
         return listed[self.q.name]["dead"], listed[self.other.name]["dead"], listed[self.dead.name]["dead_held"]
 
+    def test_tasks_are_shown_as_calls_and_selected_by_name(self):
+        def task(name, body):
+            return {"body": json.dumps(body), "attributes": {"task": name}}
+
+        def celery(name, args, kwargs="{}"):
+            return task(name, {"body": "gASV", "headers": {"task": name, "argsrepr": args, "kwargsrepr": kwargs}})
+
+        q = self.q
+        for _ in range(2):
+            q.call("SEND", entries=[celery("shop.mail", "()")] * 150)
+            receipts = [m["receipt"] for m in root("RECEIVE", queues=[q.name], max=150)["messages"]]
+            q.call("SETTLE", kind="reject", entries=[{"receipt": one, "reason": "timeout"} for one in receipts])
+        q.give_up("timeout", **celery("shop.charge", "(17,)", "{'note': '\x1b[2J'}"))
+        q.give_up("declined", **task("shop.charge", {"args": [2**60, "a"], "kwargs": {}}))
+        q.give_up("timeout", **task("shop.recharge", "no call"))
+        q.give_up("timeout")
+        listed = cli("failed", "list", q.name, "--task", "charge")
+        self.assertEqual(
+            re.findall(r"shop\..*\)", listed), ["shop.charge(17, {'note': '.[2J'})", f'shop.charge({2**60}, "a")']
+        )
+        self.assertIn("no call", cli("failed", "list", q.name, "--task", "re*"))
+        self.assertIn("there are more", holdfast("failed", "list", q.name, "--task", "mail").stderr)
+        self.assertEqual(holdfast("failed", "delete", q.name, "--task", "mail", "--all").returncode, 2)
+        self.assertEqual(cli("failed", "retry", q.name, "--task", "shop.mail"), "300 retried\n")
+        self.assertEqual(cli("failed", "retry", q.name, "--task", "charge", "--error", "timeout"), "1 retried\n")
+        self.assertEqual(len(lines("peek", q.name, "--task", "charge")), 1)
+        self.assertEqual(cli("peek", q.name, "--task", "mail", "--limit", "3").count("shop.mail()"), 3)
+        self.assertEqual(cli("failed", "delete", q.name, "--task", "*"), "2 deleted\n")
+        self.assertEqual(errors(q), {"timeout": 1})
+
     def test_a_shared_queue_is_told_apart(self):
         q = self.q
         foreign = self.other.give_up("timeout")

@@ -9,7 +9,7 @@ import { historyOf, plots, withRates } from "./history.js";
 import { badge, button, card, cards, facts, link, notice, section, soft, table } from "./parts.js";
 import { deadLink, queueTable } from "./queues.js";
 import { address } from "./route.js";
-import { backlogOf, current, deadOf, ranked, survey, surveyedAt } from "./survey.js";
+import { backlogOf, current, deadOf, delayedOf, ranked, resultsOf, survey, surveyedAt } from "./survey.js";
 
 const TOP_ROWS = 5;
 const ROLES = ["none", "spare", "standby", "voter"];
@@ -159,7 +159,7 @@ async function allQueues() {
         tile("Queues", () => 1),
         tile("Ready", backlogOf),
         tile("Leased", ({ leased }) => leased),
-        tile("Scheduled", ({ scheduled }) => scheduled),
+        tile("Scheduled", delayedOf),
         tile("Overdue", ({ overdue }) => overdue, "warn"),
         failing.length > 0 ? card("Dead letters", deadCount, "bad") : tile("Dead letters", deadOf),
       ),
@@ -171,6 +171,7 @@ async function allQueues() {
       plots(
         history,
         sum(({ dead_held }) => dead_held),
+        sum(resultsOf),
       ),
     waiting: waiting.length > 0 && section("Longest waits", [], queueTable(withRates("queue", waiting))),
   };

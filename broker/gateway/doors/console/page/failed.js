@@ -8,9 +8,9 @@ import { button, empty, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
 import { redrive } from "./redrives.js";
 import { deleteFailed, retryFailed } from "./retry.js";
 import { varied, vary } from "./route.js";
+import { matching, noMatch, pageOf, taskFilter, taskOf } from "./tasks.js";
 
 const COUNT_STEPS = 8; // a step visits 16,384 messages
-const LIST_STEPS = 64;
 const NO_ERROR = "(no error message)";
 let counted = {}; // {key, groups, partial} of the queue that was shown last
 
@@ -30,15 +30,6 @@ async function groupsOf({ name, dead, dead_lettered }) {
     counted = { key, groups: [...groups.values()].sort((a, b) => b.count - a.count), partial: Boolean(step.cursor) };
   }
   return counted;
-}
-
-/** A response can be empty although more follow. */
-async function pageOf(queue, error_id, after) {
-  let page = { cursor: after };
-  for (let steps = 0; steps === 0 || (page.cursor && !page.messages?.length && steps < LIST_STEPS); steps++) {
-    page = await call("failed-list", { queue, error_id, cursor: page.cursor, limit: PAGE_ROWS });
-  }
-  return page;
 }
 
 /** Retries and deletions of the dead letters that `which` selects. `what` names them for the user. */
@@ -115,7 +106,22 @@ function selection() {
   return { entries };
 }
 
-function tools({ name, dead, attributes }) {
+/** The question names the tasks, because the filter matches any part of a name. */
+async function askAboutTasks(queue, { task, error }, action) {
+  const [entries, names] = [[], new Set()];
+  for await (const { messages } of matching("failed-list", { queue, error_id: error }, task)) {
+    for (const message of messages) {
+      entries.push({ id: message.id });
+      names.add(taskOf(message));
+    }
+  }
+  if (entries.length === 0) {
+    throw new Error(noMatch());
+  }
+  questions(queue, { entries }, `${some(entries.length, "failed task")} (${[...names].join(", ")})`)[action]();
+}
+
+function tools({ name, dead, attributes }, view) {
   const all = questions(name, { all: true }, `all dead letters of ${name} (${count(dead)})`, name);
   const retrySelected = async () => {
     const outcome = await retryFailed(name, selection());
@@ -141,9 +147,16 @@ function tools({ name, dead, attributes }) {
     ),
     button("Retry selected", retrySelected, "selection"),
     button("Delete selected", deleteSelected, "selection danger"),
-    button("Retry all", all.retry),
-    button("Delete all", all.remove, "danger"),
-    attributes.dead_letter && button("Redrive", () => redrive(attributes.dead_letter)),
+    view.task
+      ? [
+          button("Retry matching", () => askAboutTasks(name, view, "retry")),
+          button("Delete matching", () => askAboutTasks(name, view, "remove"), "danger"),
+        ]
+      : [
+          button("Retry all", all.retry),
+          button("Delete all", all.remove, "danger"),
+          attributes.dead_letter && button("Redrive", () => redrive(attributes.dead_letter)),
+        ],
   ];
 }
 
@@ -155,7 +168,7 @@ async function nodesAreTooOld(queue) {
   return !supported;
 }
 
-export async function failed(queue, { error, after }) {
+export async function failed(queue, { error, after, task }) {
   const { name, attributes } = queue;
   const holder = attributes.dead_letter;
   if (holder && !may("receive", holder)) {
@@ -175,7 +188,10 @@ export async function failed(queue, { error, after }) {
     );
   }
   const manages = may("manage", name) && (!holder || may("manage", holder));
-  const [errors, { messages = [], cursor }] = await Promise.all([groupsOf(queue), pageOf(name, error, after)]);
+  const [errors, { messages = [], cursor }] = await Promise.all([
+    groupsOf(queue),
+    pageOf("failed-list", { queue: name, error_id: error, cursor: after }, task),
+  ]);
   const chosen = errors.groups.find(({ error_id }) => error_id === error);
   const body = (message) =>
     node(
@@ -185,7 +201,7 @@ export async function failed(queue, { error, after }) {
       bodyButton(message, message.queue),
     );
   return [
-    errors.groups.length > 0 && groupTable(name, errors, error, manages),
+    errors.groups.length > 0 && groupTable(name, errors, error, manages && !task),
     error &&
       node(
         "div",
@@ -198,14 +214,19 @@ export async function failed(queue, { error, after }) {
         ),
         chosen?.last_error && node("pre", { tabindex: "0" }, chosen.last_error),
       ),
-    node("div", { class: "row filters", id: "tools" }, manages && tools(queue)),
+    node(
+      "div",
+      { class: "row filters", id: "tools" },
+      taskFilter(messages, task),
+      manages && tools(queue, { task, error }),
+    ),
     table({
       label: "Dead letters",
       items: messages,
       key: "id",
-      none: "No more messages.",
+      none: task ? noMatch(cursor) : "No more messages.",
       columns: [
-        ["Body", body, "long"],
+        [messages.every(taskOf) ? "Task" : "Body", body, "long"],
         ...keyColumns(messages),
         !error && ["Error", (message) => errorLine(errorOf(message)), "long"],
         holder && [

@@ -4,7 +4,8 @@ import { ask, explain, showMessage } from "./dialog.js";
 import { some } from "./format.js";
 import { changes, describe, STATES, WHY, whyNotDelivered } from "./message.js";
 import { notice, PAGE_ROWS, row, soft } from "./parts.js";
-import { here } from "./route.js";
+import { go, here } from "./route.js";
+import { pageOf, taskOf } from "./tasks.js";
 
 const DEAD_LETTERED = 3; // as `gone`
 const NOT_FOUND = "There is no such message in this queue.";
@@ -43,7 +44,7 @@ export async function showFound(queue, text) {
     return;
   }
   if (!found.messages) {
-    throw new Error(explanation ?? NOT_FOUND);
+    throw Object.assign(new Error(explanation ?? NOT_FOUND), { unknown: !by.id });
   }
   const several = found.messages.length > 1;
   showMessage(
@@ -70,13 +71,26 @@ export function showLinked() {
   }
 }
 
+/** Opens the first tab that has a task of this name, or else throws `error`. */
+async function showTasks(queue, task, error) {
+  for (const tab of error.unknown ? ["dead", "leased", "ready", "scheduled"] : []) {
+    const list = tab === "dead" ? ["failed-list", { queue }] : ["peek", { queue, state: tab }];
+    const { messages } = await pageOf(...list).catch(() => ({ messages: [] }));
+    if (messages.some(taskOf) && (await pageOf(...list, task)).messages.length > 0) {
+      go("queue", queue, { tab, task });
+      return `Showing the tasks that match “${task}”.`;
+    }
+  }
+  throw error;
+}
+
 function askForMessage(queue, title, text, action) {
   ask({
     title,
     text,
-    fields: [{ name: "what", label: "Message id or key", required: true }],
+    fields: [{ name: "what", label: "Message id, key or task name", required: true }],
     action,
-    act: ({ what }) => showFound(queue, what),
+    act: ({ what }) => showFound(queue, what).catch((error) => showTasks(queue, what.trim(), error)),
   });
 }
 

@@ -85,7 +85,7 @@ function promptShare(points) {
 }
 
 /** The samples count dead letters as ready. With `withDeadLetters`, the wait would only show their age. */
-export function plots({ points, rates, old, total }, withDeadLetters) {
+export function plots({ points, rates, old, total }, withDeadLetters, withResults) {
   if (rates.length === 0) {
     return section(
       "History",
@@ -109,7 +109,11 @@ export function plots({ points, rates, old, total }, withDeadLetters) {
     node(
       "div",
       { class: "plots" },
-      plot("Depth", points, withDeadLetters ? { ...DEPTHS, ready: "ready or dead-lettered" } : DEPTHS),
+      plot("Depth", points, {
+        ...DEPTHS,
+        ...(withDeadLetters && { ready: "ready or dead-lettered" }),
+        ...(withResults && { scheduled: "scheduled or stored results" }),
+      }),
       plot("Messages per second", rates, COUNTERS),
       !withDeadLetters &&
         plot(

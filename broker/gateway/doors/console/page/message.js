@@ -6,16 +6,16 @@ import { download, node } from "./dom.js";
 import { bytes, count, indented, some, time } from "./format.js";
 import { badge, button, facts, link, notice, row } from "./parts.js";
 import { deleteFailed, retryFailed } from "./retry.js";
+import { callOf } from "./tasks.js";
 
 export const STATES = ["ready", "leased", "scheduled", "parked", "acked"]; // the protocol counts them from 1
 export const WHY = "Why is it not delivered?";
 const REASONS = { max_failures: "reached max_failures" };
 const SHOWN_CHARACTERS = 50000;
 
-export function excerpt(message, limit) {
-  const text = message.body_base64 ? `base64: ${message.body_base64}` : message.body || "(empty)";
-  return text.length > limit ? `${text.slice(0, limit)}…` : text;
-}
+const cut = (text, limit) => (text.length > limit ? `${text.slice(0, limit)}…` : text);
+const bodyOf = ({ body, body_base64 }) => (body_base64 ? `base64: ${body_base64}` : body || "(empty)");
+export const excerpt = (message, limit) => cut(callOf(message) || bodyOf(message), limit);
 
 const groupOf = ({ group, group_base64 }) => (group_base64 ? `base64: ${group_base64}` : group);
 
@@ -202,8 +202,9 @@ export function describe(message, queue, explanation) {
       button("Download body", () => download(message.id, content)),
     ),
     explanation,
+    callOf(message) && block("Task", excerpt(message, SHOWN_CHARACTERS), "task"),
     error && block("Last error", error, "error"),
-    block("Body", indented(excerpt(message, SHOWN_CHARACTERS)), "body"),
+    block("Body", indented(cut(bodyOf(message), SHOWN_CHARACTERS)), "body"),
     facts({
       State: queue && [
         badge(STATES[message.state - 1]),

@@ -4,9 +4,11 @@ import { ask, explain, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, errorLine, some, time } from "./format.js";
 import { actions, bodyButton, describe, errorOf, keyColumns, lastMove } from "./message.js";
-import { button, filter, link, notice, PAGE_ROWS, pager, table } from "./parts.js";
+import { button, filter, link, notice, pager, table } from "./parts.js";
 import { move, redrive } from "./redrives.js";
 import { refresh } from "./route.js";
+import { holdsResults } from "./survey.js";
+import { noMatch, pageOf, taskFilter, taskOf } from "./tasks.js";
 
 const KICK_MAX = 1024;
 const NONE = {
@@ -125,27 +127,30 @@ function tools(queue, state, items) {
   }[state];
 }
 
-export async function messages(queue, { tab: state, after, from }) {
+export async function messages(queue, { tab: state, after, from, task }) {
   const due = state === "scheduled" && Date.parse(from) > 0 ? Date.parse(from) : undefined;
   const which = state === "retrying" ? { state: "scheduled", retry: true } : { state };
   const { messages: items = [], cursor } = queue[state]
-    ? await call("peek", { queue: queue.name, ...which, cursor: after, from: due, limit: PAGE_ROWS })
+    ? await pageOf("peek", { queue: queue.name, ...which, cursor: after, from: due }, task)
     : {};
+  const results = holdsResults(queue);
+  const times = results ? { Expires: "expires_at" } : TIMES[state];
+  const controls = [taskFilter(items, task), !task && !results && tools(queue, state, items)];
   return [
-    queue[state] && node("div", { class: "row filters", id: "tools" }, tools(queue, state, items)),
+    (queue[state] || task) && node("div", { class: "row filters", id: "tools" }, controls),
     table({
       label: `Messages that are ${state}`,
       items,
       key: "id",
-      none: after || due ? "No more messages." : NONE[state],
+      none: task ? noMatch(cursor) : after || due ? "No more messages." : NONE[state],
       columns: [
-        ["Body", (message) => bodyButton(message, queue.name), "long"],
+        [items.every(taskOf) ? "Task" : "Body", (message) => bodyButton(message, queue.name), "long"],
         ...keyColumns(items),
         state === "leased" && ["Held by", ({ consumer }) => consumer || "unnamed", "long"],
-        ...Object.entries(TIMES[state]).map(([head, field]) => [head, (message) => time(message[field]), "half"]),
-        ["Deliveries", ({ deliveries }) => count(deliveries), "number"],
+        ...Object.entries(times).map(([head, field]) => [head, (message) => time(message[field]), "half"]),
+        !results && ["Deliveries", ({ deliveries }) => count(deliveries), "number"],
         items.some(trouble) && ["Last error", trouble, "long"],
-        ["Actions", (message) => actions(queue.name, message)],
+        !results && ["Actions", (message) => actions(queue.name, message)],
       ],
     }),
     pager(cursor),

@@ -18,7 +18,7 @@ import { redrives } from "./redrives.js";
 import { go, here, varied } from "./route.js";
 import { rules } from "./rules.js";
 import { settings } from "./settings.js";
-import { backlogOf, deadOf } from "./survey.js";
+import { backlogOf, deadOf, holdsResults } from "./survey.js";
 import { topicsOf } from "./topics.js";
 
 const PAUSES = { 1: "stops deliveries", 2: "rejects sends", 3: "rejects sends and stops deliveries" };
@@ -138,6 +138,7 @@ function notices(one) {
       ),
     one.first_deletion - Date.now() < 86400000 &&
       notice("warn", "Retention will delete the oldest unprocessed message at ", time(one.first_deletion), "."),
+    holdsResults(one) && notice("", "This queue stores task results until they expire. It needs no consumer."),
     one.dead_held && notice("", `This is a dead-letter queue. It holds ${some(one.dead_held, "dead letter")}.`),
   ];
 }
@@ -199,7 +200,7 @@ function figures(one, rates) {
   return cards(
     card("Ready", count(backlogOf(one))),
     card("Leased", count(one.leased)),
-    card("Scheduled", scheduledOf(one)),
+    card(holdsResults(one) ? "Results" : "Scheduled", scheduledOf(one)),
     card("Dead letters", count(dead), dead && "bad"),
     card("Oldest wait", one.oldest_ready && backlogOf(one) ? span(one.oldest_ready) : "–"),
     rate("Sent/s", "sent"),
@@ -223,7 +224,7 @@ export async function queue(name, view) {
   const resume = () => call("pause", { queue: name, mode: 0 }).then(() => done(`Resumed ${name}.`));
   return {
     title: name,
-    still: tab === "topics" || tab === "contents", // they look at every topic, every message
+    still: tab === "topics" || tab === "contents" || Boolean(view.task), // they look at every topic, every message
     actions: [
       may("send", name) && button("Send", () => send({ queue: name }), "primary"),
       may("receive", name) && [button("Find", () => find(name)), button(WHY, () => explainQueue(name))],

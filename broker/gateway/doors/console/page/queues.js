@@ -9,7 +9,7 @@ import { badge, button, choice, filter, link, pager, soft, table } from "./parts
 import { address, go } from "./route.js";
 import { findQueues } from "./search.js";
 import { changeMany, readSettings } from "./settings.js";
-import { backlogOf, deadOf } from "./survey.js";
+import { backlogOf, deadOf, delayedOf, holdsResults } from "./survey.js";
 
 const ORDERS = {
   "": "name",
@@ -30,6 +30,7 @@ const shown = (queue) => ({
   ...queue,
   dead: deadOf(queue),
   ready: backlogOf(queue),
+  scheduled: delayedOf(queue),
   oldest_ready: backlogOf(queue) && queue.oldest_ready,
 });
 
@@ -54,9 +55,10 @@ function create() {
   });
 }
 
-const nameOf = ({ name, paused, dead_held }) => [
+const nameOf = ({ name, paused, dead_held, scheduled }) => [
   link("queue", name),
   paused && [" ", badge("paused", "warn")],
+  holdsResults({ name }) && [" ", badge(`holds ${some(scheduled, "result")}`)],
   dead_held && [" ", badge(`holds ${some(dead_held, "dead letter")}`)],
 ];
 
@@ -85,7 +87,7 @@ export function queueTable(items, none, clients) {
       ["Queue", nameOf, "long"],
       ["Ready", (queue) => count(backlogOf(queue)), "number"],
       ["Leased", ({ leased }) => figure(leased), "number"],
-      ["Scheduled", (queue) => (queue.scheduled ? scheduledOf(queue) : figure(0)), "number"],
+      ["Scheduled", (queue) => (delayedOf(queue) ? scheduledOf(queue) : figure(0)), "number"],
       ["Dead letters", (queue) => (deadOf(queue) ? deadLink(queue, count(deadOf(queue))) : figure(0)), "number"],
       ["Oldest wait", (queue) => figure(backlogOf(queue) && queue.oldest_ready, span), "number"],
       ["Size", (queue) => figure(queue.bytes, bytes), "number"],

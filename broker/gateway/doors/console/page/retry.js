@@ -2,16 +2,19 @@
 import { call } from "./call.js";
 import { count, some } from "./format.js";
 
+const BATCH = 256;
+
 /** Returns the sentence that reports the outcome. Throws it if every message was skipped. */
 async function change(operation, verb, queue, which) {
   let [changed, skipped, why, cursor] = [0, 0];
+  const entries = which.entries?.slice();
   do {
-    const step = await call(operation, { queue, ...which, cursor });
+    const step = await call(operation, { queue, ...which, entries: entries?.splice(0, BATCH), cursor });
     changed += step.count ?? 0;
     skipped += step.skipped ?? 0;
     why = step.explanation ?? why;
     cursor = step.cursor;
-  } while (cursor);
+  } while (cursor || entries?.length);
   const outcome = `${verb} ${some(changed, "message")}.${skipped ? ` ${count(skipped)} skipped because ${why}` : ""}`;
   if (skipped && !changed) {
     throw new Error(outcome);

@@ -6,8 +6,13 @@ const REST_MS = 20000; // between two surveys in the background
 
 /** Nodes of release 0.2.0 report only `parked`. */
 export const deadOf = ({ dead = 0, parked = 0 }) => Math.max(dead, parked);
+/** The results of Celery and Django are scheduled messages that expire when they are due. */
+export const holdsResults = ({ name }) => /results\/(celery|django)$/.test(name);
+export const resultsOf = (queue) => (holdsResults(queue) ? (queue.scheduled ?? 0) : 0);
+export const delayedOf = (queue) => (queue.scheduled ?? 0) - resultsOf(queue);
 /** Ready messages, without the dead letters of other queues. */
-export const backlogOf = ({ ready = 0, dead_held = 0 }) => Math.max(0, ready - dead_held);
+export const backlogOf = ({ name, ready = 0, dead_held = 0 }) =>
+  holdsResults({ name }) ? 0 : Math.max(0, ready - dead_held);
 
 let long; // {queues, at, due} once the queues have not fitted into one response
 
