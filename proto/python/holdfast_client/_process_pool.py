@@ -114,12 +114,12 @@ class ProcessPool(ThreadPool):
         """Whether the handler has started, and its verdict. Without one, the child has died or must be killed."""
         started, cancelled_at = False, math.inf
         with suppress(EOFError, OSError):
-            child.channel.send(job.fields)
+            child.channel.send(fields := job.fields)  # a second delivery replaces them
             while not _is_given_up(job):
                 ready = wait([child.channel, child.watch], CHECK_EVERY)
                 if child.channel in ready:
                     receipt, outcome, settling, result = child.channel.recv()
-                    if receipt == job.fields[Field.RECEIPT]:
+                    if receipt == fields[Field.RECEIPT]:
                         if outcome:
                             return True, outcome
                         started = True

@@ -5,10 +5,12 @@ import atexit
 import os
 import select
 import selectors
+import sys
 import threading
 import weakref
 from functools import partial
 from queue import Empty
+from typing import Any
 
 from ._core.call import Call, Outcome, Request
 from ._core.engine import Engine
@@ -16,6 +18,7 @@ from ._core.producer import Send
 from ._core.repeat import unknown
 from ._io import LoopHost, Mailbox
 from ._settings import Redirection, Settings
+from ._spec import Limit
 from ._threads import Inbox, Join, inbox, original, patched, start_thread
 from .errors import Closed, Timeout
 
@@ -95,6 +98,31 @@ def close_engines() -> None:
         thread.close()
 
 
+class _Calls:
+    """Requests for whose outcomes a thread waits. The methods run on the engine's thread."""
+
+    def __init__(self, requests: list[Request]) -> None:
+        self.finished: Inbox[list[Outcome]] = inbox(patched("socket"))
+        self._requests, self._open = requests, len(requests)
+        self._outcomes: list[Any] = [None] * len(requests)
+        self._started: list[Call | Send] = []
+
+    def start(self, engine: Engine) -> None:
+        for index, request in enumerate(self._requests):
+            self._started.append(engine.start(request, partial(self._done, index)))
+
+    def abandon(self, engine: Engine) -> None:
+        for call in self._started:
+            engine.abandon(call)
+
+    def _done(self, index: int, outcome: Outcome) -> None:
+        self._outcomes[index] = outcome
+        self._open -= 1
+        if not self._open:
+            self._started = []  # or a cycle would keep the bodies until the next collection
+            self.finished.put(self._outcomes)
+
+
 class ThreadRunner:
     """Blocking calls, from any thread. The engine starts at the first call, and again in a forked child."""
 
@@ -125,25 +153,31 @@ class ThreadRunner:
             return thread
 
     def call(self, request: Request) -> Outcome:
-        outcomes: Inbox[Outcome] = inbox(patched("socket"))
-        started: list[Call | Send] = []
-        limit = self.settings.timeout + request.wait() + ENGINE_SLACK
-        with self._lock():  # so that the call reaches the engine before a close does
+        return self._call([request])[0]
+
+    def call_all(self, requests: list[Request]) -> list[Outcome]:
+        """Make many calls without waiting for each reply in turn."""
+        batches = (requests[at : at + Limit.BATCH] for at in range(0, len(requests), Limit.BATCH))
+        return [outcome for batch in batches for outcome in self._call(batch)]
+
+    def _call(self, requests: list[Request]) -> list[Outcome]:
+        calls = _Calls(requests)
+        limit = self.settings.timeout + requests[0].wait() + ENGINE_SLACK
+        with self._lock():  # so that the calls reach the engine before a close does
             if thread := self._thread_for_call():
-                engine = thread.engine
-                thread.mailbox.post(lambda: started.append(engine.start(request, outcomes.put)))
+                thread.mailbox.post(partial(calls.start, thread.engine))
         if thread is None:
-            return EngineThread(self.settings).call_once(request)
+            return [EngineThread(self.settings).call_once(request) for request in requests]
         try:
-            # The engine ends the call in time, unless it is blocked. Counting steps omits a stop of the process.
+            # The engine ends the calls in time, unless it is blocked. Counting steps omits a stop of the process.
             while limit > 0:
                 try:
-                    return outcomes.get(timeout=WAIT_STEP)
+                    return calls.finished.get(timeout=WAIT_STEP)
                 except Empty:
                     limit -= WAIT_STEP
             raise unknown(Timeout("the client's background thread is blocked"))
         except BaseException:  # also KeyboardInterrupt
-            thread.mailbox.post(lambda: engine.abandon(started[0]) if started else None)
+            thread.mailbox.post(partial(calls.abandon, thread.engine))
             raise
 
     def _thread_for_call(self) -> EngineThread | None:
@@ -155,6 +189,8 @@ class ThreadRunner:
         except RuntimeError:
             return None
         if thread.is_current:
+            if (patcher := sys.modules.get("eventlet.patcher")) and patcher.is_monkey_patched("thread"):
+                raise RuntimeError("the Holdfast client does not support eventlet; use gevent or threads instead")
             raise RuntimeError("a log handler or finalizer on the client's own thread cannot call that client")
         return thread
 

@@ -1,5 +1,6 @@
-"""The application of test_celery.py."""
+"""The application of the Celery tests."""
 
+import ctypes
 import os
 import signal
 import time
@@ -10,7 +11,8 @@ from celery import Celery
 from celery.exceptions import Reject
 
 assert holdfast_client.celery.Transport
-app = Celery("jobs", broker=os.environ["BROKER"], backend="rpc://")
+app = Celery("jobs", broker=os.environ["BROKER"])
+app.conf.result_backend = "rpc://"
 app.conf.update(task_acks_late=True, task_reject_on_worker_lost=True, worker_prefetch_multiplier=2)
 app.conf.update(task_ignore_result=True, control_queue_expires=2, timezone="Europe/Berlin")
 if Path("settings").exists():
@@ -41,3 +43,35 @@ def reject():
 @app.task(name="crash")
 def crash():
     os.kill(os.getpid(), signal.SIGKILL)
+
+
+@app.task(name="add", ignore_result=False)
+def add(*numbers):
+    return sum(sum(number) if isinstance(number, list) else number for number in numbers)
+
+
+@app.task(name="fail", ignore_result=False, acks_on_failure=False, acks_on_failure_or_timeout=False)
+def fail(text, times=1):
+    raise ValueError(text * times)
+
+
+@app.task(name="large", ignore_result=False)
+def large():
+    return "x" * (5 << 20)
+
+
+@app.task(name="errback")
+def errback(request, error, traceback):
+    note(f"errback {type(error).__name__}")
+
+
+@app.task(name="hold_gil")
+def hold_gil(seconds):
+    note("held")
+    ctypes.PyDLL(None).sleep(seconds)
+
+
+@app.task(name="now", ignore_result=False)
+def now(seconds):
+    time.sleep(seconds)
+    return time.time()

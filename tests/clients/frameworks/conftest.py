@@ -2,15 +2,23 @@
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import uuid
 from contextlib import suppress
+from pathlib import Path
 
 import holdfast_client
+import psycopg
 import pytest
+from celery import Celery
+from holdfast_client.celery import Transport
 from support import PATIENCE, ROOT, local_cluster, start_cluster, until
+
+CELERY = "-m", "celery", "-A", "celery_app"
 
 
 def blocks(page, language):
@@ -112,3 +120,67 @@ def programs(tmp_path):
     for process in programs.started:
         programs.kill(process)
         print(process.args, process.log()[-5000:])  # pytest shows it after a failure
+
+
+@pytest.fixture
+def app(programs, prefix):
+    url = programs.variables["BROKER"] = f"holdfast://{os.environ['HOLDFAST_CLUSTER']}/{prefix}"
+    shutil.copy(Path(__file__).with_name("celery_app.py"), programs.folder)
+    with Celery(broker=url) as app:
+        app.conf.result_backend = "rpc://"
+        assert isinstance(app.connection().transport, Transport)
+        yield app
+
+
+@pytest.fixture
+def queue(client, prefix):
+    return client.queue(f"{prefix}/celery")
+
+
+def start_workers(programs, *pools, options=("--without-mingle",)):
+    workers = [
+        programs.start(*CELERY, "worker", "-lINFO", "-c2", "-P", pool, f"-nw{len(programs.started)}@h", *options)
+        for pool in pools
+    ]
+    for worker in workers:
+        programs.await_log(worker, " ready.")
+    return workers
+
+
+@pytest.fixture(scope="session")
+def released_client(tmp_path_factory):
+    """A PYTHONPATH with the client of release 0.4.0."""
+    folder = tmp_path_factory.mktemp("released")
+    commit = re.search(r"^0\.4\.0 (\w+)", (ROOT / "tests/upgrade/releases").read_text(), re.MULTILINE)[1]
+    files = subprocess.check_output(["git", "-c", "safe.directory=*", "-C", ROOT, "archive", f"{commit}:proto/python"])
+    subprocess.run(["tar", "-xC", folder], input=files, check=True)
+    return str(folder)
+
+
+class Postgres:
+    """A server that listens only on a socket in its folder."""
+
+    def __init__(self, program, folder):
+        self.program, self.folder, self.user = program, folder, "nobody" if os.getuid() == 0 else None
+        self.django = {"ENGINE": "django.db.backends.postgresql", "HOST": folder, "NAME": "postgres", "USER": "test"}
+        shutil.chown(folder, self.user or os.getuid())
+        self.control("initdb", "-o", "--no-sync -U test -E UTF8")
+        self.control("start", "-o", f"-F -h '' -k {folder}")
+
+    def control(self, *words):
+        line = [self.program, "-s", "-D", self.folder, "-l", f"{self.folder}/log", *words]
+        subprocess.run(line, user=self.user, cwd="/", check=True)
+
+    def rows(self, query):
+        with psycopg.connect(host=self.folder, dbname="postgres", user="test") as connection:
+            return connection.execute(query).fetchall()
+
+
+@pytest.fixture
+def postgres():
+    program = max(Path("/usr/lib/postgresql").glob("*/bin/pg_ctl"), default=None)
+    assert program, "PostgreSQL is not installed"
+    with tempfile.TemporaryDirectory() as folder:
+        server = Postgres(program, folder)
+        yield server
+        server.control("stop", "-m", "immediate")

@@ -1,7 +1,6 @@
 """Celery with real workers."""
 
 import os
-import shutil
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
@@ -10,43 +9,16 @@ from pathlib import Path
 import pytest
 from celery import Celery, chord
 from celery.exceptions import ChordError
-from conftest import await_stats, blocks, kill_leader
-from holdfast_client.celery import Transport
+from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
 from support import PATIENCE, until
-
-CELERY = "-m", "celery", "-A", "celery_app"
-
-
-@pytest.fixture
-def app(programs, prefix):
-    url = programs.variables["BROKER"] = f"holdfast://{os.environ['HOLDFAST_CLUSTER']}/{prefix}"
-    shutil.copy(Path(__file__).with_name("celery_app.py"), programs.folder)
-    with Celery(broker=url, backend="rpc://") as app:
-        assert isinstance(app.connection().transport, Transport)
-        yield app
-
-
-@pytest.fixture
-def queue(client, prefix):
-    return client.queue(f"{prefix}/celery")
-
-
-def start_workers(programs, *pools, options=("--without-mingle",)):
-    workers = [
-        programs.start(*CELERY, "worker", "-lINFO", "-c2", "-P", pool, f"-nw{len(programs.started)}@h", *options)
-        for pool in pools
-    ]
-    for worker in workers:
-        programs.await_log(worker, " ready.")
-    return workers
 
 
 def test_the_page(programs, client):
-    module, calls = blocks("celery.md", "python")
+    module, calls, *_ = blocks("celery.md", "python")
     (programs.folder / "shop.py").write_text(module.replace("127.0.0.1:7400", os.environ["HOLDFAST_CLUSTER"]))
     work, ping, dry_run, schedule = (["-m", *line.split()] for line in "".join(blocks("celery.md", "sh")).splitlines())
     programs.run("-c", calls)
-    await_stats(client.queue("shop/celery"), sent=2, ready=1, scheduled=0)
+    await_stats(client.queue("shop/celery"), sent=3, ready=2, scheduled=0)  # one is the notice of the revoke
     worker = programs.start(*work)
     programs.await_log(worker, "reminder for order 16")
     assert "pong" in programs.run(*ping, "--timeout", str(PATIENCE), "-d", f"celery@{os.uname().nodename}")
@@ -71,17 +43,27 @@ def test_long_tasks_and_countdowns_outlast_the_lease_in_each_pool(app, programs,
     assert len(programs.notes()) == 6
 
 
-def test_rejected_tasks_become_failed_jobs_and_a_retry_waits_in_the_cluster(app, programs, queue):
+def test_rejected_tasks_become_failed_jobs_and_a_retry_waits_in_the_cluster(app, programs, queue, client):
     queue.create(max_failures=2)
     for name in "reject", "unknown", "crash":
         app.send_task(name, ignore_result=True)
+    app.send_task("fail", ["declined"], ignore_result=True)
     queue.send("not an envelope")
     with app.producer_or_acquire() as producer:
         headers = {"task": "note", "id": "1"}
         producer.publish("{", routing_key="celery", content_type="application/json", headers=headers)
     start_workers(programs, "prefork", options=("--without-mingle", "--max-tasks-per-child=1"))
     assert app.send_task("second_try").get(timeout=PATIENCE) == [1, True]
-    await_stats(queue, parked=5, acked_total=2, sent=7, leased=0)
+    await_stats(queue, parked=6, acked_total=2, sent=8, leased=0)
+
+    def final_errors():
+        errors = {one.summary: one.last_error for one in client.ops.failed_list(queue=queue.name, by_error=True).errors}
+        return len(errors) == 6 and "did not finish" not in str(errors) and errors
+
+    errors = until(final_errors)
+    assert ", in fail\n" in errors["ValueError: declined"]
+    assert "WorkerLostError: Worker exited prematurely: signal 9 (SIGKILL)" in errors
+    assert "NotRegistered: the worker does not know the task unknown" in errors
 
 
 @pytest.mark.parametrize("serializer", ["json", "pickle", "msgpack"])
@@ -93,7 +75,8 @@ def test_a_task_that_is_revoked_without_a_worker_is_gone(app, queue, serializer)
     app.control.revoke((leased.id, ready.id, "unknown"))
     delayed.revoke()
     stats = queue.stats()
-    assert (stats.ready, stats.scheduled, stats.leased) == (1, 0, 0)
+    assert (stats.ready, stats.scheduled, stats.leased) == (3, 0, 0)
+    assert [message.attributes.get("revoked") for message in queue.receive(max=3)] == [True, True, None]
 
 
 def test_revoking_fails_a_chord_and_does_not_alarm_a_worker(app, programs, queue):
@@ -180,12 +163,19 @@ app.conf.beat_schedule = {"weekly": {"task": "note", "args": ["x"], "schedule": 
     wrong = """
 app.conf.beat_schedule["friday13"] = {"task": "note", "schedule": crontab(day_of_week=5, day_of_month=13)}
 app.conf.beat_schedule["lazy"] = {"task": "note", "schedule": 5, "args": [BeatLazyFunc(time.time)]}
+class Locking(app.Task):
+    def apply_async(self, *args, **options):
+        note("locked")
+app.task(name="sync", base=Locking)(reject.run)
+app.conf.beat_schedule["sync"] = {"task": "sync", "schedule": 2}
+app.conf.beat_scheduler = "django_celery_beat.schedulers:DatabaseScheduler"
 """
     queue.create()
     queue.recur("x", key="foreign", every=3600)
     (programs.folder / "settings").write_text(settings + wrong)
     output = programs.run(*CELERY, "holdfast", "schedule", code=1)
     assert "friday13: it restricts both" in output and "lazy: its arguments" in output and "weekly" not in output
+    assert "sync: its task overrides apply_async" in output and "keep beat running" in output and not programs.notes()
     assert len(client.ops.recur_list(queue=queue.name).recurs) == 1
     (programs.folder / "settings").write_text(settings)
     programs.run(*CELERY, "holdfast", "schedule")
@@ -223,3 +213,25 @@ def test_tasks_that_are_due_together_are_shared(app, programs, queue, client, co
     send_many(app, count, eta=due)
     start_workers(programs, "solo")
     await_stats(queue, acked_total=count - 2, leased=4)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("late", [True, False])
+@pytest.mark.parametrize("pool", ["solo", "threads"])
+def test_a_task_that_holds_the_gil_beyond_its_lease_runs_once(app, programs, queue, pool, late):
+    (programs.folder / "settings").write_text(f"app.conf.task_acks_late = {late}")
+    queue.create(lease=2)
+    for _ in range(2):
+        app.send_task("hold_gil", [5])
+    [worker] = start_workers(programs, pool)
+    await_stats(queue, acked_total=2)
+    programs.stop(worker)
+    assert programs.notes() == ["held"] * 2
+
+
+@pytest.mark.slow
+def test_rpc_results_reach_each_new_thread(app, programs):
+    start_workers(programs, "solo")
+    for number in range(20):
+        with ThreadPoolExecutor(1) as pool:
+            assert pool.submit(lambda n: app.send_task("add", [n]).get(PATIENCE), number).result() == number

@@ -1,15 +1,12 @@
 """Django Tasks with real workers: Django 5.2 with the backport, and Django 6 if there is a Python for it."""
 
 import os
-import shutil
-import subprocess
 import sysconfig
-import tempfile
-from pathlib import Path
 
 import pytest
 from conftest import await_stats, blocks
 from holdfast_client.records import MessageState
+from support import PATIENCE, until
 
 MANAGE = """
 import os, sys
@@ -22,7 +19,7 @@ INSTALLED_APPS = []
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "db"}}
 """
 TASKS = """
-import os
+import os, time
 from django.db import connection
 from django.tasks.signals import task_enqueued, task_finished, task_started
 
@@ -50,6 +47,16 @@ def flaky(context, succeeds_at=None):
 def crash(context):
     if context.attempt == 1:
         os._exit(1)
+
+@task
+def value(expression):
+    return eval(expression)
+
+@task
+def gated():
+    write("gated")
+    while not os.path.exists("open"):
+        time.sleep(0.01)
 
 @task
 def query():
@@ -141,35 +148,117 @@ def test_retries_and_crashes_in_child_processes(project, queue):
 @pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
 def test_wrong_settings_are_named(project, programs):
     assert "do not include mail" in programs.run("manage.py", "holdfast_worker", "--queue", "mail", code=1)
-    project.configure(prefix="my shop/", retries="3", clutser="x")
+    project.configure(prefix="my shop/", retries="3", clutser="x", on_commit="other")
     output = programs.run("manage.py", "holdfast_worker", code=1)
     assert all(text in output for text in ("unknown option: clutser", "retries must be", "'my shop/default' is not"))
+    assert "on_commit must be" in output
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
-def test_a_worker_survives_a_restart_of_postgresql(project, queue):
-    control = max(Path("/usr/lib/postgresql").glob("*/bin/pg_ctl"), default=None)
-    if control is None:
-        pytest.skip("PostgreSQL is not installed")
-    user = "nobody" if os.getuid() == 0 else None
-    with tempfile.TemporaryDirectory() as folder:
+def test_a_worker_survives_a_restart_of_postgresql(project, queue, postgres):
+    database = postgres.django | {"CONN_MAX_AGE": None, "CONN_HEALTH_CHECKS": True}
+    project.configure(f"DATABASES['default'] = {database}")
+    project.shell("query.enqueue()")
+    project.worker()
+    await_stats(queue, acked_total=1)
+    postgres.control("restart")
+    project.shell("query.enqueue()")
+    await_stats(queue, acked_total=2, failed=0)
 
-        def pg_ctl(*words):
-            subprocess.run([control, "-D", folder, "-l", f"{folder}/log", *words], user=user, cwd="/", check=True)
 
-        shutil.chown(folder, user or os.getuid())
-        pg_ctl("initdb", "-o", "--no-sync -U test")
-        pg_ctl("start", "-o", f"-h '' -k {folder}")
-        try:
-            database = {"ENGINE": "django.db.backends.postgresql", "HOST": folder, "NAME": "postgres", "USER": "test"}
-            database |= {"CONN_MAX_AGE": None, "CONN_HEALTH_CHECKS": True}
-            project.configure(f"DATABASES['default'] = {database}")
-            project.shell("query.enqueue()")
-            project.worker()
-            await_stats(queue, acked_total=1)
-            pg_ctl("restart")
-            project.shell("query.enqueue()")
-            await_stats(queue, acked_total=2, failed=0)
-        finally:
-            pg_ctl("stop", "-m", "immediate")
+RESULTS = """
+import time
+from django.db import transaction
+
+def finished(result):
+    while not result.is_finished:
+        time.sleep(0.02)
+        result.refresh()
+    return result
+
+with transaction.atomic():
+    lost = value.enqueue("0")
+    transaction.set_rollback(True)
+with transaction.atomic():
+    late = value.enqueue("[1, 'a']")
+    assert not late.task.get_backend().client.ops.queue_list(prefix=PREFIX).queue_infos
+direct, failing, large, odd = map(value.enqueue, ["2", "1 / 0", "'x' * (5 << 20)", "object()"])
+assert value.get_result(late.id).status == value.get_result(direct.id).status == "READY"
+write("enqueued")
+assert (finished(late).return_value, finished(direct).return_value, late.attempts) == ([1, "a"], 2, 1)
+assert finished(failing).errors[0].exception_class is ZeroDivisionError
+assert "too large" in finished(large).errors[0].traceback and "not JSON" in finished(odd).errors[0].traceback
+for unknown in lost.id, "0" * 32, "", "x" * 200:
+    try:
+        raise AssertionError(value.get_result(unknown))
+    except Exception as error:
+        assert type(error).__name__ == "TaskResultDoesNotExist", error
+"""
+
+
+@pytest.mark.parametrize(
+    "project", ["django_tasks", pytest.param("django.tasks", marks=pytest.mark.slow)], indirect=True
+)
+def test_tasks_are_sent_at_the_commit_and_their_results_are_read(project, programs, queue, prefix):
+    reader = programs.start("manage.py", "shell", "-c", f"from shop.tasks import *\nPREFIX = {prefix!r}{RESULTS}")
+    until(lambda: programs.notes() or reader.poll() is not None)
+    worker = project.worker()
+    assert reader.wait(PATIENCE) == 0
+    await_stats(queue, sent=5, acked_total=4, parked=1)
+    assert "ZeroDivisionError" in worker.log()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@pytest.mark.parametrize("on_commit, warnings", [(None, 1), (False, 0)])
+def test_without_on_commit_a_task_is_sent_at_once(project, queue, on_commit, warnings):
+    project.configure(on_commit=on_commit)
+    code = "from django.db.transaction import *\nwith atomic(): query.enqueue(), query.enqueue(), set_rollback(True)"
+    assert project.shell(code).count("set on_commit") == warnings
+    await_stats(queue, ready=2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@pytest.mark.parametrize("moves", [False, True])
+def test_the_result_follows_the_message(project, queue, client, prefix, moves):
+    client.queue(f"{prefix}/dead").create()
+    queue.create(max_failures=1, dead_letter=f"{prefix}/dead" if moves else "")
+    status = f"print(query.get_result({project.shell('print(query.enqueue().id)').strip()!r}).status)"
+    [message] = queue.receive(lease=600)
+    assert project.shell(status) == "RUNNING\n"
+    message.fail("the worker died")
+    assert project.shell(status) == "FAILED\n"
+    client.ops.failed_retry(queue=queue.name, all=True)
+    assert project.shell(status) == "READY\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@pytest.mark.parametrize("pool", ["--concurrency=2", "--processes=2"])
+def test_a_task_that_returns_after_its_lease_or_the_grace_period_is_acked(project, programs, queue, pool):
+    queue.create(lease=2)
+    project.configure(result_ttl=0)
+    project.shell("""value.enqueue("write('held'), __import__('ctypes').PyDLL(None).sleep(5)"); gated.enqueue()""")
+    worker = project.worker(pool, "--grace=0")
+    await_stats(queue, acked_total=1)
+    programs.notes(2)
+    worker.terminate()
+    programs.await_log(worker, "the worker is stopping")
+    (programs.folder / "open").touch()
+    assert worker.wait(PATIENCE) == 0
+    await_stats(queue, acked_total=2)
+    assert sorted(programs.notes()) == ["gated", "held"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+@pytest.mark.parametrize("old", ["sender", "worker"])
+def test_release_040_sends_or_runs_a_task(project, programs, queue, released_client, old):
+    for role, action in ("sender", lambda: project.shell(project.enqueue)), ("worker", project.worker):
+        programs.variables["PYTHONPATH"] = released_client if role == old else os.environ["PYTHONPATH"]
+        project.configure("del TASKS['default']['OPTIONS']['on_commit']" if role == old else "")
+        program = action()
+    programs.await_log(program, "confirmed order 17")
+    await_stats(queue, acked_total=1)

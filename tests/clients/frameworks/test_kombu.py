@@ -1,15 +1,17 @@
 """The transport below Celery, in this process."""
 
 import os
+import socket
 import time
 from contextlib import suppress
 
 import pytest
-from conftest import await_stats
+from conftest import await_stats, kill_leader
 from holdfast_client import QueueNotFound
 from holdfast_client.celery import Transport
 from holdfast_client.celery._names import Broker
 from kombu import Connection, Exchange, Queue
+from kombu.exceptions import OperationalError
 from support import PATIENCE, local_cluster, until
 
 
@@ -201,3 +203,127 @@ def test_a_broadcast_reaches_300_queues_once(connect, client, prefix):
         Queue(f"w{number}@host", exchange, auto_delete=True, expires=600)(connection).declare()
     connect().Producer().publish({"method": "ping"}, exchange=exchange.name)
     assert [info.ready for info in client.ops.queue_list(prefix=prefix, limit=1000).queue_infos] == [1] * 300
+
+
+def consume(connection, names, prefetch):
+    """A function that returns the next message."""
+    messages = []
+    consumer = connection.Consumer(list(map(Queue, names)), on_message=messages.append, prefetch_count=prefetch)
+    consumer.consume()
+
+    def take():
+        while not messages:
+            connection.drain_events(timeout=PATIENCE)
+        return messages.pop(0)
+
+    return take
+
+
+def publish(connection, names):
+    for name in names:
+        connection.Producer().publish(name, routing_key=name, declare=[Queue(name)])
+
+
+@pytest.mark.parametrize("names", ["abc", "abcdefghijklmnopqrs"])
+def test_the_prefetch_count_covers_all_queues(connect, client, prefix, names):
+    busy, idle = connect(), connect()
+    take = consume(busy, names, 1)
+    with pytest.raises(TimeoutError):
+        busy.drain_events(timeout=0.1)
+    publish(idle, reversed(names))
+    held, take, rest = take(), consume(idle, names, 2), []
+    for _ in names[1:]:
+        rest.append(take())
+        rest[-1].ack()
+    assert sorted(message.payload for message in [held, *rest]) == list(names)
+    idle.release()
+    busy.release()
+    await_stats(client.queue(f"{prefix}/{held.payload}"), ready=1, received=1, failed=0)
+
+
+@pytest.mark.parametrize("order, expected", [("priority", "bbaa"), ("sorted", "aabb"), ("round_robin", "baba")])
+def test_the_order_of_queues(connect, order, expected):
+    connection = connect(queue_order_strategy=order)
+    publish(connection, "aabb")
+    take = consume(connection, "b12345678a", 1)
+    for name in expected:
+        assert (message := take()).payload == name
+        message.ack()
+
+
+def test_no_prefetch_limit_holds_a_large_batch(connect, client, prefix):
+    connection, stored = connect(), client.queue(f"{prefix}/q")
+    publish(connection, "q")
+    stored.send_batch([client.ops.peek(queue=stored.name).messages[0].body] * 999)
+    consume(connection, "q", 0)()
+    await_stats(stored, leased=1000)
+
+
+@pytest.mark.slow
+def test_several_queues_are_served_after_a_failover_and_a_deletion(connect, client, prefix):
+    connection = connect()
+    take = consume(connection, "ab", 4)
+    for event in lambda: None, kill_leader, lambda: client.ops.queue_delete(queue=f"{prefix}/a", force=True):
+        event()
+        publish(connection, "b")
+        take().ack()
+    await_stats(client.queue(f"{prefix}/b"), acked_total=3, received=3)
+
+
+@pytest.mark.parametrize("exchange", ["", "jobs"])
+def test_priorities_go_up_to_the_declared_maximum(connect, exchange):
+    connection, queue = connect(), Queue("q", Exchange(exchange), "q", queue_arguments={"x-max-priority": 100})
+    for priority in 9, 0, 10, 50, 200:
+        connection.Producer().publish(priority, exchange=exchange, routing_key="q", priority=priority, declare=[queue])
+    assert receive(connection, queue, 5) == [200, 50, 10, 9, 0]
+
+
+def test_a_second_delivery_of_a_held_message_is_not_passed_on(connect, client, prefix):
+    connection, stored = connect(), client.queue(f"{prefix}/q")
+    publish(connection, "q")
+    take = consume(connection, "q", 4)
+    message = take()
+    client.ops.reclaim(queue=stored.name, id=client.ops.peek(queue=stored.name, state=2).messages[0].id)
+    await_stats(stored, received=2)
+    connection.Producer().publish("next", routing_key="q")
+    assert take().payload == "next"
+    message.reject()
+    await_stats(stored, parked=1, leased=1)
+
+
+def test_a_forgotten_consumer_does_not_keep_replies(connect):
+    """With rpc://, each ended thread leaves one."""
+    queue, bodies = Queue("replies", auto_delete=True, expires=60), []
+    for number in range(4):
+        connection = connect()
+        connection.Consumer(queue, callbacks=[lambda body, _: bodies.append(body)], no_ack=True).consume()
+        connection.Producer().publish(number, routing_key="replies")
+        connection.drain_events(timeout=PATIENCE)
+    assert bodies == [0, 1, 2, 3]
+
+
+def test_an_auto_delete_queue_keeps_its_messages_until_it_has_had_a_consumer(connect, client, prefix):
+    def rule():
+        return client.ops.queue_show(queue=f"{prefix}/q").queue_infos[0].attributes["delete_unused"]
+
+    connection, queue = connect(), Queue("q", auto_delete=True)
+    connection.Producer().publish("x", routing_key="q", declare=[queue])
+    assert rule() == "if_empty"
+    assert receive(connection, queue, 1) == ["x"]
+    assert rule() == "with_messages"
+
+
+def test_ignored_settings_are_named_once(connect, caplog):
+    for _ in range(2):
+        connection = connect(global_keyprefix="a", priority_steps=[0], sep=":", timeout=PATIENCE, max_retries=1)
+        Queue("q", max_length=5)(connection).declare()
+    assert [text.split()[2] for text in caplog.messages] == ["global_keyprefix", "priority_steps", "sep", "max_length"]
+    assert "priority_order" in caplog.text
+
+
+def test_connecting_obeys_the_connection_timeout():
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url, start = f"holdfast://127.0.0.1:{silent.getsockname()[1]}", time.monotonic()
+        with pytest.raises(OperationalError):
+            Connection(url, connect_timeout=0.1, transport_options={"timeout": PATIENCE}).SimpleQueue("q")
+    assert time.monotonic() - start < PATIENCE

@@ -22,6 +22,8 @@ class Request:
     fields: Fields
     entries: list[bytes] | None = None
     """The packed messages of a SEND or PUBLISH, which the producer may regroup into other requests."""
+    timeout: float | None = None
+    """Seconds that replace the client's timeout if they are fewer. Not for sends."""
 
     def wait(self) -> float:
         """Seconds for which a long poll may wait, in addition to the client's timeout."""

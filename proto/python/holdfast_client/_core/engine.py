@@ -25,6 +25,8 @@ class Engine:
         if request.op in NUMBERED and Field.SESSION not in request.fields:
             return self._producer.start(request, done)
         call = Call(name_cancel(request), done, self.dispatcher.deadline() + request.wait())
+        if request.timeout:
+            call.deadline = min(call.deadline, self.dispatcher.now() + request.timeout)
         self.dispatcher.start(call)
         return call
 
@@ -34,7 +36,7 @@ class Engine:
             call.abandoned = True
             return
         if call.request.op == Op.RECEIVE:
-            call.done = self._release
+            call.done = self.release
         self.dispatcher.abandon(call)
 
     def close(self, then: Callable[[], None]) -> None:
@@ -49,7 +51,7 @@ class Engine:
         self.dispatcher.close()
         self.close(then)
 
-    def _release(self, outcome: Outcome) -> None:
+    def release(self, outcome: Outcome) -> None:
         """Give back the messages of a receive that nobody waits for."""
         for message in outcome.fields.get(Field.MESSAGES, ()) if isinstance(outcome, Reply) else ():
             fields = {

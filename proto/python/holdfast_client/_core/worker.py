@@ -31,6 +31,7 @@ LEASE_TICK = 0.1
 AFTER_CANCEL = 5.0  # seconds for which a cancelled handler is awaited, in a stop or after its time limit
 MOST_HELD = 17  # times the capacity, for nodes that do not limit the length of a run
 FAILOVER_GRACE = Limit.GRACE_MS / 1000  # a new leader prolongs leases, so an overdue one may still be valid
+REMEMBERED = 4096  # verdicts that may have come too late
 GONE = (StaleReceipt, MessageNotFound, QueueNotFound)
 
 Verdict = tuple[SettleKind, Fields]
@@ -62,6 +63,11 @@ class Executor(Protocol):
         """The worker has stopped, or could not start."""
 
 
+def _identity(job: Job) -> tuple[object, ...]:
+    """The same for each delivery of a message, until it is replaced, replayed or retried by hand."""
+    return job.fields[Field.ID], job.fields.get(Field.VERSION), job.fields.get(Field.FIRST_RECEIVED_AT)
+
+
 class Worker:
     def __init__(self, engine: Engine, policy: Policy, executor: Executor) -> None:
         dispatcher = engine.dispatcher
@@ -74,6 +80,7 @@ class Worker:
         self._isolation = Isolation(self._host, engine.isolation_turns, self)
         self._overdue: dict[Job, Timer] = {}  # handlers past their time limit that are not abandoned yet
         self._abandoned: set[Job] = set()
+        self._finished: dict[object, tuple[int, Verdict]] = {}  # deliveries and verdict, by `_identity`
         self._lease_timer: Timer | None = None
         self._stop_timer: Timer | None = None
         self._stopping = self._unsubscribed = self._cancelled = self._ended = False
@@ -119,8 +126,9 @@ class Worker:
         if verdict is None:
             self._release(job)
             return self._start_handlers()
-        # A cancelled handler may have returned before its work was done, so its verdict does not count.
-        if job.cancellation:
+        if not self._policy.interruptible:
+            self._remember(job, verdict)
+        elif job.cancellation:  # the handler may have returned before its work was done
             verdict = SettleKind.RELEASE, {}
         self._settle(job, verdict)
         self._start_handlers()
@@ -144,6 +152,9 @@ class Worker:
             ends = fields[Field.NEXT_VISIBLE_AT]
             lease_ms = ends - fields.get(Field.LEASED_SINCE, reply.cluster_ms)
             job = self._jobs[fields[Field.RECEIPT]] = Job(fields, lease_ms / 1000, reply.host_time(ends))
+            if not self._policy.interruptible and fields.get(Field.DELIVERIES, 0) > 1 and (held := self._resume(job)):
+                previous = held
+                continue
             if fields.get(Field.SUSPECT):
                 job.suspicion = fields[Field.SUSPECT]
                 self._isolation.note_arrival()
@@ -192,7 +203,8 @@ class Worker:
         self, job: Job, isolation: records.Isolation | None = None, then: Callable[[], None] | None = None
     ) -> None:
         def answered(outcome: Outcome) -> None:
-            self._renewed(job, outcome)
+            if entry[Field.RECEIPT] == job.fields[Field.RECEIPT]:
+                self._renewed(job, outcome)
             if then:
                 then()
 
@@ -205,6 +217,27 @@ class Worker:
             job.state = State.RUNNING
             self._running += 1
             self._executor.run(job)
+
+    # A handler that holds the GIL stops the renewals. If it cannot be cancelled, its message must not run again.
+
+    def _remember(self, job: Job, verdict: Verdict) -> None:
+        if verdict[0] in (SettleKind.ACK, SettleKind.REJECT):
+            self._finished[_identity(job)] = job.fields.get(Field.DELIVERIES, 0), verdict
+            if len(self._finished) > REMEMBERED:
+                del self._finished[next(iter(self._finished))]
+
+    def _resume(self, new: Job) -> Job | None:
+        """If this worker has finished or is running the message of a new delivery, the job that now has its lease."""
+        identity = _identity(new)
+        if (finished := self._finished.get(identity)) and finished[0] < new.fields[Field.DELIVERIES]:
+            self._settle(new, finished[1])
+            return new
+        for job in self._jobs.values():
+            if job.fields[Field.ID] == identity[0] and job.state is State.RUNNING and _identity(job) == identity:
+                self._jobs[new.fields[Field.RECEIPT]] = self._jobs.pop(job.fields[Field.RECEIPT])
+                job.fields, job.expires_at, job.renewable, job.renewing = new.fields, new.expires_at, True, False
+                return job
+        return None
 
     # Starting and settling.
 
@@ -242,10 +275,14 @@ class Worker:
                 expected = removed and not self._policy.interruptible
                 if not isinstance(outcome, GONE) or started and not job.cancellation and not expected:
                     log.warning("the %s of %s was not confirmed: %s", kind.name.lower(), self._name(job), outcome)
+            elif self._finished and self._host.now() < job.expires_at:
+                self._finished.pop(_identity(job), None)
             self._settled(job, outcome)
 
         job.state, (kind, entry) = State.SETTLING, verdict
         flag = (Field.UNTOUCHED, True) if untouched else None
+        if kind == SettleKind.ACK and not self._policy.interruptible:
+            flag = Field.ANY_DELIVERY, True
         self._settler.settle(kind, {Field.RECEIPT: job.fields[Field.RECEIPT], **entry}, answered, flag)
 
     def _settled(self, job: Job, outcome: Outcome | None) -> None:

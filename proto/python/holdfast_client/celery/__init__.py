@@ -5,21 +5,25 @@ import logging
 from typing import Any
 
 from celery import signals
+from celery.app.backends import BACKEND_ALIASES
 from kombu.transport import TRANSPORT_ALIASES
 
-from ._transport import Message, Transport
+from ._transport import Transport
 
 __all__ = ["Transport"]
 
 TRANSPORT_ALIASES["holdfast"] = "holdfast_client.celery:Transport"
+BACKEND_ALIASES["holdfast"] = "holdfast_client.celery._backend:Backend"
 
 
 @signals.worker_init.connect
-def _enable_mingle(**_: object) -> None:
-    """New workers learn from the others which tasks are revoked."""
+def _extend_worker(sender: Any, **_: object) -> None:
     from celery.worker.consumer.mingle import Mingle  # producers do not need the worker's modules
 
-    Mingle.compatible_transports.add(Transport.driver_type)
+    from ._worker import Reporter
+
+    Mingle.compatible_transports.add(Transport.driver_type)  # new workers learn which tasks are revoked
+    sender.app.steps["consumer"].add(Reporter)
 
 
 @signals.worker_ready.connect
@@ -27,10 +31,3 @@ def _recommend_late_acks(sender: Any, **_: object) -> None:
     missing = [name for name in ("task_acks_late", "task_reject_on_worker_lost") if not sender.app.conf[name]]
     if missing and isinstance(sender.connection.transport, Transport):
         logging.getLogger("holdfast").warning("a crash loses running tasks unless you set %s", " and ".join(missing))
-
-
-@signals.task_received.connect
-def _restore_eta(request: Any, **_: object) -> None:
-    """The worker has seen no `eta`, but the task can still read it in `self.request`."""
-    if isinstance(request.message, Message) and request.message.eta:
-        request.request_dict["eta"] = request.message.eta

@@ -3,6 +3,7 @@
 import os
 import selectors
 import weakref
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -12,11 +13,12 @@ from .._core.worker import Verdict
 from .._error import HoldfastError
 from .._executor import Executor
 from .._runners import ThreadRunner
-from .._spec import Limit
 from ..records import SettleKind
+from ._prefetch import UNLIMITED, Prefetch, PrefetchWorker
 
-DEFAULT_PREFETCH = 256  # kombu's 0 means no limit
 LONGEST_TASK = 12 * 3600
+
+_siblings: weakref.WeakValueDictionary[object, deque["Feed"]] = weakref.WeakValueDictionary()
 
 
 class Wakeup:
@@ -45,42 +47,47 @@ class Wakeup:
 class Feed(Executor):
     """One consumer of one queue. To the worker, a job runs from its arrival until kombu acks or rejects it."""
 
-    def __init__(self, runner: ThreadRunner, queue: str, prefetch: int, wake: Callable[[], None]) -> None:
+    def __init__(self, runner: ThreadRunner, queue: str, prefetch: Prefetch, wake: Callable[[], None]) -> None:
         self._runner, io = runner, runner.thread()  # a runner that is collected ends its engine, which a stop needs
         # Suspects cannot run alone, because Celery decides when a prefetched task starts.
-        super().__init__(io, Policy(queue, {"grace": LONGEST_TASK, "isolate_suspects": False}), Limit.CREDIT)
+        super().__init__(io, Policy(queue, {"grace": LONGEST_TASK, "isolate_suspects": False}), UNLIMITED)
         self.policy.interruptible = False
-        self._wake = wake
+        self.prefetch, self.worker = prefetch, PrefetchWorker(self)
+        self._wake, self._siblings = wake, deque([self])
         self._unsettled: set[Job] = set()  # only the engine's thread uses it
         self.missing = False
         """The queue was deleted, and should be declared again."""
-        self._set_capacity(prefetch)
-        io.mailbox.post(partial(self.worker.start, self._report_missing))
 
     # For kombu's threads. None of these blocks.
 
+    def share(self) -> None:
+        """Let any sharing feed of this queue in this process take the messages of the others.
+
+        With rpc://, a new thread can get the reply queue of an ended one, whose consumer nobody has cancelled.
+        """
+        key = os.getpid(), self.policy.queue, *self._runner.settings.addresses
+        self._siblings = _siblings.setdefault(key, deque())
+        self._siblings.append(self)
+
     @property
     def has_news(self) -> bool:
-        return bool(self._queued or self.missing or self.error)
+        return bool(self.missing or self.error or any(feed._queued for feed in tuple(self._siblings)))
 
-    def take(self) -> Job | None:
-        with suppress(IndexError):
-            while True:
-                if self.worker.begin(job := self._queued.popleft()):
-                    return job
-                self.settle(job, None)
+    def take(self) -> tuple["Feed", Job] | None:
+        for feed in tuple(self._siblings):
+            with suppress(IndexError):
+                while feed._queued:
+                    if feed.worker.begin(job := feed._queued.popleft()):
+                        return feed, job
+                    feed.settle(job, None)
         return None
 
     def settle(self, job: Job, verdict: Verdict | None) -> None:
         self._post(partial(self._settle, job, verdict))
 
-    def resize(self, prefetch: int) -> None:
-        self._post(partial(self._set_capacity, prefetch))
-        self._post(self.worker.advance)
-
     def unsubscribe(self) -> None:
         """Take no more messages. Those that kombu has keep their leases."""
-        super().stop()
+        self._post(partial(self.prefetch.remove, self))
 
     def stop(self, at_once: bool = False) -> None:
         """Also release the messages that kombu has."""
@@ -96,7 +103,8 @@ class Feed(Executor):
     def run(self, job: Job) -> None:
         self._unsettled.add(job)
         self._queued.append(job)
-        self._wake()
+        for feed in tuple(self._siblings):
+            feed._wake()
 
     def withdraw(self) -> list[Job]:
         jobs = super().withdraw()
@@ -113,11 +121,9 @@ class Feed(Executor):
         """Celery's pool has the task."""
 
     def ended(self, error: HoldfastError | None) -> None:
+        self._siblings.remove(self)
         super().ended(error)
         self._wake()
-
-    def _set_capacity(self, prefetch: int) -> None:
-        self.policy.concurrency = self.policy.capacity = min(prefetch or DEFAULT_PREFETCH, Limit.CREDIT)
 
     def _settle(self, job: Job, verdict: Verdict | None) -> None:
         if job in self._unsettled:
@@ -125,9 +131,9 @@ class Feed(Executor):
             self.worker.returned(job, verdict)
 
     def _release_all(self) -> None:
-        for job in list(self._unsettled):
+        for job in self._unsettled.difference(tuple(self._queued)):
             self._settle(job, (SettleKind.RELEASE, {}))
 
-    def _report_missing(self) -> None:
+    def report_missing(self) -> None:
         self.missing = True
         self._wake()

@@ -3,7 +3,7 @@
 
 import json
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
@@ -11,11 +11,19 @@ from kombu import serialization
 from kombu.exceptions import DecodeError
 from kombu.utils.functional import maybe_list
 
+from .._core.call import Reply, Request
+from .._error import HoldfastError
+from .._outgoing import entry
+from .._results import found
+from .._spec import Field, Op
 from .._sync import Client
+from .._values import Fields, pack
 from ..errors import InFlight, MessageNotFound, QueueNotFound
-from ..records import Message, MessageState, ModifyKind
+from ..records import MessageState, ModifyKind
+from ._envelope import MALFORMED, REVOKED
 
 LONG_AGO = "1970-01-01T00:00:00+00:00"
+WAITING = MessageState.READY, MessageState.SCHEDULED
 
 
 def revoked_ids(broadcast: dict[str, Any]) -> list[object]:
@@ -32,39 +40,46 @@ def revoked_ids(broadcast: dict[str, Any]) -> list[object]:
     return list(maybe_list(command["arguments"].get("task_id")) or ())
 
 
-def revoke(client: Client, queue: str, key: str) -> None:
-    """This also removes a leased task, because its worker may be dead or shutting down."""
-    for message in _find(client, queue, key):
-        notice = _expired_copy(message)
-        if notice and message.state == MessageState.LEASED:
-            continue  # its worker reports it, and a chord must not count it twice
-        with suppress(MessageNotFound, InFlight, QueueNotFound):
-            client.ops.modify(
-                queue=queue,
-                kind=ModifyKind.CANCEL,
-                id=message.id,
-                include_ready=True,
-                include_returned=True,
-                revoke=not notice,
-            )
-            if notice:
-                client.queue(queue).send(notice, attributes=message.attributes, priority=1, delay=0)
+def revoke(client: Client, queues: Iterable[str], keys: set[str]) -> None:
+    """This also removes a leased task, because its worker may be dead or shutting down. A live one reports it."""
+    requests = [Request(Op.GET, {Field.QUEUE: queue, Field.KEY: key}) for queue in queues for key in keys]
+    messages = list(_find(client, requests))
+    outcomes = client._runner.call_all(list(map(_cancel, messages)))
+    notices = []
+    for message, outcome in zip(messages, outcomes, strict=True):
+        if isinstance(outcome, Reply) and outcome.fields.get(Field.STATE_BEFORE, message[Field.STATE]) in WAITING:
+            with suppress(*MALFORMED):
+                notices.append(_notice(message))
+    for sent in client._runner.call_all(notices):
+        if isinstance(result := sent.fields[Field.RESULTS][0] if isinstance(sent, Reply) else sent, HoldfastError):
+            logging.getLogger("holdfast").warning("a revoked task is removed, but no worker will report it: %s", result)
+    for outcome in outcomes:
+        if isinstance(outcome, HoldfastError) and not isinstance(outcome, MessageNotFound | InFlight | QueueNotFound):
+            raise outcome
 
 
-def _find(client: Client, queue: str, key: str) -> Iterator[Message]:
-    cursor = None
-    with suppress(MessageNotFound, QueueNotFound):
-        while cursor != b"":
-            page = client.ops.get(queue=queue, key=key, cursor=cursor)
-            yield from (message for message in page.messages if message.state != MessageState.ACKED)
-            cursor = page.cursor
+def _find(client: Client, requests: list[Request]) -> Iterator[Fields]:
+    while requests:
+        answered, requests = zip(requests, client._runner.call_all(requests), strict=True), []
+        for request, outcome in answered:
+            yield from (message for message in found(outcome) if message[Field.STATE] != MessageState.ACKED)
+            if isinstance(outcome, Reply) and (cursor := outcome.fields.get(Field.CURSOR)):
+                requests.append(Request(Op.GET, {**request.fields, Field.CURSOR: cursor}))
 
 
-def _expired_copy(message: Message) -> str | None:
-    """A chord waits for each member of its group. A worker reports this copy as revoked, and does not run it."""
-    with suppress(KeyError, TypeError, ValueError):
-        envelope = json.loads(message.body)
-        if envelope["headers"]["group"]:
-            envelope["headers"].update(expires=LONG_AGO, eta=None)
-            return json.dumps(envelope)
-    return None
+def _cancel(message: Fields) -> Request:
+    """A leased member of a group stays, because its chord waits until some worker reports it."""
+    fields = {Field.QUEUE: message[Field.QUEUE], Field.KIND: ModifyKind.CANCEL, Field.ID: message[Field.ID]}
+    fields |= dict.fromkeys((Field.INCLUDE_READY, Field.INCLUDE_RETURNED, Field.REVOKE), True)
+    with suppress(*MALFORMED):
+        fields[Field.REVOKE] = not json.loads(message[Field.BODY])["headers"]["group"]
+    return Request(Op.MODIFY, fields)
+
+
+def _notice(message: Fields) -> Request:
+    """Sends a copy that a worker only reports as revoked. To a worker of release 0.4.0, it has expired."""
+    envelope = json.loads(message[Field.BODY])
+    envelope["headers"].update(expires=LONG_AGO, eta=None)
+    attributes = {**message.get(Field.ATTRIBUTES, {}), "revoked": True}
+    copy = entry(json.dumps({**envelope, REVOKED: True}), {"attributes": attributes, "priority": 1, "delay": 0})
+    return Request(Op.SEND, {Field.QUEUE: message[Field.QUEUE]}, [pack(copy)])

@@ -1,12 +1,15 @@
 # mypy: allow-subclassing-any, allow-untyped-decorators, disable-error-code="import-not-found,import-untyped"
 """`celery holdfast schedule`, which turns `beat_schedule` into recurring rules."""
 
+import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, timedelta
+from inspect import getattr_static
 from typing import Any
 
 import click
+from celery import Task, signals
 from celery.backends.base import DisabledBackend
 from celery.beat import BeatLazyFunc
 from celery.schedules import crontab, maybe_schedule, schedule
@@ -16,8 +19,9 @@ from kombu.utils import json
 
 from .._error import HoldfastError
 from .._outgoing import Outgoing
+from ._envelope import RECURRING, Envelope
 from ._names import escape, shorten
-from ._transport import RECURRING, TASK_QUEUE, Channel, Envelope, Transport
+from ._transport import TASK_QUEUE, Channel, Transport
 
 
 @dataclass
@@ -31,9 +35,10 @@ class Rule:
 class Recorder(Channel):
     """Keeps a task instead of sending it, so that Celery itself routes and serializes it."""
 
-    task: Envelope
+    tasks: list[Envelope]
 
     def queue_declare(self, queue: str | None = None, passive: bool = False, **options: Any) -> Any:
+        self.describe(queue or "", options)
         return queue, 0, 0
 
     def queue_bind(self, queue: str, exchange: str | None = None, routing_key: str = "", **_: Any) -> None:
@@ -42,7 +47,7 @@ class Recorder(Channel):
     def basic_publish(self, message: Envelope, exchange: str, routing_key: str, **_: Any) -> None:
         if "task" in message["headers"]:  # not its event
             self._inplace_augment_message(message, exchange, routing_key)
-            self.task = message
+            self.tasks.append(message)
 
 
 def _times(app: Any, when: Any) -> dict[str, Any]:
@@ -79,20 +84,25 @@ def _rule(app: Any, recorder: Recorder, key: str, entry: dict[str, Any]) -> Rule
     if entry.get("relative") or options.get("countdown") or options.get("eta"):
         raise ValueError("relative, countdown and eta cannot be converted")
     task = app.tasks.get(entry["task"])
+    if task and getattr_static(task, "apply_async") is not getattr_static(Task, "apply_async"):
+        raise ValueError("its task overrides apply_async, which a rule cannot call when it fires")
     expires = options.get("expires", task and task.expires)
     options["headers"] = {**options.get("headers", {}), "celery_beat_task": True}
     options.update(producer=Producer(recorder), task_id="recurring")
+    recorder.tasks = []
     if task:
         task.apply_async(args, kwargs, **options)
     else:
         app.send_task(entry["task"], args, kwargs, **options)
-    envelope = recorder.task
+    if [one["headers"]["task"] for one in recorder.tasks] != [entry["task"]]:
+        raise ValueError("sending it does not produce exactly one message of its task")
+    [envelope] = recorder.tasks
     route = envelope["properties"]["delivery_info"]
     if route["exchange"]:
         raise ValueError(f"it is routed through the exchange {route['exchange']}, but a rule belongs to one queue")
     # Remove what differs between runs, so that an unchanged entry gives an identical rule.
     envelope["headers"]["origin"] = "holdfast"
-    envelope["properties"].update(reply_to="", delivery_tag="")
+    envelope["properties"].update(reply_to="")
     envelope[RECURRING] = {"expires": None}
     if isinstance(expires, int | float):
         envelope[RECURRING]["expires"], envelope["headers"]["expires"] = expires, None
@@ -147,6 +157,21 @@ def _synchronize(app: Any, recorder: Recorder, dry_run: bool) -> None:
         click.echo(f"{'would remove' if dry_run else 'removed'} {key} from {name}")
 
 
+def _warn_of_schedulers(app: Any) -> None:
+    """Beat's scheduler can also be chosen on its command line, which only an imported package hints at."""
+    others = [name for name in ("django_celery_beat", "redbeat", "sqlalchemy_celery_beat") if name in sys.modules]
+    if app.conf.get("redbeat_redis_url"):
+        others = ["redbeat"]
+    if not str(app.conf.beat_scheduler).startswith("celery.beat"):
+        others = [app.conf.beat_scheduler]
+    for name in others:
+        click.echo(
+            f"Warning: the schedules of {name} are not converted, so keep beat running. Beat also sends the entries "
+            "of beat_schedule, so each one that this command converts would run twice.",
+            err=True,
+        )
+
+
 @click.group()
 def holdfast() -> None:
     """Commands for the Holdfast broker."""
@@ -161,6 +186,10 @@ def schedule_command(context: Any, dry_run: bool) -> None:
     app.loader.import_default_modules()
     app.finalize()
     app.conf.update(task_always_eager=False, task_protocol=2)
+    _warn_of_schedulers(app)
+    # No task is sent now. A real rule still needs the headers that receivers of before_task_publish add.
+    for signal in signals.after_task_publish, signals.task_sent, *[signals.before_task_publish] * dry_run:
+        signal.receivers.clear()
     with app.connection_for_write() as connection:
         if not isinstance(connection.transport, Transport):
             raise click.ClickException(f"the broker is {connection.as_uri()}, not a holdfast:// URL")

@@ -1,5 +1,5 @@
 # mypy: allow-subclassing-any, allow-untyped-decorators, disable-error-code="import-not-found,import-untyped"
-"""The kombu transport. A message's body is kombu's usual JSON envelope.
+"""The kombu transport.
 
 The client retries calls and follows the leader, so kombu sees an error only after the client's time limit.
 """
@@ -12,9 +12,8 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from functools import cached_property, partial
-from itertools import product
 from typing import Any
 
 from amqp.protocol import queue_declare_ok_t
@@ -22,33 +21,34 @@ from kombu.exceptions import ChannelError
 from kombu.transport import virtual
 from kombu.utils import json
 
+from .._core.call import Request
 from .._error import HoldfastError
 from .._message import BaseMessage, _settle
 from .._outgoing import SendOptions
 from .._plan import blocking
+from .._results import LARGEST_LIMITS
 from .._settings import ClientOptions
-from .._spec import Field, Limit
+from .._spec import Field, Op
 from .._sync import Client, Queue
-from .._verdict import Later, Reject, Retry, verdict
+from .._verdict import Later, Reject, verdict
 from ..errors import AuthFailed, QueueNotFound
 from ..records import MessageState, QueueAttributes, QueueInfo
+from ._envelope import MALFORMED, Envelope, Message, Settle, eta
 from ._exchanges import Exchanges, binding
 from ._feed import Feed, Wakeup
 from ._names import Broker, login, mask_login, shorten, without_login
+from ._options import client_options, forget_clients, shared_client, warn_of_ignored
+from ._prefetch import Prefetch
 from ._revoke import revoke, revoked_ids
 
-Envelope = dict[str, Any]
-Settle = Callable[[Exception | None], None]
-"""Acks a message, or applies a `Retry` or `Reject`."""
-
-RECURRING = "holdfast_recurring"
-"""Marks the envelope of a recurring rule. Its value has the task's `expires` in seconds."""
-
-TASK_QUEUE: QueueAttributes = {
-    "max_message_bytes": 4 << 20,
-    "max_failures": 20,
-    "max_delay": timedelta(milliseconds=Limit.DELAY_HARD_MS),
+TASK_QUEUE: QueueAttributes = {**LARGEST_LIMITS, "max_failures": 20}
+AUTO_DELETE_QUEUE: QueueAttributes = {**TASK_QUEUE, "delete_unused": "if_empty", "delete_unused_after": 60}
+KOMBU_OPTIONS = {
+    *("max_retries", "interval_start", "interval_step", "interval_max", "connect_retries_timeout"),
+    *("errback", "callback", "retry_errors", "on_revive", "body_encoding"),
+    "confirm_publish",  # every send is confirmed
 }
+NO_ACK_PREFETCH = 256
 LONGEST_RETENTION = 365 * 86400
 
 
@@ -63,43 +63,6 @@ def _temporary_queue(expires: float | None, message_ttl: float | None) -> QueueA
         "delete_unused": "with_messages",
         "delete_unused_after": min(max(expires or 60, 1), LONGEST_RETENTION),
     }
-
-
-def _eta(headers: dict[str, Any]) -> datetime | None:
-    """Like Celery, this takes a time without a zone for UTC. The worker reports an invalid one."""
-    try:
-        eta = datetime.fromisoformat(headers["eta"]) if "task" in headers else None
-    except (KeyError, TypeError, ValueError):
-        return None
-    return eta.replace(tzinfo=UTC) if eta and eta.tzinfo is None else eta
-
-
-class Message(virtual.Message):
-    def __init__(self, envelope: Envelope, channel: "Channel", received: BaseMessage) -> None:
-        headers, properties = envelope.get("headers") or {}, envelope["properties"]
-        properties["delivery_tag"] = received.receipt.hex()
-        properties["delivery_info"]["redelivered"] = received.deliveries > 1
-        if (rule := envelope.get(RECURRING)) is not None:
-            headers["id"] = headers["root_id"] = properties["correlation_id"] = str(uuid.UUID(received.id))
-            if rule["expires"] is not None:
-                headers["expires"] = (received.sent_at + timedelta(seconds=rule["expires"])).isoformat()
-        # The task is due. If the worker saw its eta, it would raise its prefetch count, and take a whole burst.
-        self.eta: str | None = headers.pop("eta") if _eta(headers) else None
-        self._decode_error: Exception | None = None
-        super().__init__(envelope, channel=channel)
-
-    def decode(self) -> Any:
-        try:
-            return super().decode()
-        except Exception as error:
-            self._decode_error = error
-            raise
-
-    def ack(self, multiple: bool = False) -> None:
-        """Celery acks a task that it cannot decode. Keep it as a failed job instead."""
-        if error := self.errors[0][1] if self.errors else self._decode_error:
-            self.channel.settle(self.delivery_tag, Reject(f"cannot decode the message: {error!r}"))
-        super().ack(multiple)
 
 
 @dataclass(eq=False)
@@ -117,6 +80,7 @@ class Declaration:
 
     attributes: QueueAttributes
     exclusive: bool = False
+    max_priority: int = 0
     bindings: set[tuple[str, str]] = field(default_factory=set)
 
 
@@ -124,8 +88,11 @@ class Channel(virtual.Channel):
     """It keeps its own unacked messages, because kombu's `QoS` would requeue them by publishing copies."""
 
     supports_fanout = True
-    from_transport_options = (*virtual.Channel.from_transport_options, "priority_order")
+    from_transport_options = (*virtual.Channel.from_transport_options, "priority_order", "queue_order_strategy")
     priority_order = "rabbitmq"
+    queue_order_strategy = "round_robin"
+    on_revoked: Callable[[Message], None] | None = None
+    """Gets the copies of revoked tasks, instead of the consumer."""
 
     def __init__(self, connection: "Transport", **options: Any) -> None:
         super().__init__(connection, **options)
@@ -135,27 +102,39 @@ class Channel(virtual.Channel):
         self._exchanges = Exchanges(self.client, self.broker)
         self._by_tag: dict[str, Consumer] = {}
         self._feeds: list[Feed] = []  # also those of cancelled consumers that still hold messages
-        self._unacked: dict[str, Settle] = {}
-        self._prefetch = 0
+        self._unacked: dict[str, Message] = {}
+        self._starting: list[Feed] = []
+        self._prefetch: Prefetch | None = None
+        self._prefetch_count = 0
+        self.takes_turns = self.queue_order_strategy not in ("priority", "sorted")
         weakref.finalize(self, _stop, self._feeds).atexit = False  # rpc:// drops connections without closing them
 
     # Queues and bindings.
 
     def prepare_queue_arguments(self, arguments: dict[str, Any], **options: Any) -> dict[str, Any]:
-        return {**arguments, **options}
+        return {name: value for name, value in {**arguments, **options}.items() if value is not None}
 
     def queue_declare(self, queue: str | None = None, passive: bool = False, **options: Any) -> Any:
         queue = queue or f"amq.gen-{uuid.uuid4()}"
         if not passive:
-            arguments, exclusive = options.get("arguments") or {}, bool(options.get("exclusive"))
-            declaration = self._transport.declared.setdefault(queue, Declaration(TASK_QUEUE, exclusive))
-            if exclusive or options.get("auto_delete") or arguments.get("expires"):
-                declaration.attributes = _temporary_queue(arguments.get("expires"), arguments.get("message_ttl"))
-            self._queue(queue).ensure(**declaration.attributes)
+            self._queue(queue).ensure(**self.describe(queue, options).attributes)
         try:
             return queue_declare_ok_t(queue, self._queue(queue).stats().ready, 0)
         except QueueNotFound as error:
             raise ChannelError(f"NOT_FOUND - {error}", (50, 10), "Channel.queue_declare", "404") from error
+
+    def describe(self, queue: str, options: dict[str, Any]) -> Declaration:
+        arguments, exclusive = options.get("arguments") or {}, bool(options.get("exclusive"))
+        declaration = self._transport.declared.setdefault(queue, Declaration(TASK_QUEUE, exclusive))
+        declaration.max_priority = int(arguments.get("max_priority") or arguments.get("x-max-priority") or 0)
+        honoured = {"max_priority", "x-max-priority"}
+        if exclusive or arguments.get("expires"):
+            declaration.attributes = _temporary_queue(arguments.get("expires"), arguments.get("message_ttl"))
+            honoured |= {"expires", "message_ttl"}
+        elif options.get("auto_delete") and declaration.attributes is TASK_QUEUE:
+            declaration.attributes = AUTO_DELETE_QUEUE
+        warn_of_ignored("the arguments of a queue", arguments, honoured)
+        return declaration
 
     def redeclare(self, queue: str) -> None:
         declaration = self._transport.declared.get(queue) or Declaration(TASK_QUEUE)
@@ -206,7 +185,8 @@ class Channel(virtual.Channel):
         while True:
             page = self.client.ops.queue_list(prefix=self.broker.prefix, after=after)
             for info in page.queue_infos:
-                if "/" not in info.name.removeprefix(self.broker.prefix) and not info.attributes["delete_unused_after"]:
+                temporary = info.attributes["delete_unused_after"] and info.attributes["delete_unused"] != "if_empty"
+                if "/" not in info.name.removeprefix(self.broker.prefix) and not temporary:
                     yield info
             if not page.more:
                 return
@@ -232,52 +212,94 @@ class Channel(virtual.Channel):
     def send_options(self, message: Envelope) -> SendOptions:
         """A task's id is no dedup id, because a retry reuses it. Its `expires` is no ttl: the worker records that."""
         headers = message["headers"]
-        options: SendOptions = {"priority": 1 + self._get_message_priority(message, self.priority_order != "redis")}
+        rank = self._rank(message["properties"])
+        options: SendOptions = {"priority": rank} if rank <= 16 else {"rank": rank}
         if "task" in headers and "id" in headers:
             options["key"] = self.broker.key(headers["id"])
             options["attributes"] = {"task": shorten(str(headers["task"]))}
-            options["deliver_at"] = _eta(headers)
+            options["deliver_at"] = eta(headers)
         elif "task" not in headers and (expiration := message["properties"].get("expiration")):
             options["ttl"] = timedelta(milliseconds=max(int(expiration), 1))
         return options
 
+    def _rank(self, properties: dict[str, Any]) -> int:
+        """Priorities go up to 9, or to the maximum with which the queue was declared."""
+        route, declared = properties["delivery_info"], self._transport.declared
+        if exchange := route["exchange"]:
+            targets = [one for one in declared.values() if any(exchange == name for name, _ in one.bindings)]
+        else:
+            targets = [declared[route["routing_key"]]] if route["routing_key"] in declared else []
+        highest = max([9] + [target.max_priority for target in targets])
+        try:
+            priority = min(max(int(properties.get("priority") or 0), 0), highest)
+        except (TypeError, ValueError):
+            priority = 0
+        return 1 + (priority if self.priority_order == "redis" else highest - priority)
+
+    def _next_delivery_tag(self) -> str:
+        """A delivery gets its tag from its receipt."""
+        return ""
+
     def _apply_revoke(self, message: Envelope) -> None:
         if ids := revoked_ids(message):
-            for info, task_id in product(self.task_queues(), ids):
-                revoke(self.client, info.name, self.broker.key(task_id))
+            queues = [one.name for one in self.task_queues() if one.ready + one.scheduled + one.leased + one.parked]
+            revoke(self.client, queues, set(map(self.broker.key, ids)))
 
     # Consuming.
 
     def basic_qos(self, prefetch_size: int = 0, prefetch_count: int = 0, apply_global: bool = False) -> None:
-        self._prefetch = prefetch_count
-        for consumer in self._by_tag.values():
-            if not consumer.no_ack:
-                consumer.feed.resize(prefetch_count)
+        self._prefetch_count = prefetch_count
+        if self._prefetch and not self._transport.inherited:
+            self._feeds[-1].io.mailbox.post(partial(self._prefetch.resize, prefetch_count))
 
     def basic_consume(
         self, queue: str, no_ack: bool, callback: Callable[[Message], object], consumer_tag: str, **_: Any
     ) -> None:
-        prefetch = 0 if no_ack else self._prefetch
-        feed = Feed(self.client._runner, self.broker.queue(queue), prefetch, self._transport.wakeup.set)
+        self._bind_to_consumer(queue, no_ack)
+        runner, wake = self._transport.receiver._runner, self._transport.wakeup.set
+        engine = runner.thread().engine
+        if no_ack:
+            feed = Feed(runner, self.broker.queue(queue), Prefetch(engine, NO_ACK_PREFETCH, True), wake)
+            feed.share()
+            _start([feed])
+        else:
+            self._prefetch = self._prefetch or Prefetch(engine, self._prefetch_count, self.takes_turns)
+            feed = Feed(runner, self.broker.queue(queue), self._prefetch, wake)
+            self._starting.append(feed)  # not before kombu has named all queues
         self._feeds[:] = [other for other in self._feeds if other.running] + [feed]
-        self._by_tag[consumer_tag] = Consumer(self, queue, feed, no_ack, callback)
-        self._transport.consumers.append(self._by_tag[consumer_tag])
+        self._by_tag[consumer_tag] = consumer = Consumer(self, queue, feed, no_ack, callback)
+        self._transport.consumers.insert(0 if no_ack else len(self._transport.consumers), consumer)
+        wake()
+
+    def _bind_to_consumer(self, queue: str, no_ack: bool) -> None:
+        """An auto_delete queue keeps its tasks for the next worker. Replies and broadcasts go with their consumer."""
+        declaration = self._transport.declared.get(queue)
+        if declaration and declaration.attributes is AUTO_DELETE_QUEUE:
+            if no_ack or any(key.startswith("~") for _, key in declaration.bindings):
+                declaration.attributes = _temporary_queue(None, None)
+                with suppress(QueueNotFound):
+                    self._queue(queue).set(**declaration.attributes)
 
     def basic_cancel(self, consumer_tag: str) -> None:
         if consumer := self._by_tag.pop(consumer_tag, None):
             self._transport.consumers.remove(consumer)
+            self._starting = [feed for feed in self._starting if feed is not consumer.feed]
             consumer.feed.unsubscribe()
 
     def deliver(self, consumer: Consumer) -> bool:
         """Give the consumer its next message, if there is one."""
+        if self._starting:
+            feeds, self._starting = self._starting, []
+            _start(sorted(feeds, key=lambda one: one.policy.queue) if self.queue_order_strategy == "sorted" else feeds)
         feed = consumer.feed
         if feed.error:
             raise feed.error
         if feed.missing:
             feed.missing = False
             self.redeclare(consumer.queue)
-        if (job := feed.take()) is None:
+        if (taken := feed.take()) is None:
             return False
+        feed, job = taken
         received = BaseMessage(self.client._runner, job.fields)
         message = self._open(received, consumer.no_ack, lambda request: feed.settle(job, verdict(received, request)))
         if message:
@@ -296,19 +318,22 @@ class Channel(virtual.Channel):
         try:
             message = Message(json.loads(received.body), self, received)
             exchange, routing_key = (str(message.delivery_info.get(name) or "") for name in ("exchange", "routing_key"))
-        except (AttributeError, KeyError, TypeError, ValueError) as error:
+        except MALFORMED as error:
             return settle(Reject(f"this is not a kombu message: {error!r}"))
         if exchange and not self._exchanges.is_routed(exchange, received.queue, routing_key):
+            return settle(None)
+        if message.revoked and self.on_revoked:
+            self.on_revoked(message)
             return settle(None)
         if no_ack:
             settle(None)
         else:
-            self._unacked[message.delivery_tag] = settle
+            message.settle, self._unacked[message.delivery_tag] = settle, message
         return message
 
     def settle(self, delivery_tag: str, request: Exception | None) -> None:
-        if settle := self._unacked.pop(delivery_tag, None):
-            settle(request)
+        if message := self._unacked.pop(delivery_tag, None):
+            message.settle(request)
 
     def basic_ack(self, delivery_tag: str, multiple: bool = False) -> None:
         tags = list(self._unacked) if multiple and delivery_tag in self._unacked else [delivery_tag]
@@ -316,8 +341,8 @@ class Channel(virtual.Channel):
             self.settle(tag, None)
 
     def basic_reject(self, delivery_tag: str, requeue: bool = False) -> None:
-        reason = "rejected by the Celery worker; its log has the cause"
-        self.settle(delivery_tag, Retry(0, reason) if requeue else Reject(reason))
+        if message := self._unacked.get(delivery_tag):
+            self.settle(delivery_tag, message.rejection(requeue))
 
     def basic_recover(self, requeue: bool = False) -> None:
         for tag in list(self._unacked):
@@ -333,6 +358,10 @@ class Channel(virtual.Channel):
         for feed in self._feeds:
             feed.join()
         super().close()
+
+
+def _start(feeds: list[Feed]) -> None:
+    feeds[0].io.mailbox.post(partial(feeds[0].prefetch.add, feeds))
 
 
 def _stop(feeds: list[Feed]) -> None:
@@ -377,22 +406,31 @@ class Transport(virtual.Transport):
     def wakeup(self) -> Wakeup:
         return Wakeup()
 
+    @cached_property
+    def receiver(self) -> Client:
+        """Consumers do not use the shared client, because a connection can have only 256 streams."""
+        return Client(self.broker.cluster, **self._options)
+
     def as_uri(self, uri: str, include_password: bool = False, mask: str = "**") -> str:
         return uri if include_password else mask_login(uri, mask)
 
     def establish_connection(self) -> "Transport":
         self.broker, self._pid = Broker.merge(self.client.alt or [self.client.hostname or ""]), os.getpid()
         given = self.client.transport_options
-        options: Any = {name: given[name] for name in ClientOptions.__optional_keys__ if name in given}
+        honoured = {*KOMBU_OPTIONS, "priority_order"}
+        if given.get("queue_order_strategy") in ("round_robin", "priority", "sorted"):
+            honoured.add("queue_order_strategy")
+        warn_of_ignored("broker_transport_options", given, honoured)
         if self.client.ssl:
             raise ValueError("broker_use_ssl does not apply; use tls=true in the URL, or the HOLDFAST_TLS variables")
-        self.holdfast = Client(self.broker.cluster, **{**self.broker.options, **self._take_login(), **options})
-        try:
-            self.holdfast.ops.queue_list(prefix=self.broker.prefix, limit=1)  # fails without a cluster or a login
-            super().establish_connection()
-        except BaseException:
-            self.holdfast.close()
-            raise
+        self._options: ClientOptions = {**self.broker.options, **self._take_login(), **client_options(given)}
+        self.holdfast = shared_client(self.broker.cluster, self._options)
+        probe = Request(Op.QUEUE_LIST, {Field.PREFIX: self.broker.prefix, Field.LIMIT: 1})
+        probe.timeout = self.client.connect_timeout
+        if isinstance(outcome := self.holdfast._runner.call(probe), HoldfastError):  # no cluster, or no login
+            forget_clients()
+            raise outcome
+        super().establish_connection()
         return self
 
     def _take_login(self) -> ClientOptions:
@@ -412,7 +450,8 @@ class Transport(virtual.Transport):
                 if declaration.exclusive and not self.inherited:
                     self.holdfast.ops.queue_delete(queue=self.broker.queue(queue), force=True)
         self.declared.clear()
-        self.holdfast.close()
+        if receiver := self.__dict__.pop("receiver", None):
+            receiver.close()
 
     def register_with_event_loop(self, connection: object, loop: Any) -> None:
         self._loop = loop
@@ -430,10 +469,10 @@ class Transport(virtual.Transport):
             self.wakeup.wait(None if deadline is None else deadline - time.monotonic())
 
     def _deliver_one(self) -> bool:
-        """Only one, so that Celery's loop sends its acks between the tasks of the solo pool. Queues take turns."""
-        for _ in range(len(self.consumers)):
-            consumer = self.consumers[0]
-            self.consumers.rotate(-1)
+        """Only one, so that Celery's loop sends its acks between the tasks of the solo pool."""
+        for consumer in tuple(self.consumers):
+            if consumer.channel.takes_turns:
+                self.consumers.rotate(-1)
             if consumer.channel.deliver(consumer):
                 return True
         self.wakeup.clear()

@@ -41,6 +41,8 @@ class Command(BaseCommand):
         try:
             queues = [backend.ensure_queue(name) for name in names]
             consumers = [queue.consumer(backend.handle, **options) for queue in queues]
+            for consumer in consumers:
+                consumer._policy.interruptible = False  # a task that returns has done its work
             if given["verbosity"]:
                 self.stdout.write(f"Serving {', '.join(queue.name for queue in queues)}")
                 self.stdout.flush()

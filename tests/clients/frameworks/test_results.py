@@ -1,0 +1,159 @@
+"""Celery with Holdfast as its broker and its result backend."""
+
+import os
+import pickle
+import time
+import uuid
+from statistics import median
+
+import pytest
+from celery import chord, group
+from celery.exceptions import ChordError, TimeoutError, WorkerLostError
+from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
+from holdfast_client import Outgoing
+from kombu.exceptions import EncodeError
+from support import PATIENCE, TIMING, until
+
+
+@pytest.fixture
+def app(app, programs):
+    setting = blocks("celery.md", "python")[2]
+    exec(setting, {"app": app})
+    (programs.folder / "settings").write_text(setting + "app.conf.result_chord_retry_interval = 0.2\n")
+    return app
+
+
+def test_results_are_replaced_forgotten_and_expire_without_being_ready(app, client, prefix):
+    backend, stored, name = app.backend, client.queue(f"{prefix}/results/celery"), "ü" * 200
+    with pytest.raises(TimeoutError):
+        app.AsyncResult(name).get(timeout=0.05)
+    backend.mark_as_started(name)
+    backend.mark_as_done(name, [1])
+    assert pickle.loads(pickle.dumps(backend)).get_result(name) == [1]
+    await_stats(stored, scheduled=1, ready=0)
+    backend.forget(name)
+    backend.expires = 0.1
+    backend.mark_as_done("brief", 1)
+    await_stats(stored, scheduled=0, ready=0, expired=1)
+    assert backend.get_state(name) == backend.get_state("brief") == "PENDING"
+
+
+def test_a_report_of_the_settings_has_no_secret(app):
+    app.conf.result_backend = f"holdfast://ann:s3cret@{os.environ['HOLDFAST_CLUSTER']}/shop"
+    assert "s3cret" not in app.backend.as_uri() + app.bugreport()
+
+
+def test_workflows_finish_and_every_task_gets_a_final_state(app, programs, queue):
+    def call(name, *args, **options):
+        return app.signature(name, args, **options)
+
+    queue.create(max_failures=2)
+    revoked = call("add", 1).apply_async(countdown=600)
+    revoked.revoke()
+    seen = []
+    with app.connection() as connection:
+        events = app.events.Receiver(
+            connection, handlers={"*": lambda one: seen.append((one["type"], one.get("uuid")))}
+        )
+        with events.consumer_context(wakeup=False) as (listener, _, _):
+            start_workers(programs, "prefork", options=("--without-mingle", "-E"))
+            killer = chord([call("add", 1), call("crash")], call("add").on_error(call("errback")))()
+            while not {("task-revoked", revoked.id), ("task-failed", killer.parent[1].id)} <= set(seen):
+                listener.drain_events(timeout=PATIENCE)
+                assert len(seen) < 100 * PATIENCE
+    assert isinstance(killer.get(PATIENCE, propagate=False), ChordError)
+    assert isinstance(killer.parent[1].result, WorkerLostError) and revoked.state == "REVOKED"
+    members = group(call("add", number, ignore_result=bool(number)) for number in range(3))
+    assert (call("add", 1) | call("add", 2) | members | call("add"))().get(PATIENCE) == 12
+    with pytest.raises(EncodeError, match="too large.*4194304"):
+        call("large").delay().get(PATIENCE)
+    with pytest.raises(ValueError, match="declined"):
+        call("fail", "declined").delay().get(PATIENCE)
+    assert programs.notes() == ["errback ChordError"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("moves", [False, True])
+def test_a_task_that_killed_its_worker_is_reported_once(app, programs, queue, client, prefix, moves):
+    client.queue(f"{prefix}/dead").create()
+    queue.create(lease=1, max_failures=1, dead_letter=f"{prefix}/dead" if moves else "")
+    result = app.send_task("crash", link_error=app.signature("errback"))
+    programs.run(*CELERY, "worker", "-Psolo", "--without-mingle", code=-9)
+    await_stats(queue, dead=1)
+    workers = start_workers(programs, "prefork", "threads")
+    assert isinstance(result.get(PATIENCE, propagate=False), WorkerLostError)
+    for worker in workers:
+        programs.stop(worker)
+    later = app.send_task("crash")
+    queue.receive()
+    await_stats(queue, dead=2)
+    start_workers(programs, "solo")
+    assert isinstance(later.get(PATIENCE, propagate=False), WorkerLostError)
+    await_stats(queue, dead=2)
+    assert programs.notes() == ["errback WorkerLostError"]
+    assert len(client.ops.failed_list(queue=queue.name, last_error="lease_expired").messages) == 2
+
+
+@pytest.mark.slow
+def test_an_exception_that_is_too_large_still_ends_its_task(app):
+    app.backend.mark_as_failure("1", ValueError("x" * (5 << 20)))
+    assert "too large" in str(app.AsyncResult("1").result)
+
+
+@pytest.mark.slow
+def test_a_chord_of_1000_finishes_once_across_a_failover(app, programs, queue):
+    members = [app.signature("note", [str(n)], {"gate": "open" if n >= 500 else None}) for n in range(1000)]
+    result = chord(members)(app.signature("note", ["body"], immutable=True) | app.signature("add", [7], immutable=True))
+    start_workers(programs, "prefork", "threads")
+    programs.notes(400)
+    (programs.folder / "open").touch()
+    kill_leader()
+    assert result.get(PATIENCE) == 7
+    await_stats(queue, ready=0, leased=0, scheduled=0)
+    assert sorted(programs.notes()) == sorted([*map(str, range(1000)), "body"])
+
+
+@pytest.mark.slow
+def test_reads_are_fast_among_a_million_results(app, programs, client, prefix):
+    backend, stored, ids = app.backend, client.queue(f"{prefix}/results/celery"), []
+    backend.mark_as_done("first", 1)
+    value = backend.get(backend.get_key_for_task("first"))
+    for _ in range(1000):
+        keys = [f"celery-task-meta-{uuid.uuid4()}" for _ in range(1000)]
+        stored.send_batch(Outgoing(value, key=key, dedup_id=key, delay=86400, ttl=0.001) for key in keys)
+        ids.append(keys[0][-36:])
+    await_stats(stored, scheduled=1_000_001)
+    reads = []
+    for task_id in ids:
+        start = time.monotonic()
+        assert app.AsyncResult(task_id).result == 1
+        reads.append(time.monotonic() - start)
+    start_workers(programs, "prefork")
+    lags = [-app.send_task("now", [step / 20]).get(PATIENCE) + time.time() for step in range(21)][1:]
+    print(
+        f"read: median {median(reads) * 1e3:.2f} ms; get(): median {median(lags) * 1e3:.0f}, max {max(lags) * 1e3:.0f}"
+    )
+    client.ops.queue_delete(queue=stored.name, force=True)
+    assert not TIMING or (median(reads) < 0.005 and max(lags) < 0.1)
+
+
+@pytest.mark.slow
+def test_workers_and_tasks_of_release_040_mix_with_new_ones(app, programs, queue, released_client):
+    """Release 0.4.0 has no result backend."""
+    (programs.folder / "settings").unlink()
+    programs.variables["PYTHONPATH"] = released_client
+    send = "from celery_app import *\nfor n in range(20): note.apply_async([f'old {n}'], {'gate': 'open'}, countdown=n % 2)"
+    programs.run("-c", f"assert not hasattr(__import__('holdfast_client.celery').celery, '_options')\n{send}")
+    app.send_task("note", ["revoked"], countdown=600).revoke()
+    [old] = start_workers(programs, "prefork")
+    programs.await_log(old, "Discarding revoked task")
+    del programs.variables["PYTHONPATH"]
+    start_workers(programs, "prefork")
+    programs.notes(4)  # two on each worker
+    (programs.folder / "open").touch()
+    for number in range(20):
+        app.send_task("note", [f"new {number}"], {"gate": "later"})
+    until(lambda: sum(note.startswith("new") for note in programs.notes()) == 4)
+    (programs.folder / "later").touch()
+    await_stats(queue, acked_total=41, failed=0)
+    assert sorted(programs.notes()) == sorted(f"{age} {n}" for age in ("old", "new") for n in range(20))
