@@ -52,6 +52,11 @@ def send(self: Named, body: Body | None = None, **options: Unpack[SendOptions]) 
     return SendResult.decode((yield from produce(self, Op.SEND, {Field.QUEUE: self.name}, [entry(body, options)]))[0])
 
 
+def store(self: Named, body: Body, options: SendOptions) -> Plan[object]:
+    """`send` for the adapters, which do not need its result decoded."""
+    return produce(self, Op.SEND, {Field.QUEUE: self.name}, [entry(body, options)])
+
+
 def send_batch(self: Named, messages: Iterable[Outgoing | Body]) -> Plan[list[SendResult | HoldfastError]]:
     """Send any number of messages, and return a result or an error for each.
 

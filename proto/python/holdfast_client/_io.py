@@ -19,6 +19,8 @@ from ._settings import Settings, split_address
 from ._threads import original, start_thread
 from .errors import AuthFailed, IoError, ProtocolError
 
+READ_BYTES = 128 << 10
+
 
 def _translate(error: BaseException | None) -> HoldfastError:
     if not isinstance(error, ssl.SSLError) or isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError):
@@ -53,11 +55,12 @@ async def _resolve(name: str) -> list[str]:
     return await waiter
 
 
-class Connection(asyncio.Protocol):
+class Connection(asyncio.BufferedProtocol):
     def __init__(self, host: "LoopHost", link: Link) -> None:
         self.private = False
         self.transport: asyncio.Transport | None = None
         self._host, self._link = host, link
+        self._buffer = memoryview(bytearray(READ_BYTES))  # asyncio would allocate 256 KiB for each read
         self.dialing = host.loop.create_task(self._dial())
         self.dialing.add_done_callback(self._dialed)
 
@@ -90,8 +93,11 @@ class Connection(asyncio.Protocol):
         self.private = bool(self._host.settings.tls or peer and ipaddress.ip_address(peer[0]).is_loopback)
         self._link.connected()
 
-    def data_received(self, data: bytes) -> None:
-        self._link.received(data)
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self._link.received(bytes(self._buffer[:nbytes]))
 
     def connection_lost(self, error: Exception | None) -> None:
         self._host.connections.discard(self)
@@ -113,13 +119,14 @@ class LoopHost:
         self.connections: set[Connection] = set()
         self.inherited = False
         """It belongs to the parent of this forked process, and must not be used."""
+        self.mailbox = Mailbox(loop)
         _hosts.add(self)
 
     def now(self) -> float:
         return self.loop.time()
 
     def soon(self, function: Callable[[], None]) -> None:
-        self.loop.call_soon(function)
+        self.mailbox.soon(function)
 
     def after(self, seconds: float, function: Callable[[], None]) -> asyncio.TimerHandle:
         return self.loop.call_later(seconds, function)
@@ -142,6 +149,7 @@ class Mailbox:
         self._loop = loop
         self._functions: deque[Callable[[], object]] = deque()
         self._awake = False
+        self._batch: deque[Callable[[], object]] = deque()  # its first function is running
 
     def post(self, function: Callable[[], object]) -> None:
         """Takes no lock, so a signal handler may call it. Does nothing once the loop is closed."""
@@ -156,13 +164,24 @@ class Mailbox:
                 self._awake = False
                 raise
 
+    def soon(self, function: Callable[[], object]) -> None:
+        """On the loop's thread. What a posted function defers runs after the others, without a turn of the loop."""
+        if self._batch:
+            self._batch.append(function)
+        else:
+            self._loop.call_soon(function)
+
     def drain(self) -> None:
         self._awake = False
         for _ in range(len(self._functions)):
+            self._batch.append(self._functions.popleft())
+        while self._batch:
             try:
-                self._functions.popleft()()
+                self._batch[0]()
             except Exception as error:
                 self._loop.call_exception_handler({"message": "error in the Holdfast client", "exception": error})
+            finally:
+                self._batch.popleft()
 
 
 _hosts: weakref.WeakSet[LoopHost] = weakref.WeakSet()

@@ -42,11 +42,11 @@ class ResultStore:
         life = min(timedelta(seconds=seconds), LONGEST_DELAY) if seconds and seconds > 0 else LONGEST_DELAY
         options: SendOptions = {"key": key, "dedup_id": key, "delay": life, "ttl": 0.001}
         try:
-            self._queue.send(value, **options)
+            self._queue._store(value, options)
         except QueueNotFound:
             attributes: QueueAttributes = {**LARGEST_LIMITS, "dedup_mode": "replace", "on_expire": "delete"}
             self._queue.ensure(**attributes)
-            self._queue.send(value, **options)
+            self._queue._store(value, options)
 
     def get(self, keys: Iterable[str]) -> list[bytes | None]:
         requests = [Request(Op.GET, {Field.QUEUE: self.name, Field.KEY: key}) for key in keys]

@@ -16,7 +16,7 @@ from ._core.call import Call, Outcome, Request
 from ._core.engine import Engine
 from ._core.producer import Send
 from ._core.repeat import unknown
-from ._io import LoopHost, Mailbox
+from ._io import LoopHost
 from ._settings import Redirection, Settings
 from ._spec import Limit
 from ._threads import Inbox, Join, inbox, original, patched, start_thread
@@ -46,7 +46,7 @@ class EngineThread:
         self.loop = asyncio.SelectorEventLoop(_selector())
         self.host = LoopHost(self.loop, settings.redirected(self.redirection))
         self.engine = Engine(self.host, self.host.settings)
-        self.mailbox = Mailbox(self.loop)
+        self.mailbox = self.host.mailbox
         self._join: Join | None = None
 
     @property
@@ -136,12 +136,15 @@ class ThreadRunner:
     def _lock(self) -> threading.RLock:
         return self._locks.get(os.getpid()) or self._locks.setdefault(os.getpid(), threading.RLock())
 
+    def _is_stale(self, thread: EngineThread) -> bool:
+        return thread.host.inherited or thread.redirection is not self.settings.redirection()
+
     def thread(self) -> EngineThread:
         with self._lock():
             if self._closed:
                 raise Closed("the client is closed")
             thread = self._thread
-            if thread and (thread.host.inherited or thread.redirection is not self.settings.redirection()):
+            if thread and self._is_stale(thread):
                 self._finalizer.detach()
                 thread.close(abort=True)
                 thread = self._thread = None
@@ -184,8 +187,10 @@ class ThreadRunner:
         """None if the interpreter is exiting, or cannot start a thread."""
         if _exiting and not self._closed:
             return None
+        thread = self._thread
         try:
-            thread = self.thread()
+            if thread is None or self._is_stale(thread):
+                thread = self.thread()
         except RuntimeError:
             return None
         if thread.is_current:

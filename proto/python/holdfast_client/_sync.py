@@ -68,6 +68,7 @@ class Queue(calls.Named, SyncCaller):
     set = blocking(calls.set)
     stats = blocking(calls.stats)
     send = blocking(calls.send)
+    _store = blocking(calls.store)
     send_batch = blocking(calls.send_batch)
     cancel = blocking(calls.cancel)
     reschedule = blocking(calls.reschedule)

@@ -160,7 +160,8 @@ class Producer:
                 rejected.append((part, rejection(status, result)))
             else:
                 part.finish(result)
-        self._retry_or_fail(rejected)
+        if rejected:
+            self._retry_or_fail(rejected)
 
     def _request_failed(self, parts: list[Part], session: Session | None, error: HoldfastError) -> None:
         if self._session is session and (ends_session(error) or ends_session(error.__cause__)):

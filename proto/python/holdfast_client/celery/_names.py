@@ -3,6 +3,7 @@
 import hashlib
 import re
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from urllib.parse import parse_qsl, unquote
 
 from .._settings import ClientOptions
@@ -24,6 +25,7 @@ def shorten(text: str, limit: int = NAME_BYTES) -> str:
     return text.encode()[: limit - len(end)].decode(errors="ignore") + end
 
 
+@lru_cache(maxsize=1024)
 def escape(text: str) -> str:
     """Percent-encoding with a colon, which names can contain."""
     return re.sub(r"[^A-Za-z0-9._-]", lambda match: "".join(f":{byte:02x}" for byte in match[0].encode()), text)

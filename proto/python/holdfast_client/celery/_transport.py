@@ -51,6 +51,8 @@ KOMBU_OPTIONS = {
 NO_ACK_PREFETCH = 256
 LONGEST_RETENTION = 365 * 86400
 
+_encode = json.JSONEncoder(separators=(",", ":")).encode
+
 
 def _temporary_queue(expires: float | None, message_ttl: float | None) -> QueueAttributes:
     """For control commands, replies and events. A consumer that is gone must not block their publishers."""
@@ -198,16 +200,16 @@ class Channel(virtual.Channel):
         if exchange and exchange.endswith(".pidbox") and not exchange.startswith("reply."):
             self._apply_revoke(message)
         self._inplace_augment_message(message, exchange, routing_key)
-        body, options = json.dumps(message), self.send_options(message)
+        body, options = _encode(message), self.send_options(message)
         if exchange:
             return self._exchanges.publish(exchange, routing_key or "", body, **options)
         try:
-            self._queue(routing_key).send(body, **options)
+            self._queue(routing_key)._store(body, options)
         except QueueNotFound:
             # Anything else is a reply to a client that is gone.
             if "task" in message["headers"] or routing_key in self._transport.declared:
                 self.redeclare(routing_key)
-                self._queue(routing_key).send(body, **options)
+                self._queue(routing_key)._store(body, options)
 
     def send_options(self, message: Envelope) -> SendOptions:
         """A task's id is no dedup id, because a retry reuses it. Its `expires` is no ttl: the worker records that."""
