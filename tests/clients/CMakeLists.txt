@@ -9,8 +9,15 @@ if(python_3_13)
     add_cluster_test(python_3_13 ${CMAKE_CURRENT_SOURCE_DIR}/python/check slow HOLDFAST_PYTHON=${python_3_13})
 endif()
 
-add_cluster_test(python_frameworks ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/check)
-add_cluster_test(python_frameworks_large "${CMAKE_CURRENT_SOURCE_DIR}/frameworks/check;-m;slow" slow)
+set(frameworks ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/check)
+add_cluster_test(python_frameworks ${frameworks})
+add_cluster_test(python_frameworks_large "${frameworks};-m;slow;-k;not test_results" slow)
+add_cluster_test(celery_results "${frameworks};-m;slow;-k;test_results" slow)
+add_cluster_test(celery_5_5 "${frameworks};-k;not django" slow CELERY=celery-5.5)
+add_cluster_test(celery_5_6 "${frameworks};-k;not django" slow CELERY=celery-5.6)
+add_cluster_test(celery_canvas "${frameworks};-m;application;-k;canvas" slow TOOLS=celery-tests,redis)
+add_cluster_test(application_airflow "${frameworks};-m;application;-k;airflow" slow TOOLS=airflow)
+add_cluster_test(application_django "${frameworks};-m;application;-k;wagtail or flower" slow TOOLS=django-applications)
 
 # The examples of docs/applications.md.
 set(application ${CMAKE_CURRENT_SOURCE_DIR}/applications/check)

@@ -166,7 +166,8 @@ app.conf.beat_schedule["lazy"] = {"task": "note", "schedule": 5, "args": [BeatLa
 class Locking(app.Task):
     def apply_async(self, *args, **options):
         note("locked")
-app.task(name="sync", base=Locking)(reject.run)
+@app.task(name="sync", base=Locking)
+def sync(): pass
 app.conf.beat_schedule["sync"] = {"task": "sync", "schedule": 2}
 app.conf.beat_scheduler = "django_celery_beat.schedulers:DatabaseScheduler"
 """

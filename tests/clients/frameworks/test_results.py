@@ -1,6 +1,5 @@
 """Celery with Holdfast as its broker and its result backend."""
 
-import os
 import pickle
 import time
 import uuid
@@ -39,7 +38,7 @@ def test_results_are_replaced_forgotten_and_expire_without_being_ready(app, clie
 
 
 def test_a_report_of_the_settings_has_no_secret(app):
-    app.conf.result_backend = f"holdfast://ann:s3cret@{os.environ['HOLDFAST_CLUSTER']}/shop"
+    app.conf.result_backend = "holdfast://ann:s3cret@a,b,c/shop"
     assert "s3cret" not in app.backend.as_uri() + app.bugreport()
 
 
