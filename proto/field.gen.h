@@ -333,6 +333,7 @@
     X(REPLACES, 565, "replaces", "text") \
     X(COPY_FROM, 566, "copy_from", "text") \
     X(CONDITION, 577, "condition", "uint") \
+    X(RELAY, 588, "relay", "bool") \
     X(REQUEST_ID, 600, "request_id", "uint") \
     X(UNREACHABLE, 601, "unreachable", "bool") \
     X(ATTEMPT_WINDOW, 617, "attempt_window", "int") \

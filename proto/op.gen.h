@@ -370,6 +370,9 @@ struct op_hello {
     /* a receive without `wait` uses the queue's attribute `wait`; otherwise it does
      * not wait */
     bool queue_wait;
+    /* ask a follower to relay this connection to the leader; a node that cannot do
+     * so answers itself */
+    bool relay;
 };
 
 struct op_node_status {
@@ -1536,6 +1539,7 @@ struct op_hello_reply {
     /* the supported authentication mechanisms, separated by spaces, such as
      * `SCRAM-SHA-256 TOKEN`; absent = no login is required */
     struct slice auth;
+    uint64_t cluster_id; /* as in NODE_STATUS */
 };
 
 struct op_member {

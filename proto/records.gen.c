@@ -137,6 +137,9 @@ static const struct field op_hello_fields[] = {
     {.number = FIELD_QUEUE_WAIT, .kind = KIND_BOOL,
      .offset = offsetof(struct op_hello, queue_wait), .high = 1,
      .meaning = "a receive without `wait` uses the queue's attribute `wait`; otherwise it does not wait"},
+    {.number = FIELD_RELAY, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_hello, relay), .high = 1,
+     .meaning = "ask a follower to [relay](#relays) this connection to the leader; a node that cannot do so answers itself"},
 };
 
 static const struct field op_node_status_fields[] = {
@@ -1836,6 +1839,9 @@ static const struct field op_hello_reply_fields[] = {
     {.number = FIELD_AUTH, .kind = KIND_TEXT,
      .offset = offsetof(struct op_hello_reply, auth), .high = LIMIT_FRAME_BYTES,
      .meaning = "the supported authentication mechanisms, separated by spaces, such as `SCRAM-SHA-256 TOKEN`; absent = no login is required"},
+    {.number = FIELD_CLUSTER_ID, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_hello_reply, cluster_id),
+     .meaning = "as in NODE_STATUS"},
 };
 
 static const struct field op_member_fields[] = {

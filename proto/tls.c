@@ -934,6 +934,53 @@ bool tls_knows_peer(const struct tls *t)
            SSL_get_verify_result(t->ssl) == X509_V_OK;
 }
 
+void tls_peer_chain(const struct tls *t, struct op_buffer *out)
+{
+    STACK_OF(X509) *rest = SSL_get_peer_cert_chain(t->ssl);
+    X509 *cert = SSL_get0_peer_certificate(t->ssl);
+
+    for (int i = 0; cert != NULL; cert = sk_X509_value(rest, i++)) {
+        uint8_t *der = NULL;
+        int len = i2d_X509(cert, &der);
+
+        out->failed = out->failed || len <= 0;
+        op_buffer_append(out, der, len > 0 ? (size_t)len : 0);
+        OPENSSL_free(der);
+    }
+}
+
+bool tls_context_admits(struct tls_context *c, struct slice chain)
+{
+    const uint8_t *at = chain.data;
+    STACK_OF(X509) *certs;
+    X509_STORE_CTX *check;
+    bool ok;
+
+    if (c->options.demand == TLS_DEMAND_NONE || chain.len == 0) {
+        return c->options.demand != TLS_DEMAND_ALWAYS;
+    }
+    certs = sk_X509_new_null();
+    check = X509_STORE_CTX_new();
+    ok = certs != NULL && check != NULL;
+    while (ok && at < chain.data + chain.len) {
+        X509 *cert = d2i_X509(NULL, &at, chain.data + chain.len - at);
+
+        ok = cert != NULL && X509_add_cert(certs, cert, X509_ADD_FLAG_UP_REF) == 1;
+        X509_free(cert);
+    }
+    ok = ok &&
+         X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(c->ssl), sk_X509_value(certs, 0),
+                             certs) == 1 &&
+         X509_STORE_CTX_set_default(check, "ssl_client") == 1 &&
+         X509_VERIFY_PARAM_set1(X509_STORE_CTX_get0_param(check),
+                                SSL_CTX_get0_param(c->ssl)) == 1 &&
+         X509_verify_cert(check) == 1;
+    X509_STORE_CTX_free(check);
+    sk_X509_pop_free(certs, X509_free);
+    ERR_clear_error();
+    return ok;
+}
+
 void tls_agreed(const struct tls *t, const char **version, const char **cipher)
 {
     *version = SSL_get_version(t->ssl);

@@ -120,6 +120,10 @@ struct op_buffer *tls_out(struct tls *t);
 bool tls_established(const struct tls *t);
 /* It is, and the other end has shown a certificate that was verified. */
 bool tls_knows_peer(const struct tls *t);
+/* Append the certificates that an accepted client has shown, in DER, its own first. */
+void tls_peer_chain(const struct tls *t, struct op_buffer *out);
+/* Would this context accept a client that has shown `chain`, which may be empty? */
+bool tls_context_admits(struct tls_context *c, struct slice chain);
 /* Once established: "TLSv1.3" and the name of the cipher. Both are constants. */
 void tls_agreed(const struct tls *t, const char **version, const char **cipher);
 /* The first byte that came was no TLS. */

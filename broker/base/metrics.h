@@ -17,6 +17,8 @@
 #define METRICS_COUNTERS(X)                                                            \
     X(connections_accepted, "connections_accepted_total",                              \
       "Client connections accepted")                                                   \
+    X(connections_relayed, "connections_relayed_total",                                \
+      "Client connections that this node relayed to the leader")                       \
     X(connections_refused, "connections_refused_total",                                \
       "Client connections rejected because of max-connections")                        \
     X(connections_slow, "connections_slow_total",                                      \

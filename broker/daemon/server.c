@@ -970,6 +970,7 @@ static int server_start(struct server *s)
         return rc;
     }
     dispatch_attach(s->dispatch, s->log, s->leader);
+    conn_set_relay(&s->conns, s->log);
     if (s->admin != NULL &&
         admin_attach(s->admin, &s->loop, &server_admin_calls, s) != HF_OK) {
         server_fail("starting HTTP", "cannot poll its file descriptor",

@@ -499,6 +499,7 @@ void node_on_tick(uv_timer_t *timer)
         level_tick(r, now);
     }
     member_watch_tick(r, now);
+    tunnel_tick(r, now);
     replica_tick(r);
     copy_tick(r);
     shrink_tick(r);

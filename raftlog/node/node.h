@@ -46,6 +46,8 @@
 #include "raftlog/node/statedir.h"
 #include "raftlog/node/members/witness.h"
 
+#include <sys/queue.h>
+
 #define NODE_TICK_MS     10
 #define NODE_ALIVE_MS    2000 /* heard from within it: alive */
 #define NODE_UNLINKED_MS 500  /* the same, without a connection */
@@ -72,6 +74,7 @@ enum node_frame {
     FRAME_RAFT = 1,
     FRAME_REPORT = 2,
     FRAME_REFILL = 3, /* u64 raft id: the leader asks for the state to be sent there */
+    FRAME_TUNNEL = 4, /* see tunnel.c */
     FRAME_KNOCK = 10,
     FRAME_KNOCK_ANSWER = 11
 };
@@ -168,6 +171,17 @@ struct shrink {
     uv_work_t work;
     int status;
     atomic_bool stop;
+};
+
+#define NODE_TUNNEL_BUCKETS 1024u
+
+struct tunnels {
+    const struct tunnel_events *events;
+    void *ctx;
+    uint64_t last_id;
+    int64_t check_ms;
+    TAILQ_HEAD(, tunnel) all; /* by the time of the last write */
+    LIST_HEAD(, tunnel) buckets[NODE_TUNNEL_BUCKETS];
 };
 
 struct raftlog {
@@ -308,6 +322,7 @@ struct raftlog {
 
     struct replica replica;
     struct exports exports;
+    struct tunnels tunnels;
 };
 
 /* ---- node.c ---- */
@@ -411,6 +426,13 @@ void welcome_send(struct raftlog *r, uint64_t raft_id, uint8_t *frame, size_t le
 const char *welcome_address(const struct raftlog *r, const struct roster_entry *e);
 void welcome_send_copy(struct peer_link *l, uint32_t type, const uint8_t *data,
                        size_t len);
+
+/* ---- tunnel.c ---- */
+
+int tunnel_on_frame(struct raftlog *r, struct peer_link *l, struct slice payload);
+void tunnel_on_drained(struct raftlog *r);
+void tunnel_on_closed(struct raftlog *r, const struct peer_link *l);
+void tunnel_tick(struct raftlog *r, int64_t now);
 
 /* ---- report.c ---- */
 

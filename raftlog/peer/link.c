@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/bytes.h"
+#include "proto/names.h"
 #include "raftlog/log/identity.h"
 
 #include <netinet/tcp.h>
@@ -681,3 +682,13 @@ size_t peer_link_unsent(const struct peer_link *l)
     return l->unsent;
 }
 
+
+bool peer_link_describe(const struct peer_link *l, struct sockaddr_storage *peer)
+{
+    int len = sizeof *peer;
+
+    memset(peer, 0, sizeof *peer);
+    (void)uv_tcp_getpeername(&l->tcp, (struct sockaddr *)peer, &len);
+    socket_address_unmap(peer);
+    return l->tls != NULL;
+}

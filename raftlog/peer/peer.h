@@ -106,6 +106,8 @@ peer_link_target(const struct peer_link *l); /* NULL: it was accepted */
 void *peer_link_data(const struct peer_link *l);
 void peer_link_set_data(struct peer_link *l, void *data);
 size_t peer_link_unsent(const struct peer_link *l);
+/* Gives the peer's address (AF_UNSPEC if it is gone), and returns whether the link uses TLS. */
+bool peer_link_describe(const struct peer_link *l, struct sockaddr_storage *peer);
 
 /* Queue a frame. *Takes* payload (malloc'd) in every case. HF_E_MEMORY_LOW or
  * HF_E_CLOSED: not queued. */

@@ -419,6 +419,7 @@ void host_start(unsigned host)
     rc = open_log(p, why, sizeof why);
     if (rc == HF_OK) {
         dispatch_attach(p->dispatch, p->log, p->leader);
+        conn_set_relay(&p->conns, p->log);
         listen_for_clients(p);
     } else if (!disk_failed(host)) {
         char text[1200];

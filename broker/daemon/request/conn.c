@@ -70,6 +70,8 @@ void conn_close(struct conn *c, const char *why)
                  (int)c->session.actor_len, c->session.actor);
     }
     c->state = CONN_CLOSED;
+    tunnel_close(c->tunnel);
+    c->tunnel = NULL;
     conn_unmark(c);
     if (c->prev != NULL) {
         c->prev->next = c->next;
@@ -104,6 +106,10 @@ static void conn_finish_state(struct conn *c)
         c->session.in_flight > c->session.waiting) {
         return;
     }
+    if (c->kind == CONN_RELAYED) {
+        conn_close(c, NULL); /* the follower lingers */
+        return;
+    }
     if (c->tls != NULL && !c->told_end) {
         c->told_end = true;
         tls_end(c->tls);
@@ -133,7 +139,8 @@ static void conn_finish_state(struct conn *c)
 static bool conn_throttled(const struct conn *c)
 {
     return c->session.in_flight >= LIMIT_REQUESTS_IN_FLIGHT || c->session.in_doubt > 0 ||
-           share_waits(&c->session.account) || conn_unsent(c) > LIMIT_OUT_SOFT_BYTES;
+           share_waits(&c->session.account) || conn_unsent(c) > LIMIT_OUT_SOFT_BYTES ||
+           c->tunnel_full;
 }
 
 /* Count its read buffer if it is large; shrink it first if memory is short. */
@@ -171,14 +178,18 @@ static unsigned conn_read_bytes(const struct conn *c, size_t room)
 }
 
 /* No more requests; what is answered is still sent. */
-static void conn_drain(struct conn *c)
+void conn_drain(struct conn *c)
 {
+    if (c->kind == CONN_RELAYING) {
+        tunnel_close(c->tunnel);
+        c->tunnel = NULL;
+    }
     c->state = CONN_DRAINING;
     c->since_ms = uv_now(c->set->loop);
     conn_mark(c);
 }
 
-static void conn_refuse_stream(struct conn *c, const char *why)
+void conn_refuse_stream(struct conn *c, const char *why)
 {
     c->set->metrics->connections_bad++;
     log_line(LOG_INFO, "conn", "closing: %s actor=%.*s", why, (int)c->session.actor_len,
@@ -201,7 +212,7 @@ static void conn_take_frames(struct conn *c)
 {
     uint64_t now_ns = uv_hrtime();
 
-    while (c->state == CONN_OPEN && !conn_throttled(c)) {
+    while (c->state == CONN_OPEN && c->kind != CONN_RELAYING && !conn_throttled(c)) {
         struct slice message;
         uint32_t len = frame_reader_peek(&c->reader, &message);
         int rc;
@@ -241,9 +252,12 @@ static void conn_take_frames(struct conn *c)
     }
 }
 
-static void conn_process(struct conn *c)
+void conn_process(struct conn *c)
 {
     conn_take_frames(c);
+    if (c->state == CONN_OPEN && c->kind == CONN_RELAYING) {
+        conn_relay_forward(c);
+    }
     conn_recount_reader(c);
 }
 
@@ -255,7 +269,7 @@ static void conn_pause(struct conn *c)
 }
 
 /* Stop reading while throttled. */
-static void conn_throttle(struct conn *c)
+void conn_throttle(struct conn *c)
 {
     if (c->state == CONN_OPEN && c->reading && conn_throttled(c)) {
         conn_pause(c);
@@ -287,8 +301,10 @@ static void conn_resume(struct conn *c)
         c->paused = true;
         return;
     }
-    if (!c->reading &&
-        uv_read_start((uv_stream_t *)&c->tcp, conn_on_room, conn_on_read) != 0) {
+    if (c->kind == CONN_RELAYED) {
+        tunnel_consumed(c->tunnel);
+    } else if (!c->reading &&
+               uv_read_start((uv_stream_t *)&c->tcp, conn_on_room, conn_on_read) != 0) {
         conn_close(c, "read failed");
         return;
     }
@@ -368,6 +384,13 @@ static void conn_on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     *buf = uv_buf_init((char *)room, conn_read_bytes(c, capacity));
 }
 
+void conn_count_read(struct conn *c, size_t bytes)
+{
+    c->set->metrics->bytes_received += bytes;
+    c->session.bytes_in += bytes;
+    c->read_ms = uv_now(c->set->loop);
+}
+
 static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct conn *c = stream->data;
@@ -391,9 +414,7 @@ static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         conn_close(c, n == UV_ENOBUFS ? "out of memory" : NULL);
         return;
     }
-    c->set->metrics->bytes_received += (uint64_t)n;
-    c->session.bytes_in += (uint64_t)n;
-    c->read_ms = uv_now(c->set->loop);
+    conn_count_read(c, (size_t)n);
     if (c->state != CONN_OPEN) {
         return; /* thrown away */
     }
@@ -431,33 +452,43 @@ _Static_assert((CONN_KEEPIDLE_S + CONN_KEEPINTVL_S * CONN_KEEPCNT) * 1000 <=
                    CONN_VANISHED_MS,
                "keepalive ends within the documented time");
 
-/* Where it comes from, and whether that is this very machine. */
-static bool conn_set_peer(struct conn *c)
+struct conn_origin conn_origin_of(const struct sockaddr_storage *address)
 {
-    struct sockaddr_storage at;
-    int len = sizeof at;
-    char host[INET6_ADDRSTRLEN] = "";
-    uint16_t port = 0;
+    struct conn_origin o = {.loopback = link_is_loopback((const struct sockaddr *)address)};
 
-    if (uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&at, &len) != 0) {
-        return true; /* it is gone already */
+    if (address->ss_family == AF_INET) {
+        const struct sockaddr_in *in = (const void *)address;
+
+        (void)uv_ip4_name(in, o.host, sizeof o.host);
+        o.port = ntohs(in->sin_port);
+    } else if (address->ss_family == AF_INET6) {
+        const struct sockaddr_in6 *in = (const void *)address;
+
+        (void)uv_ip6_name(in, o.host, sizeof o.host);
+        o.port = ntohs(in->sin6_port);
     }
-    socket_address_unmap(&at);
-    if (at.ss_family == AF_INET) {
-        const struct sockaddr_in *in = (const void *)&at;
+    return o;
+}
 
-        (void)uv_ip4_name(in, host, sizeof host);
-        port = ntohs(in->sin_port);
-    } else if (at.ss_family == AF_INET6) {
-        const struct sockaddr_in6 *in = (const void *)&at;
+bool conn_admit(struct conn *c)
+{
+    struct conn_set *set = c->set;
+    const char *host = c->origin.host;
 
-        (void)uv_ip6_name(in, host, sizeof host);
-        port = ntohs(in->sin6_port);
+    if (set->count > set->max || set->empty != NULL) {
+        set->metrics->connections_refused++;
+        conn_close(c, "max-connections reached");
+        return false;
     }
-    c->session.private = link_is_loopback((const struct sockaddr *)&at);
+    set->metrics->connections_accepted++;
     (void)snprintf(c->session.peer, sizeof c->session.peer,
-                   at.ss_family == AF_INET6 ? "[%s]:%u" : "%s:%u", host, port);
-    return dispatch_session_from(c->set->dispatch, &c->session, host);
+                   strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, c->origin.port);
+    if (!dispatch_session_from(set->dispatch, &c->session, host)) {
+        set->metrics->connections_refused++;
+        conn_close(c, "max-connections-per-address reached");
+        return false;
+    }
+    return true;
 }
 
 static void conn_link(struct conn *c)
@@ -471,15 +502,12 @@ static void conn_link(struct conn *c)
     set->first = c;
 }
 
-void conn_accept(struct conn_set *set, uv_stream_t *listener)
+struct conn *conn_new(struct conn_set *set)
 {
     struct conn *c = calloc(1, sizeof *c);
 
     if (c == NULL) {
-        log_line(LOG_WARN, "conn", "cannot accept a connection yet: out of memory");
-        set->listener =
-            listener; /* libuv offers nothing more before this one is accepted */
-        return;
+        return NULL;
     }
     c->set = set;
     c->tcp.data = c;
@@ -491,22 +519,35 @@ void conn_accept(struct conn_set *set, uv_stream_t *listener)
     CHECK(uv_tcp_init(set->loop, &c->tcp) == 0);
     set->count++;
     conn_link(c);
+    return c;
+}
+
+void conn_accept(struct conn_set *set, uv_stream_t *listener)
+{
+    struct conn *c = conn_new(set);
+    struct sockaddr_storage address = {0};
+    int len = sizeof address;
+
+    if (c == NULL) {
+        log_line(LOG_WARN, "conn", "cannot accept a connection yet: out of memory");
+        set->listener =
+            listener; /* libuv offers nothing more before this one is accepted */
+        return;
+    }
     if (uv_accept(listener, (uv_stream_t *)&c->tcp) != 0) {
         conn_close(c, "accept failed");
         return;
     }
-    if (set->count > set->max || set->empty != NULL) {
-        set->metrics->connections_refused++;
-        conn_close(c, "max-connections reached");
+    /* If this fails, the peer is gone already, and the first read tells. */
+    (void)uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&address, &len);
+    socket_address_unmap(&address);
+    c->origin = conn_origin_of(&address);
+    c->session.private = c->origin.loopback;
+    c->session.relay = conn_relay_begin;
+    if (!conn_admit(c)) {
         return;
     }
-    set->metrics->connections_accepted++;
     conn_set_options(c);
-    if (!conn_set_peer(c)) {
-        set->metrics->connections_refused++;
-        conn_close(c, "max-connections-per-address reached");
-        return;
-    }
     if (set->tls != NULL && (c->tls = tls_open(set->tls, TLS_ACCEPT, NULL)) == NULL) {
         conn_close(c, "out of memory");
         return;
@@ -536,6 +577,9 @@ static void conn_flush(struct conn *c)
         c->set->metrics->connections_slow++;
         conn_close(c, "too many unread responses");
         return;
+    }
+    if (c->kind == CONN_RELAYING && c->tunnel != NULL && conn_unsent(c) == 0) {
+        tunnel_consumed(c->tunnel);
     }
     conn_finish_state(c);
     conn_resume(c);
@@ -580,7 +624,7 @@ bool conn_set_flush(struct conn_set *set)
 static void conn_sweep(struct conn *c, uint64_t now_ms)
 {
     if (c->state == CONN_OPEN && now_ms - c->since_ms > c->set->hello_ms &&
-        !dispatch_session_is_in(c->set->dispatch, &c->session)) {
+        c->kind != CONN_RELAYING && !dispatch_session_is_in(c->set->dispatch, &c->session)) {
         c->set->metrics->connections_idle++;
         conn_close(c, c->session.greeted ? "timed out waiting for a login" : "timed out waiting for a hello");
         return;

@@ -57,6 +57,7 @@ struct conn;
 struct conn_set {
     uv_loop_t *loop;
     struct dispatch *dispatch;
+    struct raftlog *log; /* see conn_set_relay */
     struct metrics *metrics;
     struct tls_context *tls; /* of connections to come; set and exchanged by the owner,
                                 NULL = plain text */
@@ -83,6 +84,9 @@ struct conn_set {
 
 void conn_set_init(struct conn_set *set, uv_loop_t *loop, struct dispatch *dispatch,
                    struct metrics *metrics, uint32_t max);
+
+/* Before the first connection: the log through which clients are relayed (conn_relay.c). */
+void conn_set_relay(struct conn_set *set, struct raftlog *log);
 
 /* Accept what waits on the listener. Above set->max the connection is closed at once.
  */

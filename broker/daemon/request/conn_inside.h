@@ -1,13 +1,22 @@
-/* conn_inside.h: what conn.c and conn_write.c share. */
+/* conn_inside.h: what conn.c, conn_write.c and conn_relay.c share. */
 #ifndef HF_BROKER_DAEMON_REQUEST_CONN_INSIDE_H
 #define HF_BROKER_DAEMON_REQUEST_CONN_INSIDE_H
 
 #include "broker/daemon/request/conn.h"
+#include "raftlog/tunnel.h"
 
 enum conn_state { CONN_OPEN, CONN_DRAINING, CONN_LINGERING, CONN_CLOSED };
 
+enum conn_kind { CONN_DIRECT, CONN_RELAYING, CONN_RELAYED }; /* see conn_relay.c */
+
+struct conn_origin {
+    char host[INET6_ADDRSTRLEN];
+    uint16_t port;
+    bool loopback;
+};
+
 struct conn {
-    uv_tcp_t tcp;
+    uv_tcp_t tcp; /* CONN_RELAYED: without a socket */
     uv_write_t write;
     uv_shutdown_t shutdown;
     struct conn_set *set;
@@ -33,12 +42,35 @@ struct conn {
     size_t backlog;        /* of the socket at the last sweep */
     size_t counted;        /* its part of set->unsent */
     size_t reader_counted; /* its part of set->readers */
+    enum conn_kind kind;
+    struct conn_origin origin;
+    struct tunnel *tunnel;
+    bool tunnel_full;  /* CONN_RELAYING: bytes wait in the reader */
+    bool screens;      /* CONN_RELAYING: see screen_login */
+    size_t unscreened; /* CONN_RELAYING: bytes of the hello still to forward */
+    char tls_version[16], tls_cipher[48]; /* CONN_RELAYED */
     struct dispatch_session session;
 };
 
 /* ---- conn.c ---- */
 
+/* NULL: out of memory. */
+struct conn *conn_new(struct conn_set *set);
+struct conn_origin conn_origin_of(const struct sockaddr_storage *address);
+/* Apply the connection limits to c->origin. False: it was closed. */
+bool conn_admit(struct conn *c);
+void conn_count_read(struct conn *c, size_t bytes);
+void conn_process(struct conn *c);
+void conn_throttle(struct conn *c);
+void conn_drain(struct conn *c);
+void conn_refuse_stream(struct conn *c, const char *why);
 void conn_close(struct conn *c, const char *why);
+
+/* ---- conn_relay.c ---- */
+
+/* `hello` is the message that was last taken from the reader. */
+bool conn_relay_begin(void *ctx, struct slice hello);
+void conn_relay_forward(struct conn *c);
 
 /* ---- conn_write.c ---- */
 

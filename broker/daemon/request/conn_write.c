@@ -33,6 +33,9 @@ void conn_unmark(struct conn *c)
 
 size_t conn_unsent(const struct conn *c)
 {
+    if (c->kind == CONN_RELAYED) {
+        return c->out.len + c->sending.len - c->sent_bytes;
+    }
     return c->out.len + (c->tls != NULL ? tls_out(c->tls)->len : 0) +
            uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
 }
@@ -202,8 +205,41 @@ static void conn_seal(struct conn *c)
     }
 }
 
+/* What the tunnel does not take stays in `sending`. */
+static void conn_put_tunnel(struct conn *c)
+{
+    while (conn_unsent(c) > 0) {
+        size_t sent;
+
+        if (!c->writing) {
+            struct op_buffer swap = c->sending;
+
+            c->sending = c->out;
+            c->out = swap;
+        }
+        sent = tunnel_write(c->tunnel, c->sending.data + c->sent_bytes,
+                            c->sending.len - c->sent_bytes);
+        c->moved_ms = sent > 0 || !c->writing ? uv_now(c->set->loop) : c->moved_ms;
+        c->set->metrics->bytes_sent += sent;
+        c->session.bytes_out += sent;
+        c->sent_bytes += sent;
+        c->writing = c->sent_bytes < c->sending.len;
+        if (c->writing) {
+            return;
+        }
+        c->sending.len = c->sent_bytes = 0;
+        if (c->sending.capacity > CONN_KEEP_BYTES) {
+            op_buffer_done(&c->sending);
+        }
+    }
+}
+
 void conn_send(struct conn *c)
 {
+    if (c->kind == CONN_RELAYED) {
+        conn_put_tunnel(c);
+        return;
+    }
     if (!c->writing && c->tls != NULL) {
         conn_seal(c);
     }

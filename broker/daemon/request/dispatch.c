@@ -137,6 +137,7 @@ static int hello(struct dispatch *d, struct dispatch_session *s,
 {
     const struct op_hello *op = &request->hello;
     struct op_reply reply = reply_begin(d, request->id, OP_HELLO);
+    struct raftlog_status status;
     char server[64];
     int rc = HF_OK;
 
@@ -161,6 +162,8 @@ static int hello(struct dispatch *d, struct dispatch_session *s,
         s->queue_wait = op->queue_wait;
         s->greeted = true;
         snprintf(server, sizeof server, "holdfastd %s", d->config.version);
+        raftlog_status(d->log, &status);
+        reply.hello.cluster_id = status.cluster_id;
         reply.hello.version = PROTOCOL_VERSION;
         reply.hello.server = slice_text(server);
         reply.hello.node = d->config.node;
@@ -445,6 +448,11 @@ int dispatch_request(struct dispatch *d, struct dispatch_session *s,
         rc = HF_E_PROTOCOL;
     }
     if (rc == HF_OK && request.op == OP_HELLO) {
+        if (request.hello.relay && !s->greeted && s->relay != NULL &&
+            s->relay(s->ctx, message)) {
+            connections_leave(d, s); /* the leader lists it */
+            return HF_OK;
+        }
         return hello(d, s, &request, start_ns);
     }
     if (rc == HF_OK) {

@@ -59,6 +59,8 @@ struct dispatch_session {
     /* Set by the owner; may be NULL. Somebody wants this connection closed: what is
      * answered is still sent. Must not close the session before it returns. */
     void (*end)(void *ctx);
+    /* Set by the owner; may be NULL. True: the leader answers this hello and all that follows. */
+    bool (*relay)(void *ctx, struct slice hello);
     void *ctx;
     char actor[LIMIT_ACTOR];
     uint32_t actor_len;

@@ -135,6 +135,8 @@ type HelloRequest struct {
 	StaleReads bool
 	// QueueWait: a receive without wait uses the queue's attribute wait; otherwise it does not wait.
 	QueueWait bool
+	// Relay: ask a follower to relay this connection to the leader; a node that cannot do so answers itself.
+	Relay bool
 }
 
 func (r *HelloRequest) encode(e *encoder) {
@@ -159,6 +161,10 @@ func (r *HelloRequest) encode(e *encoder) {
 		e.field(&m, 219)
 		e.bool(r.QueueWait)
 	}
+	if r.Relay {
+		e.field(&m, 588)
+		e.bool(r.Relay)
+	}
 	e.endRecord(m)
 }
 
@@ -177,6 +183,8 @@ func (r *HelloRequest) decode(d *decoder) {
 			r.StaleReads = d.bool()
 		case 219:
 			r.QueueWait = d.bool()
+		case 588:
+			r.Relay = d.bool()
 		default:
 			d.skip()
 		}
@@ -4784,6 +4792,8 @@ type HelloReply struct {
 	// Auth: the supported authentication mechanisms, separated by spaces, such as SCRAM-SHA-256 TOKEN; absent = no
 	// login is required.
 	Auth string
+	// ClusterID: as in NODE_STATUS.
+	ClusterID uint64
 }
 
 func (r *HelloReply) encode(e *encoder) {
@@ -4820,6 +4830,10 @@ func (r *HelloReply) encode(e *encoder) {
 		e.field(&m, 167)
 		e.text(r.Auth)
 	}
+	if r.ClusterID != 0 {
+		e.field(&m, 211)
+		e.uint(r.ClusterID)
+	}
 	e.endRecord(m)
 }
 
@@ -4842,6 +4856,8 @@ func (r *HelloReply) decode(d *decoder) {
 			r.FrameBytesMax = uint32(d.uint())
 		case 167:
 			r.Auth = d.text()
+		case 211:
+			r.ClusterID = d.uint()
 		default:
 			d.skip()
 		}

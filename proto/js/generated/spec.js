@@ -34,6 +34,7 @@ const helloRecord = {
   releaseOnClose: { number: 40, type: "bool" },
   staleReads: { number: 185, type: "bool" },
   queueWait: { number: 219, type: "bool" },
+  relay: { number: 588, type: "bool" },
 };
 
 /** @type {Table} */
@@ -806,6 +807,7 @@ const helloReplyRecord = {
   term: { number: 66, type: "uint" },
   frameBytesMax: { number: 67, type: "uint" },
   auth: { number: 167, type: "text" },
+  clusterId: { number: 211, type: "uint" },
 };
 
 /** @type {Table} */

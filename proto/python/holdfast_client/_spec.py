@@ -430,6 +430,7 @@ class Field:
     REPLACES: Final = 565
     COPY_FROM: Final = 566
     CONDITION: Final = 577
+    RELAY: Final = 588
     REQUEST_ID: Final = 600
     UNREACHABLE: Final = 601
     ATTEMPT_WINDOW: Final = 617

@@ -613,6 +613,8 @@ class HelloReply:
     auth: str
     """the supported authentication mechanisms, separated by spaces, such as `SCRAM-SHA-256 TOKEN`; absent = no login is
     required"""
+    cluster_id: int
+    """as in NODE_STATUS"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -625,6 +627,7 @@ class HelloReply:
             term=fields.get(66, 0),
             frame_bytes_max=fields.get(67, 0),
             auth=fields.get(167, ""),
+            cluster_id=fields.get(211, 0),
         )
 
 

@@ -430,6 +430,9 @@ static int on_frame(void *ctx, struct peer_link *l, uint32_t type, struct slice 
         if (type == FRAME_RAFT) {
             return report_refuses(r, l) ? HF_OK : on_raft(r, l, payload);
         }
+        if (type == FRAME_TUNNEL) {
+            return tunnel_on_frame(r, l, payload);
+        }
         if (type == FRAME_REFILL) {
             return replica_requested(r, raft_id, payload);
         }
@@ -449,6 +452,8 @@ static void on_drained(void *ctx, struct peer_link *l)
 {
     if (peer_link_peer(l)->purpose == PURPOSE_TRANSFER) {
         replica_drained(ctx, l);
+    } else {
+        tunnel_on_drained(ctx);
     }
 }
 
@@ -456,6 +461,8 @@ static void on_closed(void *ctx, struct peer_link *l)
 {
     if (peer_link_peer(l)->purpose == PURPOSE_TRANSFER) {
         replica_closed(ctx, l);
+    } else {
+        tunnel_on_closed(ctx, l);
     }
 }
 

@@ -6,6 +6,7 @@
 #include "tests/lib/certificates.h"
 #include "tests/lib/folder.h"
 #include "tests/unit/daemon/fake_raftlog.h"
+#include "tests/unit/daemon/fake_tunnel.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -1128,6 +1129,62 @@ static void large_requests_of_many_peers_take_bounded_memory(void **state)
     op_buffer_done(&b);
 }
 
+static void frame_relay_hello(struct op_buffer *b)
+{
+    struct op_request hello = {
+        .op = OP_HELLO, .hello = {.version_low = 1, .version_high = 1, .relay = true}};
+
+    conn_set_relay(&set, NULL);
+    frame_request(b, &hello, 1);
+}
+
+static void a_token_does_not_enter_a_plain_tunnel(void **state)
+{
+    struct op_request login = {.op = OP_AUTH_TOKEN, .auth_token.token = slice_text("secret")};
+    struct op_buffer b = {0};
+    struct peer *p;
+    size_t hello_bytes;
+
+    (void)state;
+    frame_relay_hello(&b);
+    hello_bytes = b.len;
+    frame_request(&b, &login, 2);
+    p = peer_open();
+    for (size_t i = 0; i < b.len; i++) {
+        peer_write(p, b.data + i, 1);
+        turn();
+    }
+    peer_await_end(p);
+    assert_int_equal(p->last_status, HF_E_PROTOCOL);
+    assert_int_equal(fake_tunnel.written, hello_bytes);
+    assert_null(fake_tunnel.owner);
+    op_buffer_done(&b);
+    peer_close(p);
+}
+
+static void a_full_tunnel_pauses_reading(void **state)
+{
+    struct op_buffer b = {0};
+    struct peer *p;
+
+    (void)state;
+    frame_relay_hello(&b);
+    frame_send(&b, 2);
+    fake_tunnel.credit = 3;
+    p = peer_open();
+    peer_write(p, b.data, b.len);
+    while (fake_tunnel.written == 0) {
+        turn();
+    }
+    assert_int_equal(metrics.reads_paused, 1);
+    fake_tunnel.credit = TUNNEL_WINDOW_BYTES;
+    fake_tunnel.events->writable(fake_tunnel.owner);
+    turn();
+    assert_int_equal(fake_tunnel.written, b.len);
+    op_buffer_done(&b);
+    peer_close(p);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -1156,6 +1213,8 @@ int main(void)
         TEST(connections_of_one_address_are_bounded),
         TEST(requests_a_second_are_bounded),
         TEST(answers_of_all_connections_are_bounded),
+        TEST(a_token_does_not_enter_a_plain_tunnel),
+        TEST(a_full_tunnel_pauses_reading),
         TEST(finish_flushes_and_closes),
         TEST(finish_without_connections_is_done_at_once),
     };

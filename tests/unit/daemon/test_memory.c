@@ -5,6 +5,7 @@
 #include "broker/daemon/request/conn.h"
 #include "broker/base/log.h"
 #include "tests/unit/daemon/fake_raftlog.h"
+#include "tests/unit/daemon/fake_tunnel.h"
 
 #include <errno.h>
 #include <fcntl.h>

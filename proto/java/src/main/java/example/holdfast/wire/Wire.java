@@ -1163,6 +1163,11 @@ public final class Wire {
         public boolean queueWait() { return queueWait == null ? false : queueWait; }
         public HelloRequest queueWait(boolean value) { queueWait = value; return this; }
 
+        Boolean relay;
+        /** Ask a follower to relay this connection to the leader; a node that cannot do so answers itself. */
+        public boolean relay() { return relay == null ? false : relay; }
+        public HelloRequest relay(boolean value) { relay = value; return this; }
+
         @Override public int operation() { return 1; }
         @Override public HelloReply newReply() { return new HelloReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1171,13 +1176,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {versionLow, versionHigh, actor, releaseOnClose, staleReads, queueWait});
+            out.begin(new Object[] {versionLow, versionHigh, actor, releaseOnClose, staleReads, queueWait, relay});
             out.unsigned(37, versionLow);
             out.unsigned(38, versionHigh);
             out.text(39, actor);
             out.bool(40, releaseOnClose);
             out.bool(185, staleReads);
             out.bool(219, queueWait);
+            out.bool(588, relay);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1188,6 +1194,7 @@ public final class Wire {
                 case 40 -> releaseOnClose = in.bool();
                 case 185 -> staleReads = in.bool();
                 case 219 -> queueWait = in.bool();
+                case 588 -> relay = in.bool();
                 default -> in.skip();
             }
         }
@@ -5900,8 +5907,13 @@ public final class Wire {
         public String auth() { return auth == null ? "" : auth; }
         public HelloReply auth(String value) { auth = value; return this; }
 
+        Long clusterId;
+        /** As in NODE_STATUS. */
+        public long clusterId() { return clusterId == null ? 0 : clusterId; }
+        public HelloReply clusterId(long value) { clusterId = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {version, server, node, leader, leaderId, term, frameBytesMax, auth});
+            out.begin(new Object[] {version, server, node, leader, leaderId, term, frameBytesMax, auth, clusterId});
             out.unsigned(64, version);
             out.text(65, server);
             out.unsigned(35, node);
@@ -5910,6 +5922,7 @@ public final class Wire {
             out.unsigned(66, term);
             out.unsigned(67, frameBytesMax);
             out.text(167, auth);
+            out.unsigned(211, clusterId);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5922,6 +5935,7 @@ public final class Wire {
                 case 66 -> term = in.unsigned();
                 case 67 -> frameBytesMax = in.unsigned();
                 case 167 -> auth = in.text();
+                case 211 -> clusterId = in.unsigned();
                 default -> in.skip();
             }
         }

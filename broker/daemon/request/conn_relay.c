@@ -1,0 +1,212 @@
+/* conn_relay.c: connections that a follower relays to the leader.
+ *
+ *     client --socket, TLS-- CONN_RELAYING on the follower --tunnel-- CONN_RELAYED on the leader
+ *
+ * From a HELLO with `relay` on, the follower only copies bytes. The leader treats them like those
+ * of a socket, so logins, permissions, limits and leases have no second implementation. What only
+ * the follower can know is in the tunnel's greeting:
+ *
+ *     text  the client's IP address, then u32 its port, and u8 whether that is loopback
+ *     text  TLS version, then text cipher; both empty without TLS
+ *           the client's certificates (tls_peer_chain), which the leader verifies again */
+#include "broker/daemon/request/conn_inside.h"
+#include "proto/bytes.h"
+#include "proto/client/link.h"
+
+#include <stdio.h>
+
+static bool is_private(const struct tunnel *t)
+{
+    struct sockaddr_storage peer;
+
+    return tunnel_describe(t, &peer) ||
+           link_is_loopback((const struct sockaddr *)&peer);
+}
+
+static void reject(struct conn *c, const char *why)
+{
+    dispatch_refuse_bytes(c->set->dispatch, &c->session, why);
+    conn_refuse_stream(c, why);
+}
+
+/* ---- the follower ---- */
+
+bool conn_relay_begin(void *ctx, struct slice hello)
+{
+    struct conn *c = ctx;
+    uint8_t head[256];
+    struct bytes_writer w = {.data = head, .capacity = sizeof head};
+    struct op_buffer greeting = {0};
+
+    bytes_write_text(&w, c->origin.host);
+    bytes_write_u32(&w, c->origin.port);
+    bytes_write_u8(&w, c->origin.loopback);
+    bytes_write_text(&w, c->tls != NULL ? c->session.tls_version : "");
+    bytes_write_text(&w, c->tls != NULL ? c->session.tls_cipher : "");
+    op_buffer_append(&greeting, head, w.len);
+    if (c->tls != NULL) {
+        tls_peer_chain(c->tls, &greeting);
+    }
+    if (!w.failed && !greeting.failed) {
+        c->tunnel = tunnel_open(c->set->log, slice_of(greeting.data, greeting.len), c);
+    }
+    op_buffer_done(&greeting);
+    if (c->tunnel == NULL) {
+        return false;
+    }
+    c->kind = CONN_RELAYING;
+    c->reader.start -= FRAME_HEADER_BYTES + hello.len; /* The leader answers it. */
+    c->unscreened = FRAME_HEADER_BYTES + hello.len;
+    c->screens = c->session.private && !is_private(c->tunnel);
+    c->set->metrics->connections_relayed++;
+    return true;
+}
+
+/* A client sends its token right after the HELLO, if its own connection is private. The token must
+ * not travel on in plain text. Returns whether the bytes after the HELLO may be forwarded. */
+static bool screen_login(struct conn *c)
+{
+    struct slice arrived;
+    const uint32_t len = frame_reader_peek(&c->reader, &arrived);
+
+    if (c->reader.end - c->reader.start < FRAME_HEADER_BYTES + len) {
+        return false;
+    }
+    c->screens = len > 0 && op_of_request(arrived) == OP_AUTH_TOKEN;
+    if (c->screens) {
+        reject(c, "a token is only relayed if the nodes use TLS: set peer-tls-cert");
+    }
+    return !c->screens;
+}
+
+static size_t forward(struct conn *c, size_t len)
+{
+    size_t taken =
+        len > 0 ? tunnel_write(c->tunnel, c->reader.data + c->reader.start, len) : 0;
+
+    c->reader.start += taken;
+    c->tunnel_full = taken < len;
+    return taken;
+}
+
+void conn_relay_forward(struct conn *c)
+{
+    c->unscreened -= forward(c, c->unscreened);
+    if (c->unscreened == 0 && (!c->screens || screen_login(c))) {
+        (void)forward(c, c->reader.end - c->reader.start);
+    }
+}
+
+/* ---- the leader ---- */
+
+static void on_opened(void *ctx, struct tunnel *t, struct slice greeting)
+{
+    struct bytes_reader in = {.data = greeting.data, .len = greeting.len};
+    struct conn *c = conn_new(ctx);
+    struct sockaddr_storage follower;
+
+    if (c == NULL) {
+        tunnel_close(t);
+        return;
+    }
+    c->kind = CONN_RELAYED;
+    c->tunnel = t;
+    c->reading = true;
+    tunnel_set_owner(t, c);
+    bytes_read_text(&in, c->origin.host, sizeof c->origin.host);
+    c->origin.port = (uint16_t)bytes_read_u32(&in);
+    c->origin.loopback = bytes_read_u8(&in) != 0;
+    bytes_read_text(&in, c->tls_version, sizeof c->tls_version);
+    bytes_read_text(&in, c->tls_cipher, sizeof c->tls_cipher);
+    if (in.failed) {
+        conn_close(c, "invalid greeting from a relay");
+        return;
+    }
+    if (c->tls_version[0] != '\0') {
+        c->session.tls_version = c->tls_version;
+        c->session.tls_cipher = c->tls_cipher;
+    }
+    c->session.private =
+        (c->origin.loopback || c->session.tls_version != NULL) && is_private(t);
+    (void)tunnel_describe(t, &follower);
+    if (c->origin.loopback && !link_is_loopback((const struct sockaddr *)&follower)) {
+        /* It runs on the follower's host, and must not pass for a program on this one. */
+        memcpy(c->origin.host, conn_origin_of(&follower).host, sizeof c->origin.host);
+    }
+    if (!conn_admit(c) || c->set->tls == NULL) {
+        return;
+    }
+    if (c->session.tls_version == NULL) {
+        reject(c, "the leader requires TLS, which the relaying node does not use");
+    } else if (!tls_context_admits(c->set->tls,
+                                   slice_of(in.data + in.at, in.len - in.at))) {
+        reject(c,
+               "the leader requires a client certificate that its tls-ca has signed");
+    }
+}
+
+static void take_requests(struct conn *c, struct slice data)
+{
+    for (size_t at = 0, len = 0; at < data.len; at += len) {
+        uint8_t *room;
+
+        if (frame_reader_reserve(&c->reader, &room, &len) != HF_OK) {
+            conn_close(c, "out of memory");
+            return;
+        }
+        len = len < data.len - at ? len : data.len - at;
+        memcpy(room, data.data + at, len);
+        frame_reader_commit(&c->reader, len);
+    }
+    conn_count_read(c, data.len);
+    conn_process(c);
+    conn_throttle(c);
+    if (c->state == CONN_OPEN && c->reading) {
+        tunnel_consumed(c->tunnel);
+    }
+}
+
+/* ---- both ---- */
+
+static void on_data(void *owner, struct slice data)
+{
+    struct conn *c = owner;
+
+    if (c->kind == CONN_RELAYING) {
+        op_buffer_append(&c->out, data.data, data.len);
+        conn_mark(c);
+    } else if (c->state == CONN_OPEN) {
+        take_requests(c, data);
+    }
+}
+
+static void on_writable(void *owner)
+{
+    struct conn *c = owner;
+
+    c->tunnel_full = false;
+    conn_mark(c);
+}
+
+static void on_closed(void *owner)
+{
+    struct conn *c = owner;
+
+    c->tunnel = NULL;
+    if (c->kind == CONN_RELAYING) {
+        conn_drain(c);
+    } else {
+        conn_close(c, NULL);
+    }
+}
+
+void conn_set_relay(struct conn_set *set, struct raftlog *log)
+{
+    static const struct tunnel_events events = {.opened = on_opened,
+                                                .data = on_data,
+                                                .writable = on_writable,
+                                                .closed = on_closed};
+
+    set->log = log;
+    tunnel_listen(log, &events, set);
+}

@@ -1,0 +1,46 @@
+/* tunnel.h: byte streams from a follower to its leader, for relayed clients.
+ *
+ * Tunnels share the Raft connection between the two nodes. So they need no name lookup, handshake
+ * or port, both ends are authenticated members, and they work whenever replication does.
+ *
+ * Each direction has a window of TUNNEL_WINDOW_BYTES: a receiver that stops consuming stops its
+ * sender, and no other tunnel. A tunnel ends with its connection, shortly after the leader has
+ * changed, or when the follower goes silent. */
+#ifndef HF_RAFTLOG_TUNNEL_H
+#define HF_RAFTLOG_TUNNEL_H
+
+#include "raftlog/raftlog.h"
+
+#define TUNNEL_WINDOW_BYTES (256U << 10)
+
+struct tunnel;
+
+/* Slices are borrowed for the call. No event is raised from within a function of this header. */
+struct tunnel_events {
+    /* On the leader. Call tunnel_set_owner or tunnel_close before returning. */
+    void (*opened)(void *ctx, struct tunnel *t, struct slice greeting);
+    void (*data)(void *owner, struct slice data);
+    /* After a short write. */
+    void (*writable)(void *owner);
+    /* The tunnel is freed already. */
+    void (*closed)(void *owner);
+};
+
+/* Before the loop turns. */
+void tunnel_listen(struct raftlog *r, const struct tunnel_events *events, void *ctx);
+
+/* NULL: no other node is known to lead, it runs an older release, or memory is short. */
+struct tunnel *tunnel_open(struct raftlog *r, struct slice greeting, void *owner);
+void tunnel_set_owner(struct tunnel *t, void *owner);
+/* Frees it, without an event. What was written still arrives. Accepts NULL. */
+void tunnel_close(struct tunnel *t);
+
+/* Returns how many bytes were taken. */
+size_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t len);
+/* The owner has dealt with all data so far, and has room for more. */
+void tunnel_consumed(struct tunnel *t);
+
+/* Gives the other node's address, and returns whether the connection uses TLS. */
+bool tunnel_describe(const struct tunnel *t, struct sockaddr_storage *peer);
+
+#endif
