@@ -1131,7 +1131,8 @@ struct hf_refill {
 HF_API int hf_node_refill(struct hf_client *client, const char *address,
                           struct hf_refill *out, struct hf_error *error);
 /* Ask every node that is named or known, all at once; nodes[capacity]. A node that does
- * not answer has its error set. Fails only when not one node answered. */
+ * not answer has its error set. Fails only when not one node answered. A leader that
+ * answered through a relay has the address "via HOST:PORT", which other calls accept. */
 HF_API int hf_cluster_status(struct hf_client *client, int digest,
                              struct hf_node *nodes, size_t capacity, size_t *count,
                              struct hf_error *error);

@@ -284,6 +284,24 @@ static void judge_voters(struct tool_health *h, size_t count)
     }
 }
 
+/* Whether the CLI runs outside the nodes' network, behind one address, and relays serve it. */
+static bool is_outside(const struct tool_health *h)
+{
+    size_t reached = 0;
+
+    for (size_t i = 0; i < h->members; i++) {
+        const struct hf_node *n = &h->nodes[i];
+        const struct hf_member *m = named_by(h->best, n->node);
+
+        if (answered(n) && n->level_highest < 6) {
+            return false;
+        }
+        reached +=
+            answered(n) && m != NULL && strcmp(m->client_address, n->address) == 0;
+    }
+    return h->leader != NULL && reached <= 1;
+}
+
 static void judge_member(const struct hf_node *nodes, struct tool_health *h,
                          const struct hf_member *m)
 {
@@ -307,11 +325,12 @@ static void judge_member(const struct hf_node *nodes, struct tool_health *h,
     } else if (works(nodes, h, m)) {
         if (n != NULL && !answered(n) && !tool_health_refused(n)) {
             h->doubt = true;
-            say(h, true,
-                "node %" PRIu64 " is healthy, but cannot be reached from here at %s: "
-                "clients will fail if it becomes the leader: check its address "
-                "(option advertise) and the network",
-                m->node, n->address);
+            say(h, !is_outside(h),
+                "node %" PRIu64
+                " is healthy, but cannot be reached from here at %s: %s",
+                m->node, n->address,
+                is_outside(h) ? "if it becomes the leader, another node relays to it"
+                              : "check its address (option advertise) and the network");
         }
     } else if (h->leader_id == 0) {
         return; /* nobody could do anything for it */

@@ -240,6 +240,16 @@ static void on_denied(void *ctx, unsigned node)
     client_subscriptions_denied(c, node);
 }
 
+static bool may_move(void *ctx)
+{
+    const struct client_call *call = ((struct hf_client *)ctx)->flying.first;
+
+    while (call != NULL && client_may_repeat(&call->request)) {
+        call = call->next;
+    }
+    return call == NULL;
+}
+
 /* ---- turns ---- */
 
 static void end_overdue(struct hf_client *c, struct client_list *list, int64_t now_ms)
@@ -538,7 +548,7 @@ void hf_last_stamp(const struct hf_client *c, struct hf_stamp *out)
 /* ---- open and close ---- */
 
 static const struct finder_events finder_events = {
-    .lost = on_lost, .leads = on_leads, .denied = on_denied};
+    .lost = on_lost, .leads = on_leads, .denied = on_denied, .may_move = may_move};
 
 void hf_options_init(struct hf_options *options)
 {

@@ -328,14 +328,15 @@ static void list_reasons(const struct hf_client *c, char *out, size_t size)
         const struct finder_node *n = &c->finder.nodes[i];
         int wrote;
 
-        if (!n->used) {
+        if (!n->used || (n->relay && n->refusal == HF_OK)) {
             continue;
         }
         wrote =
             snprintf(out + len, size - len, "%s%s: %s", len > 0 ? ", " : "", n->address,
                      n->why[0] != '\0' ? n->why
-                     : n->greeted      ? "no leader known"
-                                       : "no response");
+                     : !n->greeted     ? "no response"
+                     : n->leader_id != 0 && !n->leads ? "not the leader"
+                                                      : "no leader known");
         len += wrote > 0 ? (size_t)wrote : 0;
     }
 }

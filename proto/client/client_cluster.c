@@ -208,9 +208,10 @@ static size_t ask_new(struct hf_client *c, int digest, bool asked[FINDER_NODES_M
                       struct hf_node *nodes, size_t count, size_t capacity)
 {
     for (int i = 0; i < (int)FINDER_NODES_MAX && count < capacity; i++) {
+        const struct finder_node *n = &c->finder.nodes[i];
         struct client_call *call;
 
-        if (!c->finder.nodes[i].used || asked[i]) {
+        if (!n->used || n->relay || asked[i]) {
             continue;
         }
         call = status_call(c, i, digest, &nodes[count]);
@@ -219,6 +220,10 @@ static size_t ask_new(struct hf_client *c, int digest, bool asked[FINDER_NODES_M
         }
         asked[i] = true;
         count++;
+        if (!n->named && n->dropped_ms != 0 &&
+            client_now_ms() - n->dropped_ms < FINDER_HELLO_MS) {
+            call->deadline_ms = client_now_ms(); /* do not wait for it again so soon */
+        }
         client_begin(c, call);
     }
     return count;
@@ -292,8 +297,8 @@ static size_t without_twins(struct hf_node *nodes, size_t count)
 
         for (size_t j = 0; j < count && !twin; j++) {
             twin = j != i && nodes[i].node != 0 && nodes[j].node == nodes[i].node &&
-                   nodes[j].error.status == HF_OK &&
-                   (j < i || nodes[i].error.status != HF_OK);
+                   (nodes[j].error.status == HF_OK ? j < i || nodes[i].error.status != HF_OK
+                                                   : j < i && nodes[i].error.status != HF_OK);
         }
         if (!twin && kept != i) {
             nodes[kept] = nodes[i];
@@ -328,6 +333,79 @@ int client_require_level(struct hf_client *c, uint32_t level, struct hf_error *e
     return rc == HF_OK ? client_check_level(c, &reply.node_status, level, error) : rc;
 }
 
+/* The member at this address, as the first node that lists one sees it. */
+static const struct hf_member *member_at(const struct hf_node *nodes, size_t count,
+                                         const char *address)
+{
+    for (size_t i = 0; i < count; i++) {
+        for (size_t m = 0; m < nodes[i].member_count; m++) {
+            if (strcmp(nodes[i].members[m].client_address, address) == 0) {
+                return &nodes[i].members[m];
+            }
+        }
+    }
+    return NULL;
+}
+
+static void set_misrouted(struct hf_node *n, const struct hf_member *m)
+{
+    *n = (struct hf_node){.node = m->node};
+    memcpy(n->address, m->client_address, sizeof n->address);
+    (void)client_error(&n->error, HF_E_UNAVAILABLE, "from here, this address leads to another node");
+    n->error.unreachable = 1;
+}
+
+/* Give ids to the nodes that did not answer. A node of another cluster is left out if the member
+ * with that address is known to run: then the address means something else on this machine. */
+static void identify(struct hf_client *c, struct hf_node *nodes, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct hf_member *m = member_at(nodes, count, nodes[i].address);
+        int index = finder_add(&c->finder, slice_text(nodes[i].address), false);
+
+        if (m != NULL && nodes[i].error.status != HF_OK) {
+            nodes[i].node = m->node;
+        } else if (m != NULL && m->reachable && index >= 0 &&
+                   finder_is_foreign(&c->finder, (unsigned)index)) {
+            const struct hf_member copy = *m; /* it may be a part of nodes[i] */
+
+            set_misrouted(&nodes[i], &copy);
+        }
+    }
+}
+
+static bool has_node(const struct hf_node *nodes, size_t count, uint64_t id, bool running)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (nodes[i].node == id && (!running || nodes[i].state[0] != '\0')) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Ask a leader that did not answer through a node that follows it, and list the leader's members
+ * whose address led to another node. Returns the new count. */
+static size_t add_missing(struct hf_client *c, int digest, struct hf_node *nodes, size_t count,
+                          size_t capacity)
+{
+    for (size_t i = 0; i < count && count < capacity; i++) {
+        const struct hf_node *n = &nodes[i];
+        int relay = n->leader_id != 0 && !has_node(nodes, count, n->leader_id, true)
+                        ? finder_add_relay(&c->finder, n->address)
+                        : -1;
+
+        count += relay >= 0 && hf_node_status(c, c->finder.nodes[relay].address, digest,
+                                              &nodes[count], NULL) == HF_OK;
+        for (size_t m = 0; n->leader_id == n->node && m < n->member_count; m++) {
+            if (count < capacity && !has_node(nodes, count, n->members[m].node, false)) {
+                set_misrouted(&nodes[count++], &n->members[m]);
+            }
+        }
+    }
+    return count;
+}
+
 int hf_cluster_status(struct hf_client *c, int digest, struct hf_node *nodes,
                       size_t capacity, size_t *count, struct hf_error *error)
 {
@@ -343,11 +421,16 @@ int hf_cluster_status(struct hf_client *c, int digest, struct hf_node *nodes,
         before = known;
         known = ask_new(c, digest, asked, nodes, known, capacity);
         while (!all_ended(nodes, known)) {
+            /* Keep the links: behind a balancer, a new one may lead to another node. */
+            for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
+                c->finder.nodes[i].needed_ms = client_now_ms();
+            }
             if (hf_poll(c, NULL, 0, -1) != HF_OK) {
                 return client_error(error, HF_E_INTERNAL,
                                     "waiting for the nodes failed");
             }
         }
+        identify(c, nodes, known);
         for (size_t i = before; i < known; i++) {
             for (size_t m = 0;
                  nodes[i].error.status == HF_OK && m < nodes[i].member_count; m++) {
@@ -359,7 +442,7 @@ int hf_cluster_status(struct hf_client *c, int digest, struct hf_node *nodes,
     add_refused(c, nodes, known);
     for (size_t i = 0; i < known; i++) {
         if (nodes[i].error.status == HF_OK) {
-            *count = without_twins(nodes, known);
+            *count = without_twins(nodes, add_missing(c, digest, nodes, known, capacity));
             return client_error(error, HF_OK, "%s", "");
         }
     }

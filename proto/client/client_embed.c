@@ -210,7 +210,11 @@ int64_t client_cluster_ms(const struct hf_client *c)
 
 const char *client_node_address(const struct hf_client *c, unsigned node)
 {
-    return c->finder.nodes[node].used ? c->finder.nodes[node].address : NULL;
+    const struct finder_node *n = &c->finder.nodes[node];
+
+    return n->used && (!n->relay || c->finder.leader == (int)node)
+               ? finder_host_port(n->address)
+               : NULL;
 }
 
 bool client_node_rejects(const struct hf_client *c, unsigned node)

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #define ARENA_BYTES (1u << 20)
+#define VIA         "via "
 
 void finder_init(struct finder *f, uint64_t *next_id, const char *actor,
                  bool release_on_close, struct login *login_as,
@@ -42,6 +43,11 @@ void finder_done(struct finder *f)
     arena_done(&f->arena);
 }
 
+const char *finder_host_port(const char *address)
+{
+    return strncmp(address, VIA, strlen(VIA)) == 0 ? address + strlen(VIA) : address;
+}
+
 int finder_add(struct finder *f, struct slice address, bool named)
 {
     char host[LIMIT_ADDRESS];
@@ -55,7 +61,7 @@ int finder_add(struct finder *f, struct slice address, bool named)
     }
     memcpy(text, address.data, address.len);
     text[address.len] = '\0';
-    if (!host_port_split(text, LINK_PORT_DEFAULT, host, sizeof host, &port)) {
+    if (!host_port_split(finder_host_port(text), LINK_PORT_DEFAULT, host, sizeof host, &port)) {
         return -1;
     }
     for (int i = 0; i < (int)FINDER_NODES_MAX; i++) {
@@ -76,9 +82,38 @@ int finder_add(struct finder *f, struct slice address, bool named)
         link_init(&n->link);
         n->used = true;
         n->named = named;
+        n->relay = finder_host_port(text) != text;
         memcpy(n->address, text, address.len + 1);
     }
     return free_at;
+}
+
+int finder_add_relay(struct finder *f, const char *address)
+{
+    char text[sizeof VIA + LIMIT_ADDRESS];
+
+    snprintf(text, sizeof text, VIA "%s", address);
+    return finder_add(f, slice_text(text), false);
+}
+
+/* The addresses that the caller gave decide which cluster is meant. */
+static bool is_vouched_for(const struct finder *f, const struct finder_node *n)
+{
+    bool known = f->cluster_id != 0;
+    bool same = known && f->cluster_id == n->cluster_id;
+
+    for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
+        if (f->nodes[i].named && f->nodes[i].cluster_id != 0) {
+            known = true;
+            same = same || f->nodes[i].cluster_id == n->cluster_id;
+        }
+    }
+    return n->named || same || !known;
+}
+
+bool finder_is_foreign(const struct finder *f, unsigned node)
+{
+    return f->nodes[node].cluster_id != 0 && !is_vouched_for(f, &f->nodes[node]);
 }
 
 /* ---- what other clients know ---- */
@@ -94,6 +129,10 @@ void finder_share(struct finder *f, struct finder_shared *shared, int64_t now_ms
         is_fresh(shared, now_ms) ? finder_add(f, slice_text(shared->leader), false) : -1;
 
     f->shared = shared;
+    if (leader >= 0) {
+        f->nodes[leader].due = f->nodes[leader].relay;
+        f->cluster_id = shared->cluster_id;
+    }
     for (int i = 0; leader >= 0 && i < (int)FINDER_NODES_MAX; i++) {
         if (f->nodes[i].used && i != leader) {
             f->nodes[i].try_ms = now_ms + FINDER_HEAD_START_MS;
@@ -113,6 +152,7 @@ static struct finder_shared *compare_leaders(struct finder *f, int64_t now_ms)
     if (n->link.heard_ms > s->heard_ms && (f->term >= s->term || !is_fresh(s, now_ms))) {
         memcpy(s->leader, n->address, sizeof s->leader);
         s->term = f->term;
+        s->cluster_id = f->cluster_id;
         s->heard_ms = n->link.heard_ms;
     }
     return s->term == f->term && strcmp(s->leader, n->address) == 0 ? s : NULL;
@@ -162,6 +202,7 @@ static void greet(struct finder *f, struct finder_node *n, int64_t now_ms)
     request.hello.release_on_close = f->release_on_close;
     request.hello.stale_reads = f->stale_reads;
     request.hello.queue_wait = true;
+    request.hello.relay = n->relay;
     if (f->actor != NULL && f->actor[0] != '\0') {
         request.hello.actor = slice_text(f->actor);
     }
@@ -179,8 +220,11 @@ static int64_t pace(const struct finder *f, int64_t now_ms)
 static void connect_to(struct finder *f, unsigned i, int64_t now_ms)
 {
     struct finder_node *n = &f->nodes[i];
-    int rc = link_open(&n->link, n->address, &f->tls, now_ms, n->why, sizeof n->why);
+    int rc = link_open(&n->link, finder_host_port(n->address), &f->tls, now_ms, n->why,
+                       sizeof n->why);
 
+    n->leads = false;
+    n->leader_id = 0;
     if (rc == HF_E_UNAVAILABLE) {
         int64_t waited_ms = now_ms - n->link.dial.asked_ms;
 
@@ -191,6 +235,7 @@ static void connect_to(struct finder *f, unsigned i, int64_t now_ms)
         return;
     }
     if (rc != HF_OK) {
+        n->due = false;
         n->refusal = HF_OK;
         n->shut = false;
         n->try_ms = now_ms + pace(f, now_ms);
@@ -215,6 +260,7 @@ static void follow(struct finder *f, unsigned node, uint64_t term, int64_t now_m
     f->search_ms = -1;
     f->owed_ms = now_ms;
     f->learn_ms = now_ms;
+    f->return_ms = now_ms + FINDER_RETURN_MS;
     f->nodes[node].ping_id = 0;
     f->nodes[node].ask_ms = now_ms + FINDER_PACE_MS;
     if (f->shared != NULL) {
@@ -239,6 +285,9 @@ static void claim(struct finder *f, unsigned node, uint64_t term, int64_t now_ms
                         "another node is the leader in a higher term");
         }
         follow(f, node, term, now_ms);
+    }
+    if (f->leader == (int)node) {
+        f->cluster_id = f->nodes[node].cluster_id;
     }
     if (term > f->term_max) {
         f->term_max = term;
@@ -322,6 +371,7 @@ void finder_lose(struct finder *f, unsigned node, int64_t now_ms, const char *wh
         n->try_ms = f->wake_ms = now_ms;
         return;
     }
+    n->due = false;
     n->try_ms = now_ms + pace(f, now_ms);
     f->events->lost(f->ctx, node);
 }
@@ -332,7 +382,7 @@ static void deny(struct finder *f, unsigned node, bool final, int status,
     finder_lose(f, node, now_ms, why);
     f->nodes[node].refusal = status;
     f->nodes[node].try_ms = now_ms + FINDER_HELLO_MS;
-    if (final) {
+    if (final && (f->leader < 0 || !f->nodes[f->leader].relay)) {
         f->events->denied(f->ctx, node);
     }
 }
@@ -343,7 +393,8 @@ void finder_deny(struct finder *f, unsigned node, int64_t now_ms, int status,
     bool all = true;
 
     for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
-        all = all && (i == node || !f->nodes[i].used || f->nodes[i].refusal != HF_OK);
+        all = all && (i == node || !f->nodes[i].used || f->nodes[i].relay ||
+                      f->nodes[i].refusal != HF_OK);
     }
     deny(f, node, all, status, why, now_ms);
 }
@@ -446,6 +497,9 @@ static void step_node(struct finder *f, unsigned i, bool needed, bool search,
         int64_t due_ms = n->asked_ms + (hurry ? FINDER_ADDRESS_MS : FINDER_HELLO_MS);
 
         if (now_ms >= due_ms) {
+            if (n->link.state == LINK_CONNECTING && !link_has_other_address(&n->link)) {
+                n->dropped_ms = now_ms;
+            }
             finder_lose(f, i, now_ms, "no response");
             wake_by(f, n->try_ms);
             return;
@@ -469,6 +523,59 @@ static void step_node(struct finder *f, unsigned i, bool needed, bool search,
     }
 }
 
+/* The node with this id says on a direct connection that it leads, or has rejected the login. */
+static struct finder_node *direct_leader(struct finder *f, uint64_t id)
+{
+    for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
+        struct finder_node *n = &f->nodes[i];
+
+        if (n->used && !n->relay && n->leads && n->node == id && is_vouched_for(f, n) &&
+            (n->link.state == LINK_OPEN || n->shut)) {
+            return n;
+        }
+    }
+    return NULL;
+}
+
+static void dial_once(struct finder *f, int node, int64_t now_ms)
+{
+    if (node >= 0 && f->nodes[node].link.state == LINK_CLOSED) {
+        f->nodes[node].due = true;
+        wake_by(f, now_ms);
+    }
+}
+
+static void seek_relay(struct finder *f, struct finder_node *n, int64_t now_ms)
+{
+    if (n->relay_ms != 0 && now_ms >= n->relay_ms) {
+        bool helps = n->leader_id != 0
+                         ? direct_leader(f, n->leader_id) == NULL
+                         : n->named && (n->greeted || n->link.state == LINK_CONNECTING);
+
+        dial_once(f, helps ? finder_add_relay(f, n->address) : -1, now_ms);
+    }
+    if (now_ms >= n->relay_ms) {
+        n->relay_ms = now_ms + FINDER_REDIAL_MS;
+    }
+    wake_by(f, n->relay_ms);
+}
+
+/* Once the leader answers directly, close the relay, and let the search find the direct link. */
+static void leave_relay(struct finder *f, int64_t now_ms)
+{
+    const struct finder_node *relay = &f->nodes[f->leader];
+    struct finder_node *direct = direct_leader(f, relay->node);
+
+    if (direct != NULL && direct->greeted && relay->wanted == 0 &&
+        f->events->may_move(f->ctx)) {
+        direct->ask_ms = now_ms + FINDER_PACE_MS; /* the leader sees the relay end first */
+        finder_lose(f, (unsigned)f->leader, now_ms, "the leader is reachable directly");
+    } else if (now_ms >= f->return_ms) {
+        f->return_ms = now_ms + FINDER_RETURN_MS;
+        f->learn_ms = now_ms; /* on_status dials the address that it names */
+    }
+}
+
 static void flush_all(struct finder *f, int64_t now_ms)
 {
     for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
@@ -489,6 +596,10 @@ void finder_step(struct finder *f, const struct finder_want *want, int64_t now_m
     if (f->leader >= 0) {
         watch_leader(f, want, now_ms);
     }
+    /* With release_on_close, a move would take away the messages that are being processed. */
+    if (f->leader >= 0 && f->nodes[f->leader].relay && want->leader && !f->release_on_close) {
+        leave_relay(f, now_ms);
+    }
     search = want->leader && (f->leader < 0 || f->doubt);
     if (search && f->search_ms < 0) {
         f->search_ms = now_ms;
@@ -506,10 +617,18 @@ void finder_step(struct finder *f, const struct finder_want *want, int64_t now_m
     }
     for (unsigned i = 0; i < FINDER_NODES_MAX; i++) {
         struct finder_node *n = &f->nodes[i];
+        bool asked;
 
-        if (n->used) {
-            step_node(f, i, n->wanted > 0 || (search && f->leader != (int)i), search,
-                      now_ms);
+        if (!n->used) {
+            continue;
+        }
+        asked = search && f->leader != (int)i &&
+                (!n->relay || n->due || n->link.state != LINK_CLOSED);
+        step_node(f, i, n->wanted > 0 || asked || (n->due && !n->relay), search, now_ms);
+        if (asked && !n->relay) {
+            seek_relay(f, n, now_ms);
+        } else {
+            n->relay_ms = 0;
         }
     }
     flush_all(f, now_ms);
@@ -528,6 +647,8 @@ static void learn(struct finder *f, const struct op_node_status_reply *status)
 
         if (at >= 0) {
             seen[at] = true;
+        }
+        if (at >= 0 && f->nodes[at].link.state == LINK_CLOSED) {
             f->nodes[at].node = status->members[i].node;
         }
     }
@@ -541,16 +662,32 @@ static void learn(struct finder *f, const struct op_node_status_reply *status)
     }
 }
 
-static void on_said(struct finder *f, unsigned node, uint64_t id, uint64_t leader_id,
-                    struct slice leader, uint64_t term, int64_t now_ms)
+/* What a hello and a status both tell. False: the link is of no use, and was closed. */
+static bool on_said(struct finder *f, unsigned node, const struct op_hello_reply *said,
+                    int64_t now_ms)
 {
-    f->nodes[node].node = id;
-    f->nodes[node].why[0] = '\0';
-    if (leader_id != 0 && leader_id == id) {
-        claim(f, node, term, now_ms);
-    } else if (f->leader < 0 || f->doubt) {
-        finder_hint(f, leader, now_ms);
+    struct finder_node *n = &f->nodes[node];
+    bool foreign;
+
+    n->due = false;
+    n->dropped_ms = 0;
+    n->node = said->node;
+    n->cluster_id = said->cluster_id;
+    foreign = finder_is_foreign(f, node);
+    n->leader_id = foreign ? 0 : said->leader_id;
+    n->leads = n->leader_id != 0 && n->leader_id == n->node;
+    if (foreign && n->wanted == 0) {
+        finder_lose(f, node, now_ms, "it belongs to another cluster");
+        n->try_ms = now_ms + FINDER_REDIAL_MS;
+    } else if (n->relay && !n->leads && f->leader != (int)node) {
+        finder_lose(f, node, now_ms, "it cannot relay to a leader");
+    } else if (n->leader_id != 0 && !n->leads && (f->leader < 0 || f->doubt)) {
+        finder_hint(f, said->leader, now_ms);
+        if (n->relay_ms > now_ms + FINDER_RELAY_MS) {
+            n->relay_ms = now_ms + FINDER_RELAY_MS;
+        }
     }
+    return n->link.state != LINK_CLOSED;
 }
 
 /* ---- logins ---- */
@@ -592,11 +729,6 @@ static void begin_login(struct finder *f, unsigned node,
     char why[FINDER_WHY] = "";
     enum login_result result;
 
-    n->node = hello->node;
-    n->leads = hello->leader_id != 0 && hello->leader_id == hello->node;
-    if (!n->leads && f->leader < 0) {
-        finder_hint(f, hello->leader, now_ms);
-    }
     n->login = calloc(1, sizeof *n->login);
     if (n->login == NULL) {
         finder_lose(f, node, now_ms, "out of memory");
@@ -670,6 +802,9 @@ static void on_hello(struct finder *f, unsigned node, const struct op_reply *rep
         n->try_ms = now_ms + FINDER_HELLO_MS;
         return;
     }
+    if (!on_said(f, node, hello, now_ms)) {
+        return;
+    }
     if (hello->auth.len > 0) {
         begin_login(f, node, hello, now_ms);
         return;
@@ -683,19 +818,35 @@ static void on_hello(struct finder *f, unsigned node, const struct op_reply *rep
     }
     n->greeted = true;
     n->ask_ms = now_ms;
-    on_said(f, node, hello->node, hello->leader_id, hello->leader, hello->term, now_ms);
+    n->why[0] = '\0';
+    /* Up to release 0.4.0, only the status has the cluster id. */
+    if (n->leads && is_vouched_for(f, n)) {
+        claim(f, node, hello->term, now_ms);
+    }
 }
 
 static void on_status(struct finder *f, unsigned node, const struct op_reply *reply,
                       int64_t now_ms)
 {
     const struct op_node_status_reply *status = &reply->node_status;
+    const struct op_hello_reply said = {.node = status->node,
+                                        .leader_id = status->leader_id,
+                                        .leader = status->leader,
+                                        .cluster_id = status->cluster_id};
+    struct finder_node *n = &f->nodes[node];
 
     if (reply->error.status != HF_OK) {
         return; /* it is starting or busy; it is asked again */
     }
-    on_said(f, node, status->node, status->leader_id, status->leader, status->term,
-            now_ms);
+    n->why[0] = '\0';
+    if (on_said(f, node, &said, now_ms) && n->leads) {
+        claim(f, node, status->term, now_ms);
+    }
+    if (n->relay && f->leader != (int)node && n->wanted == 0) {
+        finder_lose(f, node, now_ms, "it cannot relay to a newer leader");
+    } else if (n->relay && f->leader == (int)node && !f->release_on_close) {
+        dial_once(f, finder_add(f, status->leader, false), now_ms);
+    }
     if (f->leader == (int)node && !PLANTED(client_learns_no_members)) {
         learn(f, status);
     }
@@ -780,7 +931,7 @@ struct link *finder_any_link(struct finder *f, unsigned *node, int64_t now_ms)
         struct link *l = finder_link(f, i);
 
         if (l != NULL && now_ms - f->nodes[i].refused_ms >= FINDER_PACE_MS &&
-            (best == NULL || f->leader == (int)*node)) {
+            !finder_is_foreign(f, i) && (best == NULL || f->leader == (int)*node)) {
             best = l;
             *node = i;
         }

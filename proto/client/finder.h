@@ -14,6 +14,10 @@
  *                  that leads in a higher term replaces it at once, so that a stopped
  *                  or cut-off leader costs no longer than a dead one. After
  *                  FINDER_GIVE_UP_MS the connection counts as dead.
+ *   relay          a node names a leader that is not reached within FINDER_RELAY_MS: a second
+ *                  connection asks that node to relay. It has an entry of its own, with the
+ *                  address "via HOST:PORT", and answers as the leader. The leader's own
+ *                  address is then tried every FINDER_RETURN_MS.
  *
  * A term lower than the highest one heard of is no leader: a cut-off old leader does
  * not take the client back. */
@@ -40,15 +44,21 @@
 #define FINDER_LEARN_MS      30000 /* how often the leader is asked for the members */
 #define FINDER_SHARED_MS     10000 /* the longest silence that other clients can excuse */
 #define FINDER_HEAD_START_MS 500   /* of the leader that other clients know */
+#define FINDER_RELAY_MS      200
+#define FINDER_REDIAL_MS     1000 /* the same if it names none: a balancer may pick another node */
+#define FINDER_RETURN_MS     5000
 #define FINDER_WHY           TLS_WHY
 
 struct finder_node {
     bool used;
-    bool leads;   /* it said so when it was greeted; only until the login is done */
+    bool leads;   /* it said so in its last hello or status */
+    bool relay;   /* its address begins with "via " */
+    bool due;     /* dial it until it answers or fails; a relay only in a search */
     bool named;   /* by the caller; others were learned and may be forgotten */
     bool greeted; /* HELLO was answered on this link, and the login done if one is wanted */
     char address[LIMIT_ADDRESS + 1];
     uint64_t node; /* its id; 0 until it said */
+    uint64_t leader_id, cluster_id; /* as it last said; 0 = unknown */
     struct link link;
     uint64_t hello_id; /* questions that are out, 0 = none */
     uint64_t status_id;
@@ -59,6 +69,8 @@ struct finder_node {
     int64_t ping_ms;
     int64_t try_ms;       /* connect no sooner */
     int64_t ask_ms;       /* ask for its status no sooner */
+    int64_t relay_ms;     /* when the search asks it to relay; 0 = not set */
+    int64_t dropped_ms;   /* when an attempt to connect last timed out; 0 = never */
     int64_t refused_ms;   /* when it last said that it does not lead */
     int64_t needed_ms;    /* when it was last needed */
     uint32_t wanted;      /* calls addressed to this very node */
@@ -84,13 +96,15 @@ struct finder_events {
      * known, did not let us in; nodes[node].refusal and .why say why. Its link is closed
      * already. */
     void (*denied)(void *ctx, unsigned node);
+    /* Could every request that is out be repeated on another link? */
+    bool (*may_move)(void *ctx);
 };
 
 /* What the clients of one thread know about the leader. With it, thousands of waiting clients
  * send one ping for all, and a new client connects to one node only. Zero-initialise. */
 struct finder_shared {
     char leader[LIMIT_ADDRESS + 1];
-    uint64_t term;
+    uint64_t term, cluster_id;
     int64_t heard_ms; /* when any client last heard from it */
     int64_t ping_ms;  /* the first ping after that, if it is later */
     bool tls_failed;  /* after the last client found the leader */
@@ -104,6 +118,8 @@ struct finder {
     int leader;        /* index, or -1 */
     uint64_t term;     /* of the leader */
     uint64_t term_max; /* the highest heard of */
+    uint64_t cluster_id; /* of the last leader */
+    int64_t return_ms;   /* when to try the address of a relayed leader */
     bool doubt;        /* the leader is silent: the others are asked too */
     int64_t search_ms; /* since when a leader is being looked for */
     int64_t owed_ms;   /* since when the leader owes an answer */
@@ -135,6 +151,13 @@ void finder_disconnect(struct finder *f);
 
 /* Know this address. Returns its index, or -1: not HOST:PORT, or too many nodes. */
 int finder_add(struct finder *f, struct slice address, bool named);
+
+/* The same for the relay through this node. */
+int finder_add_relay(struct finder *f, const char *address);
+/* An address without the "via " of a relay. */
+const char *finder_host_port(const char *address);
+/* A learned address, such as 127.0.0.1:7400, leads to another cluster from here. */
+bool finder_is_foreign(const struct finder *f, unsigned node);
 
 /* Before the first step. `shared` is borrowed as long as the finder lives. */
 void finder_share(struct finder *f, struct finder_shared *shared, int64_t now_ms);

@@ -15,6 +15,7 @@ import (
 // A conn multiplexes requests over one socket, with one goroutine that reads and one that writes.
 type conn struct {
 	socket net.Conn
+	relay  bool        // the node was asked to relay it to the leader
 	heard  atomic.Bool // bytes have arrived since the watchdog last looked
 	wake   chan struct{}
 	done   chan struct{} // closed when both goroutines have ended and every listener was told

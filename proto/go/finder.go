@@ -18,6 +18,7 @@ const (
 	ticksToSearch    = 2  // after the ping
 	ticksToDrain     = 30 // for the last replies of a former leader
 	ticksToRefresh   = 600
+	ticksToTryDirect = 100 // on a relay
 )
 
 // A finder keeps the connection to the leader, and starts a search when it is lost or silent.
@@ -32,10 +33,12 @@ type finder struct {
 	current *conn
 	search  *search
 	members []string
+	// The ids that the given addresses have reported.
+	clusters map[uint64]bool
 }
 
 func newFinder(d *dialer, addresses []string) *finder {
-	f := &finder{dialer: d, given: addresses}
+	f := &finder{dialer: d, given: addresses, clusters: map[uint64]bool{}}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
 }
@@ -138,7 +141,7 @@ func (f *finder) adopt(c *conn, status *wire.NodeStatusReply) {
 	go func() {
 		defer f.running.Done()
 		defer c.closeAndWait()
-		f.watch(c, status.Term)
+		f.watch(c, status)
 	}()
 }
 
@@ -151,7 +154,8 @@ func (f *finder) setMembers(status *wire.NodeStatusReply) {
 }
 
 // watch returns when the connection is no longer of use.
-func (f *finder) watch(c *conn, term uint64) {
+func (f *finder) watch(c *conn, status *wire.NodeStatusReply) {
+	term := status.Term
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	var silent, sincePing, retired int
@@ -187,7 +191,22 @@ func (f *finder) watch(c *conn, term uint64) {
 		if age%ticksToRefresh == 0 {
 			f.refreshMembers(c)
 		}
+		if c.relay && age%ticksToTryDirect == 0 {
+			f.running.Add(1)
+			go f.tryDirect(c, status)
+		}
 	}
+}
+
+// tryDirect retires a relay if its leader answers directly. The next search then finds it there.
+func (f *finder) tryDirect(relay *conn, leader *wire.NodeStatusReply) {
+	defer f.running.Done()
+	_ = f.dialer.inspect(f.ctx, leader.Leader, false, func(_ *conn, status *wire.NodeStatusReply) bool {
+		if status.ClusterID == leader.ClusterID && status.Node == leader.Node {
+			f.retire(relay)
+		}
+		return false
+	})
 }
 
 // suspect starts or ends the search for a successor of a silent leader.

@@ -30,7 +30,7 @@ type dialer struct {
 	key        []byte
 }
 
-func (d *dialer) dial(ctx context.Context, address string) (*conn, error) {
+func (d *dialer) dial(ctx context.Context, address string, relay bool) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.options.Timeout)
 	defer cancel()
 	open := new(net.Dialer).DialContext
@@ -43,8 +43,9 @@ func (d *dialer) dial(ctx context.Context, address string) (*conn, error) {
 		return nil, explainTLS(err)
 	}
 	c := newConn(socket)
+	c.relay = relay
 	var hello wire.HelloReply
-	err = c.ask(ctx, &wire.HelloRequest{VersionLow: 1, VersionHigh: 1, Actor: d.options.Name}, &hello)
+	err = c.ask(ctx, &wire.HelloRequest{VersionLow: 1, VersionHigh: 1, Actor: d.options.Name, Relay: relay}, &hello)
 	if err == nil && hello.Auth != "" {
 		err = d.login(ctx, c)
 	}
@@ -53,6 +54,21 @@ func (d *dialer) dial(ctx context.Context, address string) (*conn, error) {
 		return nil, explainTLS(err)
 	}
 	return c, nil
+}
+
+// inspect asks for the status on a new connection, and closes that unless keep returns true.
+func (d *dialer) inspect(ctx context.Context, address string, relay bool, keep func(*conn, *wire.NodeStatusReply) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, searchPatience)
+	defer cancel()
+	c, err := d.dial(ctx, address, relay)
+	if err != nil {
+		return err
+	}
+	var status wire.NodeStatusReply
+	if err = c.ask(ctx, &wire.NodeStatusRequest{}, &status); err != nil || !keep(c, &status) {
+		c.closeAndWait()
+	}
+	return err
 }
 
 // explainTLS gives a status to the TLS failures that a retry will not cure.

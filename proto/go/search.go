@@ -17,6 +17,10 @@ const (
 	// After this time a silent connection is replaced even by one to the same leader, and a search that
 	// nobody waits for ends.
 	searchPatience = 5 * time.Second
+	// A node is asked to relay this long after it has named the leader.
+	relayAfter = 200 * time.Millisecond
+	// The same for a given address that names none: a balancer may pick another node.
+	redialAfter = time.Second
 )
 
 // A search asks all known nodes side by side until one says that it leads. The finder's mutex guards it.
@@ -32,11 +36,14 @@ type search struct {
 	nodes       map[string]error // by address: why the node is not the leader
 	waiters     int
 	rejection   error
+	named       map[string]chan struct{} // by address: the node has named a leader
+	relayError  error
 }
 
 var (
 	errNoResponse = errors.New("no response")
 	errNotLeading = errors.New("not the leader")
+	errForeign    = errors.New("it belongs to another cluster")
 )
 
 // startSearch returns the current search, or starts one. f.mu is held.
@@ -44,6 +51,7 @@ func (f *finder) startSearch(silentTerm uint64) *search {
 	if f.search == nil {
 		s := &search{finder: f, started: time.Now(), silentTerm: silentTerm, nodes: map[string]error{}}
 		s.ctx, s.cancel = context.WithCancel(f.ctx)
+		s.named = map[string]chan struct{}{}
 		f.search = s
 		s.add(f.given...)
 		s.add(f.members...)
@@ -60,8 +68,10 @@ func (s *search) add(addresses ...string) {
 	for _, address := range addresses {
 		if _, known := s.nodes[address]; !known && address != "" {
 			s.nodes[address] = errNoResponse
-			s.finder.running.Add(1)
+			s.named[address] = make(chan struct{}, 1)
+			s.finder.running.Add(2)
 			go s.probe(address)
+			go s.seekRelay(address, s.named[address])
 		}
 	}
 }
@@ -72,6 +82,9 @@ func (s *search) report() string {
 		lines = append(lines, fmt.Sprintf("%s: %v", address, err))
 	}
 	slices.Sort(lines)
+	if s.relayError != nil {
+		lines = append(lines, s.relayError.Error())
+	}
 	return strings.Join(lines, "; ")
 }
 
@@ -79,7 +92,7 @@ func (s *search) report() string {
 func (s *search) probe(address string) {
 	defer s.finder.running.Done()
 	for s.ctx.Err() == nil {
-		c, err := s.finder.dialer.dial(s.ctx, address)
+		c, err := s.finder.dialer.dial(s.ctx, address, false)
 		if err == nil {
 			if err = s.poll(c, address); err == nil {
 				return
@@ -91,6 +104,33 @@ func (s *search) probe(address string) {
 			sleep(s.ctx, 2*time.Second)
 		}
 		sleep(s.ctx, s.interval())
+	}
+}
+
+// seekRelay asks one node to relay a second connection, which then answers as the leader.
+func (s *search) seekRelay(address string, named <-chan struct{}) {
+	f := s.finder
+	defer f.running.Done()
+	consider := func(c *conn, status *wire.NodeStatusReply) bool { return s.consider(c, address, status) }
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-named:
+			sleep(s.ctx, relayAfter)
+		case <-time.After(redialAfter):
+			f.mu.Lock()
+			useful := slices.Contains(f.given, address) && !isRejection(s.nodes[address])
+			f.mu.Unlock()
+			if !useful {
+				continue
+			}
+		}
+		if err := f.dialer.inspect(s.ctx, address, true, consider); isRejection(err) {
+			f.mu.Lock()
+			s.relayError = fmt.Errorf("via %s: %w", address, err)
+			f.mu.Unlock()
+		}
 	}
 }
 
@@ -136,6 +176,13 @@ func (s *search) consider(c *conn, address string, status *wire.NodeStatusReply)
 	if s.ctx.Err() != nil {
 		return false
 	}
+	// A learned address, such as 127.0.0.1:7400, may lead to another cluster from here.
+	if id := status.ClusterID; id != 0 && slices.Contains(f.given, address) {
+		f.clusters[id] = true
+	} else if id != 0 && len(f.clusters) > 0 && !f.clusters[id] {
+		s.nodes[address] = errForeign
+		return false
+	}
 	if status.LeaderID != 0 {
 		s.highestTerm = max(s.highestTerm, status.Term)
 	}
@@ -144,6 +191,9 @@ func (s *search) consider(c *conn, address string, status *wire.NodeStatusReply)
 		f.adopt(c, status)
 		s.end()
 		return true
+	}
+	if status.LeaderID != 0 && replaces {
+		notify(s.named[address])
 	}
 	s.nodes[address] = errNotLeading
 	s.add(status.Leader)

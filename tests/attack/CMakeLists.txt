@@ -14,6 +14,7 @@ nemesis_test(nemesis_gateways full nemesis --gateways --duration 45s --seed 20)
 nemesis_test(nemesis_real_time slow nemesis --no-skew --duration 30s --seed 821)
 nemesis_test(nemesis_real_time_tight_log slow nemesis --no-skew --duration 30s --seed 820)
 nemesis_test(nemesis_slow_disks slow ${SEEDED} 0 $<TARGET_FILE:nemesis> --slow-disks --duration 8m --seed SEED)
+nemesis_test(nemesis_relays slow ${SEEDED} 0 $<TARGET_FILE:nemesis> --relays --duration 5m --seed SEED)
 # An hour of faults. Healing and judging take time too, so each step has ten minutes of it.
 foreach(part RANGE 1 6)
     nemesis_test(nemesis_hour_${part} slow ${SEEDED} ${part} $<TARGET_FILE:nemesis> --duration 10m --seed SEED)

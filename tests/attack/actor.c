@@ -112,7 +112,11 @@ void library_open(struct actor *a)
     hf_options_init(&o);
     o.name = a->name;
     o.timeout_ms = 10000;
-    CHECK(hf_client_open(a->w->addresses, &o, &a->client, &error) == HF_OK);
+    char one[32];
+
+    snprintf(one, sizeof one, "127.0.0.1:%u", a->w->c->ports[a->number % a->w->c->count]);
+    CHECK(hf_client_open(a->w->c->hidden ? one : a->w->addresses, &o, &a->client, &error) ==
+          HF_OK);
     hf_client_gather_sends(a->client, draw_below(a, 2) == 0);
 }
 

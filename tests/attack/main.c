@@ -48,6 +48,7 @@ static struct {
     bool first;
     bool slow_disks;
     bool gateways;
+    bool relays;
 } options = {.duration_ms = 60000, .nodes = 3, .rate = 400, .skew = true};
 
 struct attack {
@@ -298,8 +299,9 @@ static void print_summary(const struct attack *a)
     verdict_print(a->v, stdout);
     if (verdict_count(a->v) > 0) {
         printf("again: tests/nemesis --duration %" PRId64 "s --seed %" PRIu64
-               " --nodes %d --rate %d%s\n",
+               " --nodes %d --rate %d%s%s\n",
                options.duration_ms / 1000, options.seed, options.nodes, options.rate,
+               options.relays ? " --relays" : "",
                options.gateways ? " --gateways" : options.slow_disks ? " --slow-disks" : "");
     }
     fflush(stdout);
@@ -339,6 +341,9 @@ static void run(void **state)
 
     wire_expect_frozen_nodes();
     a->c = cluster_prepare(&o);
+    if (options.relays) {
+        cluster_hide(a->c);
+    }
     setenv("SLOW_SYNC_PROGRAM", cluster_program("holdfastd"), 1);
     setenv("SLOW_SYNC_DIR", a->c->dir, 1);
     if (chdir(a->c->dir) != 0) { /* where a core would go */
@@ -465,6 +470,9 @@ static void parse(int argc, char **argv)
         } else if (strcmp(argv[i], "--gateways") == 0) {
             options.gateways = true;
             options.skew = false;
+            continue;
+        } else if (strcmp(argv[i], "--relays") == 0) {
+            options.relays = true;
             continue;
         } else if (value == NULL) {
             usage();

@@ -1,6 +1,7 @@
 """The nodes of a test cluster, each advertising the address of its proxy."""
 
 import contextlib
+import functools
 import itertools
 import os
 import pathlib
@@ -17,23 +18,32 @@ BUILD = pathlib.Path(os.environ["HOLDFAST_BUILD"])
 # A loopback address that no other process uses, so that fixed ports are free.
 HOST = "127.{}.{}.{}".format(*(os.getpid() + (1 << 22)).to_bytes(3, "big"))
 ports = itertools.count(7300)
+RELAY = bool(os.environ.get("HOLDFAST_RELAY"))
 
 
 class Cluster:
-    def __init__(self, folder, size=3, flags=(), token=None, election_ms=1000):
+    def __init__(self, folder, size=3, flags=(), token=None, election_ms=1000, peer_host=HOST):
         self.folder, self.token = folder, token
         self.flags = ["--election-ms", str(election_ms), *flags]
         self.network = proxy.Network()
         self.nodes = range(1, size + 1)
         self.direct = {node: (HOST, next(ports)) for node in self.nodes}
-        self.peers = {node: f"{HOST}:{next(ports)}" for node in self.nodes}
-        self.addresses = {node: proxy.listen(self.network, node, self.direct[node]) for node in self.nodes}
+        self.peers = {node: f"{peer_host}:{next(ports)}" for node in self.nodes}
+        self.addresses = {n: proxy.listen(self.network, n, functools.partial(self.route, n)) for n in self.nodes}
+        self.programs, self.node_flags, self.tls = {}, {}, {}  # by node; `tls` has SSLContexts for direct calls
         self.environment = dict(os.environ)
         self.processes, self.frozen = {}, set()
         folder.mkdir()
 
+    def route(self, node):
+        """Where a node's proxy connects. With HOLDFAST_RELAY, that of the leader leads to a follower."""
+        if RELAY and node not in self.frozen and self.status(node).get("node_state") == "leader":
+            node = min(set(self.processes) - self.frozen - {node}, default=node)
+        return self.direct[node]
+
     def start(self, node):
-        command = [BUILD / "holdfastd", "--node-id", str(node), "--data", self.folder / f"n{node}", "--bootstrap"]
+        command = [self.programs.get(node, BUILD / "holdfastd"), *self.node_flags.get(node, ())]
+        command += ["--node-id", str(node), "--data", self.folder / f"n{node}", "--bootstrap"]
         command += ["--listen", "{}:{}".format(*self.direct[node]), "--advertise", self.addresses[node]]
         command += ["--peer-listen", self.peers[node], "--http-listen", "off"]
         command += ["--peers", ",".join(f"{other}@{address}" for other, address in self.peers.items())]
@@ -74,9 +84,12 @@ class Cluster:
         for node in list(self.processes):
             self.kill(node)
 
+    def ask(self, node, op, /, **fields):
+        return wire.call(self.direct[node], op, self.token, tls=self.tls.get(node), **fields)
+
     def status(self, node):
         with contextlib.suppress(OSError):
-            return wire.call(self.direct[node], "NODE_STATUS", self.token).fields
+            return self.ask(node, "NODE_STATUS").fields
         return {}
 
     def leader(self):
@@ -93,16 +106,24 @@ class Cluster:
         old = self.leader()
 
         def moved():
-            wire.call(self.direct[old], "TRANSFER", self.token)
+            self.ask(old, "TRANSFER")
             return self.leader() != old
 
         until(moved, "another leader")
+
+    def lead(self, node):
+        def moved():
+            self.ask(self.leader(), "TRANSFER", node=node)
+            return self.leader() == node
+
+        until(moved, f"node {node} as the leader")
+        self.heal()
 
     def call(self, op, **fields):
         """Ask the leader directly, without its proxy; returns the fields of a successful reply."""
 
         def answered():
-            reply = wire.call(self.direct[self.leader()], op, self.token, **fields)
+            reply = self.ask(self.leader(), op, **fields)
             return reply.status not in ("NotLeader", "NoLeader", "Unavailable") and reply
 
         reply = until(answered, "an answer to " + op)

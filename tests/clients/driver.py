@@ -23,11 +23,11 @@ def body_of(received):
 
 
 class Driver:
-    def __init__(self, variables, timeout_ms):
+    def __init__(self, variables, timeout_ms, command=None):
         environment = {name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")}
         environment["HOLDFAST_PLANTED"] = os.environ.get("HOLDFAST_PLANTED", "")  # of tests/mutants
         self.process = subprocess.Popen(
-            [*shlex.split(os.environ["DRIVER_COMMAND"]), str(timeout_ms)],
+            [*shlex.split(command or os.environ["DRIVER_COMMAND"]), str(timeout_ms)],
             env=environment | variables,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,

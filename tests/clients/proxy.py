@@ -45,6 +45,7 @@ class Network:
         self.faults, self.passed = [], []
         self.piece_bytes = 0  # write replies in pieces of this size
         self.tls = {}  # node: the SSLContext with which its proxy terminates TLS
+        self.routes = {}  # node: a function that gives the address to which its proxy connects instead
 
     def add(self, fault):
         self.faults.append(fault)
@@ -82,32 +83,33 @@ class Link:
     def __init__(self, network, node, client):
         self.network, self.node, self.client, self.server = network, node, client, None
         self.requests, self.writing = {}, threading.Lock()
+        self.port, self.relay = node, False  # On a relay, `node` becomes the node that answers.
 
-    def run(self, address):
+    def run(self, route):
         self.network.links.add(self)
         with contextlib.suppress(OSError):
             self.client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self.server = socket.create_connection(address)
+            self.server = socket.create_connection(self.network.routes.get(self.port, route)())
             self.server.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if self.node in self.network.tls:
                 self.client = self.network.tls[self.node].wrap_socket(self.client, server_side=True)
-                self.relay_in_turn()
+                self.copy_in_turn()
             else:
-                replies = threading.Thread(target=self.relay, args=(self.server, self.to_client), daemon=True)
+                replies = threading.Thread(target=self.copy, args=(self.server, self.to_client), daemon=True)
                 replies.start()
-                self.relay(self.client, self.server.sendall)
+                self.copy(self.client, self.server.sendall)
                 replies.join()
         for side in filter(None, (self.client, self.server)):
             side.close()
         self.network.links.discard(self)
 
-    def relay(self, source, write):
+    def copy(self, source, write):
         with contextlib.suppress(OSError), source.makefile("rb") as file:
             while self.forward(read_frame(file), write):
                 pass
         self.cut()
 
-    def relay_in_turn(self):
+    def copy_in_turn(self):
         """Two threads cannot share a TLS socket, so each request waits for its one reply."""
         with self.client.makefile("rb") as requests, self.server.makefile("rb") as replies:
             while self.forward(read_frame(requests), self.server.sendall):
@@ -119,6 +121,8 @@ class Link:
         if frame.status is None:
             self.requests[frame.id] = frame
         passing = Passing(frame, self.requests.get(frame.id, frame), self)
+        if passing.is_reply("HELLO") and passing.request.fields.get("relay"):
+            self.node, self.relay = frame.fields.get("node"), True
         self.network.passed.append(passing)
         verdicts = {fault(passing) for fault in list(self.network.faults)}
         if not verdicts & {DROP, CUT}:
@@ -137,14 +141,14 @@ class Link:
                 socket.socket.shutdown(side, socket.SHUT_RDWR)
 
 
-def listen(network, node, address):
+def listen(network, node, route):
     """Start the proxy of a node; returns its HOST:PORT."""
     listener = socket.create_server(("127.0.0.1", 0), backlog=256)
 
     def accept():
         while True:
             link = Link(network, node, listener.accept()[0])
-            threading.Thread(target=link.run, args=(address,), daemon=True).start()
+            threading.Thread(target=link.run, args=(route,), daemon=True).start()
 
     threading.Thread(target=accept, daemon=True).start()
     return f"127.0.0.1:{listener.getsockname()[1]}"

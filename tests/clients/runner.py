@@ -11,7 +11,7 @@ import threading
 import time
 import traceback
 
-from cluster import Cluster
+from cluster import RELAY, Cluster
 from context import CASES, Context
 
 # The features that a driver's language or library does not have.
@@ -56,6 +56,7 @@ def main():
     if unknown := set(chosen) - set(CASES):
         sys.exit(f"no such case: {' '.join(unknown)}")
     lacks = LACKS[driver] | ({"c", "js"} - {driver})  # what only that library offers or promises
+    lacks |= {"direct"} if RELAY else set()  # cases that choose their own routes
     names = chosen or [name for name, (_, needs) in CASES.items() if not needs & (lacks | {"by name"})]
     if not (chosen or driver == "c" or os.environ.get("HOLDFAST_LONG")):
         names = [name for name in names if name not in HEAVY]

@@ -68,11 +68,12 @@ def read_frame(file):
     return head + body
 
 
-def call(address, op, token=None, timeout=30, **fields):
+def call(address, op, token=None, timeout=30, tls=None, **fields):
     """One request on a connection of its own; returns the reply."""
     requests = [("HELLO", {"version_low": 1, "version_high": 1, "actor": "judge"})]
     requests += [("AUTH_TOKEN", {"token": token.encode()})] if token else []
-    with socket.create_connection(address, timeout) as connection, connection.makefile("rb") as file:
+    plain = socket.create_connection(address, timeout)
+    with tls.wrap_socket(plain) if tls else plain as connection, connection.makefile("rb") as file:
         for name, values in [*requests, (op, fields)]:
             connection.sendall(Frame(1, name, values).encode())
             reply = Frame.decode(read_frame(file))

@@ -769,6 +769,15 @@ struct caller *cluster_test_caller(struct cluster *c, const char *actor)
     return &c->caller;
 }
 
+void cluster_hide(struct cluster *c)
+{
+    c->hidden = true;
+    for (int i = 1; i <= c->total; i++) {
+        c->client_relay_port[i] = probe_port();
+    }
+    wire_demand_relays(c->ports, c->total);
+}
+
 void cluster_caller(struct cluster *c, struct caller *k, const char *actor)
 {
     caller_init(k, c->ports, c->total, actor);

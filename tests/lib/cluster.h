@@ -49,6 +49,7 @@ struct cluster {
     /* Where clients reach a node, and what others are told; 0 without relays. */
     uint16_t client_relay_port[CLUSTER_NODES + 1];
     struct relay *client_relay;
+    bool hidden; /* see cluster_hide */
     const char *program;
     /* Of a single node, from its next start on; NULL = program. */
     const char *node_program[CLUSTER_NODES + 1];
@@ -69,6 +70,9 @@ void cluster_use_long_election_timeout(void);
 struct cluster *cluster_start(const struct cluster_options *options);
 /* Without waiting for a leader; node_start each yourself. */
 struct cluster *cluster_prepare(const struct cluster_options *options);
+/* After cluster_prepare with .client_relayed: the nodes advertise ports on which nobody listens,
+ * and callers reach the leader only through a follower. */
+void cluster_hide(struct cluster *c);
 /* Kill everything and remove the folder, unless HOLDFAST_KEEP is set. Accepts NULL. */
 void cluster_stop(struct cluster *c);
 

@@ -68,6 +68,26 @@ void wire_expect_frozen_nodes(void)
     nodes_freeze = true;
 }
 
+static const uint16_t *relay_ports;
+static int relay_count;
+
+void wire_demand_relays(const uint16_t *ports, int count)
+{
+    relay_ports = ports;
+    relay_count = count;
+}
+
+/* 0: this port need not relay. */
+static uint64_t relaying_node(uint16_t port)
+{
+    int node = relay_count;
+
+    while (node > 0 && relay_ports[node - 1] != port) {
+        node--;
+    }
+    return (uint64_t)node;
+}
+
 static int hello_ms(void)
 {
     return nodes_freeze ? FROZEN_MS : PATIENCE_MS;
@@ -139,7 +159,11 @@ static struct wire *wire_hello(uint16_t port, const char *actor, bool release,
     if (actor != NULL) {
         hello.hello.actor = slice_text(actor);
     }
+    hello.hello.relay = relaying_node(port) != 0;
     rc = wire_call(w, &hello, timeout_ms, &a);
+    if (rc == HF_OK && hello.hello.relay && a.reply.hello.node == relaying_node(port)) {
+        rc = HF_E_UNAVAILABLE;
+    }
     if (rc == HF_OK) {
         rc = wire_login(w, &a, timeout_ms);
     }

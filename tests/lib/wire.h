@@ -40,6 +40,9 @@ void wire_set_token(const char *token);
 /* Nodes may be frozen at any time: from now on, wait only 2 s for a hello, as a caller does.
  * Call it before there are threads. */
 void wire_expect_frozen_nodes(void);
+/* From now on, a connection to one of these ports of nodes 1..count fails unless another node
+ * answers through a relay. Borrowed. Call it before there are threads. */
+void wire_demand_relays(const uint16_t *ports, int count);
 /* Connect to loopback and say hello. NULL when that fails. */
 struct wire *wire_open(uint16_t port, const char *actor);
 /* The same, asking the server to give the leases back when the connection closes. */

@@ -115,6 +115,9 @@ endif()
 # Its nodes do not report a hung disk.
 release_test(upgrade_hung_disks holdfastd "${CMAKE_SOURCE_DIR}/tests/cluster/slow_nodes.py;OldFollowers" slow)
 set_tests_properties(upgrade_hung_disks PROPERTIES REQUIRED_FILES ${build}/slow_sync)
+# Nor does it relay.
+release_test(upgrade_relays holdfastd "${CMAKE_SOURCE_DIR}/tests/clients/run;c;relays_beside_an_older_node" slow)
+set_tests_properties(upgrade_relays PROPERTIES REQUIRED_FILES ${build}/client_driver)
 
 # These are about raising the level, so they need a release that lacks one.
 set(version 0.1.0)

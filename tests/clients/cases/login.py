@@ -15,16 +15,17 @@ PASSWORD = "Gru\u0308ße, ﬁve=5 🙂"  # normalising would change it
 TOKEN = "hft_" + secrets.token_hex(24)
 
 
-def use_cluster_with_logins(t, size):
+def use_cluster_with_logins(t, size, **options):
     root = secrets.token_hex(32)
     file = t.folder / "root-token"
     file.write_text(root + "\n")
     file.chmod(0o600)
-    t.use_own_cluster(size=size, flags=["--auth", "--root-token-file", file], token=root)
+    t.use_own_cluster(size=size, flags=["--auth", "--root-token-file", file], token=root, **options)
+    t.cluster.flags += ["--secret-file", file] if "peer_host" in options else []
 
 
-def node_with_logins(t):
-    use_cluster_with_logins(t, 1)
+def node_with_logins(t, size=1, **options):
+    use_cluster_with_logins(t, size, **options)
     t.cluster.heal()
     t.create()
     salt = secrets.token_bytes(16)
@@ -140,9 +141,9 @@ def tls_name_of_a_learned_address(t):
     named = t.cluster.followers()[0]
     serve_tls(t, t.cluster.nodes, wrong)
     serve_tls(t, [named], good)
-    assert rejected(t, t.driver([named], 3000, TLS_CA=both))["status"] in ("AuthFailed", "NoLeader")
+    t.driver([named], TLS_CA=both).do("send", queue=t.queue, message=message("x"))  # through a relay
     # Requests only: a node may still answer the long poll of an earlier case.
-    assert all(passing.link.node == named for passing in list(t.network.passed) if passing.frame.status is None)
+    assert all(passing.link.port == named for passing in list(t.network.passed) if passing.frame.status is None)
 
 
 @case()

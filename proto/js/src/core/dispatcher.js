@@ -32,7 +32,7 @@ class Dispatcher {
   /** @param {import("../settings.js").Settings} settings */
   constructor(settings) {
     this.timeout = settings.timeout;
-    this.finder = new Finder(settings, () => this.#leaderChanged());
+    this.finder = new Finder(settings, this.#leaderChanged.bind(this), this.#mayMove.bind(this));
   }
 
   /** The clock of deadlines. It omits the time in which the event loop stood still. */
@@ -97,7 +97,7 @@ class Dispatcher {
    */
   redirect(settings) {
     this.finder.close();
-    this.finder = new Finder(settings, () => this.#leaderChanged());
+    this.finder = new Finder(settings, this.#leaderChanged.bind(this), this.#mayMove.bind(this));
     this.#leaderChanged();
   }
 
@@ -108,6 +108,13 @@ class Dispatcher {
     }
     this.finder.close();
     clearTimeout(this.#timer);
+  }
+
+  /** Whether every open call could be repeated on another connection. */
+  #mayMove() {
+    return [...this.#calls].every(
+      ({ onMore, abandoned, request }) => onMore || (!abandoned && request.op.mayRepeat(request.fields)),
+    );
   }
 
   /** Deferred, so that the calls of a lost connection are back first and keep their order. */
@@ -280,6 +287,7 @@ class Dispatcher {
 
   #tick() {
     const now = this.now();
+    this.finder.tryDirect();
     const refused = this.finder.isRefused();
     for (const call of [...this.#calls].filter(({ deadline }) => refused || deadline <= now)) {
       const silent = call.link && new Timeout(`${call.link.address} did not respond within the time limit`);

@@ -1,7 +1,8 @@
 // Finds the leader, and notices when it goes silent.
 //
 // A search asks all known nodes side by side, and believes only a node that says that it leads itself. A silent leader
-// is kept during the search, until another node leads in a higher term.
+// is kept during the search, until another node leads in a higher term. If the leader is out of reach, a second
+// connection asks a node to relay, and then answers as the leader.
 
 "use strict";
 
@@ -30,6 +31,9 @@ const SLOW_RETRY = 250; // in a long search
 const REFUSED_RETRY = 2000;
 const LONG_SEARCH = 3000;
 const MEMBERS_EVERY = 30_000;
+const RELAY_AFTER = 200; // since a node has named the leader
+const REDIAL_AFTER = 1000; // the same for a given address that names none: a balancer may pick another node
+const DIRECT_EVERY = 5000; // how often the address of a relayed leader is tried
 
 /**
  * Whether waiting will not cure this problem.
@@ -41,7 +45,7 @@ const isRefusal = (problem) =>
 class Finder {
   /** @type {Link | undefined} */
   leader;
-  /** @type {Map<string, Link>} */
+  /** @type {Map<string, Link>} By route. */
   #links = new Map();
   /** @type {Set<Link>} */
   #asked = new Set();
@@ -51,6 +55,12 @@ class Finder {
   #searchingSince;
   #term = 0;
   #membersDue = 0;
+  /** @type {Map<string, number>} */
+  #relayAt = new Map();
+  #direct = ""; // the leader's own address
+  #directDue = 0;
+  #clusters = new Set(); // the ids that the given addresses have reported
+  #mayMove;
   #addresses;
   #settings;
   #login;
@@ -59,8 +69,10 @@ class Finder {
   /**
    * @param {import("../settings.js").Settings} settings
    * @param {() => void} onChange
+   * @param {() => boolean} mayMove
    */
-  constructor(settings, onChange) {
+  constructor(settings, onChange, mayMove) {
+    this.#mayMove = mayMove;
     this.#settings = settings;
     this.#addresses = new Set(settings.addresses);
     this.#login = new Login(settings);
@@ -74,9 +86,15 @@ class Finder {
   /** Tries each node whose pause is over. */
   search() {
     const now = performance.now();
-    this.#searchingSince ??= now;
+    if (!this.searching) {
+      this.#searchingSince = now;
+      this.#relayAt.clear();
+    }
     for (const address of this.#addresses) {
       const link = this.#links.get(address);
+      if (link) {
+        this.#seekRelay(address, now);
+      }
       if (now < (this.#problems.get(address)?.retryAt ?? 0)) {
         continue;
       }
@@ -85,6 +103,17 @@ class Finder {
       } else if (link.loggedIn && link !== this.leader) {
         this.#ask(link);
       }
+    }
+  }
+
+  tryDirect() {
+    if (this.leader?.relay && this.#direct && performance.now() > this.#directDue) {
+      this.#directDue = performance.now() + DIRECT_EVERY;
+      this.#links.get(this.#direct)?.fail(new Timeout("no response"));
+      this.#connect(this.#direct);
+      // A socket that is still connecting would keep the process alive.
+      const link = this.#links.get(this.#direct);
+      setTimeout(() => link?.socket.connecting && link.fail(new Timeout("no response")), REDIAL_AFTER).unref();
     }
   }
 
@@ -126,7 +155,7 @@ class Finder {
   demote(link, error) {
     if (link === this.leader) {
       this.leader = undefined;
-      this.#note(link.address, error);
+      this.#note(link.route, error);
       this.#learn(error.details.leader);
     }
   }
@@ -164,13 +193,34 @@ class Finder {
     }
   }
 
+  /**
+   * @param {string} address
+   * @param {number} now
+   */
+  #seekRelay(address, now) {
+    if (!this.#relayAt.has(address) && this.#settings.addresses.includes(address)) {
+      this.#relayAt.set(address, now + REDIAL_AFTER);
+    }
+    const route = `via ${address}`;
+    if (now >= Math.max(this.#relayAt.get(address) ?? Infinity, this.#problems.get(route)?.retryAt ?? 0)) {
+      this.#relayAt.delete(address);
+      const link = this.#links.get(route);
+      if (!link) {
+        this.#connect(address, true);
+      } else if (link.loggedIn && link !== this.leader) {
+        this.#ask(link);
+      }
+    }
+  }
+
   /** @param {string} address */
-  #connect(address) {
+  #connect(address, relay = false) {
     if (isRefusal(this.#problems.get(address)?.error)) {
       this.#problems.delete(address); // the credentials may have been renewed since
     }
     try {
-      this.#links.set(address, new Link(address, this.#settings, this.#logIn.bind(this), this.#ended.bind(this)));
+      const link = new Link(address, this.#settings, this.#logIn.bind(this), this.#ended.bind(this), relay);
+      this.#links.set(link.route, link);
     } catch (cause) {
       this.#note(address, new InvalidArgument(`cannot connect: ${describe(cause)}`, { cause }));
     }
@@ -192,8 +242,8 @@ class Finder {
    * @param {HoldfastError} error
    */
   #ended(link, error) {
-    this.#links.delete(link.address);
-    this.#note(link.address, error);
+    this.#links.delete(link.route);
+    this.#note(link.route, error);
     if (link === this.leader) {
       this.leader = undefined;
       this.#onChange();
@@ -227,7 +277,7 @@ class Finder {
     }
     this.#asked.add(link);
     // A node that has just said that it does not lead holds its reply until there is a new leader.
-    const afterTerm = this.#problems.get(link.address)?.error instanceof NoLeader ? this.#term : 0;
+    const afterTerm = !link.relay && this.#problems.get(link.address)?.error instanceof NoLeader ? this.#term : 0;
     link.send({ op: Op.NODE_STATUS, fields: { afterTerm } }, (outcome) => {
       this.#asked.delete(link);
       return outcome instanceof HoldfastError ? link.fail(outcome) : this.#answered(link, outcome.fields);
@@ -238,21 +288,36 @@ class Finder {
    * @param {Link} link
    * @param {import("../codec.js").Fields} status
    */
-  #answered(link, { nodeState, term, leader, members }) {
+  #answered(link, { nodeState, term, leader, leaderId, members, clusterId }) {
+    // A learned address, such as 127.0.0.1:7400, may lead to another cluster from here.
+    if (clusterId && this.#settings.addresses.includes(link.address)) {
+      this.#clusters.add(clusterId);
+    } else if (clusterId && this.#clusters.size > 0 && !this.#clusters.has(clusterId)) {
+      return link.fail(new NoLeader("it belongs to another cluster"));
+    }
     // A cluster that was restored or set up anew has a lower term, so a long search accepts any.
     const current = this.leader ? term > this.#term : term >= this.#term || this.#searchIsLong();
     const leads = nodeState === "leader" && (current || link === this.leader);
     if (leads) {
       this.#addresses = new Set(this.#settings.addresses);
+      this.#direct = leader;
+    } else if (link.relay && link !== this.leader) {
+      return link.fail(new NoLeader("it cannot relay to a leader"));
     } else {
-      this.#note(link.address, new NoLeader(`${nodeState} in term ${term}`));
+      this.#note(link.route, new NoLeader(`${nodeState} in term ${term}`));
       this.#learn(leader);
+      if (current && leaderId) {
+        const due = performance.now() + RELAY_AFTER;
+        this.#relayAt.set(link.address, Math.min(due, this.#relayAt.get(link.address) ?? due));
+      }
     }
     for (const member of members) {
       this.#learn(member.clientAddress);
     }
     if (leads && link !== this.leader) {
       this.#adopt(link, term);
+    } else if (this.leader?.relay && !link.relay && nodeState === "leader" && term === this.#term && this.#mayMove()) {
+      this.leader.fail(new Closed("the leader is reachable directly"));
     } else if (this.searching) {
       this.search();
     }
@@ -265,6 +330,7 @@ class Finder {
   #adopt(link, term) {
     this.leader = link;
     this.#term = term;
+    this.#directDue = performance.now() + DIRECT_EVERY;
     this.#membersDue = performance.now() + MEMBERS_EVERY;
     this.rest();
     for (const other of this.#links.values()) {

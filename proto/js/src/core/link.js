@@ -39,8 +39,10 @@ class Link {
    * @param {(link: Link) => void} onConnect
    * @param {(link: Link, error: HoldfastError) => void} onEnd
    */
-  constructor(address, settings, onConnect, onEnd) {
+  constructor(address, settings, onConnect, onEnd, relay = false) {
     this.address = address;
+    this.relay = relay;
+    this.route = relay ? `via ${address}` : address;
     this.#onEnd = onEnd;
     this.socket = dial(address, settings, () => onConnect(this));
     this.socket.on("data", (chunk) => this.#received(chunk));

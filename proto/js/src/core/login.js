@@ -49,7 +49,7 @@ class Login {
   /** @param {Link} link */
   async run(link) {
     const { name, user, token = "", tokenFile } = this.#settings;
-    const hello = await ask(link, Op.HELLO, { versionLow: 1, versionHigh: 1, actor: name });
+    const hello = await ask(link, Op.HELLO, { versionLow: 1, versionHigh: 1, actor: name, relay: link.relay });
     if (!hello.auth) {
       return;
     }

@@ -20,7 +20,7 @@ STALL = 0.5  # a tick that is later than this means that the process, or its eve
 class Dispatcher:
     def __init__(self, host: Host, settings: Settings) -> None:
         self.host, self.timeout = host, settings.timeout
-        self.finder = Finder(host, settings, self._leader_changed)
+        self.finder = Finder(host, settings, self._leader_changed, self._may_move)
         self.closed = False
         self._calls: dict[Call, None] = {}  # in the order of their start, in which they are also written again
         self._timer: Timer | None = None
@@ -73,6 +73,13 @@ class Dispatcher:
         self.finder.close()
         if self._timer:
             self._timer.cancel()
+
+    def _may_move(self) -> bool:
+        """Whether every open call could be repeated on another connection."""
+        return all(
+            call.on_more or (call.repeats and not call.abandoned and may_repeat(call.request.op, call.request.fields))
+            for call in self._calls
+        )
 
     def _leader_changed(self) -> None:
         # Deferred, so that the calls of a lost connection are back first and keep their order.
@@ -181,6 +188,7 @@ class Dispatcher:
 
     def _tick(self) -> None:
         now = self.now()
+        self.finder.try_direct()
         refusal = self.finder.refusal()
         for call in [call for call in self._calls if refusal or call.deadline <= now]:
             if call.link:

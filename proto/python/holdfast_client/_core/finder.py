@@ -1,9 +1,11 @@
 """Finds the leader, and notices when it goes silent.
 
 A search asks all known nodes side by side, and believes only a node that says that it leads itself. A silent leader
-is kept during the search, until another node leads in a higher term.
+is kept during the search, until another node leads in a higher term. If the leader is out of reach, a second
+connection asks a node to relay, and then answers as the leader.
 """
 
+import math
 from collections.abc import Callable
 from functools import partial
 
@@ -23,22 +25,30 @@ DEAD_AFTER = 5.0  # at least; silence after which a connection is closed
 RETRY, SLOW_RETRY, LONG_SEARCH = 0.05, 0.25, 3.0  # the pause before a node is tried again grows in a long search
 REFUSED_RETRY = 2.0
 MEMBERS_EVERY = 30.0
+RELAY_AFTER = 0.2  # since a node has named the leader
+REDIAL_AFTER = 1.0  # the same for a given address that names none: a balancer may pick another node
+DIRECT_EVERY = 5.0  # how often the address of a relayed leader is tried
 REFUSALS = (AuthFailed, InvalidArgument, ProtocolError, VersionUnsupported)  # waiting does not cure these
 
 
 class Finder:
-    def __init__(self, host: Host, settings: Settings, on_change: Callable[[], None]) -> None:
+    def __init__(
+        self, host: Host, settings: Settings, on_change: Callable[[], None], may_move: Callable[[], bool]
+    ) -> None:
         self.leader: Link | None = None
-        self._host, self._settings, self._on_change = host, settings, on_change
+        self._host, self._settings, self._on_change, self._may_move = host, settings, on_change, may_move
         self._login = Login(settings)
         self._addresses = dict.fromkeys(settings.addresses)
-        self._links: dict[str, Link] = {}
+        self._links: dict[str, Link] = {}  # by route
         self._asked: set[Link] = set()
         self._problems: dict[str, HoldfastError] = {}  # why each node is not the leader
         self._retry_at: dict[str, float] = {}
         self._term = 0  # of the latest leader
         self._searching_since: float | None = None
         self._members_due = 0.0
+        self._relay_at: dict[str, float] = {}
+        self._direct, self._direct_due = "", 0.0  # the leader's own address
+        self._clusters: set[int] = set()  # the ids that the given addresses have reported
 
     @property
     def searching(self) -> bool:
@@ -48,17 +58,26 @@ class Finder:
         """Try each node whose pause is over."""
         now = self._host.now()
         if self._searching_since is None:
-            self._searching_since = now
+            self._searching_since, self._relay_at = now, {}
         for address in list(self._addresses):
             link = self._links.get(address)
+            if link:
+                self._seek_relay(address, now)
             if now < self._retry_at.get(address, 0):
                 continue
             if link is None:
                 if isinstance(self._problems.get(address), REFUSALS):
                     del self._problems[address]  # the credentials may have been renewed since
-                self._links[address] = Link(self._host, address, self._connected, self._ended)
+                self._dial(address)
             elif link.logged_in and link is not self.leader:
                 self._ask(link)
+
+    def try_direct(self) -> None:
+        if self.leader and self.leader.relay and self._direct and self._host.now() > self._direct_due:
+            self._direct_due = self._host.now() + DIRECT_EVERY
+            if previous := self._links.get(self._direct):
+                previous.fail(Timeout("no response"))
+            self._dial(self._direct)
 
     def tick(self, elapsed: float, urgent: bool) -> None:
         """Account for time in which calls were open. They are `urgent` unless all of them may wait for long."""
@@ -82,7 +101,7 @@ class Finder:
         """A node denied that it leads. Its connection stays open for the replies that are still to come."""
         if link is self.leader:
             self.leader = None
-            self._note(link.address, error)
+            self._note(link.route, error)
             self._learn(error.details.leader)
 
     def rest(self) -> None:
@@ -108,12 +127,33 @@ class Finder:
         for link in list(self._links.values()):
             link.fail(Closed("the client was closed"))
 
+    def _dial(self, address: str, relay: bool = False) -> None:
+        link = Link(self._host, address, self._connected, self._ended, relay)
+        self._links[link.route] = link
+
+    def _seek_relay(self, address: str, now: float) -> None:
+        if address in self._settings.addresses:
+            self._relay_at.setdefault(address, now + REDIAL_AFTER)
+        route = f"via {address}"
+        if now >= max(self._relay_at.get(address, math.inf), self._retry_at.get(route, 0)):
+            del self._relay_at[address]
+            if (link := self._links.get(route)) is None:
+                self._dial(address, relay=True)
+            elif link.logged_in and link is not self.leader:
+                self._ask(link)
+
+    def _is_foreign(self, link: Link, cluster: int) -> bool:
+        """A learned address, such as 127.0.0.1:7400, may lead to another cluster from here."""
+        if cluster and link.address in self._settings.addresses:
+            self._clusters.add(cluster)
+        return bool(cluster and self._clusters) and cluster not in self._clusters
+
     def _connected(self, link: Link) -> None:
         self._login.start(link, self._ask)
 
     def _ended(self, link: Link, error: HoldfastError) -> None:
-        del self._links[link.address]
-        self._note(link.address, error)
+        del self._links[link.route]
+        self._note(link.route, error)
         if link is self.leader:
             self.leader = None
             self._on_change()
@@ -134,7 +174,7 @@ class Finder:
             return
         self._asked.add(link)
         # A node that has just said that it does not lead holds its reply until there is a new leader.
-        wait = isinstance(self._problems.get(link.address), NoLeader)
+        wait = not link.relay and isinstance(self._problems.get(link.address), NoLeader)
         link.send(Request(Op.NODE_STATUS, {Field.AFTER_TERM: self._term * wait}), partial(self._answered, link))
 
     def _answered(self, link: Link, outcome: Outcome) -> None:
@@ -142,25 +182,37 @@ class Finder:
         if not isinstance(outcome, Reply):
             return link.fail(outcome)
         status = outcome.fields
+        if self._is_foreign(link, status.get(Field.CLUSTER_ID, 0)):
+            return link.fail(NoLeader("it belongs to another cluster"))
         state, term = status.get(Field.NODE_STATE), status.get(Field.TERM, 0)
         # A cluster that was restored or set up anew has a lower term, so a long search accepts any.
         current = term > self._term if self.leader else term >= self._term or self._search_is_long()
         leads = state == "leader" and (current or link is self.leader)
         if leads:
             self._addresses = dict.fromkeys(self._settings.addresses)
+            self._direct = status.get(Field.LEADER, "")
+        elif link.relay and link is not self.leader:
+            return link.fail(NoLeader("it cannot relay to a leader"))
         else:
-            self._note(link.address, NoLeader(f"{state} in term {term}"))
+            self._note(link.route, NoLeader(f"{state} in term {term}"))
             self._learn(status.get(Field.LEADER))
+            if current and status.get(Field.LEADER_ID):
+                due = self._host.now() + RELAY_AFTER
+                self._relay_at[link.address] = min(due, self._relay_at.get(link.address, due))
         for member in status.get(Field.MEMBERS, ()):
             self._learn(member.get(Field.CLIENT_ADDRESS))
         if leads and link is not self.leader:
             self._adopt(link, term)
+        elif self.leader and self.leader.relay and not link.relay and state == "leader" and term == self._term:
+            if self._may_move():
+                self.leader.fail(Closed("the leader is reachable directly"))
         elif self.searching:
             self.search()
 
     def _adopt(self, link: Link, term: int) -> None:
         self.leader, self._term, self._searching_since = link, term, None
         self._members_due = self._host.now() + MEMBERS_EVERY
+        self._direct_due = self._host.now() + DIRECT_EVERY
         for other in list(self._links.values()):
             if other is not link:
                 other.fail(Closed("another node leads"))

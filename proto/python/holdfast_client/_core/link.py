@@ -41,8 +41,10 @@ class Link:
         address: str,
         on_connect: Callable[["Link"], None],
         on_end: Callable[["Link", HoldfastError], None],
+        relay: bool = False,
     ) -> None:
-        self.address = address
+        self.address, self.relay = address, relay
+        self.route = f"via {address}" if relay else address
         self.open = True
         self.logged_in = False
         self.silence = 0.0

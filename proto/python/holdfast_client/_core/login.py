@@ -41,7 +41,8 @@ class Login:
 
     def _exchange(self, link: Link) -> Exchange:
         settings = self._settings
-        hello = yield Request(Op.HELLO, {Field.VERSION_LOW: 1, Field.VERSION_HIGH: 1, Field.ACTOR: settings.actor()})
+        fields: Fields = {Field.VERSION_LOW: 1, Field.VERSION_HIGH: 1, Field.ACTOR: settings.actor()}
+        hello = yield Request(Op.HELLO, fields | {Field.RELAY: link.relay})
         if not hello.get(Field.AUTH):
             return
         if settings.token or settings.token_file:

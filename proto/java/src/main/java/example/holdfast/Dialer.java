@@ -37,7 +37,7 @@ final class Dialer {
     }
 
     /** Connects a new socket. Closing that socket aborts the attempt. */
-    Connection dial(Socket socket, String address) {
+    Connection dial(Socket socket, String address, boolean relay) {
         long deadline = Time.now() + settings.timeout();
         int timeout = (int) Math.min(settings.timeout(), Integer.MAX_VALUE);
         InetSocketAddress node = parse(address);
@@ -49,7 +49,7 @@ final class Dialer {
                     && address.equals(RunningNodes.choose(address));
             Socket secured = plain ? socket : handshake(socket, node, timeout);
             Connection connection = new Connection(socket, secured, threads);
-            var hello = new Wire.HelloRequest().versionLow(1).versionHigh(1).actor(settings.name());
+            var hello = new Wire.HelloRequest().versionLow(1).versionHigh(1).actor(settings.name()).relay(relay);
             if (!connection.ask(hello, deadline).auth().isEmpty()) {
                 logIn(connection, !plain || socket.getInetAddress().isLoopbackAddress(), deadline);
             }

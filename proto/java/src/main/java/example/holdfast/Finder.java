@@ -4,6 +4,7 @@ import example.holdfast.testing.RunningNodes;
 import example.holdfast.wire.Wire.Status;
 import example.holdfast.wire.Wire;
 import java.io.IOException;
+import java.net.Socket;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -18,11 +19,14 @@ final class Finder {
     private static final int TICKS_TO_SEARCH = 2; // after the ping
     private static final int TICKS_TO_DRAIN = 30; // for the last replies of a former leader
     private static final int TICKS_TO_REFRESH = 600;
+    private static final int TICKS_TO_TRY_DIRECT = 100; // on a relay
 
     final Dialer dialer;
     final Executor threads;
     private final boolean defaultCluster;
     private final Set<Connection> watched = new HashSet<>();
+    private final Set<Long> clusters = new HashSet<>(); // the ids that the given addresses have reported
+    private Socket direct = new Socket(); // the latest attempt to reach a relayed leader
     private List<String> given;
     private List<String> members = List.of();
     private Connection current;
@@ -104,11 +108,24 @@ final class Finder {
 
     synchronized void close() {
         closed = true;
+        Connection.close(direct);
         endSearch();
         watched.forEach(Connection::close);
     }
 
-    synchronized void adopt(Connection connection, Wire.NodeStatusReply status) {
+    synchronized boolean isGiven(String address) {
+        return given.contains(address);
+    }
+
+    /** A learned address, such as 127.0.0.1:7400, may lead to another cluster from here. */
+    synchronized boolean isForeign(String address, long cluster) {
+        if (cluster != 0 && isGiven(address)) {
+            clusters.add(cluster);
+        }
+        return cluster != 0 && !clusters.isEmpty() && !clusters.contains(cluster);
+    }
+
+    synchronized void adopt(Connection connection, Wire.NodeStatusReply status, boolean relay) {
         if (current != null) {
             current.close(new IOException("the leader stopped responding"));
         }
@@ -118,7 +135,7 @@ final class Finder {
         endSearch();
         threads.execute(() -> {
             try {
-                watch(connection, status.term());
+                watch(connection, status, relay);
             } finally {
                 drop(connection);
             }
@@ -153,7 +170,8 @@ final class Finder {
     }
 
     /** Returns when the connection is no longer of use. */
-    private void watch(Connection connection, long term) {
+    private void watch(Connection connection, Wire.NodeStatusReply status, boolean relay) {
+        long term = status.term();
         int silent = 0;
         int sincePing = 0;
         int retired = 0;
@@ -178,6 +196,9 @@ final class Finder {
                 connection.post(new Wire.PingRequest());
                 sincePing = 1;
             }
+            if (relay && age % TICKS_TO_TRY_DIRECT == 0) {
+                tryDirect(connection, status);
+            }
             if (age % TICKS_TO_REFRESH == 0) {
                 connection.post(new Wire.NodeStatusRequest(), reply -> {
                     if (reply != null && reply.status() == Status.OK) {
@@ -187,6 +208,25 @@ final class Finder {
                 });
             }
         }
+    }
+
+    /** Retires a relay if its leader answers directly. The next search then finds it there. */
+    private synchronized void tryDirect(Connection relay, Wire.NodeStatusReply leader) {
+        if (closed) {
+            return;
+        }
+        Connection.close(direct);
+        Socket socket = direct = new Socket();
+        threads.execute(() -> {
+            try (socket) {
+                var status = Search.askStatus(dialer.dial(socket, leader.leader(), false), 0);
+                if (status.clusterId() == leader.clusterId() && status.node() == leader.node()) {
+                    retire(relay);
+                }
+            } catch (HoldfastException | IOException e) {
+                // The relay stays in use.
+            }
+        });
     }
 
     /** Starts or ends the search for a successor of a silent leader. */

@@ -3,8 +3,8 @@ package example.holdfast;
 import example.holdfast.wire.Wire.Status;
 import example.holdfast.wire.Wire;
 import java.net.Socket;
+import java.util.IdentityHashMap;
 import java.util.Map;
-import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.CountDownLatch;
 
@@ -17,12 +17,19 @@ final class Search {
      * for ends.
      */
     private static final long PATIENCE = 5000;
+    /** A node is asked to relay this long after it has named the leader. */
+    private static final long RELAY_AFTER = 200;
+    /** The same for a given address that names none: a balancer may pick another node. */
+    private static final long REDIAL_AFTER = 1000;
 
     private static final class Node {
         String state = "no response";
         HoldfastException error;
-        Socket socket;
+        String relayError = "";
+        long relayAt = Long.MAX_VALUE;
     }
+
+    private record Route(String address, boolean relay) {}
 
     int waiters;
     HoldfastException rejection;
@@ -32,6 +39,7 @@ final class Search {
     private final long started = Time.now();
     private final CountDownLatch ended = new CountDownLatch(1);
     private final Map<String, Node> nodes = new TreeMap<>();
+    private final Map<Route, Socket> sockets = new IdentityHashMap<>();
     // The latest term with a known leader. It is not kept between searches: a restored cluster starts from a lower one.
     private long highestTerm;
 
@@ -43,7 +51,8 @@ final class Search {
     void add(String address) {
         Node node = new Node();
         if (!address.isEmpty() && nodes.putIfAbsent(address, node) == null) {
-            finder.threads.execute(() -> probe(address, node));
+            finder.threads.execute(() -> probe(new Route(address, false), node));
+            finder.threads.execute(() -> seekRelay(new Route(address, true), node));
         }
     }
 
@@ -53,24 +62,61 @@ final class Search {
 
     void end() {
         ended.countDown();
-        nodes.values().stream().map(node -> node.socket).filter(Objects::nonNull).forEach(Connection::close);
+        sockets.values().forEach(Connection::close);
     }
 
     String report() {
-        return String.join("; ", nodes.entrySet().stream().map(e -> e.getKey() + ": " + e.getValue().state).toList());
+        return String.join("; ", nodes.entrySet().stream()
+                .map(e -> e.getKey() + ": " + e.getValue().state + e.getValue().relayError).toList());
     }
 
-    private void probe(String address, Node node) {
-        while (true) {
-            Socket socket = new Socket();
-            synchronized (finder) {
-                if (hasEnded()) {
-                    return;
-                }
-                node.socket = socket;
+    static Wire.NodeStatusReply askStatus(Connection connection, long afterTerm) {
+        return connection.ask(new Wire.NodeStatusRequest().afterTerm(afterTerm), Time.now() + PATIENCE);
+    }
+
+    /** Returns a socket that is closed with the search, or null if that has ended. */
+    private Socket newSocket(Route route) {
+        synchronized (finder) {
+            return hasEnded() ? null : sockets.compute(route, (key, previous) -> new Socket());
+        }
+    }
+
+    /** Asks one node to relay a second connection, which then answers as the leader. */
+    private void seekRelay(Route route, Node node) {
+        while (!Time.await(ended, Time.TICK)) {
+            Socket socket = isRelayDue(route, node) ? newSocket(route) : null;
+            if (socket == null) {
+                continue;
             }
             try {
-                poll(finder.dialer.dial(socket, address), node);
+                Connection connection = finder.dialer.dial(socket, route.address, true);
+                consider(connection, route, node, askStatus(connection, 0));
+            } catch (HoldfastException e) {
+                synchronized (finder) {
+                    node.relayError = isRejection(e) ? ", and as a relay: " + e.detail().message() : "";
+                }
+            }
+            if (!hasEnded()) {
+                Connection.close(socket);
+            }
+        }
+    }
+
+    private boolean isRelayDue(Route route, Node node) {
+        synchronized (finder) {
+            if (finder.isGiven(route.address) && (node.error == null || !isRejection(node.error))) {
+                node.relayAt = Math.min(node.relayAt, Time.now() + REDIAL_AFTER);
+            }
+            boolean due = Time.now() >= node.relayAt;
+            node.relayAt = due ? Long.MAX_VALUE : node.relayAt;
+            return due;
+        }
+    }
+
+    private void probe(Route route, Node node) {
+        for (Socket socket = newSocket(route); socket != null; socket = newSocket(route)) {
+            try {
+                poll(finder.dialer.dial(socket, route.address, false), route, node);
             } catch (HoldfastException e) {
                 Connection.close(socket);
                 failed(node, e);
@@ -79,12 +125,12 @@ final class Search {
         }
     }
 
-    private void poll(Connection connection, Node node) {
+    private void poll(Connection connection, Route route, Node node) {
         long afterTerm = 0;
         while (!hasEnded()) {
             long asked = Time.now();
-            var status = connection.ask(new Wire.NodeStatusRequest().afterTerm(afterTerm), asked + PATIENCE);
-            consider(connection, node, status);
+            var status = askStatus(connection, afterTerm);
+            consider(connection, route, node, status);
             // The node holds the next request until it knows a newer leader.
             long previous = afterTerm;
             afterTerm = status.leaderId() == 0 ? Math.max(status.term() - 1, 0) : status.term();
@@ -102,9 +148,13 @@ final class Search {
         return Time.now() - started > PATIENCE;
     }
 
-    private void consider(Connection connection, Node node, Wire.NodeStatusReply status) {
+    private void consider(Connection connection, Route route, Node node, Wire.NodeStatusReply status) {
         synchronized (finder) {
             if (hasEnded()) {
+                return;
+            }
+            if (finder.isForeign(route.address, status.clusterId())) {
+                node.state = "it belongs to another cluster";
                 return;
             }
             if (status.leaderId() != 0) {
@@ -112,9 +162,12 @@ final class Search {
             }
             boolean replaces = finder.connected() == null || status.term() > silentTerm || isOld();
             if (status.nodeState().equals("leader") && status.term() >= highestTerm && replaces) {
-                node.socket = null; // it outlives the search
-                finder.adopt(connection, status);
+                sockets.remove(route); // it outlives the search
+                finder.adopt(connection, status, route.relay);
                 return;
+            }
+            if (status.leaderId() != 0 && replaces) {
+                node.relayAt = Math.min(node.relayAt, Time.now() + RELAY_AFTER);
             }
             node.state = "not the leader";
             node.error = null;
