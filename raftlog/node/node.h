@@ -289,6 +289,7 @@ struct raftlog {
     uint32_t raft_target_count;
     char no_founding[320]; /* why this blank node founds nothing, although it has
                               `bootstrap`; "" = it may */
+    bool awaits_member_file; /* It may found once that file is removed. */
     int64_t member_ms; /* when some peer last answered that it is a member; INT64_MIN =
                           never */
     int64_t waiting_note_ms;

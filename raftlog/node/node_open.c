@@ -291,15 +291,15 @@ static void judge_founding(struct raftlog *r)
     if (!r->config.bootstrap) {
         return;
     }
-    if (r->config.member_file[0] != '\0' && member_mark_exists(r->config.member_file)) {
-        (void)snprintf(r->no_founding, sizeof r->no_founding,
-                       "it has been in a cluster, according to %s; remove that file "
-                       "only if you want a new, empty cluster",
-                       r->config.member_file);
-    } else if (member_mark_disk_missing("/etc/fstab", r->config.dir, mount_point,
-                                        sizeof mount_point)) {
+    if (member_mark_disk_missing("/etc/fstab", r->config.dir, mount_point, sizeof mount_point)) {
         (void)snprintf(r->no_founding, sizeof r->no_founding,
                        "the disk that /etc/fstab lists for %s is not mounted", mount_point);
+    } else if (r->config.member_file[0] != '\0' && member_mark_exists(r->config.member_file)) {
+        (void)snprintf(r->no_founding, sizeof r->no_founding,
+                       "it may have been in a cluster, according to %s; remove that file "
+                       "only if you want a new, empty cluster",
+                       r->config.member_file);
+        r->awaits_member_file = true;
     }
     r->config.bootstrap = r->no_founding[0] == '\0';
 }

@@ -9,6 +9,7 @@
 #include "proto/check.h"
 #include "proto/bytes.h"
 #include "raftlog/consensus/rpc.h"
+#include "raftlog/node/members/member_mark.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -311,6 +312,11 @@ void welcome_tick(struct raftlog *r)
     }
     if (now >= r->knock_ms) {
         r->knock_ms = now + NODE_KNOCK_MS;
+        if (r->awaits_member_file && !member_mark_exists(r->config.member_file)) {
+            r->awaits_member_file = false;
+            r->no_founding[0] = '\0';
+            r->config.bootstrap = r->join.self.bootstrap = true;
+        }
         knock_all(r);
     }
     if (r->member_ms == INT64_MIN && join_may_found(&r->join, now, &m)) {
