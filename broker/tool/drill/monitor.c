@@ -144,6 +144,9 @@ static void judge_cluster(struct monitor *m, int64_t now_ms)
     leader = m->health.leader;
     /* A deposed leader may not know it yet. */
     if (leader != NULL && leader->term >= m->term) {
+        for (size_t i = 0; i < m->count && leader->term > m->term; i++) {
+            m->nodes[i].unheard_ms = 0;
+        }
         m->leader = leader->node;
         m->term = leader->term;
         learn_members(m, leader);
@@ -231,8 +234,10 @@ static void judge_node(struct monitor *m, struct monitor_node *n, int64_t now_ms
         n->unheard_ms = now_ms;
     }
     if (!n->down) {
+        /* The last answer of a frozen leader says nothing about the election after it. */
         if (!is_working(n) ||
-            (n->unheard_ms != 0 && now_ms - n->unheard_ms > UNHEARD_MS)) {
+            (n->unheard_ms != 0 &&
+             monitor_node(m, m->leader)->answer_ms - n->unheard_ms > UNHEARD_MS)) {
             see_failure(m, n, now_ms);
         }
     } else if (is_working(n) && follows && n->answer_ms >= n->down_ms) {

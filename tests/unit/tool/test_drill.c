@@ -459,6 +459,47 @@ static void a_long_output_is_cut_down_to_its_end(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+/* The node answers at `at_ms` of a stopwatch that stands still. */
+static void report_status(struct monitor *m, int64_t at_ms, uint64_t id,
+                          uint64_t leader, uint64_t term)
+{
+    struct monitor_node *n = &m->nodes[id - 1];
+
+    m->stopwatch->stalled_ms = STOPWATCH_GAP_MS - at_ms;
+    n->asking = true;
+    n->reply = (struct hf_node){
+        .node = id, .leader_id = leader, .term = term, .member_count = 3};
+    (void)snprintf(n->reply.state, sizeof n->reply.state, "%s",
+                   id == leader ? "leader" : "follower");
+    for (size_t i = 0; i < 3; i++) {
+        m->nodes[i].id = i + 1;
+        m->nodes[i].member = true;
+        m->nodes[i].asked_ms = at_ms; /* No request is due. */
+        n->reply.members[i] =
+            (struct hf_member){.node = i + 1, .role = HF_ROLE_VOTER, .reachable = 1};
+    }
+    monitor_step(m);
+}
+
+static void a_slow_election_is_no_failure_of_the_voters(void **state)
+{
+    static struct stopwatch stopwatch = {.lock = PTHREAD_MUTEX_INITIALIZER,
+                                         .beating = true};
+    static struct monitor m = {.stopwatch = &stopwatch, .count = 3};
+
+    (void)state;
+    for (uint64_t id = 1; id <= 3; id++) {
+        report_status(&m, 1000, id, 1, 1);
+    }
+    report_status(&m, 1300, 2, 0, 1); /* Node 1 is frozen. */
+    report_status(&m, 2500, 2, 0, 2);
+    report_status(&m, 2600, 3, 3, 2);
+    assert_int_equal(m.leader, 3);
+    assert_false(m.nodes[1].down);
+    report_status(&m, 3700, 3, 3, 2); /* Node 2 still does not follow. */
+    assert_true(m.nodes[1].down);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -488,6 +529,7 @@ int main(void)
         TEST(expired_leases_may_dead_letter_a_message_sooner),
         TEST(an_outage_counts_in_full_although_its_sends_time_out),
         TEST(the_stopwatch_stands_still_between_late_beats),
+        TEST(a_slow_election_is_no_failure_of_the_voters),
         TEST(names_and_errors_stay_text_in_the_report),
         TEST(a_long_output_is_cut_down_to_its_end),
     };
