@@ -78,12 +78,45 @@ static void show_backup(const struct tool *t, const char *file,
     }
 }
 
+/* The cluster whose backup this file is, or 0. */
+static uint64_t cluster_of(const char *file)
+{
+    uint8_t header[BACKUP_HEADER_BYTES];
+    struct backup_label label;
+    int fd = open(file, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    bool known = fd >= 0 && archive_read_at(fd, header, sizeof header, 0) && backup_label_read(header, &label);
+
+    if (fd >= 0) {
+        (void)close(fd); /* read only */
+    }
+    return known ? label.cluster_id : 0;
+}
+
+/* A backup of another cluster may be all that is left of it. Failing instead would end a nightly backup
+ * after every restore. */
+static bool keep_foreign(const char *file, uint64_t cluster_id)
+{
+    uint64_t former = cluster_of(file);
+    char kept[PATH_BYTES + 17];
+
+    if (former == 0 || former == cluster_id) {
+        return true;
+    }
+    (void)snprintf(kept, sizeof kept, "%s.%016" PRIx64, file, former);
+    if (rename(file, kept) != 0) {
+        return false;
+    }
+    format_print(stderr, "holdfast: cluster backup: warning: %s was of another cluster, and is kept as %s\n",
+                 file, kept);
+    return true;
+}
+
 /* Everything was given: make it last, and then give it its name. */
 static int finish(struct tool *t, struct out *o, const char *file,
                   const struct hf_backup *b)
 {
-    bool replaced = access(file, F_OK) == 0;
-    bool ok = fsync(o->file.fd) == 0;
+    bool ok = fsync(o->file.fd) == 0 && keep_foreign(file, b->cluster_id);
+    bool replaced = ok && access(file, F_OK) == 0;
 
     if (close(o->file.fd) != 0 || !ok || rename(o->aside, file) != 0 || !archive_sync_parent(file)) {
         int error = errno;
@@ -91,7 +124,6 @@ static int finish(struct tool *t, struct out *o, const char *file,
         (void)unlink(o->aside);
         return failed_file(t, file, error);
     }
-    progress_clear(t->progress);
     show_backup(t, file, b, replaced);
     return TOOL_DONE;
 }
@@ -120,6 +152,7 @@ int tool_cluster_backup(struct tool *t)
     progress_start(t->progress, stderr, "backup", PROGRESS_BYTES);
     hf_on_progress(client, progress_report, t->progress);
     if (hf_backup(client, (uint64_t)node, tool_backup_write, &o.file, &about, &error) == HF_OK) {
+        progress_clear(t->progress);
         return finish(t, &o, file, &about);
     }
     (void)close(o.file.fd);
@@ -138,22 +171,15 @@ struct former {
 
 static void find_former(const char *source, struct former *f)
 {
-    uint8_t header[BACKUP_HEADER_BYTES];
-    struct backup_label label;
     struct archive_catalog catalog;
     struct archive_error ignored;
-    int fd = open(source, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 
-    if (fd >= 0 && archive_read_at(fd, header, sizeof header, 0) && backup_label_read(header, &label)) {
-        f->cluster_id = label.cluster_id;
-    } else {
+    f->cluster_id = cluster_of(source);
+    if (f->cluster_id == 0) {
         if (archive_folders_choose(&catalog, source, (struct archive_choice){.one_cluster = true}, &ignored) == HF_OK) {
             *f = (struct former){catalog.cluster_id, true, catalog.origin};
         }
         archive_catalog_done(&catalog);
-    }
-    if (fd >= 0) {
-        (void)close(fd); /* read only */
     }
 }
 

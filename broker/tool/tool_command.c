@@ -538,6 +538,8 @@ static const struct tool_flag grant_flags[] = {
 };
 
 static const struct tool_flag token_create_flags[] = {
+    {"new-token-file", "FILE", false,
+     "register the random token in the first line of FILE, of 32 to 128 characters, and do not print it"},
     {"expires", "TIME", false, "expire at this time (default: never)"},
     {"expires-in", "DURATION", false, "expire after this long"},
     {NULL, NULL, false, NULL},
@@ -999,7 +1001,7 @@ const struct tool_command tool_commands[] = {
      "Writes a consistent snapshot of all queues, messages, schedules and users, "
      "including every change confirmed before the backup started. The cluster stays "
      "available. The backup is written to FILE.partial and renamed to FILE when it "
-     "is complete.",
+     "is complete. If FILE is a backup of another cluster, it is kept as FILE.CLUSTER_ID.",
      backup_flags, tool_cluster_backup},
     {"cluster check-backup", "FILE", 1, 1, "verify a backup file",
      "Reads the whole file and writes nothing. Exits with 1 if the backup is "

@@ -524,12 +524,20 @@ static int expiry_of(struct tool *t, int64_t *expires_ms)
 
 int tool_token_create(struct tool *t)
 {
+    const char *path = tool_flag(t, "new-token-file");
     struct hf_client *client;
     struct hf_error error;
-    char token[HF_TOKEN_TEXT];
+    char token[TOOL_SECRET];
     int64_t expires_ms;
     int rc = expiry_of(t, &expires_ms);
 
+    if (rc == TOOL_DONE && path != NULL) {
+        rc = tool_read_secret(t, "new-token-file", path, token);
+        if (rc == TOOL_DONE && (strlen(token) < 32 || strlen(token) > LIMIT_TOKEN)) {
+            return tool_usage(t, "--new-token-file %s: a token needs 32 to 128 characters: "
+                                 "use 'openssl rand -hex 32'", path);
+        }
+    }
     if (rc != TOOL_DONE) {
         return rc;
     }
@@ -537,16 +545,17 @@ int tool_token_create(struct tool *t)
     if (client == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_token_create(client, t->words[0], t->words[1], expires_ms, token, &error) !=
-        HF_OK) {
+    rc = path != NULL ? client_token_store(client, t->words[0], t->words[1], expires_ms, token, &error)
+                      : hf_token_create(client, t->words[0], t->words[1], expires_ms, token, &error);
+    if (rc != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     warn_if_not_enforced(t);
     if (t->json) {
-        tool_print(json_pack("{s:s, s:s, s:s, s:I}", "user", t->words[0], "name",
-                             t->words[1], "token", token, "expires_at",
+        tool_print(json_pack("{s:s, s:s, s:s*, s:I}", "user", t->words[0], "name",
+                             t->words[1], "token", path != NULL ? NULL : token, "expires_at",
                              (json_int_t)expires_ms));
-    } else {
+    } else if (path == NULL) {
         printf("%s\n", token); /* alone, so that it can go into a file */
     }
     return TOOL_DONE;
