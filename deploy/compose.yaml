@@ -1,15 +1,11 @@
-# Three nodes in containers on one machine, for trying out; compose-host.yaml is for real use. See containers.md.
+# Three nodes and a gateway on one machine, for development. See containers.md.
 #
-#   HOLDFAST_SECRET=$(openssl rand -hex 32) docker compose -f deploy/compose.yaml up --build -d
-#   build/holdfast --cluster 127.0.0.1:7410,127.0.0.1:7420,127.0.0.1:7430 cluster status
+#   docker compose -f deploy/compose.yaml up --wait
 #
-# Whoever reaches the client ports may do everything (allow-insecure): they are published on loopback only.
-# Clients outside reach node i at 127.0.0.1:74i0 (that is what a node tells them), HTTP at 74i2.
+# There are no logins, so the ports are published on loopback only.
 x-node: &node
   image: holdfast
-  build:
-    context: ..
-    dockerfile: deploy/Dockerfile
+  pull_policy: never # The gateway's service builds it.
   restart: on-failure
   stop_grace_period: 20s
   ulimits:
@@ -23,7 +19,7 @@ x-options: &options
   HOLDFASTD_PEERS: 1@node1:7401,2@node2:7401,3@node3:7401
   HOLDFASTD_BOOTSTRAP: "yes"
   HOLDFASTD_ALLOW_INSECURE: "yes"
-  HOLDFASTD_SECRET: ${HOLDFAST_SECRET:?set HOLDFAST_SECRET}
+  HOLDFASTD_SECRET: ${HOLDFAST_SECRET:-}
 
 services:
   node1:
@@ -50,6 +46,18 @@ services:
       HOLDFASTD_ADVERTISE: 127.0.0.1:7430
     ports: ["127.0.0.1:7430:7400", "127.0.0.1:7432:7402"]
     volumes: ["node3:/var/lib/holdfast"]
+  gateway:
+    <<: *node
+    build: {context: .., dockerfile: deploy/Dockerfile}
+    entrypoint: [holdfast-gateway, "--http-listen=0.0.0.0:7403", --drain-time=0s, --allow-insecure]
+    environment:
+      HOLDFAST_CLUSTER: node1:7400,node2:7400,node3:7400
+    depends_on: [node1, node2, node3]
+    ports: ["127.0.0.1:7403:7403"]
+    healthcheck:
+      test: wget -q -Y off -O /dev/null http://127.0.0.1:7403/readyz
+      interval: 2s
+      start_period: 1m
 
 volumes:
   node1:

@@ -1,219 +1,362 @@
-# Three nodes with a disk each, on machines that do not fail together, and a gateway for programs that speak HTTP.
-# README.md in this folder says how to begin, to add nodes and to back up.
-apiVersion: v1
-kind: Service
-metadata:
-  name: holdfast
-  labels: {app: holdfast}
-spec:
-  # The nodes by name, as holdfast-0.holdfast: clients and the other nodes speak to each of them.
-  clusterIP: None
-  publishNotReadyAddresses: true # nodes find each other before they are ready
-  selector: {app: holdfast}
-  ports:
-    - {name: clients, port: 7400}
-    - {name: peers, port: 7401}
-    - {name: http, port: 7402}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: holdfast
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: holdfast}
+# Generated from the chart by deploy/kubernetes/generate (2026563450). See README.md.
 ---
 # Port 7402 needs no login, and shows the names and sizes of all queues. Kubernetes always lets its probes through.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: holdfast
+metadata: {name: holdfast}
 spec:
-  podSelector:
-    matchLabels: {app: holdfast}
+  podSelector: {matchLabels: {app: holdfast}}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 7400}]
     - ports: [{port: 7401}]
-      from:
-        - podSelector:
-            matchLabels: {app: holdfast}
+      from: [{podSelector: {matchLabels: {app: holdfast}}}]
     - ports: [{port: 7402}]
-      from:
-        - namespaceSelector:
-            matchLabels: {kubernetes.io/metadata.name: monitoring}
----
-apiVersion: apps/v1
-kind: StatefulSet
-metadata:
-  name: holdfast
-  labels: {app: holdfast}
-spec:
-  serviceName: holdfast
-  replicas: 3 # Change it here, not with kubectl scale: applying this file resets it.
-  podManagementPolicy: Parallel # the founding nodes wait for each other
-  selector:
-    matchLabels: {app: holdfast}
-  template:
-    metadata:
-      labels: {app: holdfast}
-      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "7402"}
-    spec:
-      terminationGracePeriodSeconds: 30
-      securityContext: {runAsNonRoot: true, runAsUser: 999, fsGroup: 999, seccompProfile: {type: RuntimeDefault}}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app: holdfast}
-      containers:
-        - name: holdfastd
-          image: holdfast:0.5.0
-          env:
-            - {name: FOUNDERS, value: "3"} # never change it: the first nodes, which found the cluster
-            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/tls.crt} # for the tool
-          command: [/bin/sh, -c]
-          args:
-            - |
-              number=${HOSTNAME##*-}
-              name=${HOSTNAME%-*}
-              found=; [ "$number" -ge "$FOUNDERS" ] || found=--bootstrap
-              peers= i=0
-              while [ "$i" -lt "$FOUNDERS" ] || [ "$i" -le "$number" ]; do
-                peers=$peers${peers:+,}$((i + 1))@$name-$i.holdfast:7401 i=$((i + 1))
-              done
-              exec holdfastd --node-id $((number + 1)) --data /var/lib/holdfast/data \
-                --listen 0.0.0.0:7400 --peer-listen 0.0.0.0:7401 --http-listen 0.0.0.0:7402 \
-                --advertise "$HOSTNAME.holdfast.$NAMESPACE.svc:7400" --peers "$peers" $found \
-                --secret-file /etc/holdfast/secret --auth yes --root-token-file /etc/holdfast/root-token \
-                --tls-cert /etc/holdfast/tls.crt --tls-key /etc/holdfast/tls.key --peer-tls-ca /etc/holdfast/tls.crt \
-                --peer-tls-cert /etc/holdfast/tls.crt --peer-tls-key /etc/holdfast/tls.key
-          ports:
-            - {name: clients, containerPort: 7400}
-            - {name: peers, containerPort: 7401}
-            - {name: http, containerPort: 7402}
-          startupProbe: # loading a large state takes as long as it takes
-            httpGet: {path: /healthz, port: http}
-            periodSeconds: 2
-            failureThreshold: 900
-          livenessProbe:
-            httpGet: {path: /healthz, port: http}
-            periodSeconds: 10
-            failureThreshold: 6
-          readinessProbe:
-            httpGet: {path: /readyz, port: http}
-            periodSeconds: 2
-          resources:
-            requests: {cpu: "1", memory: 512Mi}
-            limits: {memory: 2Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/holdfast}
-            - {name: secrets, mountPath: /etc/holdfast, readOnly: true}
-      volumes:
-        - name: secrets
-          secret: {secretName: holdfast, defaultMode: 0440}
-  volumeClaimTemplates:
-    - metadata:
-        name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        resources:
-          requests: {storage: 20Gi}
+      from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: holdfast-gateway
-  labels: {app: holdfast-gateway}
+metadata: {name: holdfast, labels: {app: holdfast}}
 spec:
+  clusterIP: None # Each node has a name of its own.
+  publishNotReadyAddresses: true # Nodes must find each other before they are ready.
+  selector: {app: holdfast}
+  ports: [{name: clients, port: 7400}, {name: peers, port: 7401}, {name: http, port: 7402}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: holdfast-client, labels: {app: holdfast}}
+spec:
+  type: ClusterIP
+  selector: {app: holdfast}
+  ports: [{name: clients, port: 7400}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: holdfast-gateway, labels: {app: holdfast-gateway}}
+spec:
+  type: ClusterIP
   selector: {app: holdfast-gateway}
   ports:
     - {name: http, port: 7480}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: holdfast-gateway
+metadata: {name: holdfast}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: holdfast}}}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: holdfast} # Pods take the name of the nodes' Service from it.
+automountServiceAccountToken: false
+---
+# This is not in the pod template, so that resizing restarts no node.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: holdfast}
+data: {nodes: "3"}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: holdfast, labels: {app: holdfast}}
 spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: holdfast-gateway}
+  serviceName: holdfast
+  replicas: 3
+  podManagementPolicy: Parallel # The nodes wait for each other.
+  minReadySeconds: 35 # Clients may get a pod's old address from DNS for 30 s.
+  selector: {matchLabels: {app: holdfast}}
+  template:
+    metadata:
+      labels: {app: holdfast}
+      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "7402", kubectl.kubernetes.io/default-container: holdfastd}
+    spec:
+      serviceAccountName: holdfast
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: holdfast}}}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app: holdfast}}
+      initContainers:
+        - name: maintenance
+          image: holdfast:0.5.0
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAME, valueFrom: {fieldRef: {fieldPath: spec.serviceAccountName}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
+            - {name: MAINTENANCE, valueFrom: {configMapKeyRef: {name: holdfast-maintenance, key: reason, optional: true}}}
+          command:
+            - /bin/sh
+            - -ec
+            - |
+              # A new volume may replace a lost one. The first node creates no cluster until its member file is removed.
+              [ "${POD##*-}" != 0 ] || [ -d data ] || { touch data.member && sync .; }
+              if [ -n "${MAINTENANCE:-}" ]; then
+                echo "The node stays stopped for maintenance: $MAINTENANCE"
+                trap 'exit 1' TERM
+                while :; do sleep 1; done
+              fi
+            - sh
+          workingDir: /var/lib/holdfast
+          resources: {"limits":{"memory":"2Gi"},"requests":{"cpu":"1","memory":"512Mi"}}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/holdfast}
+            - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
+      containers:
+        - name: holdfastd
+          image: holdfast:0.5.0
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAME, valueFrom: {fieldRef: {fieldPath: spec.serviceAccountName}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
+            - {name: NODES, valueFrom: {configMapKeyRef: {name: holdfast, key: nodes}}}
+          command:
+            - /bin/sh
+            - -ec
+            - |
+              id=$((${POD##*-} + 1)) peers=
+              for i in $(seq $((id > NODES ? id : NODES))); do
+                peers=$peers${peers:+,}$i@$NAME-$((i - 1)).$NAME:7401
+              done
+              exec holdfastd --node-id $id --peers "$peers" --data "$PWD/data" --bootstrap "$@"
+            - sh
+          args:
+            - --listen=[::]:7400
+            - --peer-listen=[::]:7401
+            - --http-listen=[::]:7402
+            - --advertise=$(POD).$(NAME).$(NAMESPACE).svc:7400
+            - --secret-file=/etc/holdfast/secret
+            - --auth=yes
+            - --root-token-file=/etc/holdfast/root-token
+            - --tls-cert=/etc/holdfast/tls.crt
+            - --tls-key=/etc/holdfast/tls.key
+            - --peer-tls-cert=/etc/holdfast/tls.crt
+            - --peer-tls-key=/etc/holdfast/tls.key
+            - --peer-tls-ca=/etc/holdfast/ca.crt
+          workingDir: /var/lib/holdfast
+          ports: [{name: clients, containerPort: 7400}, {name: peers, containerPort: 7401}, {name: http, containerPort: 7402}]
+          startupProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 2, failureThreshold: 900}
+          livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 10, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2}
+          resources: {"limits":{"memory":"2Gi"},"requests":{"cpu":"1","memory":"512Mi"}}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/holdfast}
+            - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
+      volumes:
+        - name: credentials
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: holdfast, items: [{key: tls.crt, path: ca.crt}]}
+              - secret: {name: holdfast}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 20Gi}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: holdfast-gateway}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: holdfast-gateway}}}
 ---
 apiVersion: apps/v1
 kind: Deployment
-metadata:
-  name: holdfast-gateway
-  labels: {app: holdfast-gateway}
+metadata: {name: holdfast-gateway, labels: {app: holdfast-gateway}}
 spec:
   replicas: 2
-  strategy:
-    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
-  selector:
-    matchLabels: {app: holdfast-gateway}
+  strategy: {rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  selector: {matchLabels: {app: holdfast-gateway}}
   template:
     metadata:
       labels: {app: holdfast-gateway}
+      annotations: {kubectl.kubernetes.io/default-container: gateway}
     spec:
-      terminationGracePeriodSeconds: 30 # drain-time, and up to 10 s for open requests
-      securityContext: {runAsNonRoot: true, runAsUser: 999, fsGroup: 999, seccompProfile: {type: RuntimeDefault}}
+      serviceAccountName: holdfast
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {app: holdfast-gateway}
+          labelSelector: {matchLabels: {app: holdfast-gateway}}
+      initContainers:
+        - name: login # Only this container has the root token.
+          image: holdfast:0.5.0
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAME, valueFrom: {fieldRef: {fieldPath: spec.serviceAccountName}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
+            - {name: HOLDFAST_CLUSTER, value: "$(NAME)-0.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-1.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-2.$(NAME).$(NAMESPACE).svc:7400"}
+            - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: root-token}}}
+          resources: {requests: {cpu: 100m, memory: 64Mi}}
+          volumeMounts:
+            - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
+            - {name: login, mountPath: /run/holdfast}
+            - {name: keys, mountPath: /etc/keys, readOnly: true}
+          command:
+            - /bin/sh
+            - -ec
+            - |
+              # The readiness probe needs a login. Its token is derived, so it is the same in every pod and in every backup.
+              umask 077
+              { echo gateway login; cat "$1/key-secret"; } | sha256sum | cut -c -64 >token
+              trap 'exit 1' TERM
+              until
+                { holdfast user show holdfast-gateway || holdfast user create holdfast-gateway --no-password; } &&
+                  holdfast user grant holdfast-gateway holdfast-gateway/probe receive &&
+                  holdfast user token holdfast-gateway pods --new-token-file token
+              do sleep 1; done
+              # The Secret of release 0.4.0 has a self-signed certificate and no ca.crt.
+              if [ -e "$1/ca.crt" ]; then ca=ca.crt; else ca=tls.crt; fi
+              ln -sf /etc/holdfast/$ca ca.crt
+            - sh
+          args: [/etc/keys]
+          workingDir: /run/holdfast
       containers:
         - name: gateway
           image: holdfast:0.5.0
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAME, valueFrom: {fieldRef: {fieldPath: spec.serviceAccountName}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
           command: [holdfast-gateway]
           args:
-            - --cluster=holdfast-0.holdfast:7400,holdfast-1.holdfast:7400,holdfast-2.holdfast:7400
-            - --cluster-tls-ca=/etc/holdfast/tls.crt
-            - --http-listen=0.0.0.0:7480
+            - --cluster=$(NAME)-0.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-1.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-2.$(NAME).$(NAMESPACE).svc:7400
+            - --cluster-tls-ca=/run/holdfast/ca.crt
+            - --token-file=/run/holdfast/token
+            - --key-secret-file=/etc/holdfast/key-secret
+            - --http-listen=[::]:7480
             - --grpc-listen=off
             - --beanstalk-listen=off
             - --auth
-            - --key-secret-file=/etc/holdfast/key-secret
-            # The Service sends requests for a moment after SIGTERM. The drain serves them, so no preStop pause is needed.
-            - --drain-time=10s
             - --allow-insecure
-          ports:
-            - {name: http, containerPort: 7480}
-          readinessProbe:
-            httpGet: {path: /readyz, port: http}
-            periodSeconds: 2
-            timeoutSeconds: 2 # it waits up to 1.5 s for the cluster
-          livenessProbe:
-            httpGet: {path: /healthz, port: http}
-            failureThreshold: 6
-          resources:
-            requests: {cpu: 250m, memory: 256Mi}
-            limits: {memory: 2Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            - --drain-time=10s # The Service still sends requests for a moment after SIGTERM.
+          ports: [{name: http, containerPort: 7480}]
+          readinessProbe: {httpGet: {path: /readyz, port: http, scheme: HTTP}, periodSeconds: 2, timeoutSeconds: 2}
+          livenessProbe: {httpGet: {path: /healthz, port: http, scheme: HTTP}, failureThreshold: 6}
+          resources: {"limits":{"memory":"2Gi"},"requests":{"cpu":"250m","memory":"256Mi"}}
           volumeMounts:
-            - {name: secrets, mountPath: /etc/holdfast, readOnly: true}
+            - {name: login, mountPath: /run/holdfast, readOnly: true}
+            - {name: keys, mountPath: /etc/holdfast, readOnly: true}
       volumes:
-        - name: secrets
-          secret:
-            secretName: holdfast
+        - name: credentials
+          projected:
             defaultMode: 0440
-            items: [{key: tls.crt, path: tls.crt}, {key: key-secret, path: key-secret}]
+            sources:
+              - secret: {name: holdfast, items: [{key: tls.crt, path: ca.crt}]}
+              - secret: {name: holdfast}
+        - {name: login, emptyDir: {medium: Memory}}
+        - name: keys
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: holdfast, items: [{key: key-secret, path: key-secret}]}
+              - secret:
+                  name: holdfast
+                  items: [{key: ca.crt, path: ca.crt}, {key: tls.crt, path: tls.crt}]
+                  optional: true
 ---
-# The whole state, every night. `kubectl cp` or a volume of your own takes it further.
+# The CLI with all permissions, the backups and the archive. This pod also starts while the cluster is down.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: holdfast-admin, labels: {app: holdfast-admin}}
+spec:
+  serviceName: holdfast-admin
+  podManagementPolicy: Parallel
+  selector: {matchLabels: {app: holdfast-admin}}
+  template:
+    metadata:
+      labels: {app: holdfast-admin}
+      annotations: {kubectl.kubernetes.io/default-container: admin}
+    spec:
+      serviceAccountName: holdfast
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: admin
+          image: holdfast:0.5.0
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAME, valueFrom: {fieldRef: {fieldPath: spec.serviceAccountName}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
+            - {name: HOLDFAST_CLUSTER, value: "$(NAME)-0.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-1.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-2.$(NAME).$(NAMESPACE).svc:7400"}
+            - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: root-token}}}
+          resources: {requests: {cpu: 100m, memory: 64Mi}}
+          volumeMounts:
+            - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
+            - {name: archive, mountPath: /srv}
+            - {name: backups, mountPath: /backups}
+            - {name: tmp, mountPath: /tmp}
+          command: [/bin/sh, -c]
+          args:
+            - |
+              trap exit TERM
+              while sleep 1h; do [ ! -d /srv/archive ] || holdfast archive verify /srv/archive; sleep 23h; done &
+              wait
+        - name: archiver
+          image: holdfast:0.5.0
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAME, valueFrom: {fieldRef: {fieldPath: spec.serviceAccountName}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
+            - {name: HOLDFAST_CLUSTER, value: "$(NAME)-0.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-1.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-2.$(NAME).$(NAMESPACE).svc:7400"}
+            - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: root-token}}}
+          resources: {requests: {cpu: 100m, memory: 64Mi}}
+          volumeMounts:
+            - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
+            - {name: archive, mountPath: /srv}
+          command: [holdfast, archive, run, /srv/archive, --keep=3d]
+      volumes:
+        - name: credentials
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: holdfast, items: [{key: tls.crt, path: ca.crt}]}
+              - secret: {name: holdfast}
+        - {name: backups, persistentVolumeClaim: {claimName: holdfast-backups}}
+        - {name: tmp, emptyDir: {}}
+  volumeClaimTemplates:
+    - metadata: {name: archive}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: 100Gi}}
+---
 apiVersion: batch/v1
 kind: CronJob
-metadata:
-  name: holdfast-backup
+metadata: {name: holdfast-backup}
 spec:
   schedule: "17 2 * * *"
   concurrencyPolicy: Forbid
@@ -221,35 +364,56 @@ spec:
     spec:
       template:
         spec:
+          serviceAccountName: holdfast
+          enableServiceLinks: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 999
+            fsGroup: 999
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile: {type: RuntimeDefault}
+          affinity:
+            podAffinity:
+              requiredDuringSchedulingIgnoredDuringExecution:
+                - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {"app":"holdfast-admin"}}}
           restartPolicy: OnFailure
-          securityContext: {runAsNonRoot: true, runAsUser: 999, fsGroup: 999, seccompProfile: {type: RuntimeDefault}}
           containers:
             - name: backup
               image: holdfast:0.5.0
-              command: [/bin/sh, -c]
-              args:
-                - >-
-                  holdfast --cluster holdfast-0.holdfast:7400,holdfast-1.holdfast:7400,holdfast-2.holdfast:7400
-                  --tls-ca /etc/holdfast/tls.crt --token-file /etc/holdfast/root-token cluster backup /backups/new &&
-                  holdfast cluster check-backup /backups/new && mv /backups/new "/backups/$(date +%A)"
-              securityContext:
-                allowPrivilegeEscalation: false
-                readOnlyRootFilesystem: true
-                capabilities: {drop: [ALL]}
+              securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+              env:
+                - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+                - {name: NAME, valueFrom: {fieldRef: {fieldPath: spec.serviceAccountName}}}
+                - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+                - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
+                - {name: HOLDFAST_CLUSTER, value: "$(NAME)-0.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-1.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-2.$(NAME).$(NAMESPACE).svc:7400"}
+                - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: root-token}}}
+              resources: {requests: {cpu: 100m, memory: 64Mi}}
               volumeMounts:
+                - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
                 - {name: backups, mountPath: /backups}
-                - {name: secrets, mountPath: /etc/holdfast, readOnly: true}
+              command:
+                - /bin/sh
+                - -ec
+                - |
+                  # A backup replaces that of the same weekday only if it is intact and of the same cluster.
+                  cluster_of() { holdfast cluster check-backup "$1" --json | sed -n 's/.*"cluster_id": *"\([0-9a-f]*\)".*/\1/p' | grep .; }
+                  day=$(date +%A)
+                  holdfast cluster backup new
+                  new=$(cluster_of new)
+                  if [ -e "$day" ]; then
+                    old=$(cluster_of "$day") || old=unreadable
+                    [ "$old" = "$new" ] || mv -v "$day" "$day.$old"
+                  fi
+                  mv new "$day"
+                  sync .
+                - sh
+              workingDir: /backups
           volumes:
-            - name: backups
-              persistentVolumeClaim: {claimName: holdfast-backups}
-            - name: secrets
-              secret: {secretName: holdfast, defaultMode: 0440}
----
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: holdfast-backups
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    requests: {storage: 20Gi}
+            - name: credentials
+              projected:
+                defaultMode: 0440
+                sources:
+                  - secret: {name: holdfast, items: [{key: tls.crt, path: ca.crt}]}
+                  - secret: {name: holdfast}
+            - {name: backups, persistentVolumeClaim: {claimName: holdfast-backups}}

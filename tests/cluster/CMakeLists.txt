@@ -233,8 +233,20 @@ if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
 endif()
 # The client library from outside of this tree.
 add_cluster_test(outside ${CMAKE_SOURCE_DIR}/tests/install/outside.sh slow)
-# The pods of deploy/kubernetes, as processes.
-add_cluster_test(kubernetes ${CMAKE_SOURCE_DIR}/tests/install/kubernetes.sh slow)
+# The scripts of the Helm chart, and the quick start away from Debian.
+add_cluster_test(chart_scripts ${CMAKE_SOURCE_DIR}/tests/install/chart_scripts.sh)
+add_cluster_test(other_systems ${CMAKE_SOURCE_DIR}/tests/install/other_systems.sh unsanitized)
+# Real Kubernetes, Docker and systemd.
+if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
+    foreach(step kubernetes.Chart kubernetes.Restarts kubernetes.Certificates kubernetes.Disasters kubernetes.Upgrade
+                 kubernetes.Outside kubernetes.Manifest docker.Machine docker.Hosts systemd.Hosts)
+        string(REPLACE . _ name ${step})
+        string(TOLOWER ${name} name)
+        string(REPLACE . ";" step ${step})
+        add_cluster_test(${name} "${CMAKE_SOURCE_DIR}/tests/install/lab/run;${step}" slow)
+    endforeach()
+    set_tests_properties(kubernetes_outside PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/client_driver)
+endif()
 # Alarms and dashboard.
 add_cluster_test(monitoring ${CMAKE_SOURCE_DIR}/tests/install/monitoring.sh)
 
@@ -258,7 +270,7 @@ foreach(release bookworm trixie)
 endforeach()
 add_cluster_test(names ${CMAKE_SOURCE_DIR}/tests/cluster/names.py)
 add_cluster_test(local_tls ${CMAKE_SOURCE_DIR}/tests/install/local_tls.sh)
-# The image, and the compose files.
+# The whole Dockerfile.
 add_cluster_test(image "${CMAKE_SOURCE_DIR}/tests/install/image/run;${CMAKE_BINARY_DIR}" slow)
 
 # The first minutes of a newcomer. The long one builds all of Holdfast.

@@ -26,6 +26,8 @@ debian=$(sed -n '1s/^holdfast (\([^)]*\)) .*/\1/p' "$root/deploy/debian/changelo
 [ "$debian" = "$number" ] || refuse "deploy/debian/changelog begins with $debian, not with $number"
 
 has() { grep -qF -- "$2" <<<"$3" || refuse "$1 does not have \"$2\", but: $3"; }
+has Chart.yaml "version: $number appVersion: $number " "$(tr '\n' ' ' <"$root/deploy/kubernetes/chart/Chart.yaml")"
+"$root/deploy/kubernetes/generate" --check || bad=1
 has "holdfastd --version" "holdfastd $number" "$("$build/holdfastd" --version)"
 has "holdfast --version" "holdfast $number" "$("$build/holdfast" --version)"
 for page in holdfastd holdfast; do

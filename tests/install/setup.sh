@@ -50,11 +50,15 @@ done < <(grep -E '^  (\.|holdfast) ' said)
 holdfast user list | grep -q ann || fail 'there is no first user'
 
 mkdir 1/backups
-touch 1/backups/2001-01-0{1..7}-000000 1/backups/{0-mine,zz-mine}
+touch 1/backups/{0-mine,zz-mine}
+holdfast cluster backup own >/dev/null
+for day in {1..7}; do cp own "1/backups/2001-01-0$day-000000"; done
+tar -xOf "$root/tests/upgrade/stored/0.4.0.tar.xz" backup | tee foreign >1/backups/2000-01-01-000000
 on 1 "$setup" backup >said || fail "$(cat said)"
-holdfast cluster check-backup "$(cut -d' ' -f1 said)" >/dev/null || fail 'there is no backup'
-[ "$(find 1/backups -mindepth 1 | wc -l)" = 9 ] && [ ! -e 1/backups/2001-01-01-000000 ] && [ -e 1/backups/0-mine ] ||
+holdfast cluster check-backup "$(head -n 1 said | cut -d' ' -f1)" >/dev/null || fail 'there is no backup'
+[ "$(find 1/backups -mindepth 1 | wc -l)" = 10 ] && [ ! -e 1/backups/2001-01-01-000000 ] && [ -e 1/backups/0-mine ] ||
     fail "not just the oldest backup was removed: $(ls -A 1/backups)"
+cmp foreign 1/backups/2000-01-01-000000.* || fail 'the backup of another cluster is gone'
 
 on 1 "$setup" archive >/dev/null
 HOLDFAST_ARCHIVE=$work/archive on far "$setup" archive --no-start holdfast-archive.tar >/dev/null
@@ -79,7 +83,8 @@ refused 'is the address of node 3' 1 invite 2 "$net".3
 on 1 "$setup" invite 3 "$net".3 >/dev/null
 refused 'is for node 3' 2 renew --no-start holdfast-3.tar
 cp 3/etc/clients.crt before.crt
-on 3 "$setup" renew --no-start holdfast-3.tar >/dev/null
+mkdir bin && ln -s /bin/false bin/systemctl # as on a host whose node is in a container
+PATH=$work/bin:$PATH on 3 "$setup" renew holdfast-3.tar >/dev/null
 ! cmp -s 3/etc/clients.crt before.crt || fail 'the certificate was not renewed'
 holdfastd --config 3/etc/holdfastd.conf --check-config >/dev/null
 
@@ -90,4 +95,18 @@ refused 'has no nodes-ca.key' 5 begin --no-start "$net".{1,2,3}
 cp 1/etc/authority/nodes-ca.* 5/etc/authority/
 on 5 "$setup" begin --no-start "$net".{1,2,3} >/dev/null
 openssl verify -CAfile 1/etc/clients-ca.crt 5/etc/clients.crt >/dev/null || fail 'the saved authority was not used'
+
+# No interface has these addresses, as behind NAT. The nodes are not started.
+on nat "$setup" begin --no-start 192.0.2.1 2001:db8::7401 '[::1]' >/dev/null
+on nat6 "$setup" join --no-start holdfast-2.tar >/dev/null
+on local6 "$setup" join --no-start holdfast-3.tar >/dev/null
+has() { grep -qxF "$2" "$1"/etc/{holdfastd.conf,admin.env} || fail "$1 lacks '$2'"; }
+has nat 'listen = 0.0.0.0:7400'
+has nat 'advertise = 192.0.2.1:7400'
+has nat6 'peer-listen = [::]:7401'
+has local6 'listen = [::1]:7400'
+has nat 'export HOLDFAST_CLUSTER=192.0.2.1:7400,[2001:db8::7401]:7400,[::1]:7400'
+openssl verify -CAfile nat/etc/clients-ca.crt -verify_ip 2001:db8::7401 nat6/etc/clients.crt >/dev/null
+refused 'without a port' 4 begin --no-start '[::1]:7400' b c
+refused 'not a valid address' 4 begin --no-start 1::2::3 b c
 echo 'setup: three hosts with TLS, logins, a user, a backup, an archive and a renewed certificate'

@@ -226,7 +226,7 @@ def renewal(one, three):
     three.block("Renew certificates", 2)
     three.run("cmp before.crt /etc/holdfast/clients.crt", code=1)
     three.until(served + " | cmp - /etc/holdfast/clients.crt")
-    three.inline("systemctl reload holdfastd")
+    three.run("systemctl reload holdfastd")
     one.run("cp /etc/holdfast/authority/clients-ca.key .")
     one.block("A CA without key usage", 1)
     one.run("openssl verify -CAfile clients-ca.crt /etc/holdfast/clients.crt")

@@ -1,0 +1,8 @@
+# Generated from the chart by deploy/kubernetes/generate (1261891509). See README.md.
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: holdfast-backups, annotations: {helm.sh/resource-policy: keep}}
+spec:
+  accessModes: [ReadWriteOnce]
+  resources: {requests: {storage: 160Gi}}

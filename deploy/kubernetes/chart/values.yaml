@@ -1,0 +1,60 @@
+image:
+  repository: holdfast
+  tag: "" # By default, the chart's version.
+  pullSecrets: [] # As in a pod: [{name: registry}]
+
+# `helm install` creates the Secret if it is missing, and lets empty nodes create a cluster. Turn this off with
+# `helm template` and Argo CD, for which every run is an installation.
+bootstrap: true
+
+nodes:
+  replicas: 3 # Read "Resize" in the manual before you change it.
+  size: 20Gi
+  storageClass: ""
+  separateMachines: true # Turn it off only for trying out.
+  separateZones: false # Nodes always prefer different zones. This makes an even spread a requirement.
+  args: [] # Further options of holdfastd, such as --profile=calm
+  resources:
+    requests: {cpu: "1", memory: 512Mi}
+    limits: {memory: 2Gi}
+  serviceType: ClusterIP # Of the Service NAME-client.
+
+tls:
+  secretName: "" # A Secret with tls.crt, tls.key and ca.crt, such as cert-manager's. By default, the Secret NAME.
+  # For the certificate that `helm install` creates:
+  clusterDomain: cluster.local
+  extraNames: []
+  extraAddresses: []
+
+gateway:
+  replicas: 2
+  args: [] # Further options of holdfast-gateway, such as --grpc-listen=0.0.0.0:8081
+  ports: {http: 7480} # Of the Service. Add those that args opens.
+  secretName: "" # A Secret with files that args needs. It is mounted at /etc/gateway.
+  resources:
+    requests: {cpu: 250m, memory: 256Mi}
+    limits: {memory: 2Gi}
+  serviceType: ClusterIP
+
+backup:
+  schedule: 17 2 * * *
+  size: 160Gi # For seven backups and the one that is being written.
+  storageClass: ""
+
+archive:
+  enabled: true
+  keep: 3d
+  size: 100Gi
+  storageClass: ""
+
+# Queues, topics and users in the format of `holdfast apply`. Each installation and upgrade applies them.
+definitions: {}
+
+monitoring:
+  namespace: monitoring # The NetworkPolicy opens the nodes' metrics only to this one.
+  podMonitor: false # Needs the Prometheus operator.
+  labels: {} # Of the PodMonitor.
+
+# For all pods:
+nodeSelector: {}
+tolerations: []

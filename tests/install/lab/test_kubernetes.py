@@ -1,0 +1,296 @@
+"""deploy/kubernetes/README.md on real Kubernetes. The tests of a class share one installation."""
+
+import contextlib
+import json
+import os
+import re
+import runpy
+import ssl
+import subprocess
+import unittest
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import commands
+import holdfast_client as holdfast
+from driver import Driver
+from load import NODES, steady_load
+from support import PATIENCE, ROOT, until
+
+page = commands.Page("deploy/kubernetes/README.md")
+os.environ["KUBECTL_REMOTE_COMMAND_WEBSOCKETS"] = "false"  # With them, a busy kubectl can drop a command's output.
+
+
+def sh(script: str) -> str:
+    return commands.sh(script.replace("NAMESPACE", "default"), prelude=page("Installing on Kubernetes", 2))
+
+
+def get(what: str, path: str) -> str:
+    return sh(f"kubectl get {what} -o 'jsonpath={{{path}}}'")
+
+
+def cli(words: str) -> list[Any]:
+    return [json.loads(line) for line in sh(f"admin holdfast --timeout 1m --json {words}").splitlines()]
+
+
+def await_health(voters: int = 3) -> None:
+    sh(
+        f"until admin holdfast cluster status --check >status && [ $(grep -cw voter status) = {voters} ]; "
+        "do sleep 2; done; kubectl rollout status deployment/holdfast-gateway"
+    )
+
+
+def leader() -> int:
+    return int(cli("cluster status")[0]["leader"])
+
+
+def install(**values: Any) -> None:
+    Path("values.json").write_text(json.dumps(values))
+    sh(page("Installing on Kubernetes", 1).replace("--wait", "--wait -f values.json"))
+    sh("admin cat /etc/holdfast/ca.crt >trusted.crt; kubectl delete job --all")
+    await_health()
+
+
+def lose_volumes(*pods: int) -> None:
+    names = " ".join(f"{kind}holdfast-{pod}" for kind in ("pvc/data-", "pod/") for pod in pods)
+    old = "|".join(get(f"pod/holdfast-{pod}", ".metadata.uid") for pod in pods)
+    sh(page("Lost volumes", 1).replace("pvc/data-holdfast-1 pod/holdfast-1", names))
+    sh(f"while kubectl get pods -o 'jsonpath={{..uid}}' | grep -E '{old}'; do sleep 2; done")
+
+
+def crash_command(pod: str) -> list[str]:
+    machine = get(f"pod/{pod}", ".spec.nodeName").removeprefix("m")
+    container = get(f"pod/{pod}", ".status.containerStatuses[0].containerID").removeprefix("containerd://")
+    return f"on {machine} ctr -n k8s.io tasks kill -s KILL {container}".split()
+
+
+def await_waiting_node() -> None:
+    """The first node reaches the others, and has decided not to create a cluster."""
+    for pod in 1, 2:
+        sh(f"until kubectl exec holdfast-{pod} -- timeout 2 wget -qO- holdfast-0.holdfast:7402/healthz; do :; done")
+    sh("sleep 15; kubectl logs holdfast-0 --since 11s | grep 'will not bootstrap'")
+
+
+@contextlib.contextmanager
+def load(name: str) -> Iterator[None]:
+    token = sh("secret holdfast root-token")
+    tls = ssl.create_default_context(cafile="trusted.crt")
+    with holdfast.Client(",".join(f"{node}:7400" for node in NODES), token=token, tls=tls) as client:
+        with steady_load(name, get("service/holdfast-gateway", ".spec.clusterIP"), client, token):
+            yield
+            await_health()
+
+
+def use_new_connections() -> None:
+    """Open connections outlive a certificate. Every node must serve the new one, and a restarted one must be trusted."""
+    wanted = Path("tls.crt").read_text()
+    for address in get("pods -l app=holdfast", "..status.podIP").split():
+        until(lambda at=address: ssl.get_server_certificate((at, 7400)) == wanted, "the new certificate", interval=1)
+    sh(f"kubectl delete pod holdfast-{leader() - 1}")
+
+
+class Installation(unittest.TestCase):
+    values: dict[str, Any] | None = {}
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.addClassCleanup(cls.remove)
+        if cls.values is not None:
+            install(**cls.values)
+
+    @staticmethod
+    def remove() -> None:
+        print(sh("kubectl get pods -o wide; kubectl logs -l app --all-containers --prefix --tail 40 || true"))
+        sh("kubectl delete sts,deploy,cronjob,job,pod,pdb,netpol,secret,cm,sa,pvc --all --grace-period 1")
+        sh("kubectl delete service -l app")
+
+
+class Chart(Installation):
+    values = None
+
+    def test_settings_a_drill_and_resizing(self) -> None:
+        sh(page("Certificates", 2) + "kubectl create secret tls holdfast-ca --cert ca.crt --key ca.key")
+        labels = {"note": "it's $(NAME) $$"}
+        install(
+            definitions={"queues": [{"name": "shop/mail", "labels": labels}]},
+            nodes={"separateMachines": False, "separateZones": True, "resources": {"requests": {"cpu": "300m"}}},
+        )
+        sh("diff -B ca.crt trusted.crt")
+        self.assertEqual(sorted(get("pods -l app=holdfast", "..spec.nodeName").split()), ["m1", "m2", "m3"])
+        self.assertEqual(json.loads(sh("admin holdfast export shop/"))["queues"][0]["labels"], labels)
+        sh(page("Connect", 1))
+        for name in "holdfast", "holdfast-client", "holdfast-0.holdfast":
+            for host in name, f"{name}.default.svc", f"{name}.default.svc.cluster.local":
+                sh(f"holdfast --cluster {host}:7400 --tls-ca ca.crt --token-file shop.token send shop/mail x")
+        self.assertEqual(sh("admin wget -qO- holdfast-gateway:7480/readyz"), "ready")
+        self.assertEqual(sh("curl -so body -w '%{http_code}' holdfast-gateway:7480/v1/send -d '{}'"), "401")
+        sh(
+            """eval "$(admin holdfast user key shop sqs --key-secret-file /etc/holdfast/key-secret)"
+            curl -f --aws-sigv4 aws:amz:eu-central-1:sqs --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \\
+                -s holdfast-gateway:7480 -d Action=ListQueues"""
+        )
+        files = sh("kubectl exec deployment/holdfast-gateway -- ls /etc/holdfast")
+        self.assertEqual(files.split(), ["ca.crt", "key-secret", "tls.crt"])
+        self.assertIn("PodMonitor", sh("helm template deploy/kubernetes/chart --set monitoring.podMonitor=true"))
+        self.assertRegex(sh(page("Run a drill", 1)), "(?s)PASS.*node 1 is back.*PASS")
+        pods = get("pods -l app=holdfast", ".items[*].metadata.uid")
+        with load("resize"):
+            sh(page("Resize", 1))
+            await_health(5)
+            sh(page("Resize", 2))
+        self.assertEqual(get("pods -l app=holdfast", ".items[*].metadata.uid"), pods)
+
+
+class Restarts(Installation):
+    def test_a_rollout(self) -> None:
+        with load("rollout"):
+            sh("kubectl rollout restart statefulset/holdfast deployment/holdfast-gateway")
+            sh("kubectl rollout status statefulset/holdfast")
+
+    def test_draining_each_machine(self) -> None:
+        with load("drain"):
+            for machine in "m1", "m2", "m3":
+                sh(f"kubectl drain {machine} --delete-emptydir-data; kubectl uncordon {machine}")
+
+    def test_no_dns(self) -> None:
+        restarts = get("pods", "..restartCount")
+        with load("no-dns"):
+            sh("kill -STOP $(cat coredns.pid); sleep 90; kill -CONT $(cat coredns.pid)")
+        self.assertEqual(get("pods", "..restartCount"), restarts)
+
+    def test_the_loss_of_the_leaders_volume(self) -> None:
+        with load("lost-volume"):
+            lose_volumes(leader() - 1)
+
+
+class Certificates(Installation):
+    def test_a_new_certificate_and_a_new_ca(self) -> None:
+        with load("new-certificate"):
+            sh(page("Certificates", 1, 3, 4))
+            use_new_connections()
+        sh(page("Certificates", 2, 3) + "cat ca.crt >>trusted.crt")
+        with load("new-ca"):
+            sh(page("Certificates", 5))
+            use_new_connections()
+        sh(page("Backups", 1) + "admin holdfast archive status /srv/archive --check --max-lag 10s")
+
+
+class Disasters(Installation):
+    def has(self, *bodies: str) -> None:
+        await_health()
+        self.assertEqual(tuple(message["body"] for message in cli("peek kept")), bodies)
+
+    def test_lost_volumes_and_an_uninstall(self) -> None:
+        sh("admin holdfast queue create kept; admin holdfast send kept first")
+        sh(page("Backups", 1))
+        (backup,) = Path("backups").glob("*day")
+        sh(f"cp {backup} saved; admin holdfast send kept second")
+        await_health()
+        lose_volumes(0, 1)
+        sh(page("Lost volumes", 2, 3, 5))
+        self.has("first", "second")
+
+        sh("admin holdfast send kept third")
+        # The rescued cluster has a folder of its own.
+        sh("until admin holdfast archive status /srv/archive --check --max-lag 2s; do sleep 2; done")
+        folder = Path(sh("until admin grep -rl third /srv/archive; do sleep 2; done").split()[-1]).parent
+        lose_volumes(0, 1, 2)
+        await_waiting_node()
+        self.assertEqual(set(get("pods -l app=holdfast-gateway", "..containerStatuses[0].ready").split()), {"false"})
+        sh(page("Lost volumes", 2, 4, 5).replace("/srv/archive", str(folder)))
+        self.has("first", "second", "third")
+
+        sh(page("Backups", 1) + "helm uninstall holdfast --wait --cascade foreground")
+        install()
+        self.has("first", "second", "third")
+        kept = sh("admin sh -c 'ls -tr /backups/*day*'").split()[0]
+        sh(f"admin cat {kept} | cmp - saved")
+        sh(page("Lost volumes", 2, 4, 5).replace("/srv/archive", kept))
+        self.has("first")
+
+
+class Upgrade(Installation):
+    values = None
+
+    def test_from_the_manifest_of_0_4_0(self) -> None:
+        old = commands.Page(Path("deploy/0.4.0/README.md").resolve())
+        sh(old("Installing on Kubernetes", 1).replace("deploy/kubernetes", "deploy/0.4.0"))
+        sh("cp tls.crt trusted.crt; kubectl rollout status deployment/holdfast-gateway")
+        sh(page("Certificates", 2, 3) + "cat ca.crt >>trusted.crt")
+        with load("upgrade"):
+            sh(page("Upgrade", 1))
+        self.assertNotIn("0.4.0", sh("admin holdfast cluster upgrade >&2; admin holdfast cluster status"))
+        with load("first-ca"):
+            sh(page("Certificates", 5))
+            use_new_connections()
+        with load("to-helm"):
+            sh(page("Upgrade", 2) + "helm test holdfast")
+        sh(page("Backups", 1))
+
+
+class Manifest(Installation):
+    values = None
+
+    def test_it_is_generated(self) -> None:
+        sh(f"helm lint deploy/kubernetes/chart; deploy/kubernetes/generate; diff -r {{.,{ROOT}}}/deploy/kubernetes")
+
+    def test_with_a_kustomize_prefix(self) -> None:
+        sh(
+            """cp -r deploy/kubernetes base
+            echo '{namePrefix: our-, resources: [holdfast.yaml, backups.yaml]}' >base/kustomization.yaml"""
+        )
+        steps = page("Certificates", 2, 3).replace("holdfast", "our-holdfast") + page("Without Helm", 1)
+        steps = re.sub("apply -f .*", "apply -k base", steps)
+        sh(re.sub("(exec |statefulset/)", r"\1our-", steps) + "kubectl rollout status deployment/our-holdfast-gateway")
+        sh("kubectl exec our-holdfast-admin-0 -- holdfast queue create mail")
+        sh("sed -i 's/, backups.yaml//' base/kustomization.yaml; kubectl delete -k base")
+        self.assertEqual(len(get("pvc", ".items[*].metadata.name").split()), 5)
+        self.assertEqual(get("pvc", "..deletionTimestamp"), "")
+
+
+class Outside(Installation):
+    """The clients cannot reach the pods. The certificate is in a Secret of its own, like cert-manager's."""
+
+    values = None
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        sh(page("Certificates", 2, 3).replace("IP:127.0.0.1", "IP:127.0.0.1,IP:10.0.0.2"))
+        sh("kubectl create secret generic issued --type kubernetes.io/tls --from-file=ca.crt,tls.crt,tls.key")
+        install(nodes={"serviceType": "NodePort"}, tls={"secretName": "issued"})
+        sh(page("Connect", 1).replace("secret holdfast", "secret issued").replace("shop/", "at-address-"))
+        rule = "OUTPUT -d 10.244.0.0/16 -p tcp --dport 7400 -j DROP"
+        sh(f"iptables -A {rule}")
+        cls.addClassCleanup(sh, f"iptables -D {rule}")
+
+    def across_a_failover(self, address: str) -> None:
+        at_address = runpy.run_path(str(ROOT / "tests/clients/at-address"))
+        settings = {"HOLDFAST_CLUSTER": address, "HOLDFAST_TLS_CA": "ca.crt", "HOLDFAST_TOKEN": sh("cat shop.token")}
+        self.enterContext(mock.patch.dict(os.environ, settings))
+        clients = [at_address["Client"]("cli")]
+        for name in "c", "python", "go", "js", "java":
+            driver = Driver(dict(os.environ), PATIENCE * 100, Path(os.environ["LAB"], "drivers", name).read_text())
+            self.addCleanup(driver.kill)
+            clients.append(at_address["Client"](name, driver))
+        at_address["send_around"](clients, crash_command(f"holdfast-{leader() - 1}"))
+        for client in clients:
+            client.check()
+        await_health()
+        sh("holdfast cluster status --check")
+
+    def test_one_node_port(self) -> None:
+        self.across_a_failover("10.0.0.2:" + get("service/holdfast-client", "..nodePort"))
+
+    def test_a_port_forward_to_a_follower(self) -> None:
+        line = ["kubectl", "port-forward", f"holdfast-{leader() % 3}", "7400"]
+        forward = self.enterContext(subprocess.Popen(line, stdout=subprocess.PIPE))
+        self.addCleanup(forward.terminate)
+        forward.stdout.readline()
+        self.across_a_failover("127.0.0.1:7400")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
