@@ -88,7 +88,7 @@ pid_t dev_gateway_start(struct config *config)
     char secret[FILE_BYTES];
     char mns_cert[FILE_BYTES];
     char mns_key[FILE_BYTES];
-    char *argv[21] = {path, "--cluster", config->advertise, "--http-listen",
+    char *argv[23] = {path, "--cluster", config->advertise, "--http-listen",
                       config->gateway_listen};
     char **more = argv + 5;
     pid_t parent = getpid();
@@ -113,6 +113,10 @@ pid_t dev_gateway_start(struct config *config)
         *more++ = "--beanstalk-listen";
         *more++ = config->beanstalk_listen;
     }
+    if (config->remoting_listen[0] == '\0') {
+        *more++ = "--optional-ports";
+    }
+    *more++ = "--auto-create-topics";
     *more++ = "--remoting-listen";
     *more++ =
         config->remoting_listen[0] != '\0' ? config->remoting_listen : "127.0.0.1:9876";

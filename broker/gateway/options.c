@@ -5,6 +5,7 @@
 #include "broker/base/log.h"
 #include "broker/base/option.h"
 #include "broker/base/text_input.h"
+#include "broker/base/units.h"
 #include "broker/gateway/doors/rocketmq/remoting/remoting.h"
 #include "broker/gateway/net/http_cors.h"
 #include "proto/status.h"
@@ -168,6 +169,8 @@ static enum options_result read_flags(struct gateway_options *o, int argc, char 
             return OPTIONS_WRONG;
         }
         o->drain_time_given |= strcmp(arg.row->name, "drain-time") == 0;
+        o->grpc_listen_given |= strcmp(arg.row->name, "grpc-listen") == 0;
+        o->beanstalk_listen_given |= strcmp(arg.row->name, "beanstalk-listen") == 0;
     }
     return OPTIONS_RUN;
 }
@@ -222,6 +225,27 @@ static bool is_advertise_valid(const struct gateway_options *o)
     return false;
 }
 
+static bool read_delay_levels(struct gateway_options *o)
+{
+    struct delay_levels *levels = &o->delay_levels;
+    const char *rest = o->remoting_delay_levels;
+    char word[32];
+    int used;
+
+    while (levels->count < DELAY_LEVELS_MAX &&
+           sscanf(rest, " %31s %n", word, &used) == 1 &&
+           unit_read_duration(word, &levels->ms[levels->count])) {
+        levels->count++;
+        rest += used;
+    }
+    if (rest[0] != '\0') {
+        log_fatal("option remoting-delay-levels",
+                  "it is not a list of 1 to 64 durations",
+                  "use the form '1s 30s 5m 2h'");
+    }
+    return rest[0] == '\0';
+}
+
 static bool read_proxy(struct gateway_options *o)
 {
     const char *why =
@@ -264,7 +288,8 @@ enum options_result options_read(struct gateway_options *o, int argc, char **arg
                                o->push_secret) &&
                    is_safe(o, o->http_listen) && is_safe(o, o->grpc_listen) &&
                    is_safe(o, o->remoting_listen) && is_advertise_valid(o) &&
-                   is_beanstalk_safe(o) && are_origins_safe(o) && read_proxy(o)
+                   read_delay_levels(o) && is_beanstalk_safe(o) &&
+                   are_origins_safe(o) && read_proxy(o)
                ? OPTIONS_RUN
                : OPTIONS_WRONG;
 }

@@ -18,9 +18,6 @@ struct port_row {
     const char *name;
     const char *option;
     size_t address_offset; /* in struct gateway_options */
-    /* The default address, which may be taken by another gateway on this machine without
-     * stopping this one. NULL: the port is required. */
-    const char *optional_at;
     size_t connections_max;
     enum gateway_door door; /* DOOR_NONE: routes.c decides for each request */
     /* Returns the server; NULL: out of memory. */
@@ -57,15 +54,17 @@ static void check_health(void *ctx, struct grpc_call *call)
 static bool prepare_rocketmq(struct port *port, const char *address)
 {
     struct gateway *g = port->gateway;
-    const struct rocketmq_config config = {.listen = g->options.grpc_listen,
-                                           .logins = g->logins,
-                                           .visitors = &g->visitors,
-                                           .key_secret = g->options.key_secret,
-                                           .reject_unknown_groups =
-                                               g->options.reject_unknown_groups,
-                                           .check_health = check_health,
-                                           .answered = count_request,
-                                           .ctx = &g->ports[PORT_GRPC]};
+    const struct rocketmq_config config = {
+        .listen = g->options.grpc_listen,
+        .logins = g->logins,
+        .visitors = &g->visitors,
+        .key_secret = g->options.key_secret,
+        .reject_unknown_groups = g->options.reject_unknown_groups,
+        .auto_create_topics = g->options.auto_create_topics,
+        .delay_levels = g->options.delay_levels,
+        .check_health = check_health,
+        .answered = count_request,
+        .ctx = &g->ports[PORT_GRPC]};
 
     port->listener.tls = true;
     port->listener.plain = address_is_loopback(address) || g->options.allow_insecure;
@@ -115,20 +114,18 @@ static void *open_beanstalk(struct port *port)
 
 static const struct port_row rows[PORTS] = {
     [PORT_HTTP] = {"HTTP", "http-listen", offsetof(struct gateway_options, http_listen),
-                   NULL, 16384, DOOR_NONE, open_http, http_turn, http_is_busy,
-                   http_close},
+                   16384, DOOR_NONE, open_http, http_turn, http_is_busy, http_close},
     [PORT_GRPC] = {"RocketMQ", "grpc-listen",
-                   offsetof(struct gateway_options, grpc_listen), GRPC_LISTEN_USUAL,
-                   4096, DOOR_rocketmq, open_rocketmq, rocketmq_turn, rocketmq_is_busy,
-                   rocketmq_close},
+                   offsetof(struct gateway_options, grpc_listen), 4096, DOOR_rocketmq,
+                   open_rocketmq, rocketmq_turn, rocketmq_is_busy, rocketmq_close},
     [PORT_BEANSTALK] = {"beanstalkd", "beanstalk-listen",
-                        offsetof(struct gateway_options, beanstalk_listen),
-                        BEANSTALK_LISTEN_USUAL, 8192, DOOR_beanstalk, open_beanstalk,
-                        beanstalk_turn, beanstalk_is_busy, beanstalk_close},
+                        offsetof(struct gateway_options, beanstalk_listen), 8192,
+                        DOOR_beanstalk, open_beanstalk, beanstalk_turn,
+                        beanstalk_is_busy, beanstalk_close},
     [PORT_REMOTING] = {"RocketMQ remoting", "remoting-listen",
-                       offsetof(struct gateway_options, remoting_listen),
-                       REMOTING_LISTEN_USUAL, 8192, DOOR_remoting, open_remoting,
-                       remoting_turn, remoting_is_busy, remoting_close}};
+                       offsetof(struct gateway_options, remoting_listen), 8192,
+                       DOOR_remoting, open_remoting, remoting_turn, remoting_is_busy,
+                       remoting_close}};
 
 static void count_request(void *ctx, unsigned code, bool waited, bool gone, uint64_t us)
 {
@@ -137,6 +134,14 @@ static void count_request(void *ctx, unsigned code, bool waited, bool gone, uint
 
     gateway_metrics_request(&g->metrics, rows[port - g->ports].door, code, waited, gone,
                             us);
+}
+
+/* If another broker has a port that the user chose, clients would go on using that broker. */
+static bool is_optional(const struct gateway_options *o, enum port_id port)
+{
+    return (port != PORT_HTTP && o->optional_ports) ||
+           (port == PORT_GRPC && !o->grpc_listen_given) ||
+           (port == PORT_BEANSTALK && !o->beanstalk_listen_given);
 }
 
 static int port_open(struct port *port, const struct port_row *row)
@@ -157,7 +162,7 @@ static int port_open(struct port *port, const struct port_row *row)
     port->listener.connections_max = row->connections_max;
     if (listener_open(&port->listener, &g->net, address, why, sizeof why) == HF_OK) {
         port->server = row->open(port);
-    } else if (row->optional_at != NULL && strcmp(address, row->optional_at) == 0) {
+    } else if (is_optional(&g->options, (enum port_id)(row - rows))) {
         log_line(LOG_WARN, "gateway", "not listening for %s: %s", row->name, why);
         return HF_OK;
     }

@@ -5,7 +5,7 @@
  * Each input runs again with too little memory. */
 #include "broker/gateway/doors/rocketmq/consumers.h"
 #include "broker/gateway/doors/rocketmq/door.h"
-#include "broker/gateway/doors/rocketmq/remoting/lane.h"
+#include "broker/gateway/doors/rocketmq/remoting/progress.h"
 #include "broker/gateway/doors/rocketmq/remoting/record.h"
 #include "proto/bytes.h"
 #include "proto/check.h"
@@ -115,8 +115,11 @@ static bool take(struct remoting_connection *c, const uint8_t *data,
     }
     check_round_trip(&r->frame);
     r->frame.body = slice_of(data + head_bytes, sizes.body);
+    progress_read(c, r->frame.body);
     remoting_dispatch(r, REMOTING_BODY_READ);
+    remoting_admit(c->server);
     rocketmq_send_gathered(c->server->config.door);
+    (void)deferred_run();
     return true;
 }
 
@@ -124,7 +127,8 @@ static void run(const uint8_t *data, size_t size, size_t arena_bytes)
 {
     static struct net net;
     static struct listener listener = {.net = &net};
-    static struct rocketmq door = {.config.key_secret = "secret"};
+    static struct rocketmq door = {
+        .config = {.key_secret = "secret", .delay_levels = {1, {1000}}}, .level = 6};
     unsigned asked = 0, answered = 0;
     struct remoting server = {
         .config = {&listener, &door, NULL, on_answered, &answered},

@@ -16,6 +16,7 @@ void gateway_metrics_request(struct gateway_metrics *m, enum gateway_door door,
 {
     struct door_metrics *d = &m->doors[door];
 
+    d->unsupported += code == 501;
     if (gone) {
         d->gone++;
     } else if (code < 400) {
@@ -84,6 +85,15 @@ void gateway_metrics_text(const struct gateway_metrics *m,
         "(5xx), or gone (the client disconnected first)");
     for (int i = DOOR_NONE + 1; i < DOORS; i++) {
         add_outcomes(&m->doors[i], names[i], out);
+    }
+    metrics_head(out, "gateway_unsupported_total", "counter",
+                 "Requests for a feature that is not supported, by protocol (door)");
+    for (int i = DOOR_NONE + 1; i < DOORS; i++) {
+        char label[64];
+
+        (void)snprintf(label, sizeof label, "{door=\"%s\"}", names[i]);
+        add_line(out, "gateway_unsupported_total", label,
+                 (int64_t)m->doors[i].unsupported);
     }
     metrics_head(out, "gateway_request_seconds", "histogram",
                  "Time from a complete request to its response, by protocol (door), "

@@ -43,7 +43,7 @@ struct gateway_gauges {
 };
 
 struct door_metrics {
-    uint64_t done, refused, failed, gone;
+    uint64_t done, refused, failed, gone, unsupported;
     struct histogram calls;
     struct histogram waits;
 };

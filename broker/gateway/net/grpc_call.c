@@ -31,10 +31,12 @@ static struct h2_call *call_of(const struct grpc_call *call)
 
 static void count_held(struct h2_call *x)
 {
-    size_t held = x->in.capacity + x->message.capacity + x->out.capacity;
+    const size_t buffered = x->in.capacity + x->message.capacity;
 
-    x->port->held += held - x->held;
-    x->held = held;
+    x->port->config.listener->net->buffered_bytes += buffered - x->buffered;
+    x->buffered = buffered;
+    x->port->held += x->out.capacity - x->held;
+    x->held = x->out.capacity;
 }
 
 static void call_destroy(struct h2_call *x)
@@ -441,8 +443,10 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id,
     op_buffer_append(&x->in, data, len);
     count_held(x);
     if (x->in.failed || x->port->held > NET_BUFFERED_BYTES ||
+        !net_has_room(x->port->config.listener->net, x->in.len) ||
         x->in.len > MESSAGE_BYTES + PREFIX_BYTES + GRPC_WINDOW_BYTES) {
         op_buffer_done(&x->in);
+        count_held(x);
         x->in_read = 0;
         h2_call_end(x, GRPC_EXHAUSTED,
                     "the gateway is overloaded: try again in a moment");

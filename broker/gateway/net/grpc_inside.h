@@ -24,9 +24,10 @@ struct h2_call {
     nghttp2_rcbuf *headers[GRPC_HEADERS]; /* hold the texts in `call` */
     struct op_buffer in, message, out;
     size_t in_read, out_sent;
-    size_t held; /* counted in port->held */
-    bool owed;   /* a message was handed over */
-    bool waits;  /* counted in connection->waiting */
+    size_t held;     /* of `out`; counted in port->held */
+    size_t buffered; /* of `in` and `message`; counted in net->buffered_bytes */
+    bool owed;       /* a message was handed over */
+    bool waits;      /* counted in connection->waiting */
     bool is_post;
     bool is_grpc; /* by its content type */
     bool had_message;

@@ -20,7 +20,7 @@
 
 static void drop_body(struct exchange *x)
 {
-    x->http->body_bytes -= x->body.len;
+    x->http->config.listener->net->buffered_bytes -= x->body.len;
     op_buffer_done(&x->body);
     x->request.body = (struct slice){0};
 }
@@ -141,17 +141,17 @@ static void refuse(struct exchange *x)
  * that its client gets the error. False: out of memory. */
 static bool take_body(struct exchange *x, const char *data, size_t len)
 {
-    struct http *h = x->http;
+    struct net *net = x->http->config.listener->net;
 
     x->client->heard_ms = clock_mono_ms();
     x->too_large = x->too_large || len > HTTP_BODY_BYTES - x->body.len;
-    x->too_many = x->too_many || h->body_bytes + len > NET_BUFFERED_BYTES;
+    x->too_many = x->too_many || !net_has_room(net, x->body.len + len);
     if (x->too_large || x->too_many) {
         drop_body(x);
         return true;
     }
     op_buffer_append(&x->body, data, len);
-    h->body_bytes += x->body.failed ? 0 : len;
+    net->buffered_bytes += x->body.failed ? 0 : len;
     return !x->body.failed;
 }
 

@@ -24,7 +24,6 @@ struct http {
     bool aborted;
     struct http_counts counts;
     size_t owed; /* requests that were handed over, until their responses are written */
-    size_t body_bytes;
     size_t answer_bytes;
     struct exchange *streams;
     struct http_connection *connections;

@@ -14,9 +14,10 @@
 #include <stdint.h>
 #include <uv.h>
 
-/* The memory that a port uses for the requests of all its connections. Above it, the port rejects
- * those that need more. */
+/* The memory for the HTTP and RocketMQ requests in progress. Small ones also have a reserve. */
 #define NET_BUFFERED_BYTES (256u << 20)
+#define NET_RESERVE_BYTES  (64u << 20)
+#define NET_SMALL_BYTES    (64u << 10)
 
 struct net_stream;
 
@@ -30,12 +31,20 @@ struct net {
      * load balancers, or they would send requests on connections that are just closing. */
     int64_t idle_ms;
     size_t connections_max; /* of all ports together */
+    size_t buffered_bytes;  /* counts towards NET_BUFFERED_BYTES */
     bool draining; /* clients are asked to go elsewhere; stays set while `stopping` */
     bool stopping;
     struct listener *listeners;
     struct net_stream *woken; /* streams that net_flush has to visit */
     uv_timer_t tick;
 };
+
+/* False: a request of this size must be rejected as busy. */
+static inline bool net_has_room(const struct net *net, size_t bytes)
+{
+    return net->buffered_bytes <=
+           NET_BUFFERED_BYTES + (bytes <= NET_SMALL_BYTES ? NET_RESERVE_BYTES : 0);
+}
 
 struct listener {
     /* Set by the caller before listener_open. */

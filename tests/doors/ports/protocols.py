@@ -206,7 +206,7 @@ class Remoting(Client, remoting.Connection):
         return self
 
     def ping(self):
-        assert self.call(remoting.ROUTE, {"topic": "TBW102"}).code == remoting.NO_TOPIC
+        assert self.call(remoting.ROUTE, {"topic": "TBW102"}).code == 0
 
     def prepare(self, name):
         self.consumed = name

@@ -15,6 +15,7 @@ HEARTBEAT, UNREGISTER, SEND_BACK, END_TRANSACTION, CONSUMERS, CHECK, LOCK = 34, 
 CHECK_FILTER, ROUTE, SEND_BATCH = 46, 105, 320
 ERROR, BUSY, UNSUPPORTED = 1, 2, 3
 ILLEGAL_MESSAGE, NO_PERMISSION, NO_TOPIC, NO_MESSAGE, ILLEGAL_FILTER = 13, 16, 17, 19, 23
+OFFSET_MOVED, UNLOCK, RUNNING_INFO, LITE_PULL = 21, 42, 307, 361
 RESPONSE, ONE_WAY = 1, 2
 COMMIT, ROLLBACK = 8, 12
 NUMBERS = itertools.count(1)
@@ -76,6 +77,7 @@ def records(data: bytes) -> list[Record]:
 
 class Connection:
     key: tuple[str, str] | None = None
+    client_id = "test@1"
 
     def __init__(self, address: str, key: tuple[str, str] | None = None, timeout: float = 120) -> None:
         host, port = address.rsplit(":", 1)
@@ -139,14 +141,14 @@ class Connection:
             | settings
             for group, topics in groups.items()
         ]
-        return self.call(HEARTBEAT, {}, json.dumps({"clientID": "test@1", "consumerDataSet": consumers}).encode())
+        return self.call(HEARTBEAT, {}, json.dumps({"clientID": self.client_id, "consumerDataSet": consumers}).encode())
 
     def begin_pull(self, group: str, topic: str, queue: int, offset: int, commit: int, most: int, wait: float) -> int:
         lane = {"consumerGroup": group, "topic": topic, "queueId": queue, "queueOffset": offset}
         rest = {"commitOffset": commit, "sysFlag": 3, "maxMsgNums": most, "suspendTimeoutMillis": int(wait * 1000)}
         return self.begin(PULL, lane | rest)
 
-    def lock(self, group: str, topic: str, queues: Iterable[int]) -> list[Any]:
+    def lock(self, group: str, topic: str, queues: Iterable[int], code: int = LOCK) -> list[Any]:
         wanted = [{"topic": topic, "brokerName": "holdfast-1", "queueId": queue} for queue in queues]
-        response = self.call(LOCK, {}, json.dumps({"consumerGroup": group, "mqSet": wanted}).encode())
-        return json.loads(response.body)["lockOKMQSet"] if response.code == 0 else []
+        response = self.call(code, {}, json.dumps({"consumerGroup": group, "mqSet": wanted}).encode())
+        return json.loads(response.body)["lockOKMQSet"] if response.body else []

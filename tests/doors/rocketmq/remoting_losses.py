@@ -65,6 +65,7 @@ class Consumer:
 
     def __init__(self, topic: str, chance: random.Random) -> None:
         self.topic, self.chance = topic, chance
+        self.name = str(chance.random())
         self.offset = self.commit = 0
         self.unfinished: list[remoting.Record] = []
 
@@ -77,6 +78,9 @@ class Consumer:
 
     def pull(self, connection: remoting.Connection) -> None:
         response = connection.response(connection.begin_pull("g", self.topic, 0, self.offset, self.commit, 32, 1))
+        if response.code == remoting.OFFSET_MOVED:
+            self.unfinished, self.offset = [], 0
+            raise ConnectionError("it starts again")
         if response.code not in (0, remoting.NO_MESSAGE):
             time.sleep(0.1)
         elif response.body and self.chance.random() < 0.1:
@@ -91,6 +95,7 @@ class Consumer:
     def run(self, address: str) -> bool:
         """Returns whether it was killed."""
         with contextlib.suppress(OSError), contextlib.closing(remoting.Connection(address)) as connection:
+            connection.client_id = self.name
             connection.heartbeat({"g": {self.topic: "*"}})
             if self.topic == ORDERED and not connection.lock("g", self.topic, [0]):
                 return False
@@ -127,7 +132,7 @@ def create_groups(servers: Servers) -> None:
     commands = ["cluster upgrade"]
     for topic in TOPICS:
         commands += [f"topic create {topic}", f"group create {topic} g"]
-    for command in [*commands, f"topic label {ORDERED} rocketmq.ordered=yes"]:
+    for command in commands:
         subprocess.run([BUILD / "holdfast", *command.split()], check=True, stdout=subprocess.DEVNULL)
 
 

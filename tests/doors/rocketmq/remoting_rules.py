@@ -19,6 +19,7 @@ import time
 import unittest
 import zlib
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -72,10 +73,19 @@ def other_gateway(*options: str) -> Iterator[support.Gateway]:
 class Consumer:
     """One queue of a push consumer. It commits only when told to."""
 
-    def __init__(self, connection: Connection, topic: str, group: str = "g", wanted: str = "*") -> None:
+    def __init__(
+        self,
+        connection: Connection,
+        topic: str,
+        group: str = "g",
+        wanted: str = "*",
+        orderly: bool = False,
+        **settings: str,
+    ) -> None:
         self.connection, self.topic, self.group = connection, topic, group
         self.lane = {"consumerGroup": group, "topic": topic, "queueId": 0}
-        assert connection.heartbeat({group: {topic: wanted}}).code == 0
+        assert connection.heartbeat({group: {topic: wanted}}, **settings).code == 0
+        assert not orderly or connection.lock(group, topic, [0])
         self.start()
 
     def start(self) -> None:
@@ -100,6 +110,11 @@ class Consumer:
 
     def update(self, offset: int) -> None:
         assert self.connection.call(remoting.UPDATE_OFFSET, self.lane | {"commitOffset": offset}).code == 0
+
+    def report(self, commit: int, unfinished: int) -> None:
+        """Answer the gateway's question about its progress."""
+        text = b'{"mqTable":{{"queueId":0}:{"cachedMsgCount":%d,"commitOffset":%d}}}' % (unfinished, commit)
+        self.connection.begin(0, {}, text, remoting.RESPONSE)
 
     def send_back(self, record: Record, level: int, retries: int = 16) -> None:
         fields = {"group": self.group, "offset": record.physical_offset, "delayLevel": level}
@@ -138,9 +153,11 @@ class Rules(unittest.TestCase):
 
     def test_a_route_names_this_gateway_or_the_advertised_ones(self) -> None:
         self.assertEqual([b["brokerAddrs"] for b in self.route(self.producer)["brokerDatas"]], [{"0": address()}])
-        self.assert_rejected(self.producer.call(remoting.ROUTE, {"topic": "none"}), 17, "holdfast topic create")
         with other_gateway("--remoting-advertise", "a.test:1, b.test:2"):
             route = self.route(self.connect(4))
+            for advice in "holdfast topic create", "--auto-create-topics":
+                self.assert_rejected(self.connect(4).call(remoting.ROUTE, {"topic": "none"}), 17, advice)
+                self.assert_rejected(self.connect(4).produce("none", b"x"), 17, advice)
         self.assertEqual([b["brokerAddrs"]["0"] for b in route["brokerDatas"]], ["a.test:1", "b.test:2"])
         self.assertEqual(len({queue["brokerName"] for queue in route["queueDatas"]}), 2)
 
@@ -152,7 +169,7 @@ class Rules(unittest.TestCase):
     def test_a_program_creates_an_ordered_topic(self) -> None:
         self.topic += "-2"
         self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic, "order": "true"}).code, 0)
-        self.assertEqual(self.route(self.producer)["queueDatas"][0]["readQueueNums"], 8)
+        self.assertEqual(api("topic-show", topic=self.topic)["topics"][0]["labels"], {"rocketmq.ordered": "yes"})
 
     def test_a_binary_header_may_arrive_byte_by_byte(self) -> None:
         field = struct.pack(">H5sI", 5, b"topic", len(self.topic)) + self.topic.encode()
@@ -205,15 +222,12 @@ class Rules(unittest.TestCase):
             until(lambda: c.produce(self.topic, bytes(1 << 20)).code == 0, "the memory is free again")
 
     def test_what_cannot_be_served_is_rejected_and_logged(self) -> None:
-        for group, setting, words in (
-            ("all", {"messageModel": "BROADCASTING"}, "broadcasting"),
-            ("lite", {"consumeType": "CONSUME_ACTIVELY"}, "pull consumers"),
-        ):
-            c = self.connect()
-            self.assert_rejected(c.heartbeat({group: {self.topic: "*"}}, **setting), 3, words)
-            self.assert_rejected(c.response(c.begin_pull(group, self.topic, 0, 0, 0, 1, 0)), 3, words)
-            self.assertTrue(logged(words, f"group={group}"))
-        self.assert_rejected(self.producer.call(30, {"topic": self.topic}), 3, "group reset")
+        with other_gateway() as gateway:
+            self.assert_rejected(self.connect(4).call(31, {"topic": self.topic}), 3, "seeking")
+            self.assert_rejected(self.connect(4).call(200, {}, b'{"retryMaxTimes": 3}'), 3, "group create")
+            self.assertEqual(gateway.metric('unsupported_total{door="remoting"}'), 2)
+            self.assertIn("seeking", gateway.log())
+        self.assert_rejected(self.consumer().connection.call(30, {"topic": self.topic}), 3, "group reset")
         self.assert_rejected(self.producer.produce(self.topic, b"x", {"REPLY_TO_CLIENT": "me"}), 3, "reply")
         self.assertTrue(logged("request and reply"))
 
@@ -251,8 +265,8 @@ class Rules(unittest.TestCase):
         self.producer.close()
         consumer.connection.lock("g", self.topic, [0])
         got = []
-        for _ in range(16):
-            got += consumer.take(20)
+        for _ in range(80):
+            got += consumer.take(4)
             consumer.commit = consumer.offset
         self.assertEqual(bodies(got), [str(n) for n in range(320)])
 
@@ -263,10 +277,11 @@ class Rules(unittest.TestCase):
         self.send("seconds", TIMER_DELAY_SEC=1)
         self.send("at", TIMER_DELIVER_MS=int(start * 1000) + 1001)
         self.send("later", DELAY=99)
+        self.send("alibaba", **{"__STARTDELIVERTIME": int(start * 1000) + 3_600_000})
         got = consumer.take(1)
         self.assertGreaterEqual(time.time() - start, 0.99)
         self.assertEqual(sorted(bodies(got + consumer.take(3))), ["at", "level", "ms", "seconds"])
-        self.assertEqual(api("topic-show", topic=self.topic)["topics"][0]["scheduled"], 1)
+        self.assertEqual(api("topic-show", topic=self.topic)["topics"][0]["scheduled"], 2)
 
     def test_a_message_that_is_sent_again_keeps_its_id_and_is_stored_again(self) -> None:
         self.consumer()
@@ -341,7 +356,126 @@ class Rules(unittest.TestCase):
         self.route(bystander)
         self.assertEqual(bystander.requests, [])
 
+    def test_a_check_waits_for_any_producer_of_its_group(self) -> None:
+        cli("topic", "set", self.topic, "--check-interval", "1h")
+        self.producer.produce(self.topic, b"orphan", {"TRAN_MSG": "true"}, a="one")
+        self.producer.call(remoting.UNREGISTER, {"producerGroup": "one"})
+        self.producer.produce(self.topic, b"other", {"TRAN_MSG": "true"}, a="two")
+        restarted = self.connect()
+        self.producer.read_frame()  # the first is due as well by now
+        restarted.call(remoting.HEARTBEAT, {}, b'{"clientID": "new", "producerDataSet": [{"groupName": "one"}]}')
+        if not restarted.requests:
+            restarted.read_frame()
+        [asked] = remoting.records(restarted.requests[0].body)
+        self.assertEqual((asked.body, asked.properties["TRANSACTION_CHECK_TIMES"]), (b"orphan", "1"))
+
+    # ---- the first start ----
+
+    def test_every_group_of_a_new_topic_gets_each_message_once(self) -> None:
+        self.topic += "-2"
+        self.assertEqual(self.route(self.producer)["queueDatas"][0]["writeQueueNums"], 8)
+        self.assertNotIn("topics", api("topic-show", topic=self.topic))
+        texts = [str(n) for n in range(30)]
+        self.send(*texts[:5])
+        with ThreadPoolExecutor() as pool:
+            consumers = pool.map(self.consumer, "abcd")
+            self.send(*texts[5:])
+        for consumer in *consumers, self.consumer("late"):
+            self.assertEqual(bodies(consumer.take(30) + consumer.pull()), texts)
+
+    def test_a_grpc_client_creates_its_topic_too(self) -> None:
+        self.topic += "-2"
+        grpc = frames.Connection(address(1))
+        self.addCleanup(grpc.socket.close)
+        self.addCleanup(grpc.file.close)
+        grpc.call("Send", {"messages": [{"topic": {"name": self.topic}, "body": b"first"}]})
+        for group in "ab":
+            request = {"group": {"name": group}, "queue": {"topic": {"name": self.topic}}, "max": 9}
+            parts = grpc.call("Receive", request | {"wait": {"seconds": 60}, "invisible": {"seconds": 60}})
+            self.assertEqual([part["message"]["body"] for part in parts if part["message"]], [b"first"])
+
+    def test_broadcasting_consumers_with_one_id_each_get_everything(self) -> None:
+        self.send("before")
+        first, twin = (Consumer(self.connect(), self.topic, messageModel="BROADCASTING") for _ in range(2))
+        first.report(-1, 0)
+        self.assertEqual(len(twin.connection.lock("g", self.topic, [0])), 1)
+        self.assertNotIn("queue_infos", api("queue-show", queue=self.queue))
+        self.send("a", "b")
+        self.assertEqual(bodies(twin.take(2)), ["a", "b"])
+        first.report(first.take(2)[1].offset, 1)
+        first.connection.call(remoting.UNREGISTER, {"consumerGroup": "g"})
+        self.send("c")
+        self.assertEqual(bodies(Consumer(self.connect(), self.topic, messageModel="BROADCASTING").take(2)), ["b", "c"])
+        self.assertEqual(bodies(self.consumer().take(1)), ["before"])
+
+    def test_dead_broadcasting_consumers_block_no_batch(self) -> None:
+        c = self.connect()
+        c.heartbeat({f"g{n}": {self.topic: "*"} for n in range(65)}, messageModel="BROADCASTING")
+        c.close()
+        [topic] = api("topic-show", topic=self.topic)["topics"]
+        self.assertEqual(topic["subscribers"], 65)
+        cli("queue", "set", topic["subscriptions"][0]["queue"], "max_messages=1")
+        self.assertEqual(self.producer.produce(self.topic, remoting.batch([(b"x", {})] * 256), m="true").code, 0)
+
+    def test_options_for_delay_levels_and_a_port_mapping(self) -> None:
+        with other_gateway("--remoting-delay-levels", "1h 1ms", "--remoting-advertise", "127.0.0.9:77"):
+            c = Consumer(self.connect(4), self.topic, orderly=True)
+            c.connection.produce(self.topic, b"x", {"DELAY": 18})
+            record = c.connection.response(c.connection.begin_pull("g", self.topic, 0, c.offset, 0, 1, 60)).body
+            self.assertEqual(record[64:72], bytes([127, 0, 0, 9, 0, 0, 0, 77]))
+            c.connection.close()
+
+    def test_a_chosen_port_that_is_taken_stops_the_gateway(self) -> None:
+        ports = ["--http-listen", address(4), "--grpc-listen", "off", "--beanstalk-listen", "off"]
+        taken = ["--remoting-listen", address()]
+        self.assertEqual(subprocess.run(["holdfast-gateway", *ports, *taken], capture_output=True).returncode, 1)
+        with support.Gateway(*taken, "--optional-ports") as gateway:
+            self.assertIn("remoting=off", gateway.log())
+
     # ---- lanes ----
+
+    def test_a_client_resumes_its_lane_on_a_new_connection(self) -> None:
+        consumer = Consumer(self.connect(), self.topic, orderly=True)
+        for text in "abc":
+            self.send(text)
+            self.assertEqual(bodies(consumer.take(1)), [text])
+            if text == "a":  # the others stay half open
+                consumer.connection.close()
+            consumer.connection = self.connect()
+        consumer.update(consumer.offset)
+        self.wait_for("acked_total", 3)
+        with other_gateway():
+            c = self.connect(4)
+            response = c.response(c.begin_pull("g", self.topic, 0, consumer.offset, consumer.commit, 1, 0))
+        self.assertEqual(
+            (response.code, int(response.fields["nextBeginOffset"])), (remoting.OFFSET_MOVED, consumer.commit)
+        )
+
+    def test_finished_messages_behind_a_slow_one_make_room(self) -> None:
+        consumer = self.consumer()
+        consumer.report(consumer.commit, 0)
+        self.send(*"abcdef")
+        consumer.take(4, most=1)
+        while remoting.RUNNING_INFO not in (request.code for request in consumer.connection.requests):
+            self.assertEqual(consumer.pull(1), [])
+        consumer.report(consumer.commit, 4)
+        self.assertEqual(consumer.pull(1), [])
+        consumer.report(consumer.commit, 1)
+        self.assertEqual(bodies(consumer.take(2, most=1)), ["e", "f"])
+        self.assertEqual(count(self.queue, "acked_total"), 0)
+
+    def test_a_pull_consumer_commits_but_cannot_seek(self) -> None:
+        c, lane = self.connect(), {"consumerGroup": "g", "topic": self.topic, "queueId": 2}
+        for tag in "axa":
+            self.send(tag, TAGS=tag)
+        start = c.call(remoting.QUERY_OFFSET, lane).fields["offset"]
+        pull = lane | {"sysFlag": 22, "subscription": "a", "maxMsgNums": 9, "suspendTimeoutMillis": 60000}
+        got = remoting.records(c.call(remoting.LITE_PULL, pull | {"queueOffset": start}).body)
+        self.assertEqual([(record.body, record.queue) for record in got], [(b"a", 2)] * 2)
+        c.call(remoting.UPDATE_OFFSET, lane | {"commitOffset": got[1].offset})
+        self.assertEqual(int(c.call(remoting.QUERY_OFFSET, lane).fields["offset"]), got[1].offset)
+        self.wait_for("acked_total", 2)
+        self.assert_rejected(c.call(remoting.LITE_PULL, pull | {"queueOffset": start}), 3, "seeking")
 
     def test_a_consumer_is_alone_in_its_group_after_its_heartbeat(self) -> None:
         self.consumer()
@@ -458,11 +592,33 @@ class Rules(unittest.TestCase):
         self.send("b1", queue=2)
         self.assertEqual(bodies(second.pull()), ["b1"])
         first.update(first.offset)
+        second.commit = second.offset
         self.assertEqual(bodies(second.take(1)), ["a3"])
         second.connection.close()  # it may still be working
         self.assertEqual(first.pull(wait=0.3), [])
 
-    def test_an_orderly_consumer_of_another_topic_gets_the_queue_alone(self) -> None:
+    def test_an_orderly_lane_holds_one_queue_without_a_label(self) -> None:
+        for n in range(4):
+            self.send(str(n), queue=n % 2)
+        first, second, third = (Consumer(self.connect(), self.topic, orderly=True) for _ in range(3))
+        self.assertEqual(bodies(first.take(2) + first.pull()), ["0", "2"])
+        self.assertEqual(bodies(second.pull()), ["1", "3"])
+        self.send("4")
+        self.assertEqual(third.pull() + second.pull(), [])
+        self.assertEqual(bodies(first.pull()), ["4"])
+        second.connection.lock("g", self.topic, [0], remoting.UNLOCK)
+        second.connection.close()
+        self.assertEqual([(record.body, record.failures) for record in third.take(2)], [(b"1", 0), (b"3", 0)])
+
+    def test_a_concurrent_group_never_waits_for_order(self) -> None:
+        cli("topic", "label", self.topic, "rocketmq.ordered=yes")
+        consumer = self.consumer()
+        self.send("failed", "a", "b")
+        consumer.send_back(consumer.take(1)[0], level=18)
+        self.assertEqual(bodies(consumer.take(2)), ["a", "b"])
+
+    def test_an_orderly_consumer_without_partitions_gets_the_queue_alone(self) -> None:
+        cli("group", "create", self.topic, "g", "label.rocketmq.unmatched=keep")
         first, second = self.consumer(), self.consumer()
         self.send("1", "2", "3")
         self.assertEqual(len(first.connection.lock("g", self.topic, range(4))), 4)
@@ -501,12 +657,13 @@ class Keys(unittest.TestCase):
         cli("group", "create", "t", "g")
         cli("user", "create", "u", "--no-password")
         cli("user", "grant", "u", "t", "send")
+        cli("user", "grant", "u", "missing", "send")
         cli("user", "grant", "u", "t:g", "receive")
         words = cli("user", "key", "u", "k", "--key-secret-file", "secret").replace("'", "").split()
         values = dict(word.split("=", 1) for word in words if "=" in word)
         key = values["AWS_ACCESS_KEY_ID"], values["AWS_SECRET_ACCESS_KEY"]
 
-        with other_gateway("--auth", "--key-secret-file", "secret") as gateway:
+        with other_gateway("--auth", "--key-secret-file", "secret", "--auto-create-topics"):
             for wrong in (None, (key[0], "wrong")):
                 with contextlib.closing(Connection(address(4), wrong)) as c:
                     self.assertEqual(c.produce("t", b"x").code, remoting.NO_PERMISSION)
@@ -520,8 +677,8 @@ class Keys(unittest.TestCase):
                 self.assertEqual(c.call(remoting.CREATE_TOPIC, {"topic": "other"}).code, remoting.NO_PERMISSION)
                 consumer = Consumer(c, "t")
                 self.assertEqual(bodies(consumer.take(1)), ["signed"])
-                self.assertEqual(c.lock("g", "t", [0]), [])  # it may not change its queue
-                self.assertIn("rocketmq.ordered=yes", gateway.log())
+                self.assertEqual(len(c.lock("g", "t", [0])), 1)
+                self.assertEqual(c.produce("missing", b"x").code, remoting.NO_PERMISSION)
 
 
 if __name__ == "__main__":

@@ -10,9 +10,12 @@ import tempfile
 from pathlib import Path
 
 from processes import BUILD, Servers
+from remoting_rules import Consumer, bodies
+from support import Gateway, free_address
 
 # isort: split
 import behaviour
+import remoting
 from behaviour import NO_MESSAGE, NOT_THERE, OK, Topic, ask, holdfast, now, shown, shown_topic, stamp
 from frames import Connection, framed
 
@@ -45,6 +48,20 @@ def below_level_4(t):
         assert answer["status"]["code"] == NOT_THERE and "level 4" in answer["status"]["message"], answer
 
 
+def remoting_keeps_order(name):
+    """On a new topic, whether or not the cluster has partitions."""
+    address = free_address()
+    with Gateway("--remoting-listen", address, "--auto-create-topics", program=BUILD / "holdfast-gateway"):
+        connections = [remoting.Connection(address) for _ in range(2)]
+        for body in b"1", b"2", b"3":
+            assert connections[0].produce(name, body, e=3).code == 0
+        first, second = (Consumer(connection, name, orderly=True) for connection in connections)
+        assert bodies(first.take(2) + second.pull()) == ["1", "2"]
+        first.update(first.offset)
+        assert bodies(second.take(1)) == ["3"]
+        second.update(second.offset)
+
+
 def main(folder):
     programs = Path(folder)
     for name in ("holdfastd", "holdfast"):
@@ -64,12 +81,14 @@ def main(folder):
         step("old gateway")
         cluster.replace_gateway(0)
         step("old node")
+        remoting_keeps_order("old")
         below_level_4(other)
         cluster("term", "1")
         (programs / "holdfastd").unlink()
         (programs / "holdfastd").symlink_to(BUILD / "holdfastd")
         cluster("start")
         step("level 3")
+        remoting_keeps_order("new")
         below_level_4(other)
         holdfast("cluster", "upgrade")
         step("level 4")

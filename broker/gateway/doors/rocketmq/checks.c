@@ -14,7 +14,8 @@
 /* A poll cannot be cancelled: one that outlasts the last producer may use up a check. */
 #define WAIT_MS 250
 /* Between the polls of a team without senders: from this to five times as much. */
-#define PAUSE_MS 250
+#define PAUSE_MS     250
+#define BYSTANDER_MS 3000
 /* After a rejection, such as a missing permission, topic or cluster level. */
 #define REJECTED_MS 30000
 #define ARENA_BYTES (64u << 20)
@@ -26,12 +27,19 @@ struct poll {
     struct deferred release;
 };
 
-static int64_t random_pause_ms(void)
+/* Only a heartbeat has added its members, so most likely the topic is not theirs. */
+static bool is_bystander(const struct team *team)
+{
+    return team->key.group != 0 && team->senders == 0;
+}
+
+static int64_t random_pause_ms(const struct team *team)
 {
     uint8_t byte = 0;
 
     (void)secret_random(&byte, 1); /* if that fails, the shortest pause will do */
-    return PAUSE_MS + 4 * PAUSE_MS * byte / UINT8_MAX;
+    return (is_bystander(team) ? BYSTANDER_MS : PAUSE_MS) +
+           4 * PAUSE_MS * byte / UINT8_MAX;
 }
 
 static void poll_free(void *ctx)
@@ -51,10 +59,11 @@ static void end(struct poll *p, int64_t pause_ms)
 
 static void on_error(void *ctx, const struct op_error *error)
 {
+    struct poll *p = ctx;
     bool rejected = error_is_client(error_kind_of(error->status)) ||
                     error->status == HF_E_UNSUPPORTED;
 
-    end(ctx, rejected ? REJECTED_MS : random_pause_ms());
+    end(p, rejected ? REJECTED_MS : random_pause_ms(p->team));
 }
 
 /* Without memory the check is left out, and the cluster offers the message again. */
@@ -93,7 +102,8 @@ static void on_checks(void *ctx, const struct op_reply *reply)
     for (uint32_t i = 0; i < reply->receive.count; i++) {
         ask(p, &reply->receive.messages[i], &topic);
     }
-    end(p, p->team->senders > 0 || reply->receive.count > 0 ? 0 : random_pause_ms());
+    end(p, p->team->senders > 0 || reply->receive.count > 0 ? 0
+                                                            : random_pause_ms(p->team));
 }
 
 static bool has_listener(const struct team *team)
@@ -107,6 +117,8 @@ static void take_checks(struct poll *p)
         .op = OP_TOPIC_CHECK,
         .topic_check = {.topic = slice_text(p->team->key.topic),
                         .max = CHECKS_MAX,
+                        .checker = rocketmq_team_checker(&p->c, &p->team->key),
+                        .unassigned = !is_bystander(p->team),
                         .wait_ms = p->team->senders > 0 ? WAIT_MS : 0}};
 
     call_send(&p->c.call, &request, on_checks);
@@ -121,7 +133,7 @@ static void on_topic(void *ctx, const struct op_reply *reply)
     if (topic->undecided > topic->parked && has_listener(p->team)) {
         take_checks(p);
     } else {
-        end(p, p->team->senders > 0 ? 0 : random_pause_ms());
+        end(p, p->team->senders > 0 ? 0 : random_pause_ms(p->team));
     }
 }
 

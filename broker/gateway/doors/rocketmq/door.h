@@ -59,6 +59,7 @@ struct logged_warning {
 struct rocketmq {
     struct rocketmq_config config;
     struct grpc *grpc;
+    uint32_t level;                                /* call.c */
     struct known_group groups[DOOR_SLOTS];         /* group.c */
     struct settled_topic settled[DOOR_SLOTS];      /* hold.c */
     struct producers producers;                    /* producers.c */

@@ -16,6 +16,7 @@
 #include "broker/gateway/codec/pairs.h"
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/move.h"
+#include "broker/gateway/doors/rocketmq/topic.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
@@ -24,6 +25,9 @@
 
 #define ROUNDS_MAX 8u
 #define KNOWN_MS   60000
+/* Many clients get a new id at each start, and a topic has only 256 subscriptions. */
+#define BROADCAST_UNUSED_MS 900000
+#define BROADCAST_MESSAGES  100000
 
 struct finding {
     struct group group;
@@ -32,7 +36,10 @@ struct finding {
     unsigned rounds;
     enum group_part part; /* of the settings that its queue is created with */
     bool subscribed;
-    bool holds; /* a queue holds for the first group */
+    bool holds;  /* a queue holds for the first group, which may be this one */
+    bool first;  /* its subscription has GROUP_LABEL_FIRST */
+    bool claims; /* it should subscribe as the first group */
+    bool copies; /* otherwise: with copies of the first messages of a new topic */
 };
 
 /* ---- what was found ---- */
@@ -83,6 +90,12 @@ void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
     }
 }
 
+bool rocketmq_group_has_partitions(const struct rocketmq_call *c,
+                                   const struct group *group)
+{
+    return rocketmq_has_level_6(c) && !group->keeps;
+}
+
 /* ---- find and make ---- */
 
 static void look(struct rocketmq_call *c);
@@ -103,12 +116,6 @@ static void on_moved(struct rocketmq_call *c, bool moving)
     finish(c);
 }
 
-static void look_again(void *ctx, const struct op_reply *reply)
-{
-    (void)reply;
-    look(ctx);
-}
-
 static void add_settings(struct pairs *attributes, enum group_part part)
 {
     for (const struct group_setting *s = group_settings; s->name != NULL; s++) {
@@ -126,6 +133,20 @@ void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,
 {
     add_settings(attributes, GROUP_ANY_QUEUE);
     call_ensure_queue(&c->call, queue, CREATOR_ROCKETMQ, attributes, labels, done, c);
+}
+
+/* It has no `max_bytes`: a large message could fail to displace enough small ones. */
+void rocketmq_group_create_transient(struct rocketmq_call *c, struct slice queue,
+                                     int64_t messages, int64_t unused_ms,
+                                     struct pairs *labels, call_done_fn done)
+{
+    struct pairs attributes = {0};
+
+    pairs_number(&attributes, "max_messages", messages);
+    pairs_text(&attributes, "on_full", slice_text("delete_oldest"));
+    pairs_number(&attributes, "delete_unused_after", unused_ms);
+    pairs_text(&attributes, "delete_unused", slice_text("with_messages"));
+    rocketmq_group_create_queue(c, queue, &attributes, labels, done);
 }
 
 static void create_own_queue(struct rocketmq_call *c, enum group_part part);
@@ -189,12 +210,48 @@ static void refuse_unknown(struct rocketmq_call *c, const struct names *names)
                     (int)names->group.len, (const char *)names->group.data);
 }
 
-static void subscribe(struct rocketmq_call *c, struct slice topic, struct slice queue)
-{
-    const struct op_request request = {
-        .op = OP_TOPIC_SUBSCRIBE, .topic_subscribe = {.topic = topic, .queue = queue}};
+static void subscribe(struct rocketmq_call *c);
 
-    call_send(&c->call, &request, look_again);
+static void on_subscribed(void *ctx, const struct op_error *error,
+                          const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    struct finding *f = c->group;
+
+    if (reply != NULL || error->status == HF_E_IN_USE) { /* another group was first */
+        look(c);
+    } else if (f->copies && !f->claims && error->status == HF_E_ACCESS_DENIED) {
+        rocketmq_warn(c->door, "a group does not get the first messages of a new topic",
+                      rocketmq_text(c, error_message(error)), f->group.names.topic,
+                      f->group.names.group);
+        f->copies = false;
+        subscribe(c);
+    } else {
+        call_refuse(&c->call, error);
+    }
+}
+
+/* From level 6 on, the same step ends the holding or makes the copies. So no message is missed
+ * or comes twice, and only one group can be the first. */
+static void subscribe(struct rocketmq_call *c)
+{
+    const struct finding *f = c->group;
+    const struct names *names = &f->group.names;
+    struct op_topic_subscribe op = {.topic = names->topic, .queue = names->queue};
+    struct pairs labels = {0};
+
+    if (f->claims) {
+        pairs_text(&labels, GROUP_LABEL_FIRST, slice_text("yes"));
+        op.unique_label = slice_text(GROUP_LABEL_FIRST);
+        op.replaces = names->held;
+    } else if (f->copies) {
+        op.copy_from = rocketmq_names_new(c, names);
+    }
+    if (call_keep_pairs(&c->call, &labels, &op.labels)) {
+        call_try(&c->call,
+                 &(struct op_request){.op = OP_TOPIC_SUBSCRIBE, .topic_subscribe = op},
+                 on_subscribed, c);
+    }
 }
 
 /* ---- the queue that held messages before ---- */
@@ -372,13 +429,18 @@ static void on_queue(void *ctx, const struct op_reply *reply)
 
     if (reply == NULL && f->group.names.topic.data == NULL) {
         rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "the group has no dead-letter queue");
+    } else if (reply == NULL && f->group.names.broadcasts) {
+        pairs_text(&labels, "rocketmq.group", f->group.names.group);
+        rocketmq_group_create_transient(c, f->group.names.queue, BROADCAST_MESSAGES,
+                                        BROADCAST_UNUSED_MS, &labels, on_made);
     } else if (reply == NULL && c->door->config.reject_unknown_groups) {
         refuse_unknown(c, &f->group.names);
     } else if (reply == NULL) {
         rocketmq_group_create_queue(c, f->group.names.dead, &attributes, &labels,
                                     on_dead_made);
     } else if (f->group.names.topic.data != NULL && !f->subscribed) {
-        subscribe(c, f->group.names.topic, f->group.names.queue);
+        f->copies = f->copies && reply->queue_list.queues[0].sent == 0;
+        subscribe(c);
     } else {
         const struct op_queue_info *queue = &reply->queue_list.queues[0];
 
@@ -395,7 +457,7 @@ static void on_queue(void *ctx, const struct op_reply *reply)
         if (f->group.names.topic.data == NULL) {
             f->group.keeps = true; /* operators can still look at the others */
             check_reader(c, queue->labels);
-        } else if (f->holds) {
+        } else if (f->holds || (f->first && !f->group.held)) {
             take_over(c);
         } else if (pairs_find(queue->labels, MOVE_LABEL, &value) &&
                    value.type == PACK_TEXT) {
@@ -415,24 +477,44 @@ static void look_at_queue(struct rocketmq_call *c)
     call_expect(&c->call, &request, HF_E_QUEUE_NOT_FOUND, on_queue);
 }
 
-static bool subscribes(const struct op_topic_info *topic, struct slice queue)
+static void read_subscriptions(const struct rocketmq_call *c,
+                               const struct op_topic_info *topic)
 {
+    struct finding *f = c->group;
+    const struct names *names = &f->group.names;
+    bool may_be_first = !names->broadcasts, has_group = false, is_new = false;
+
+    f->subscribed = f->holds = f->first = false;
     for (uint32_t i = 0; i < topic->subscription_count; i++) {
-        if (slice_equal(topic->subscriptions[i].queue, queue)) {
-            return true;
+        const struct op_subscription *s = &topic->subscriptions[i];
+        const bool own = slice_equal(s->queue, names->queue);
+
+        if (pairs_has_text(s->labels, GROUP_LABEL_FIRST, "yes")) {
+            may_be_first = f->first = own;
         }
+        f->subscribed |= own;
+        f->holds |= slice_equal(s->queue, names->held);
+        has_group |= rocketmq_names_is_group(names, s->queue);
+        is_new |= rocketmq_names_is_new(names, s->queue);
     }
-    return false;
+    f->holds &= may_be_first;
+    /* On a new topic, a producer may begin to hold at any moment. */
+    f->claims =
+        rocketmq_has_level_6(c) && may_be_first && (f->holds || (is_new && !has_group));
+    f->copies = is_new && !names->skips_earlier;
 }
 
 static void on_topic(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
-    struct finding *f = c->group;
+    const struct finding *f = c->group;
 
-    f->subscribed = subscribes(&reply->topic_list.topics[0], f->group.names.queue);
-    f->holds = subscribes(&reply->topic_list.topics[0], f->group.names.held);
-    look_at_queue(c);
+    if (reply == NULL) {
+        rocketmq_topic_create(c, &f->group.names, look);
+    } else {
+        read_subscriptions(c, &reply->topic_list.topics[0]);
+        look_at_queue(c);
+    }
 }
 
 static void look(struct rocketmq_call *c)
@@ -448,7 +530,7 @@ static void look(struct rocketmq_call *c)
     } else if (f->group.names.topic.data == NULL) {
         look_at_queue(c);
     } else {
-        call_send(&c->call, &request, on_topic);
+        call_expect(&c->call, &request, HF_E_NOT_FOUND, on_topic);
     }
 }
 
@@ -462,6 +544,6 @@ void rocketmq_group_find(struct rocketmq_call *c, const struct names *names,
         f->done = done;
         f->until_ms = until_ms;
         c->group = f;
-        look(c);
+        rocketmq_learn_level(c, look);
     }
 }

@@ -16,6 +16,9 @@
 /* Of a dead-letter queue: the group that reads it. */
 #define GROUP_LABEL_READER "rocketmq.reader"
 
+/* Of the subscription that has replaced that of the held messages. */
+#define GROUP_LABEL_FIRST "rocketmq.first"
+
 #define GROUP_SINGLE "single_active_consumer" /* the attribute */
 
 struct group {
@@ -43,9 +46,18 @@ void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
 /* It is not as it was found. */
 void rocketmq_group_forget(const struct rocketmq_call *c, const struct names *names);
 
+/* Can it receive by partition? Not if it keeps unmatched messages, which would block theirs. */
+bool rocketmq_group_has_partitions(const struct rocketmq_call *c,
+                                   const struct group *group);
+
 /* Create a queue that takes every message of RocketMQ, unless it exists. Takes both maps. */
 void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,
                                  struct pairs *attributes, struct pairs *labels,
                                  call_done_fn done);
+
+/* The same for a queue that never rejects a publish, and is deleted after `unused_ms`. */
+void rocketmq_group_create_transient(struct rocketmq_call *c, struct slice queue,
+                                     int64_t messages, int64_t unused_ms,
+                                     struct pairs *labels, call_done_fn done);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/group.h"
+#include "broker/gateway/doors/rocketmq/topic.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
@@ -62,6 +63,7 @@ static void settle(const struct rocketmq_call *c, const struct names *names,
 
 struct subscribers {
     bool group, held, fallback;
+    bool others; /* any but T:.new, which nobody reads */
 };
 
 static struct subscribers subscribers_of(const struct names *names,
@@ -69,11 +71,12 @@ static struct subscribers subscribers_of(const struct names *names,
 {
     struct subscribers found = {0};
 
-    for (uint32_t i = 0; i < topic->subscription_count; i++) {
+    for (uint32_t i = 0; topic != NULL && i < topic->subscription_count; i++) {
         const struct op_subscription *s = &topic->subscriptions[i];
 
         found.held = found.held || slice_equal(s->queue, names->held);
         found.group = found.group || rocketmq_names_is_group(names, s->queue);
+        found.others = found.others || !rocketmq_names_is_new(names, s->queue);
         found.fallback = found.fallback || s->fallback;
     }
     return found;
@@ -84,7 +87,7 @@ void rocketmq_hold_note(const struct rocketmq_call *c, const struct names *names
 {
     struct subscribers found = subscribers_of(names, topic);
 
-    if (found.group || found.held) {
+    if (topic != NULL && (found.group || found.held)) {
         settle(c, names, false,
                pairs_has_text(topic->labels, HOLD_LABEL_ORDERED, "yes"));
     } else if (rocketmq_hold_is_settled(c, names)) {
@@ -155,31 +158,42 @@ static void on_created(void *ctx, const struct op_error *error,
     }
 }
 
+void rocketmq_hold_create_queue(struct rocketmq_call *c, const struct names *names,
+                                bool shared, call_done_fn done)
+{
+    struct pairs attributes = {0}, labels = {0};
+
+    pairs_text(&labels, "rocketmq.topic", names->topic);
+    pairs_number(&attributes, "retention", GROUP_RETENTION_MS);
+    if (shared) { /* a group may never come, and a full queue stops the topic */
+        pairs_text(&attributes, "on_full", slice_text("delete_oldest"));
+    }
+    rocketmq_group_create_queue(c, names->held, &attributes, &labels, done);
+}
+
 static void on_topic(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
     struct holding *h = c->group;
-    const struct op_topic_info *topic = &reply->topic_list.topics[0];
+    const struct op_topic_info *topic =
+        reply != NULL ? &reply->topic_list.topics[0] : NULL;
     const struct subscribers found = subscribers_of(h->names, topic);
     const struct op_request request = {
         .op = OP_TOPIC_UNSUBSCRIBE,
         .topic_unsubscribe = {h->names->topic, h->names->held}};
-    struct pairs attributes = {0}, labels = {0};
 
+    if (topic == NULL) {
+        rocketmq_topic_create(c, h->names, look);
+        return;
+    }
     h->ordered = pairs_has_text(topic->labels, HOLD_LABEL_ORDERED, "yes");
     /* Each commit looks at the topic, and must not repeat a rejected request. */
-    h->denied = topic->subscription_count > 0 &&
-                rocketmq_hold_is_settled(c, h->names) && slot_of(c, h->names)->denied;
+    h->denied = found.others && rocketmq_hold_is_settled(c, h->names) &&
+                slot_of(c, h->names)->denied;
     if (!found.group && !found.held && !h->subscribed && !h->denied) {
-        h->others = topic->subscription_count > 0;
+        h->others = found.others;
         h->fallback = found.fallback;
-        pairs_text(&labels, "rocketmq.topic", h->names->topic);
-        pairs_number(&attributes, "retention", GROUP_RETENTION_MS);
-        if (h->others) { /* a group may never come, and a full queue stops the topic */
-            pairs_text(&attributes, "on_full", slice_text("delete_oldest"));
-        }
-        rocketmq_group_create_queue(c, h->names->held, &attributes, &labels,
-                                    on_created);
+        rocketmq_hold_create_queue(c, h->names, h->others, on_created);
     } else if (found.group && found.held && h->subscribed) {
         call_expect(&c->call, &request, HF_E_NOT_FOUND, finish);
     } else {
@@ -193,7 +207,7 @@ static void look(struct rocketmq_call *c)
     const struct op_request request = {.op = OP_TOPIC_SHOW,
                                        .topic_show.topic = h->names->topic};
 
-    call_send(&c->call, &request, on_topic);
+    call_expect(&c->call, &request, HF_E_NOT_FOUND, on_topic);
 }
 
 void rocketmq_hold(struct rocketmq_call *c, const struct names *names,

@@ -19,11 +19,15 @@ bool rocketmq_hold_is_settled(const struct rocketmq_call *c, const struct names 
 bool rocketmq_hold_is_fresh(const struct rocketmq_call *c, const struct names *names);
 /* Did the topic have that label? Only for one that is settled. */
 bool rocketmq_hold_is_ordered(const struct rocketmq_call *c, const struct names *names);
-/* The topic was seen. Clients ask for its route when they start and every 30 s. */
+/* The topic was seen, or is missing (NULL). Clients ask for its route when they start and every 30 s. */
 void rocketmq_hold_note(const struct rocketmq_call *c, const struct names *names,
                         const struct op_topic_info *topic);
 
-/* Look at the topic, and begin to hold if it has no group. `names` is borrowed until `done`.
+/* Only create the queue that holds. `shared`: other queues depend on the topic. */
+void rocketmq_hold_create_queue(struct rocketmq_call *c, const struct names *names,
+                                bool shared, call_done_fn done);
+
+/* Find or create the topic, and begin to hold if it has no group. `names` is borrowed until `done`.
  * Refuses the call if that fails. */
 void rocketmq_hold(struct rocketmq_call *c, const struct names *names,
                    void (*done)(struct rocketmq_call *c));

@@ -300,6 +300,9 @@ bool rocketmq_message_read(struct rocketmq_call *c, const Rmq__Message *m,
     if (p->tag[0] != '\0' && strlen(p->tag) <= LIMIT_TAG) {
         out->tag = slice_text(p->tag);
     }
+    if (c->grpc == NULL) {
+        out->partition = (uint16_t)p->queue_id;
+    }
     if (p->group[0] != '\0') {
         out->group = slice_text(p->group);
     }

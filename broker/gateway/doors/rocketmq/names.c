@@ -5,7 +5,10 @@
 #include "proto/crc32c.h"
 #include "proto/limits.h"
 
+#include <inttypes.h>
 #include <string.h>
+
+#define NEW_SUFFIX ":.new"
 
 static bool is_name(const char *text)
 {
@@ -103,6 +106,35 @@ bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
         return false;
     }
     return true;
+}
+
+struct slice rocketmq_names_new(struct rocketmq_call *c, const struct names *names)
+{
+    return join(c, "", rocketmq_text(c, names->topic), NEW_SUFFIX, "");
+}
+
+bool rocketmq_names_broadcast(struct rocketmq_call *c, struct names *names,
+                              uint64_t instance)
+{
+    names->broadcasts = true;
+    names->queue = join(c, "", rocketmq_text(c, names->topic), ":.b-",
+                        arena_print(c->call.arena, "%016" PRIx64, instance));
+    if (names->topic.data == NULL || names->queue.data == NULL) {
+        rocketmq_refuse(c, CODE_NOT_IMPLEMENTED,
+                        "broadcasting is not supported for dead letters, or for a "
+                        "topic whose name has more than 108 characters");
+        return false;
+    }
+    return true;
+}
+
+bool rocketmq_names_is_new(const struct names *names, struct slice queue)
+{
+    const uint32_t len = names->topic.len;
+
+    return queue.len > len && memcmp(queue.data, names->topic.data, len) == 0 &&
+           slice_equal(slice_of(queue.data + len, queue.len - len),
+                       slice_text(NEW_SUFFIX));
 }
 
 bool rocketmq_names_is_group(const struct names *names, struct slice queue)

@@ -4,7 +4,9 @@
  *     group G of it              queue `T:G`, which subscribes to it
  *     dead letters of G          queue `dlq:G`; clients call it the topic %DLQ%G
  *     what was sent to T before  queue `T:.held`, for the first group that comes
- *     its first group */
+ *     its first group
+ *     first messages of a new T  queue `T:.new`, for the groups that come a little later
+ *     a broadcasting consumer    queue `T:.b-HASH` */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
 
@@ -18,6 +20,9 @@ struct names {
     struct slice dead;  /* its dead letters */
     struct slice held;
     struct slice group; /* as the client names it; no data: none was asked for */
+    bool must_exist;    /* this use does not create the topic */
+    bool broadcasts;    /* `queue` is that of one consumer */
+    bool skips_earlier; /* it wants nothing that was sent before its start */
 };
 
 /* `group` may be NULL. The names live until the answer. False: the call was refused, since
@@ -28,8 +33,15 @@ bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
 /* The name of the topic, until the answer; empty if it is not valid or is one of dead letters. */
 struct slice rocketmq_names_topic(struct rocketmq_call *c, const Rmq__Resource *topic);
 
+/* `T:.new`, until the answer. */
+struct slice rocketmq_names_new(struct rocketmq_call *c, const struct names *names);
+/* Make them the names of a broadcasting consumer. False: the call was refused. */
+bool rocketmq_names_broadcast(struct rocketmq_call *c, struct names *names,
+                              uint64_t instance);
+
 /* Does the name of this queue make it a consumer group of the topic? */
 bool rocketmq_names_is_group(const struct names *names, struct slice queue);
+bool rocketmq_names_is_new(const struct names *names, struct slice queue);
 /* For tables of names. */
 uint32_t rocketmq_names_hash(struct slice name);
 

@@ -8,7 +8,7 @@
 /* ---- route.c ---- */
 
 /* Refuses the call unless the topic exists. `found` gets a reply to TOPIC_SHOW, or to
- * QUEUE_SHOW for a dead-letter topic. */
+ * QUEUE_SHOW for a dead-letter topic. It gets NULL for a topic that its first use will create. */
 void rocketmq_find_topic(struct rocketmq_call *c, const Rmq__Resource *topic,
                          call_reply_fn found);
 void rocketmq_query_route(struct rocketmq_call *c);
@@ -50,6 +50,8 @@ struct receive_plan {
     uint32_t max; /* up to LIMIT_BATCH */
     int64_t wait_ms, lease_ms;
     bool in_order; /* the client works on the messages one after another */
+    struct slice
+        after; /* with `in_order`: the receipt whose run is continued, if any */
     deliver_fn deliver;
 };
 

@@ -5,9 +5,11 @@
 #include "broker/gateway/doors/rocketmq/names.h"
 #include "broker/gateway/doors/rocketmq/signature.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
+#include "proto/bytes.h"
 #include "proto/clock.h"
 #include "proto/secret.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <utlist.h>
 
@@ -24,7 +26,7 @@ struct producer {
     struct grpc_call *stream; /* NULL: it uses the remoting protocol */
     const struct producer_link *link;
     void *ctx;
-    const char *group;
+    uint64_t group; /* as in struct team_key */
     const bool *stopping;
     uint32_t id;
     uint32_t topics;
@@ -41,6 +43,26 @@ struct team_member {
 };
 
 /* ---- teams ---- */
+
+static uint64_t hash_of(const char *group)
+{
+    uint8_t hash[SECRET_HASH_BYTES] = {0};
+
+    if (group[0] != '\0') {
+        secret_hmac(slice_text("producer group"), slice_text(group), hash);
+    }
+    return bytes_get_u64(hash);
+}
+
+struct slice rocketmq_team_checker(struct rocketmq_call *c, const struct team_key *key)
+{
+    return slice_text(arena_print(c->call.arena, "rocketmq-%" PRIx64, key->group));
+}
+
+struct slice rocketmq_checker_of(struct rocketmq_call *c, const char *group)
+{
+    return rocketmq_team_checker(c, &(struct team_key){.group = hash_of(group)});
+}
 
 static void poll_at(struct team *team, int64_t at_ms)
 {
@@ -66,6 +88,7 @@ static struct team *team_of(const struct producer *p, struct slice topic)
     if (team == NULL) {
         return NULL;
     }
+    team->key.group = p->group;
     memcpy(team->key.topic, topic.data, topic.len);
     memcpy(team->key.token, p->token, strlen(p->token));
     team->all = &p->door->producers;
@@ -104,25 +127,20 @@ bool rocketmq_team_listens(const struct team *team)
     return m != NULL;
 }
 
-static bool may_ask(const struct producer *p, const char *group)
-{
-    return strcmp(p->group, group) == 0 && reads(p);
-}
-
-static const struct producer *choose(const struct team *team, const char *group,
-                                     uint32_t sender, uint64_t turn)
+static const struct producer *choose(const struct team *team, uint32_t sender,
+                                     uint64_t turn)
 {
     uint32_t count = 0;
 
     for (const struct team_member *m = team->members; m != NULL; m = m->next) {
-        if (may_ask(m->producer, group) && sender != 0 && m->producer->id == sender) {
+        if (reads(m->producer) && sender != 0 && m->producer->id == sender) {
             return m->producer;
         }
-        count += may_ask(m->producer, group);
+        count += reads(m->producer);
     }
     turn = count > 0 ? turn % count : 0;
     for (const struct team_member *m = team->members; m != NULL; m = m->next) {
-        if (may_ask(m->producer, group) && turn-- == 0) {
+        if (reads(m->producer) && turn-- == 0) {
             return m->producer;
         }
     }
@@ -132,9 +150,15 @@ static const struct producer *choose(const struct team *team, const char *group,
 void rocketmq_team_ask(const struct team *team, struct rocketmq_call *c,
                        Rmq__Check *check, uint32_t sender, uint64_t turn)
 {
-    const struct producer *p =
-        choose(team, check->message->properties->producer_group, sender, turn);
+    const struct producer *p;
+    struct team *own; /* another team, if the message has no `checker` */
+    struct team_key key;
 
+    memcpy(&key, &team->key, sizeof key);
+    key.group = hash_of(check->message->properties->producer_group);
+    HASH_FIND(hh, team->all->teams, &key, sizeof key, own);
+    secret_wipe(&key, sizeof key);
+    p = own != NULL ? choose(own, sender, turn) : NULL;
     if (p != NULL && !c->call.arena->failed) {
         p->link->ask(p->ctx, c, check);
     }
@@ -252,7 +276,7 @@ struct producer *rocketmq_producers_open(const struct rocketmq_call *c,
                                .stream = c->grpc,
                                .link = link,
                                .ctx = ctx,
-                               .group = group,
+                               .group = hash_of(group),
                                .stopping = c->call.stopping,
                                .id = rocketmq_producer_id(c)};
         memcpy(p->token, token, strlen(token) + 1);
@@ -304,7 +328,7 @@ void rocketmq_producers_add(struct rocketmq_call *c, const Rmq__Publishing *publ
     }
 }
 
-void rocketmq_producer_sent(struct producer *p, struct slice topic, bool transactional)
+void rocketmq_producer_join(struct producer *p, struct slice topic, bool transactional)
 {
     struct team_member *m = join(p, topic);
 
@@ -321,7 +345,7 @@ void rocketmq_producers_sent(const struct rocketmq_call *c, struct slice topic,
     struct producer *p = find(c);
 
     if (p != NULL) {
-        rocketmq_producer_sent(p, topic, transactional);
+        rocketmq_producer_join(p, topic, transactional);
     }
 }
 

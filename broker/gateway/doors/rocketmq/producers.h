@@ -1,8 +1,10 @@
 /* producers.h: the producers that this gateway can ask, by topic: those with a Telemetry stream,
- * and those of the remoting protocol that have sent a transactional message.
+ * and those of the remoting protocol whose heartbeat or transactional send names a group.
  *
- * A producer belongs to a topic if its settings name the topic or it has sent to it. The
- * producers of one topic that use one login are a team. The gateway takes checks for a team
+ * A producer belongs to a topic if its settings name the topic or it has sent to it. A
+ * heartbeat names no topic, so its producers join all topics that have undecided messages. The
+ * producers of one topic, group and login are a team.
+ * The gateway takes checks for a team
  * with that login (checks.h), so the cluster decides who may see an undecided message.
  *
  * None of this has to survive: clients open their stream again and repeat their settings. */
@@ -28,7 +30,8 @@ struct producer_link {
 
 struct team {
     struct producers *all;
-    struct {
+    struct team_key {
+        uint64_t group; /* a hash of its name; 0: gRPC, which has no groups */
         char topic[LIMIT_QUEUE_NAME + 1];
         char token[ACCESS_KEY_SECRET_BYTES]; /* "": the gateway's own login */
     } key;
@@ -43,6 +46,10 @@ struct team {
 /* Identifies the client of this call in a stored message; 0: it has no id. */
 uint32_t rocketmq_producer_id(const struct rocketmq_call *c);
 
+/* The `checker` of a producer group's messages, or of a team's; in the arena. */
+struct slice rocketmq_checker_of(struct rocketmq_call *c, const char *group);
+struct slice rocketmq_team_checker(struct rocketmq_call *c, const struct team_key *key);
+
 /* This Telemetry call has the settings of a producer. */
 void rocketmq_producers_add(struct rocketmq_call *c, const Rmq__Publishing *publishing);
 /* The client of this call has sent to the topic. */
@@ -50,13 +57,12 @@ void rocketmq_producers_sent(const struct rocketmq_call *c, struct slice topic,
                              bool transactional);
 /* The client of this call terminates. */
 void rocketmq_producers_forget(const struct rocketmq_call *c);
-/* Add the client of this call as a producer of the remoting protocol. `group` is borrowed until
- * rocketmq_producers_closed. NULL: out of memory. */
+/* Add the client of this call as a producer of the remoting protocol. NULL: out of memory. */
 struct producer *rocketmq_producers_open(const struct rocketmq_call *c,
                                          const struct producer_link *link, void *ctx,
                                          const char *token, const char *group);
-/* Like rocketmq_producers_sent. */
-void rocketmq_producer_sent(struct producer *p, struct slice topic, bool transactional);
+/* Add it to the topic's team. `transactional`: it has sent such a message there. */
+void rocketmq_producer_join(struct producer *p, struct slice topic, bool transactional);
 /* Frees a producer; also for grpc_config.closed. */
 void rocketmq_producers_closed(void *producer);
 

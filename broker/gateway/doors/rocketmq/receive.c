@@ -18,7 +18,6 @@
 #include "broker/gateway/doors/rocketmq/session.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/check.h"
-#include "proto/client/embed.h"
 #include "proto/clock.h"
 #include "proto/limits.h"
 
@@ -47,7 +46,8 @@ struct receiving {
     struct op_receive receive;
     struct rocketmq_filter filter;
     deliver_fn deliver;
-    bool in_order; /* without gRPC; there the group says so */
+    bool in_order;      /* without gRPC; there the group says so */
+    struct slice after; /* as in struct receive_plan */
     uint32_t max;  /* of the response; more may be received, to pass over them faster */
     bool last;     /* the time is up: the cluster filters, and nothing more is asked */
     bool no_whole; /* the cluster is below level 3 */
@@ -355,6 +355,11 @@ static void ask(struct rocketmq_call *c, const struct group *group)
     }
     r->receive.filter = cluster_filters ? r->filter.tags : (struct slice){0};
     r->receive.whole = cluster_filters && !r->no_whole;
+    if (c->grpc == NULL) {
+        r->receive.partitioned = r->in_order && rocketmq_group_has_partitions(c, group);
+        r->receive.receipt = r->receive.partitioned ? r->after : (struct slice){0};
+        r->receive.unordered = !r->in_order && !group->fifo && rocketmq_has_level_6(c);
+    }
     if (group->held) { /* what is there is older */
         r->queues[count++] = group->names.held;
     }
@@ -393,10 +398,8 @@ void rocketmq_receive(struct rocketmq_call *c, const struct names *names,
                                 .filter = plan->filter,
                                 .deliver = plan->deliver,
                                 .in_order = plan->in_order,
+                                .after = plan->after,
                                 .max = plan->max};
-        if (!plan->in_order && client_known_level(c->call.cluster) >= 5) {
-            r->receive.max_run = 1; /* spares `choose` releasing the rest of each run */
-        }
         c->state = r;
         c->waits = plan->wait_ms > 0;
         begin(c, names);

@@ -11,12 +11,21 @@ struct logins;
 struct rocketmq;
 struct visitors;
 
+#define DELAY_LEVELS_MAX 64u
+
+struct delay_levels {
+    uint32_t count; /* at least 1 */
+    int64_t ms[DELAY_LEVELS_MAX];
+};
+
 struct rocketmq_config {
     const char *listen; /* HOST:PORT of the gRPC port */
     struct logins *logins;
     struct visitors *visitors;
     const char *key_secret; /* "": signatures are not checked */
     bool reject_unknown_groups;
+    bool auto_create_topics;
+    struct delay_levels delay_levels;
     /* For the metrics: a call ended after `us`, with the equivalent of this HTTP code. */
     void (*answered)(void *ctx, unsigned code, bool waited, bool gone, uint64_t us);
     /* Takes the health checks of load balancers. */

@@ -5,6 +5,7 @@
 #include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
+#include "broker/gateway/doors/rocketmq/topic.h"
 #include "proto/host_port.h"
 #include "proto/limits.h"
 
@@ -84,18 +85,14 @@ static void on_looked(void *ctx, const struct op_reply *reply)
     struct rocketmq_call *c = ctx;
     const struct looking *l = c->state;
 
-    if (reply != NULL) {
-        if (l->names.topic.data != NULL) {
-            rocketmq_hold_note(c, &l->names, &reply->topic_list.topics[0]);
-        }
-        l->found(c, reply);
-    } else if (l->names.topic.data == NULL) {
+    if (l->names.topic.data != NULL) {
+        rocketmq_hold_note(c, &l->names,
+                           reply != NULL ? &reply->topic_list.topics[0] : NULL);
+    }
+    if (reply == NULL && l->names.topic.data == NULL) {
         rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "the group has no dead-letter queue");
-    } else {
-        rocketmq_refuse(
-            c, CODE_TOPIC_NOT_FOUND,
-            "there is no such topic: create it with 'holdfast topic create %.*s'",
-            (int)l->names.topic.len, (const char *)l->names.topic.data);
+    } else if (reply != NULL || rocketmq_topic_may_create(c, &l->names)) {
+        l->found(c, reply);
     }
 }
 

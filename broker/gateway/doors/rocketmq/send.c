@@ -14,15 +14,18 @@
 
 #include <stdio.h>
 
+#define SHORT_RUN (LIMIT_COPIES / LIMIT_SUBSCRIPTIONS)
+
 struct sending {
     struct names names;
     struct op_send_entry *entries;
     uint32_t *places; /* for each entry, its index in the client's request */
     Rmq__Sent **sent; /* in the order of that request */
     uint32_t count;
-    uint32_t done; /* entries that have a result */
-    uint32_t run;  /* entries of the request in progress, from `done` on */
-    bool again;    /* entries that reached no queue have had their second try */
+    uint32_t done;   /* entries that have a result */
+    uint32_t run;    /* entries of the request in progress, from `done` on */
+    bool short_runs; /* the topic has too many subscribers for long ones */
+    bool again;      /* entries that reached no queue have had their second try */
 };
 
 static void publish(struct rocketmq_call *c);
@@ -177,6 +180,9 @@ static void on_published(void *ctx, const struct op_error *error,
         publish(c);
     } else if (reply != NULL) {
         take_results(c, reply->publish.results);
+    } else if (error->status == HF_E_TOO_LARGE && s->run > SHORT_RUN) {
+        s->short_runs = true;
+        publish(c);
     } else if (s->done == 0) {
         call_refuse(&c->call, error);
     } else {
@@ -205,7 +211,7 @@ static void publish(struct rocketmq_call *c)
 
     s->run = 1;
     while (s->done + s->run < s->count && is_timer(&next[s->run]) == is_timer(next) &&
-           s->run < LIMIT_BATCH &&
+           s->run < (s->short_runs ? SHORT_RUN : LIMIT_BATCH) &&
            bytes + bytes_of(&next[s->run]) <= LIMIT_BATCH_BYTES) {
         bytes += bytes_of(&next[s->run++]);
     }

@@ -94,11 +94,12 @@ void rocketmq_prepare(struct rocketmq_call *c, const struct names *names,
     entry->dedup_id = rocketmq_message_dedup_id(c, m);
     t->names = *names;
     /* As in RocketMQ, a duration of 0 is the same as none. */
-    t->request =
-        (struct op_request){.op = OP_TOPIC_PREPARE,
-                            .topic_prepare = {.topic = names->topic,
-                                              .send = entry,
-                                              .check_after = {check_ms > 0, check_ms}}};
+    t->request = (struct op_request){
+        .op = OP_TOPIC_PREPARE,
+        .topic_prepare = {.topic = names->topic,
+                          .send = entry,
+                          .checker = rocketmq_checker_of(c, p->producer_group),
+                          .check_after = {check_ms > 0, check_ms}}};
     c->state = t;
     if (rocketmq_hold_is_settled(c, names)) {
         prepare(c);
@@ -172,6 +173,7 @@ void rocketmq_end_transaction(struct rocketmq_call *c)
     c->state = t;
     if (in->resolution == RESOLUTION_COMMIT) {
         /* Unlike a publish, a commit that reached no queue cannot be done again. */
+        t->names.must_exist = true;
         rocketmq_hold(c, &t->names, decide);
     } else {
         decide(c);

@@ -1,14 +1,17 @@
 /* clients.c: what a client says about its consumers, and the requests that depend on it.
  *
- * Only a heartbeat has a consumer's filters and kind, so a connection consumes nothing before its
+ * Only a heartbeat has a push consumer's filters and kind, so it gets nothing before its
  * first one. Each consumer is told that it is alone in its group. It then pulls every queue,
  * and leases share the work: nothing is rebalanced, and gateways share no state. */
 #include "broker/base/log.h"
 #include "broker/gateway/codec/json_read.h"
 #include "broker/gateway/doors/rocketmq/consumers.h"
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/group.h"
 #include "broker/gateway/doors/rocketmq/hold.h"
-#include "broker/gateway/doors/rocketmq/remoting/lane.h"
+#include "broker/gateway/doors/rocketmq/remoting/resume.h"
+#include "proto/bytes.h"
+#include "proto/secret.h"
 
 #include <strings.h>
 
@@ -84,43 +87,103 @@ static const struct remoting_subscription *find(const struct remoting_subscripti
     return NULL;
 }
 
+/* A pull consumer need not list the topics that it was assigned. */
 const struct remoting_subscription *
-remoting_subscription(struct remoting_request *r, const char *group, const char *topic)
+remoting_subscription(const struct remoting_connection *c, const char *group,
+                      const char *topic)
 {
-    const struct remoting_connection *c = r->connection;
     const struct remoting_subscription *s =
         find(c->subscriptions, c->subscription_count, group, topic);
+    const struct remoting_subscription *any =
+        s != NULL ? s : find(c->subscriptions, c->subscription_count, group, NULL);
 
-    if (s == NULL) {
-        rocketmq_refuse(
-            &r->c, CODE_SERVER_ERROR,
-            "no heartbeat on this connection has named the subscription yet; "
-            "only push consumers are supported");
-    } else if (s->rejection != NULL) {
-        remoting_log_rejection(r, s->topic, group);
-        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED, "%s", s->rejection);
-        return NULL;
-    }
-    return s;
+    return any != NULL && any->pulls ? any : s;
 }
 
-/* Both need offsets that last, and would lose or skip messages without a sign. */
-static const char *rejection_of(struct arena *arena, json_t *consumer)
+void remoting_reject_unsubscribed(struct remoting_request *r)
 {
-    if (strcasecmp(text_of(arena, consumer, "messageModel"), "BROADCASTING") == 0) {
-        return "broadcasting is not supported: give each consumer a group of its own";
+    rocketmq_refuse(&r->c, CODE_SERVER_ERROR,
+                    "no heartbeat on this connection has named the subscription yet");
+}
+
+bool remoting_read_consumer(struct remoting_request *r,
+                            const struct remoting_subscription *s, const char *topic,
+                            const char *group)
+{
+    if (!remoting_read_names(r, topic, group)) {
+        return false;
     }
-    if (strcmp(text_of(arena, consumer, "consumeType"), "CONSUME_ACTIVELY") == 0) {
-        return "pull consumers are not supported: use a push consumer";
+    r->names.skips_earlier = s != NULL && s->broadcasts && !s->from_first;
+    return s == NULL || !s->broadcasts ||
+           rocketmq_names_broadcast(&r->c, &r->names, s->instance);
+}
+
+static bool is_instance_taken(const struct remoting *server, const char *group,
+                              uint64_t instance)
+{
+    for (const struct remoting_connection *c = server->connections; c != NULL;
+         c = c->next) {
+        const struct remoting_subscription *s = remoting_subscription(c, group, NULL);
+
+        if (c->stream != NULL && s != NULL && s->instance == instance) {
+            return true;
+        }
     }
-    return NULL;
+    return false;
+}
+
+/* The same on every gateway and after a restart. Containers and the processes of one host can
+ * have the same client id, and must not share a queue. */
+static uint64_t instance_of(struct remoting_request *r, const char *id,
+                            const char *group)
+{
+    const struct remoting_subscription *known =
+        remoting_subscription(r->connection, group, NULL);
+    uint8_t hash[SECRET_HASH_BYTES];
+    uint64_t instance;
+
+    if (known != NULL && known->broadcasts) {
+        return known->instance;
+    }
+    secret_hmac(
+        slice_text(arena_print(&r->arena, "%s %.255s", r->c.visitor.host, group)),
+        slice_text(id), hash);
+    instance = bytes_get_u64(hash);
+    while (is_instance_taken(r->connection->server, group, instance)) {
+        instance++;
+    }
+    return instance;
+}
+
+/* A broadcasting consumer asks where to begin. Its queue decides that. */
+void remoting_broadcast_offset(struct remoting_request *r)
+{
+    const struct remoting_connection *c = r->connection;
+    struct frame_field offset = remoting_number(r, "offset", LANE_RANGE_BROADCAST);
+
+    for (uint32_t i = 0; i < c->subscription_count; i++) {
+        if (c->subscriptions[i].broadcasts) {
+            remoting_respond(r, &(struct frame){.fields = &offset, .field_count = 1});
+            return;
+        }
+    }
+    /* Before its first heartbeat, it may be such a consumer, which then asks again. */
+    rocketmq_refuse(&r->c,
+                    c->client_id != NULL ? CODE_NOT_IMPLEMENTED : CODE_SERVER_ERROR,
+                    REMOTING_NO_SEEK);
+}
+
+static bool has_text(json_t *object, const char *name, const char *wanted)
+{
+    const char *text = json_string_value(member(object, name));
+
+    return text != NULL && strcasecmp(text, wanted) == 0;
 }
 
 struct heartbeat {
     struct remoting_subscription *subscriptions;
     uint32_t count;
-    uint32_t next;         /* whose group is looked at */
-    const char *rejection; /* of any of them */
+    uint32_t next; /* whose group is looked at */
 };
 
 /* False: there are too many. A consumer without topics counts as one subscription. */
@@ -143,9 +206,12 @@ static bool read_subscriptions(struct arena *arena, json_t *body, struct heartbe
          i++) {
         json_t *consumer = json_array_get(consumers, i);
         json_t *topics = member(consumer, "subscriptionDataSet");
-        struct remoting_subscription s = {.group =
-                                              text_of(arena, consumer, "groupName"),
-                                          .rejection = rejection_of(arena, consumer)};
+        struct remoting_subscription s = {
+            .group = text_of(arena, consumer, "groupName"),
+            .pulls = has_text(consumer, "consumeType", "CONSUME_ACTIVELY"),
+            .broadcasts = has_text(consumer, "messageModel", "BROADCASTING"),
+            .from_first =
+                has_text(consumer, "consumeFromWhere", "CONSUME_FROM_FIRST_OFFSET")};
 
         for (size_t k = 0; k == 0 || k < json_array_size(topics); k++) {
             s.topic = text_of(arena, json_array_get(topics, k), "topic");
@@ -156,26 +222,29 @@ static bool read_subscriptions(struct arena *arena, json_t *body, struct heartbe
     return true;
 }
 
-/* Without this, a consumer whose request 38 came too early would wait 20 s. */
-static void ask_for_rebalance(struct remoting_connection *c, const char *group)
+/* It would wait up to 20 s otherwise. Clients rebalance all their groups, whichever is named. */
+void remoting_ask_for_rebalance(struct remoting_connection *c)
 {
-    struct frame_field field = remoting_field("consumerGroup", group);
+    if (c->subscription_count > 0) {
+        struct frame_field field =
+            remoting_field("consumerGroup", c->subscriptions[0].group);
 
-    remoting_write(c, &(struct frame){.code = REQUEST_CONSUMERS_CHANGED,
-                                      .flags = FRAME_ONE_WAY,
-                                      .fields = &field,
-                                      .field_count = 1});
+        remoting_write(c, &(struct frame){.code = REQUEST_CONSUMERS_CHANGED,
+                                          .flags = FRAME_ONE_WAY,
+                                          .fields = &field,
+                                          .field_count = 1});
+    }
 }
 
-/* Close the lanes that have no subscription any more. */
-static void close_lanes(struct remoting_connection *c)
+/* Close the lanes that have no subscription any more; with a `group`, only its own. */
+static void close_lanes(struct remoting_connection *c, const char *group)
 {
     struct lane *next;
 
     for (struct lane *lane = c->lanes; lane != NULL; lane = next) {
         next = lane->next;
-        if (find(c->subscriptions, c->subscription_count, lane->group, lane->topic) ==
-            NULL) {
+        if ((group == NULL || strcmp(lane->group, group) == 0) &&
+            remoting_subscription(c, lane->group, lane->topic) == NULL) {
             lane_close(lane, true);
         }
     }
@@ -188,6 +257,7 @@ static void keep_heartbeat(struct remoting_request *r, json_t *body)
     struct heartbeat h = {0};
     struct arena arena;
     const char *id;
+    bool changed = c->client_id == NULL;
 
     arena_init(&arena, 4 * (size_t)BODY_BYTES);
     id = text_of(&arena, body, "clientID");
@@ -196,13 +266,11 @@ static void keep_heartbeat(struct remoting_request *r, json_t *body)
         arena_done(&arena);
         return;
     }
-    for (uint32_t i = 0; i < h.count; i++) {
-        const struct remoting_subscription *s = &h.subscriptions[i];
-
-        if (s->rejection == NULL && find(h.subscriptions, i, s->group, NULL) == NULL &&
-            find(c->subscriptions, c->subscription_count, s->group, NULL) == NULL) {
-            ask_for_rebalance(c, s->group);
-        }
+    resume_by_client_id(r, id);
+    for (struct remoting_subscription *s = h.subscriptions;
+         s < h.subscriptions + h.count; s++) {
+        s->instance = s->broadcasts ? instance_of(r, id, s->group) : 0;
+        changed |= remoting_subscription(c, s->group, s->topic) == NULL;
     }
     arena_done(&c->heartbeat);
     c->heartbeat = arena;
@@ -213,7 +281,10 @@ static void keep_heartbeat(struct remoting_request *r, json_t *body)
         visitor_init(&c->visitor, c->visitor.all, c->visitor.door, c->visitor.socket,
                      id);
     }
-    close_lanes(c);
+    close_lanes(c, NULL);
+    if (changed) {
+        remoting_ask_for_rebalance(c);
+    }
 }
 
 /* ---- heartbeat: create the groups, so that they exist when start() returns ---- */
@@ -239,24 +310,30 @@ static void look_at_next(struct remoting_request *r)
 
     while (h->next < h->count && !r->arena.failed && !r->gone && !*r->c.call.stopping) {
         const struct remoting_subscription *s = &h->subscriptions[h->next++];
+        const struct remoting_subscription *kept =
+            remoting_subscription(r->connection, s->group, s->topic);
 
-        if (s->rejection != NULL && !remoting_is_retry_topic(s->topic)) {
-            h->rejection = s->rejection;
-            remoting_log_rejection(r, s->topic, s->group);
-            rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED, "%s", s->rejection);
-            return;
-        }
-        if (s->topic[0] != '\0' && !remoting_is_retry_topic(s->topic)) {
-            if (remoting_read_names(r, s->topic, s->group)) {
+        if (kept != NULL && s->topic[0] != '\0' && !remoting_is_retry_topic(s->topic)) {
+            if (remoting_read_consumer(r, kept, s->topic, s->group)) {
                 rocketmq_group_recall(&r->c, &r->names, 0, on_group);
             }
             return;
         }
     }
-    remoting_respond(r,
-                     &(struct frame){.code = h->rejection != NULL ? REMOTING_UNSUPPORTED
-                                                                  : REMOTING_OK,
-                                     .remark = h->rejection});
+    remoting_find_undecided(r);
+}
+
+static void read_producers(struct remoting_request *r, json_t *producers)
+{
+    for (size_t i = 0; i < json_array_size(producers) && i < SUBSCRIPTIONS_MAX; i++) {
+        const char *group =
+            text_of(&r->arena, json_array_get(producers, i), "groupName");
+
+        if (group[0] != '\0' && strlen(group) < REMOTING_NAME_BYTES &&
+            strcmp(group, "CLIENT_INNER_PRODUCER") != 0) {
+            remoting_note_producer(r, group, (struct slice){0});
+        }
+    }
 }
 
 void remoting_heartbeat(struct remoting_request *r)
@@ -271,6 +348,7 @@ void remoting_heartbeat(struct remoting_request *r)
     fits = read_subscriptions(&r->arena, body, h);
     if (fits) {
         keep_heartbeat(r, body);
+        read_producers(r, member(body, "producerDataSet"));
     }
     json_decref(body);
     if (!fits) {
@@ -298,20 +376,46 @@ void remoting_unregister(struct remoting_request *r)
         }
     }
     c->subscription_count = kept;
-    close_lanes(c);
+    close_lanes(c, group);
     rocketmq_consumers_forget(&r->c, slice_text(name != NULL ? name + 1 : group));
     remoting_forget_producers(c, frame_text(&r->frame, "producerGroup"));
     remoting_ok(r);
 }
 
-/* An empty list would make the client drop its queues, and an error does not. */
 void remoting_list_consumers(struct remoting_request *r)
 {
-    if (remoting_subscription(r, frame_text(&r->frame, "consumerGroup"), NULL) !=
-        NULL) {
+    const char *group = frame_text(&r->frame, "consumerGroup");
+
+    if (remoting_subscription(r->connection, group, NULL) != NULL) {
         remoting_respond_json(
             r, json_pack("{s:[s]}", "consumerIdList", r->connection->client_id));
+        return;
     }
+    /* The Go client drops its queues after an error, but keeps them after a timeout. */
+    if (resume_is_awaited(r->connection->server, group)) {
+        r->frame.flags |= FRAME_ONE_WAY;
+        remoting_ok(r);
+    } else {
+        remoting_reject_unsubscribed(r);
+    }
+}
+
+/* The request names no topic, so the group's queues are still created by its first consumers. */
+void remoting_update_group(struct remoting_request *r)
+{
+    json_t *body = read_body(r), *retries = member(body, "retryMaxTimes");
+    const bool usual =
+        !json_is_false(member(body, "consumeEnable")) &&
+        (retries == NULL || json_integer_value(retries) == GROUP_ATTEMPTS - 1);
+
+    if (body != NULL && usual && !r->c.door->config.reject_unknown_groups) {
+        remoting_ok(r);
+    } else if (body != NULL) {
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED,
+                        "a group's settings belong to a topic: use 'holdfast group "
+                        "create TOPIC GROUP'");
+    }
+    json_decref(body);
 }
 
 void remoting_check_filter(struct remoting_request *r)
@@ -332,8 +436,8 @@ void remoting_check_filter(struct remoting_request *r)
 
 /* ---- locks ----
  *
- * Every consumer gets every lock, because the cluster keeps the order. On an ordered topic,
- * message groups do that. On another topic the messages have no groups, so the group's queue
+ * Every consumer gets every lock, because the cluster keeps the order: by partitions, or by
+ * the message groups of an ordered topic. Without either, the group's queue
  * must deliver to one receive at a time. If that cannot be arranged, the lock is refused. */
 
 struct lock {
@@ -355,10 +459,12 @@ static void grant(struct remoting_request *r)
 {
     struct locking *l = r->state;
     struct lock *lock = &l->locks[l->done - 1];
-    struct lane *lane = lane_open(r, l->group, lock->topic, lock->queue_id);
+    struct lane *lane =
+        lane_open(r, l->group, lock->topic, lock->queue_id, LANE_ORDERLY);
 
     if (lane != NULL) {
-        lane->in_order = true;
+        lane->kind = LANE_ORDERLY;
+        remoting_broker_address(r, lock->broker, &lane->address);
         lock->granted = true;
         lock_next(r);
     }
@@ -386,32 +492,38 @@ static void on_made_single(void *ctx, const struct op_error *error,
     grant(r);
 }
 
-static void on_group_to_lock(struct rocketmq_call *c, const struct group *group)
+static void on_topic_to_lock(void *ctx, const struct op_reply *reply)
 {
-    struct remoting_request *r = (struct remoting_request *)c;
+    struct remoting_request *r = ctx;
     struct op_request request = {.op = OP_QUEUE_SET, .queue_set.queue = r->names.queue};
     struct pairs attributes = {0};
 
-    if (group->single) {
+    if (reply != NULL && reply->op == OP_TOPIC_SHOW &&
+        pairs_has_text(reply->topic_list.topics[0].labels, HOLD_LABEL_ORDERED, "yes")) {
         grant(r);
         return;
     }
     pairs_flag(&attributes, GROUP_SINGLE, true);
-    if (call_keep_pairs(&c->call, &attributes, &request.queue_set.attributes)) {
-        call_try(&c->call, &request, on_made_single, r);
+    if (call_keep_pairs(&r->c.call, &attributes, &request.queue_set.attributes)) {
+        call_try(&r->c.call, &request, on_made_single, r);
     }
 }
 
-static void on_topic_to_lock(void *ctx, const struct op_reply *reply)
+static void on_group_to_lock(struct rocketmq_call *c, const struct group *group)
 {
-    struct remoting_request *r = ctx;
+    struct remoting_request *r = (struct remoting_request *)c;
 
-    if (reply->op == OP_TOPIC_SHOW &&
-        pairs_has_text(reply->topic_list.topics[0].labels, HOLD_LABEL_ORDERED, "yes")) {
+    if (group->single || rocketmq_group_has_partitions(c, group)) {
         grant(r);
     } else {
-        rocketmq_group_recall(&r->c, &r->names, 0, on_group_to_lock);
+        rocketmq_find_topic(c, &r->topic, on_topic_to_lock);
     }
+}
+
+static void find_group_to_lock(struct rocketmq_call *c)
+{
+    rocketmq_group_recall(c, &((struct remoting_request *)c)->names, 0,
+                          on_group_to_lock);
 }
 
 static void on_lock_rejected(struct remoting_request *r, const Rmq__Status *status)
@@ -448,14 +560,16 @@ static void lock_next(struct remoting_request *r)
     }
     l->done++;
     lane = lane_find(r->connection, l->group, lock->topic, lock->queue_id);
-    if (remoting_is_retry_topic(lock->topic) || (lane != NULL && lane->in_order)) {
+    if (remoting_is_retry_topic(lock->topic) ||
+        (lane != NULL && lane->kind == LANE_ORDERLY)) {
         grant(r); /* a renewal must not fail while the cluster has no leader */
     } else if (remoting_read_names(r, lock->topic, l->group)) {
-        rocketmq_find_topic(&r->c, &r->topic, on_topic_to_lock);
+        rocketmq_learn_level(&r->c, find_group_to_lock);
     }
 }
 
-void remoting_lock(struct remoting_request *r)
+/* NULL: the request was rejected. */
+static struct locking *read_locks(struct remoting_request *r)
 {
     json_t *body = read_body(r);
     json_t *queues = member(body, "mqSet");
@@ -476,11 +590,44 @@ void remoting_lock(struct remoting_request *r)
     }
     if (l != NULL) {
         l->group = text_of(&r->arena, body, "consumerGroup");
+        resume_by_client_id(r, text_of(&r->arena, body, "clientId"));
     }
     json_decref(body);
-    if (l != NULL && remoting_subscription(r, l->group, NULL) != NULL) {
+    return l;
+}
+
+void remoting_lock(struct remoting_request *r)
+{
+    struct locking *l = read_locks(r);
+    const struct remoting_subscription *s =
+        l != NULL ? remoting_subscription(r->connection, l->group, NULL) : NULL;
+
+    if (l != NULL && s == NULL) {
+        remoting_reject_unsubscribed(r);
+    } else if (l != NULL) {
         r->state = l;
         r->rejected = on_lock_rejected;
+        while (s->broadcasts && l->done < l->count) { /* it has its queue to itself */
+            l->locks[l->done++].granted = true;
+        }
         lock_next(r);
+    }
+}
+
+/* The last commit follows, so the messages are released a little later. */
+void remoting_unlock(struct remoting_request *r)
+{
+    const struct locking *l = read_locks(r);
+
+    for (uint32_t i = 0; l != NULL && i < l->count; i++) {
+        struct lane *lane =
+            lane_find(r->connection, l->group, l->locks[i].topic, l->locks[i].queue_id);
+
+        if (lane != NULL) {
+            lane->unlocked = true;
+        }
+    }
+    if (l != NULL) {
+        remoting_ok(r);
     }
 }

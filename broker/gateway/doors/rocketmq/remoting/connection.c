@@ -3,15 +3,16 @@
  * Input is buffered, and each whole frame becomes a request with an arena of its own. Responses
  * go out in any order. A connection at one of its limits begins nothing new and is not read.
  *
- * A frame's signature can be checked only when it is whole. So while the input of all connections
- * exceeds NET_BUFFERED_BYTES, a large frame that is incomplete is rejected and skipped.
+ * A frame's signature can be checked only when it is whole. So while the gateway's memory budget
+ * is used up, a large frame that is incomplete is rejected and skipped.
  *
  * A client that leaves may have written one-way sends and its last commit just before. So its
  * buffered input is still carried out, and only remoting_turn frees a connection, once its last
- * request is freed. */
+ * request is freed and its lanes are gone (resume.h). */
 #include "broker/base/log.h"
 #include "broker/gateway/doors/rocketmq/door.h"
-#include "broker/gateway/doors/rocketmq/remoting/lane.h"
+#include "broker/gateway/doors/rocketmq/remoting/progress.h"
+#include "broker/gateway/doors/rocketmq/remoting/resume.h"
 #include "proto/check.h"
 #include "proto/clock.h"
 #include "proto/secret.h"
@@ -24,6 +25,12 @@
 #define ARENA_BYTES   (64u << 20)
 #define SMALL_BYTES   (16u << 10) /* there is always room for a frame of this size */
 #define STOP_MS       2000 /* a stop waits this long for the commits of consumers */
+#define TICK_MS       1000
+
+static struct net *net_of(const struct remoting_connection *c)
+{
+    return c->server->config.listener->net;
+}
 
 static void make_due(struct remoting_connection *c)
 {
@@ -55,6 +62,7 @@ void remoting_count_memory(struct remoting_request *r)
 {
     r->connection->working += !r->counted;
     r->connection->working_bytes += r->arena.used_bytes - r->counted_bytes;
+    net_of(r->connection)->buffered_bytes += r->arena.used_bytes - r->counted_bytes;
     r->counted = true;
     r->counted_bytes = r->arena.used_bytes;
 }
@@ -84,6 +92,8 @@ static void request_free(void *ctx)
 
     c->working -= r->counted;
     c->working_bytes -= r->counted_bytes;
+    net_of(c)->buffered_bytes -= r->counted_bytes;
+    c->server->large_bytes -= r->large_bytes;
     if (c->input.len > 0 || c->stream == NULL || c->close_at_ms != 0) {
         make_due(c);
     }
@@ -133,7 +143,10 @@ static bool begin_request(struct remoting_connection *c, const uint8_t *data,
         remoting_end(r);
         return false;
     }
-    if ((r->frame.flags & FRAME_RESPONSE) != 0) { /* the gateway asks only one-way */
+    if ((r->frame.flags & FRAME_RESPONSE) !=
+        0) { /* all other requests of the gateway are one-way */
+        progress_read(c, slice_of(data + FRAME_PREFIX_BYTES + sizes.header,
+                                  body == REMOTING_BODY_READ ? sizes.body : 0));
         remoting_end(r);
         return true;
     }
@@ -160,15 +173,14 @@ static void drop_input(struct remoting_connection *c, size_t bytes)
     if (bytes < c->input.len) {
         op_buffer_append(&rest, c->input.data + bytes, c->input.len - bytes);
     }
-    c->server->input_bytes += rest.capacity - c->input.capacity;
+    net_of(c)->buffered_bytes += rest.capacity - c->input.capacity;
     op_buffer_done(&c->input);
     c->input = rest;
 }
 
 static bool has_room(const struct remoting_connection *c, size_t bytes, size_t buffered)
 {
-    return bytes <= buffered || bytes <= SMALL_BYTES ||
-           c->server->input_bytes <= NET_BUFFERED_BYTES;
+    return bytes <= buffered || bytes <= SMALL_BYTES || net_has_room(net_of(c), bytes);
 }
 
 static void close_for(struct remoting_connection *c, const char *why)
@@ -211,7 +223,8 @@ static size_t take_frame(struct remoting_connection *c, const uint8_t *data, siz
             return bytes;
         }
     }
-    close_for(c, "its input is not a frame of the remoting protocol");
+    close_for(c, "its input is not a frame of the remoting protocol, or its header "
+                 "exceeds 256 KiB or 64 fields");
     return len;
 }
 
@@ -242,9 +255,9 @@ static bool on_read(void *ctx, const uint8_t *data, size_t len)
 {
     struct remoting_connection *c = ctx;
 
-    c->server->input_bytes -= c->input.capacity;
+    net_of(c)->buffered_bytes -= c->input.capacity;
     op_buffer_append(&c->input, data, len);
-    c->server->input_bytes += c->input.capacity;
+    net_of(c)->buffered_bytes += c->input.capacity;
     if (c->input.failed) {
         drop_input(c, c->input.len);
         leave(c);
@@ -274,9 +287,18 @@ static void on_tick(void *ctx, int64_t now_ms)
     struct remoting_connection *c = ctx;
 
     lanes_tick(c, now_ms);
+    for (struct lane *lane = c->lanes; lane != NULL; lane = lane->next) {
+        if (lane->kind == LANE_BROADCAST && lane_count(lane) > 0) {
+            progress_ask(lane, now_ms);
+        }
+    }
+    if (c->rebalance_at_ms != 0 && now_ms >= c->rebalance_at_ms) {
+        c->rebalance_at_ms = 0;
+        remoting_ask_for_rebalance(c);
+    }
     if (c->requests != NULL) {
         c->active_ms = now_ms;
-    } else if (now_ms - c->active_ms > c->server->config.listener->net->idle_ms) {
+    } else if (now_ms - c->active_ms > net_of(c)->idle_ms) {
         leave(c);
     }
     if (c->close_at_ms != 0) {
@@ -320,6 +342,7 @@ static void connection_free(struct remoting_connection *c)
         DL_DELETE2(c->server->due, c, due_prev, due_next);
     }
     DL_DELETE(c->server->connections, c);
+    c->server->broken -= c->broken_ms != 0;
     drop_input(c, c->input.len);
     arena_done(&c->heartbeat);
     free(c);
@@ -334,17 +357,49 @@ static bool is_done(const struct remoting_connection *c)
            (!lanes_have_messages(c) || clock_mono_ms() >= c->close_at_ms);
 }
 
+static void keep_or_free(struct remoting_connection *c)
+{
+    const int64_t now_ms = clock_mono_ms();
+
+    if (c->broken_ms == 0) {
+        c->broken_ms = now_ms;
+        if (c->server->broken++ == 0) {
+            c->server->broken_tick_ms = now_ms + TICK_MS;
+        }
+        drop_input(c, c->input.len);
+    }
+    resume_expire(c,
+                  net_of(c)->stopping || c->server->broken >
+                                             c->server->config.listener->connections_max
+                      ? INT64_MAX
+                      : now_ms);
+    if (c->lanes == NULL) {
+        connection_free(c);
+    }
+}
+
+/* They have no stream that would tick. */
+static void tick_broken(struct remoting *server)
+{
+    if (server->broken == 0 || (clock_mono_ms() < server->broken_tick_ms &&
+                                !server->config.listener->net->stopping)) {
+        return;
+    }
+    server->broken_tick_ms = clock_mono_ms() + TICK_MS;
+    for (struct remoting_connection *c = server->connections; c != NULL; c = c->next) {
+        if (c->broken_ms != 0) {
+            make_due(c);
+        }
+    }
+}
+
 static void go_on(struct remoting_connection *c)
 {
     take_input(c);
     if (c->stream != NULL && is_done(c)) {
         leave(c);
     } else if (is_done(c)) {
-        while (c->lanes != NULL) {
-            /* The client may still work on them, and trusts its lock for 30 s. */
-            lane_close(c->lanes, !c->lanes->in_order);
-        }
-        connection_free(c);
+        keep_or_free(c);
     }
 }
 
@@ -369,6 +424,7 @@ int64_t remoting_turn(void *ctx)
     struct remoting *server = ctx;
 
     remoting_end_pauses(server);
+    tick_broken(server);
     while (server->due != NULL) {
         struct remoting_connection *c = server->due;
 
@@ -385,8 +441,12 @@ int64_t remoting_wake_ms(const struct remoting *server)
         return INT64_MAX;
     }
     /* A stream that fails at the end of a turn still delivers its last requests. */
-    return server->due != NULL || server->config.door->gathered.count > 0
-               ? 0
+    if (server->due != NULL || server->config.door->gathered.count > 0 ||
+        remoting_may_admit(server)) {
+        return 0;
+    }
+    return server->broken > 0 && server->broken_tick_ms < server->paused_until_ms
+               ? server->broken_tick_ms
                : server->paused_until_ms;
 }
 
@@ -412,6 +472,6 @@ void remoting_close(void *ctx)
     while (server->connections != NULL) {
         connection_free(server->connections);
     }
-    CHECK(server->input_bytes == 0);
+    CHECK(server->large_bytes == 0);
     free(server);
 }

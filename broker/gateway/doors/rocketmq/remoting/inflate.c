@@ -2,8 +2,6 @@
  * limit, so no input can make it use more memory or time than the largest message. */
 #include "broker/gateway/doors/rocketmq/remoting/inflate.h"
 
-#include "proto/limits.h"
-
 #define ZLIB_CONST
 #include <lz4frame.h>
 #include <stdlib.h>
@@ -11,17 +9,16 @@
 #include <zstd.h>
 #include <zstd_errors.h>
 
-#define ROOM_BYTES   (LIMIT_MESSAGE_BYTES + 1)
 #define ZLIB_OR_GZIP (MAX_WBITS + 32)
 
-/* Each returns whether it reached the end of the input. *len is ROOM_BYTES if it ran out of room. */
+/* Each returns whether it reached the end of the input. *len is `size` if it ran out of room. */
 
-static bool from_zlib(struct slice in, uint8_t *room, size_t *len)
+static bool from_zlib(struct slice in, uint8_t *room, size_t size, size_t *len)
 {
     z_stream z = {.next_in = in.data,
                   .avail_in = in.len,
                   .next_out = room,
-                  .avail_out = ROOM_BYTES};
+                  .avail_out = (uInt)size};
     int rc;
 
     if (inflateInit2(&z, ZLIB_OR_GZIP) != Z_OK) {
@@ -33,7 +30,7 @@ static bool from_zlib(struct slice in, uint8_t *room, size_t *len)
     return rc == Z_STREAM_END && z.avail_in == 0;
 }
 
-static bool from_lz4(struct slice in, uint8_t *room, size_t *len)
+static bool from_lz4(struct slice in, uint8_t *room, size_t size, size_t *len)
 {
     LZ4F_dctx *context;
     size_t taken = in.len;
@@ -42,19 +39,19 @@ static bool from_lz4(struct slice in, uint8_t *room, size_t *len)
     if (LZ4F_isError(LZ4F_createDecompressionContext(&context, LZ4F_VERSION))) {
         return false;
     }
-    *len = ROOM_BYTES;
+    *len = size;
     wanted = LZ4F_decompress(context, room, len, in.data, &taken, NULL);
     *len = LZ4F_isError(wanted) ? 0 : *len;
     (void)LZ4F_freeDecompressionContext(context);
     return wanted == 0 && taken == in.len;
 }
 
-static bool from_zstd(struct slice in, uint8_t *room, size_t *len)
+static bool from_zstd(struct slice in, uint8_t *room, size_t size, size_t *len)
 {
-    size_t rc = ZSTD_decompress(room, ROOM_BYTES, in.data, in.len);
+    size_t rc = ZSTD_decompress(room, size, in.data, in.len);
 
     if (ZSTD_isError(rc)) {
-        *len = ZSTD_getErrorCode(rc) == ZSTD_error_dstSize_tooSmall ? ROOM_BYTES : 0;
+        *len = ZSTD_getErrorCode(rc) == ZSTD_error_dstSize_tooSmall ? size : 0;
         return false;
     }
     *len = rc;
@@ -62,9 +59,10 @@ static bool from_zstd(struct slice in, uint8_t *room, size_t *len)
 }
 
 enum inflate_result inflate_body(enum inflate_method method, struct slice *body,
-                                 struct arena *arena)
+                                 size_t max_bytes, struct arena *arena)
 {
-    uint8_t *room = malloc(ROOM_BYTES);
+    const size_t size = max_bytes + 1;
+    uint8_t *room = malloc(size);
     const uint8_t *copy = NULL;
     size_t len = 0;
     bool whole;
@@ -73,15 +71,15 @@ enum inflate_result inflate_body(enum inflate_method method, struct slice *body,
         arena->failed = true;
         return INFLATE_MALFORMED;
     }
-    whole = method == INFLATE_ZLIB   ? from_zlib(*body, room, &len)
-            : method == INFLATE_LZ4  ? from_lz4(*body, room, &len)
-            : method == INFLATE_ZSTD ? from_zstd(*body, room, &len)
+    whole = method == INFLATE_ZLIB   ? from_zlib(*body, room, size, &len)
+            : method == INFLATE_LZ4  ? from_lz4(*body, room, size, &len)
+            : method == INFLATE_ZSTD ? from_zstd(*body, room, size, &len)
                                      : false;
-    if (whole && len < ROOM_BYTES && (copy = arena_copy(arena, room, len)) != NULL) {
+    if (whole && len < size && (copy = arena_copy(arena, room, len)) != NULL) {
         *body = slice_of(copy, len);
     }
     free(room);
-    return copy != NULL        ? INFLATE_OK
-           : len == ROOM_BYTES ? INFLATE_TOO_LARGE
-                               : INFLATE_MALFORMED;
+    return copy != NULL  ? INFLATE_OK
+           : len == size ? INFLATE_TOO_LARGE
+                         : INFLATE_MALFORMED;
 }

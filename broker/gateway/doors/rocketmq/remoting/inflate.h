@@ -1,4 +1,4 @@
-/* inflate.h: decompress a message body, within the size limit of a message. */
+/* inflate.h: decompress a message body. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_REMOTING_INFLATE_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_REMOTING_INFLATE_H
 
@@ -13,6 +13,6 @@ enum inflate_result { INFLATE_OK, INFLATE_MALFORMED, INFLATE_TOO_LARGE };
 /* Replace *body by its content, in the arena. When memory is short, the result is
  * INFLATE_MALFORMED and the arena has failed. */
 enum inflate_result inflate_body(enum inflate_method method, struct slice *body,
-                                 struct arena *arena);
+                                 size_t max_bytes, struct arena *arena);
 
 #endif

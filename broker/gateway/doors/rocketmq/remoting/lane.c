@@ -5,6 +5,7 @@
 #include "broker/gateway/call/logins.h"
 #include "broker/gateway/call/release.h"
 #include "broker/gateway/doors/rocketmq/door.h"
+#include "proto/bytes.h"
 #include "proto/check.h"
 #include "proto/clock.h"
 #include "proto/planted.h"
@@ -14,14 +15,13 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-#define LANES_MAX 4096u /* of one connection */
 /* A lease thus outlasts its connection by 45 s or more, and a client's lock only by 30 s. */
 #define RENEW_MS 14000
 /* Clients commit every 5 s, even while they do not pull. */
-#define SILENCE_MS 120000
-#define PACE_MS    100
-/* A lane starts at the time in ms times this, which no earlier lane has reached. */
-#define OFFSETS_PER_MS (INT64_C(1) << 20)
+#define SILENCE_MS  120000
+#define PACE_MS     100
+#define UNLOCKED_MS 3000 /* the last commit follows an unlock */
+#define RANDOM_BITS 40   /* of a lane's first offset */
 
 static struct lane_entry *entries_of(const struct lane *lane)
 {
@@ -50,15 +50,55 @@ struct slice lane_queue_of(const struct lane *lane, const struct lane_entry *ent
     return slice_text(entry->from_held ? lane->held_queue : lane->queue);
 }
 
-/* The index of the first entry at or above this offset. */
-static uint32_t index_of(const struct lane *lane, int64_t offset)
+uint32_t lane_count_below(const struct lane *lane, int64_t offset)
 {
-    uint32_t at = 0;
+    uint32_t at = offset >= lane->next_offset ? lane_count(lane) : 0;
 
     while (at < lane_count(lane) && entries_of(lane)[at].offset < offset) {
         at++;
     }
     return at;
+}
+
+bool lane_owns(const struct lane *lane, int64_t offset)
+{
+    return lane != NULL && offset >= lane->start_offset && offset <= lane->next_offset;
+}
+
+bool lane_has_login(const struct lane *lane, const struct remoting_request *r)
+{
+    return secret_equal((const uint8_t *)lane->token, (const uint8_t *)r->token,
+                        sizeof r->token);
+}
+
+struct slice lane_last_receipt(const struct lane *lane)
+{
+    const struct lane_entry *last = &entries_of(lane)[lane_count(lane) - 1];
+
+    return slice_of(last->receipt, last->receipt_len);
+}
+
+struct renewal {
+    struct remoting *server;
+    int64_t start_offset; /* of the lane, which may be closed meanwhile */
+};
+
+/* If another consumer has the messages by now, an orderly client must stop working on them.
+ * Without the lane, its next pull tells it so. */
+static void on_renewed(void *ctx, int status)
+{
+    struct renewal *renewal = ctx;
+    struct lane *lane = NULL;
+
+    for (const struct remoting_connection *c =
+             status == HF_E_IN_FLIGHT ? renewal->server->connections : NULL;
+         c != NULL && lane == NULL; c = c->next) {
+        LL_SEARCH_SCALAR(c->lanes, lane, start_offset, renewal->start_offset);
+    }
+    if (lane != NULL) {
+        lane_close(lane, false);
+    }
+    free(renewal);
 }
 
 static void settle(const struct lane *lane, uint32_t from, uint32_t to,
@@ -68,6 +108,7 @@ static void settle(const struct lane *lane, uint32_t from, uint32_t to,
     struct hf_client *cluster;
     struct hf_error error;
     struct release *r;
+    struct renewal *renewal = NULL;
 
     if (from == to) {
         return;
@@ -80,7 +121,11 @@ static void settle(const struct lane *lane, uint32_t from, uint32_t to,
         release_add(r, lane_queue_of(lane, e), slice_of(e->receipt, e->receipt_len),
                     mode);
     }
-    release_close(r, NULL, NULL);
+    if (mode == RELEASE_RENEW && lane->kind == LANE_ORDERLY &&
+        (renewal = malloc(sizeof *renewal)) != NULL) {
+        *renewal = (struct renewal){lane->connection->server, lane->start_offset};
+    }
+    release_close(r, renewal != NULL ? on_renewed : NULL, renewal);
 }
 
 static void remove_entries(struct lane *lane, uint32_t from, uint32_t to)
@@ -90,6 +135,7 @@ static void remove_entries(struct lane *lane, uint32_t from, uint32_t to)
                 (lane_count(lane) - to) * sizeof(struct lane_entry));
         lane->entries.len -= (to - from) * sizeof(struct lane_entry);
         lane->pause_ms = 0;
+        lane->finished -= lane->finished < to - from ? lane->finished : to - from;
     }
     if (lane->entries.len == 0) {
         op_buffer_done(&lane->entries);
@@ -100,6 +146,11 @@ static void release_from(struct lane *lane, uint32_t from, enum release_mode mod
 {
     settle(lane, from, lane_count(lane), mode);
     remove_entries(lane, from, lane_count(lane));
+}
+
+void lane_release(struct lane *lane)
+{
+    release_from(lane, 0, RELEASE_SEEN);
 }
 
 /* ---- offsets ---- */
@@ -117,23 +168,36 @@ void lane_end_pull(struct lane *lane)
 
 void lane_restart(struct lane *lane, int64_t offset)
 {
-    const int64_t by_clock = clock_wall_ms() * OFFSETS_PER_MS;
+    uint8_t random[8];
 
     CHECK(offset <= LANE_OFFSET_MAX);
     lane_end_pull(lane);
-    release_from(lane, 0, RELEASE_SEEN);
-    offset = (offset > lane->next_offset ? offset : lane->next_offset) + OFFSETS_PER_MS;
-    lane->start_offset = lane->next_offset = offset > by_clock ? offset : by_clock;
+    lane_release(lane);
+    if (!secret_random(random, sizeof random)) {
+        bytes_put_u64(random, (uint64_t)clock_mono_us() << (64 - RANDOM_BITS));
+    }
+    offset = offset > lane->next_offset ? offset : lane->next_offset;
+    offset = offset < LANE_OFFSET_MAX ? offset : LANE_OFFSET_MAX;
+    offset += 1 + (int64_t)(bytes_get_u64(random) >> (64 - RANDOM_BITS));
+    lane->start_offset = lane->committed_offset = lane->next_offset = offset;
 }
 
 void lane_commit(struct lane *lane, int64_t offset)
 {
     lane->heard_ms = clock_mono_ms();
     if (offset <= lane->next_offset || PLANTED(commit_trusted)) {
-        uint32_t count = index_of(lane, offset);
+        uint32_t count = lane_count_below(lane, offset);
 
         (void)lane_pace(lane, clock_mono_ms()); /* begins the current period */
         lane->acked += count;
+        if (count > 0) {
+            lane->commit_gap_ms =
+                lane->heard_ms - (lane->committed_ms > entries_of(lane)[0].added_ms
+                                      ? lane->committed_ms
+                                      : entries_of(lane)[0].added_ms);
+            lane->committed_ms = lane->heard_ms;
+            lane->committed_offset = offset;
+        }
         settle(lane, 0, count, RELEASE_ACK);
         remove_entries(lane, 0, count);
     }
@@ -146,10 +210,11 @@ void lane_resume(struct lane *lane, int64_t offset, int64_t commit)
         lane_restart(lane, offset > commit ? offset : commit);
         return;
     }
+    lane->pulled_offset = offset;
     /* Acks go first: a release takes the later messages of its group with it. */
     lane_commit(lane, commit < offset ? commit : offset);
     if (!PLANTED(commit_trusted)) {
-        release_from(lane, index_of(lane, offset), RELEASE_FORCED);
+        release_from(lane, lane_count_below(lane, offset), RELEASE_FORCED);
     }
 }
 
@@ -167,10 +232,12 @@ const struct lane_entry *lane_add(struct lane *lane, const struct op_message *m)
     struct lane_entry *e = entries_of(lane) + lane_count(lane);
 
     CHECK(lane->entries.capacity - lane->entries.len >= sizeof *e);
+    lane->heard_ms = clock_mono_ms();
     *e = (struct lane_entry){
         .offset = lane->next_offset++,
         .physical_offset = lane->connection->server->deliveries++,
-        .renewed_ms = clock_mono_ms(),
+        .added_ms = lane->heard_ms,
+        .renewed_ms = lane->heard_ms,
         .failures = m->failures,
         .from_held = slice_equal(m->queue, slice_text(lane->held_queue)),
         .receipt_len = (uint8_t)(m->receipt.len <= LIMIT_RECEIPT ? m->receipt.len : 0)};
@@ -208,7 +275,7 @@ struct lane *lane_find(const struct remoting_connection *connection, const char 
 }
 
 struct lane *lane_open(struct remoting_request *r, const char *group, const char *topic,
-                       int64_t queue_id)
+                       int64_t queue_id, enum lane_kind kind)
 {
     struct remoting_connection *connection = r->connection;
     struct lane *lane = lane_find(connection, group, topic, queue_id);
@@ -234,8 +301,15 @@ struct lane *lane_open(struct remoting_request *r, const char *group, const char
         (void)snprintf(lane->topic, sizeof lane->topic, "%s", topic);
         DL_APPEND(connection->lanes, lane);
         connection->lane_count++;
-        lane_restart(lane, 0);
+        lane->kind = kind;
+        lane->address = connection->local;
+        remoting_broker_address(r, frame_text(&r->frame, "bname"), &lane->address);
+        lane_restart(lane, kind == LANE_ORDERLY     ? LANE_RANGE_ORDERLY
+                           : kind == LANE_BROADCAST ? LANE_RANGE_BROADCAST
+                                                    : LANE_RANGE_SHARED);
     }
+    memcpy(lane->token, r->token, sizeof lane->token);
+    lane->unlocked = false;
     lane->heard_ms = clock_mono_ms();
     return lane;
 }
@@ -244,7 +318,7 @@ void lane_close(struct lane *lane, bool release)
 {
     lane_end_pull(lane);
     if (release) {
-        release_from(lane, 0, RELEASE_SEEN);
+        lane_release(lane);
     }
     DL_DELETE(lane->connection->lanes, lane);
     lane->connection->lane_count--;
@@ -270,7 +344,8 @@ void lanes_tick(struct remoting_connection *connection, int64_t now_ms)
 
     for (struct lane *lane = connection->lanes; lane != NULL; lane = next) {
         next = lane->next;
-        if (now_ms - lane->heard_ms > SILENCE_MS) {
+        if (now_ms - lane->heard_ms >
+            (lane->unlocked && lane->pull == NULL ? UNLOCKED_MS : SILENCE_MS)) {
             lane_close(lane, true);
         } else {
             renew(lane, now_ms);

@@ -13,8 +13,10 @@
 
 #define REMOTING_RETRY_TOPIC "%RETRY%"
 #define REMOTING_NAME_BYTES  256u
+#define REMOTING_NO_SEEK                                                               \
+    "seeking is not supported: use 'holdfast group reset' to consume messages again"
 
-/* Of responses. 21, "offset moved", must never be sent: clients commit the offset in it. */
+/* Of responses. */
 enum remoting_code {
     REMOTING_OK = 0,
     REMOTING_ERROR = 1,
@@ -25,6 +27,8 @@ enum remoting_code {
     REMOTING_NO_PERMISSION = 16,
     REMOTING_NO_TOPIC = 17,
     REMOTING_NO_MESSAGE = 19,
+    REMOTING_OFFSET_MOVED =
+        21, /* the client drops the queue, and commits the offset in it */
     REMOTING_ILLEGAL_FILTER = 23,
     REMOTING_NO_GROUP = 26
 };
@@ -34,17 +38,23 @@ struct remoting {
     struct remoting_connection *connections;
     struct remoting_connection
         *due; /* have input to go on with, or may have to close */
-    struct remoting_request *paused; /* pulls that end empty in a moment */
-    int64_t paused_until_ms;         /* none of them ends sooner */
-    size_t input_bytes;              /* the memory of all connections' `input` */
-    uint64_t deliveries;             /* the next physical offset; it starts at random */
+    struct remoting_request *paused;      /* pulls that end empty in a moment */
+    int64_t paused_until_ms;              /* none of them ends sooner */
+    struct remoting_request *large_sends; /* produce.c: they wait for their turn */
+    size_t large_bytes;                   /* the memory of those that have begun */
+    uint32_t broken;        /* connections that are kept for their lanes */
+    int64_t broken_tick_ms; /* when these are next looked at */
+    uint64_t deliveries;    /* the next physical offset; it starts at random */
 };
 
 /* What a heartbeat says about one topic of one group. */
 struct remoting_subscription {
     const char *group, *topic; /* as the client writes them */
     Rmq__Filter filter;
-    const char *rejection; /* why the group cannot be served; NULL: it can */
+    bool pulls; /* it is a pull consumer */
+    bool broadcasts;
+    bool from_first;   /* CONSUME_FROM_FIRST_OFFSET */
+    uint64_t instance; /* names the queue of a consumer that broadcasts */
 };
 
 struct remoting_connection {
@@ -59,6 +69,13 @@ struct remoting_connection {
     char name[VISITOR_ADDRESS]; /* HOST:PORT of the client */
     int64_t active_ms;
     int64_t close_at_ms; /* while the gateway stops: lanes await commits until then */
+
+    int64_t broken_ms;  /* since when it is kept only for its lanes; 0: it is not */
+    int64_t resumed_ms; /* when it took over the lanes of another */
+    int64_t
+        rebalance_at_ms; /* when its client should take dropped queues again; 0: never */
+    int64_t first_question_ms; /* progress.c; 0: it was never asked */
+    bool reports;              /* it has answered */
 
     struct op_buffer input;
     uint32_t skip_bytes; /* the rest of a frame whose body is skipped */
@@ -91,6 +108,8 @@ struct remoting_request {
     struct gone_hook on_gone;
     bool counted; /* in `working` */
     size_t counted_bytes;
+    size_t large_bytes; /* its share of the port's */
+    bool decompressed;  /* frame.body */
     /* Gets the response of an operation of the gRPC side, unless that is a rejection. */
     void (*succeeded)(struct remoting_request *r, const ProtobufCMessage *answer);
     /* If set, gets rejections too, which then do not end the request. */
@@ -103,8 +122,13 @@ struct remoting_request {
     /* Of a pull. */
     struct lane *lane; /* NULL: the lane no longer waits for it */
     int64_t paused_until_ms;
-    struct remoting_request *paused_prev, *paused_next;
+    struct remoting_request *paused_prev, *paused_next; /* also of `large_sends` */
 };
+
+static inline int64_t remoting_clamp(int64_t value, int64_t low, int64_t high)
+{
+    return value < low ? low : value > high ? high : value;
+}
 
 /* ---- connection.c ---- */
 
@@ -112,7 +136,7 @@ struct remoting_request {
 void remoting_write(struct remoting_connection *connection, const struct frame *f);
 /* End a request that has had its response. It is freed later in this turn. */
 void remoting_end(struct remoting_request *r);
-/* Count the request's memory as it is now towards the limit of its connection. */
+/* Count the request's memory as it is now towards the limits of its connection and the gateway. */
 void remoting_count_memory(struct remoting_request *r);
 /* While it is set, the connection begins no later request. */
 void remoting_set_barrier(struct remoting_request *r, bool set);
@@ -142,9 +166,8 @@ struct frame_field remoting_number(struct remoting_request *r, const char *name,
 /* Set r->topic, r->group and r->names. `group` may be NULL. False: the request was rejected. */
 bool remoting_read_names(struct remoting_request *r, const char *topic,
                          const char *group);
-/* Log a rejection of this request as that of a consumer. */
-void remoting_log_rejection(struct remoting_request *r, const char *topic,
-                            const char *group);
+/* A topic's name as clients write it, in the arena. */
+const char *remoting_topic_text(struct arena *arena, const Rmq__Resource *topic);
 bool remoting_is_retry_topic(const char *topic);
 
 /* ---- topics.c ---- */
@@ -152,11 +175,29 @@ bool remoting_is_retry_topic(const char *topic);
 void remoting_route(struct remoting_request *r);
 void remoting_create_topic(struct remoting_request *r);
 void remoting_topic_statistics(struct remoting_request *r);
+void remoting_cluster(struct remoting_request *r);
+void remoting_broker_statistics(struct remoting_request *r);
+void remoting_put_setting(struct remoting_request *r);
+/* Replace *out by the advertised address of this broker, if that is an IP address. */
+void remoting_broker_address(struct remoting_request *r, const char *broker,
+                             struct net_address *out);
 
 /* ---- produce.c ---- */
 
 void remoting_send(struct remoting_request *r);
 void remoting_end_transaction(struct remoting_request *r);
+/* Is it the turn of one of `large_sends`? */
+bool remoting_may_admit(const struct remoting *server);
+/* Begin those whose turn it is. A handler must not call this. */
+void remoting_admit(struct remoting *server);
+
+/* ---- checkers.c ---- */
+
+/* The client has a producer of this group. With a topic: it has sent a transaction there. */
+void remoting_note_producer(struct remoting_request *r, const char *group,
+                            struct slice topic);
+/* Let the connection's producers join the topics that have undecided messages, and respond. */
+void remoting_find_undecided(struct remoting_request *r);
 /* NULL stands for every group. */
 void remoting_forget_producers(struct remoting_connection *connection,
                                const char *group);
@@ -168,10 +209,21 @@ void remoting_unregister(struct remoting_request *r);
 void remoting_list_consumers(struct remoting_request *r);
 void remoting_check_filter(struct remoting_request *r);
 void remoting_lock(struct remoting_request *r);
+void remoting_unlock(struct remoting_request *r);
+void remoting_update_group(struct remoting_request *r);
+void remoting_broadcast_offset(struct remoting_request *r);
 /* From the latest heartbeat; valid until the next one. With a NULL `topic`, any of the group.
- * NULL: the request was rejected. */
+ * NULL: there is none. */
 const struct remoting_subscription *
-remoting_subscription(struct remoting_request *r, const char *group, const char *topic);
+remoting_subscription(const struct remoting_connection *c, const char *group,
+                      const char *topic);
+void remoting_reject_unsubscribed(struct remoting_request *r);
+/* Like remoting_read_names, for a consumer. `s` may be NULL. */
+bool remoting_read_consumer(struct remoting_request *r,
+                            const struct remoting_subscription *s, const char *topic,
+                            const char *group);
+/* Tell the client to take the queues that it lacks. */
+void remoting_ask_for_rebalance(struct remoting_connection *c);
 
 /* ---- pull.c ---- */
 

@@ -1,7 +1,8 @@
 /* produce.c: sends and transactions, as the gRPC side's SendMessage and EndTransaction.
  *
- * A send names no message group, only a queue id. On a topic with HOLD_LABEL_ORDERED, that id
- * becomes the group. While a send looks at its topic, the later requests of its connection wait,
+ * A send names no message group, only a queue id, which becomes its partition. On a topic with
+ * HOLD_LABEL_ORDERED it is also the group, for consumers of other protocols.
+ * While a send looks at its topic, the later requests of its connection wait,
  * so that they do not overtake it.
  *
  * A few hundred bytes can decompress to 4 MiB, and only the cluster knows a login's permissions.
@@ -9,9 +10,12 @@
  * A login without permissions on the topic gets nothing decompressed, and any other whose sends
  * are rejected gets one body for each round trip to the cluster.
  *
+ * Large sends take turns, and are decompressed only then. That bounds their memory, and the time
+ * that a small send spends behind them on the way to the cluster.
+ *
  * The end of a transaction names no topic, so the transaction id is ID@TOPIC. */
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/hold.h"
-#include "broker/gateway/doors/rocketmq/producers.h"
 #include "broker/gateway/doors/rocketmq/remoting/inflate.h"
 #include "broker/gateway/doors/rocketmq/remoting/port.h"
 #include "broker/gateway/doors/rocketmq/remoting/record.h"
@@ -19,113 +23,14 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <utlist.h>
 
-#define BATCH_MAX     16384u
-#define PRODUCERS_MAX 256u /* of one connection */
-#define ID_TEXT       33u
+#define BATCH_MAX   16384u
+#define LARGE_BYTES (16u << 20) /* of all large sends that have begun */
+#define ID_TEXT     33u
 
-enum { REQUEST_CHECK = 39, REQUEST_SEND_BATCH = 320 };
+enum { REQUEST_SEND_BATCH = 320 };
 enum { FLAG_COMPRESSED = 1, FLAG_COMMIT = 8, FLAG_ROLLBACK = 12 };
-
-/* ---- checks ---- */
-
-struct remoting_producer {
-    struct remoting_producer *next;
-    struct producer *shared;
-    char group[REMOTING_NAME_BYTES];
-};
-
-static size_t unsent_bytes(const void *ctx)
-{
-    const struct remoting_connection *connection = ctx;
-
-    return connection->stream != NULL ? net_stream_unsent_bytes(connection->stream)
-                                      : SIZE_MAX;
-}
-
-static const char *topic_text(struct arena *arena, const Rmq__Resource *topic)
-{
-    return arena_print(arena, "%s%s%s", topic->space,
-                       topic->space[0] != '\0' ? "%" : "", topic->name);
-}
-
-static void ask(void *ctx, struct rocketmq_call *c, Rmq__Check *check)
-{
-    struct remoting_connection *connection = ctx;
-    Rmq__Message *m = check->message;
-    const char *topic = topic_text(c->call.arena, m->topic);
-    const char *id = arena_print(c->call.arena, "%s@%s", check->transaction, topic);
-    struct frame_field fields[] = {remoting_field("transactionId", id),
-                                   remoting_field("msgId", m->properties->message_id),
-                                   remoting_field("topic", topic),
-                                   remoting_field("commitLogOffset", "0"),
-                                   remoting_field("tranStateTableOffset", "0")};
-    struct op_buffer record = {0};
-
-    for (size_t i = 0; i < m->n_user; i++) { /* the Go client takes the id from here */
-        if (strcmp(m->user[i]->key, MESSAGE_TRANSACTION_ID) == 0) {
-            m->user[i]->value = rocketmq_text(c, slice_text(id));
-        }
-    }
-    record_write(c, m,
-                 &(struct record_delivery){
-                     .topic = topic, .gateway = &connection->local, .is_check = true},
-                 &record);
-    if (!record.failed && !c->call.arena->failed) {
-        remoting_write(connection,
-                       &(struct frame){.code = REQUEST_CHECK,
-                                       .flags = FRAME_ONE_WAY,
-                                       .fields = fields,
-                                       .field_count = sizeof fields / sizeof fields[0],
-                                       .body = slice_of(record.data, record.len)});
-    }
-    op_buffer_done(&record);
-}
-
-/* Without room for it, the producer gets no checks. */
-static void note_producer(struct remoting_request *r, const char *group)
-{
-    static const struct producer_link link = {unsent_bytes, ask};
-    struct remoting_producer *p = r->connection->producers;
-    unsigned count = 0;
-
-    for (; p != NULL && strcmp(p->group, group) != 0; p = p->next) {
-        count++;
-    }
-    if (p == NULL) {
-        p = count < PRODUCERS_MAX ? calloc(1, sizeof *p) : NULL;
-        if (p == NULL) {
-            return;
-        }
-        (void)snprintf(p->group, sizeof p->group, "%s", group);
-        p->shared =
-            rocketmq_producers_open(&r->c, &link, r->connection, r->token, p->group);
-        if (p->shared == NULL) {
-            free(p);
-            return;
-        }
-        LL_PREPEND(r->connection->producers, p);
-    }
-    rocketmq_producer_sent(p->shared, r->names.topic, true);
-}
-
-void remoting_forget_producers(struct remoting_connection *connection,
-                               const char *group)
-{
-    for (struct remoting_producer **at = &connection->producers; *at != NULL;) {
-        struct remoting_producer *p = *at;
-
-        if (group == NULL || strcmp(p->group, group) == 0) {
-            *at = p->next;
-            rocketmq_producers_closed(p->shared);
-            free(p);
-        } else {
-            at = &p->next;
-        }
-    }
-}
 
 /* ---- reading a send ---- */
 
@@ -216,19 +121,28 @@ static bool read_batch(struct remoting_request *r, Rmq__SendRequest *send,
 
 static bool is_compressed(const struct remoting_request *r)
 {
-    return (number_of(r, "sysFlag", "f") & FLAG_COMPRESSED) != 0;
+    return !r->decompressed && (number_of(r, "sysFlag", "f") & FLAG_COMPRESSED) != 0;
 }
 
 /* Consumers of other protocols could not read a compressed body. */
-static bool decompress(struct remoting_request *r, struct slice *body)
+static enum inflate_result inflate_up_to(struct remoting_request *r, size_t max_bytes)
 {
     const int64_t flags = number_of(r, "sysFlag", "f");
     const enum inflate_method method = (enum inflate_method)((uint64_t)flags >> 8 & 7);
     enum inflate_result result = INFLATE_OK;
 
     if (is_compressed(r)) {
-        result = inflate_body(method != 0 ? method : INFLATE_ZLIB, body, &r->arena);
+        result = inflate_body(method != 0 ? method : INFLATE_ZLIB, &r->frame.body,
+                              max_bytes, &r->arena);
     }
+    r->decompressed = result == INFLATE_OK;
+    return result;
+}
+
+static bool decompress(struct remoting_request *r)
+{
+    const enum inflate_result result = inflate_up_to(r, LIMIT_MESSAGE_BYTES);
+
     if (result != INFLATE_OK) {
         rocketmq_refuse(
             &r->c, CODE_BODY_TOO_LARGE, "%s",
@@ -242,22 +156,21 @@ static bool decompress(struct remoting_request *r, struct slice *body)
 /* NULL: the request was rejected. */
 static Rmq__SendRequest *read_send(struct remoting_request *r)
 {
-    struct slice body = r->frame.body;
     struct {
         Rmq__SendRequest send;
         Rmq__Message *one;
     } *made = call_alloc(&r->c.call, sizeof *made);
 
-    if (made == NULL || !decompress(r, &body)) {
+    if (made == NULL || !decompress(r)) {
         return NULL;
     }
     rmq__send_request__init(&made->send);
     made->send.messages = &made->one;
     if (r->frame.code == REQUEST_SEND_BATCH ||
                 strcmp(text_of(r, "batch", "m"), "true") == 0
-            ? !read_batch(r, &made->send, body)
+            ? !read_batch(r, &made->send, r->frame.body)
             : !add_message(r, &made->send, slice_text(text_of(r, "properties", "i")),
-                           body, number_of(r, "flag", "h"))) {
+                           r->frame.body, number_of(r, "flag", "h"))) {
         return NULL;
     }
     r->c.input = &made->send.base;
@@ -306,9 +219,9 @@ static void on_sent(struct remoting_request *r, const ProtobufCMessage *answer)
     const char *transaction = "";
 
     if (p->type == MESSAGE_TYPE_TRANSACTION) {
-        note_producer(r, p->producer_group);
+        remoting_note_producer(r, p->producer_group, r->names.topic);
         transaction = arena_print(&r->arena, "%s@%s", out->entries[0]->transaction,
-                                  topic_text(&r->arena, &r->topic));
+                                  remoting_topic_text(&r->arena, &r->topic));
     }
     answer_sent(r, out->entries, out->n_entries, transaction);
 }
@@ -408,11 +321,45 @@ static void begin_send(struct remoting_request *r)
     }
 }
 
+bool remoting_may_admit(const struct remoting *server)
+{
+    return server->large_sends != NULL && server->large_bytes < LARGE_BYTES;
+}
+
+void remoting_admit(struct remoting *server)
+{
+    while (server->large_sends != NULL &&
+           (remoting_may_admit(server) || server->config.listener->net->stopping)) {
+        struct remoting_request *r = server->large_sends;
+
+        DL_DELETE2(server->large_sends, r, paused_prev, paused_next);
+        remoting_set_barrier(r, false);
+        if (*r->c.call.stopping) {
+            rocketmq_refuse(&r->c, CODE_TIMEOUT, "the gateway is stopping");
+        } else if (call_sign_in(&r->c.call, r->c.door->config.logins, r->token, NULL)) {
+            begin_send(r); /* its login may have been closed during the wait */
+        }
+        r->large_bytes = r->decompressed ? r->arena.used_bytes : LIMIT_MESSAGE_BYTES;
+        server->large_bytes += r->large_bytes;
+    }
+}
+
+static void begin_or_wait(struct remoting_request *r)
+{
+    if (r->frame.body.len <= NET_SMALL_BYTES &&
+        inflate_up_to(r, NET_SMALL_BYTES) == INFLATE_OK) {
+        begin_send(r);
+    } else {
+        remoting_set_barrier(r, true);
+        DL_APPEND2(r->connection->server->large_sends, r, paused_prev, paused_next);
+    }
+}
+
 static void on_topic_found(void *ctx, const struct op_reply *reply)
 {
     (void)reply;
     remoting_set_barrier(ctx, false);
-    begin_send(ctx);
+    begin_or_wait(ctx);
 }
 
 void remoting_send(struct remoting_request *r)
@@ -433,7 +380,7 @@ void remoting_send(struct remoting_request *r)
         remoting_set_barrier(r, true);
         rocketmq_find_topic(&r->c, &r->topic, on_topic_found);
     } else {
-        begin_send(r);
+        begin_or_wait(r);
     }
 }
 

@@ -1,61 +1,57 @@
-/* pull.c: the requests of a push consumer about one queue: pull, query and update of its offset,
+/* pull.c: the requests of a consumer about one queue: pull, query and update of its offset,
  * and the return of a failed message. lane.h has the rules.
  *
  * Only the next pull brings a timely commit. So while a lane has messages, a pull waits just
  * briefly: 2 ms after any progress, and twice as long each time, up to 100 ms. */
 #include "broker/gateway/call/release.h"
-#include "broker/gateway/doors/rocketmq/remoting/lane.h"
+#include "broker/gateway/doors/rocketmq/group.h"
+#include "broker/gateway/doors/rocketmq/remoting/progress.h"
 #include "broker/gateway/doors/rocketmq/remoting/record.h"
+#include "broker/gateway/doors/rocketmq/remoting/resume.h"
+#include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/clock.h"
-#include "proto/secret.h"
 
 #include <utlist.h>
 
 #define PAUSE_FIRST_MS 2
 #define PAUSE_LAST_MS  100
-/* A lane holds the messages of this many pulls. More would starve other consumers. */
-#define PULLS_AHEAD 4u
-/* Java pauses for 50 ms when it holds more than 1,000 messages of a queue. */
-#define FAST_PULL_MAX 192
+#define STALLED_MS                                                                     \
+    32 /* from this pause on, a full lane asks for the client's progress */
+#define TURN_MS          5000 /* after this time, a lane lets other message groups have a turn */
+#define RETRIES_MAX      999999 /* by the range of max_failures */
+#define STANDBY_MS       1000
+#define ACTIVE_MS        25000    /* a live pull consumer is heard within this time */
+#define DROP_MS          11500    /* clients take 10 s to drop a queue */
+#define PARTITION_PREFIX "queue-" /* of the message group of a partition */
 /* Java accepts 16 MiB. Decompression can make a response larger than its receive. */
 #define RESPONSE_BYTES (8u << 20)
 #define UNSENT_BYTES   (16u << 20) /* a client with this much to read gets no messages */
 
-enum { PULL_COMMITS = 1, PULL_WAITS = 2 };
-
-/* The lane that a request names. NULL: it was rejected. */
-static struct lane *open_lane(struct remoting_request *r,
-                              const struct remoting_subscription **subscription)
-{
-    const char *group = frame_text(&r->frame, "consumerGroup");
-    const char *topic = frame_text(&r->frame, "topic");
-
-    *subscription = remoting_subscription(r, group, topic);
-    if (*subscription == NULL ||
-        (!remoting_is_retry_topic(topic) && !remoting_read_names(r, topic, group))) {
-        return NULL;
-    }
-    return lane_open(r, group, topic, frame_number(&r->frame, "queueId", 0));
-}
+enum { PULL_COMMITS = 1, PULL_WAITS = 2, PULL_HAS_FILTER = 4, PULL_LITE = 16 };
 
 /* ---- responses to a pull ---- */
 
-static void answer(struct remoting_request *r, struct slice records)
+static void respond(struct remoting_request *r, enum remoting_code code, int64_t next,
+                    struct slice records)
 {
-    const int64_t asked = frame_number(&r->frame, "queueOffset", 0);
-    const int64_t next = r->lane != NULL ? r->lane->next_offset : asked;
     struct frame_field fields[] = {
         remoting_number(r, "nextBeginOffset", next),
         remoting_number(r, "maxOffset", next),
-        remoting_number(r, "minOffset",
-                        r->lane != NULL ? r->lane->start_offset : asked),
+        remoting_number(r, "minOffset", r->lane != NULL ? r->lane->start_offset : next),
         remoting_field("suggestWhichBrokerId", "0")};
 
-    remoting_respond(
-        r, &(struct frame){.code = records.len > 0 ? REMOTING_OK : REMOTING_NO_MESSAGE,
-                           .fields = fields,
-                           .field_count = sizeof fields / sizeof fields[0],
-                           .body = records});
+    remoting_respond(r, &(struct frame){.code = (int32_t)code,
+                                        .fields = fields,
+                                        .field_count = sizeof fields / sizeof fields[0],
+                                        .body = records});
+}
+
+static void answer(struct remoting_request *r, struct slice records)
+{
+    respond(r, records.len > 0 ? REMOTING_OK : REMOTING_NO_MESSAGE,
+            r->lane != NULL ? r->lane->next_offset
+                            : frame_number(&r->frame, "queueOffset", 0),
+            records);
 }
 
 static void pause_pull(struct remoting_request *r, int64_t ms)
@@ -94,7 +90,26 @@ static void end_due_pauses(struct remoting *server)
 void remoting_end_pauses(struct remoting *server)
 {
     end_due_pauses(server);
+    remoting_admit(server);
     (void)deferred_run();
+}
+
+static bool is_partition(struct slice group)
+{
+    return group.len > strlen(PARTITION_PREFIX) &&
+           memcmp(group.data, PARTITION_PREFIX, strlen(PARTITION_PREFIX)) == 0;
+}
+
+/* NULL: out of memory. */
+static const Rmq__Message *show(struct remoting_request *r,
+                                const struct op_message *stored)
+{
+    Rmq__Message *m = rocketmq_message_show(&r->c, stored, &r->topic);
+
+    if (m != NULL && r->lane->kind == LANE_PULL) { /* programs commit by this id */
+        m->properties->queue_id = (int32_t)r->lane->queue_id;
+    }
+    return m;
 }
 
 /* If the response fails after all, the next pull releases what was added to the lane. */
@@ -108,8 +123,23 @@ static void deliver(struct rocketmq_call *c, const struct op_message *const *mes
     struct op_buffer records = {0};
     uint32_t sent = 0;
 
+    if (count == 0 && r->paused_until_ms != 0 &&
+        !r->gone) { /* nothing continues the run */
+        r->lane->run_ended = !r->lane->has_partition;
+        pause_pull(r, r->paused_until_ms - clock_mono_ms());
+        return;
+    }
+    if (wanted) {
+        r->lane->turn_ms =
+            lane_count(r->lane) == 0 ? clock_mono_ms() : r->lane->turn_ms;
+        r->lane->has_partition = is_partition(messages[count - 1]->group);
+        r->lane->run_ended =
+            !r->lane->has_partition &&
+            count < remoting_clamp(frame_number(&r->frame, "maxMsgNums", 0), 1,
+                                   RECEIVE_MAX);
+    }
     for (; wanted && sent < count && records.len < RESPONSE_BYTES; sent++) {
-        const Rmq__Message *m = rocketmq_message_show(c, messages[sent], &r->topic);
+        const Rmq__Message *m = show(r, messages[sent]);
         const struct lane_entry *entry = lane_add(r->lane, messages[sent]);
 
         if (m == NULL) {
@@ -122,7 +152,7 @@ static void deliver(struct rocketmq_call *c, const struct op_message *const *mes
                                                .physical_offset =
                                                    (int64_t)entry->physical_offset,
                                                .failures = entry->failures,
-                                               .gateway = &r->connection->local},
+                                               .gateway = &r->lane->address},
                      &records);
     }
     if (sent < count) {
@@ -141,11 +171,6 @@ static void deliver(struct rocketmq_call *c, const struct op_message *const *mes
 
 /* ---- pull ---- */
 
-static int64_t clamp(int64_t value, int64_t low, int64_t high)
-{
-    return value < low ? low : value > high ? high : value;
-}
-
 static void copy_name(char out[LIMIT_QUEUE_NAME + 1], struct slice name)
 {
     if (name.len > 0) {
@@ -154,49 +179,167 @@ static void copy_name(char out[LIMIT_QUEUE_NAME + 1], struct slice name)
     out[name.len] = '\0';
 }
 
-/* Each pull waits for a commit of the cluster, which would limit a fast consumer. Clients take
- * more messages than they ask for, so a lane may hold what its client finishes in 100 ms. A client
- * that asks for less than the usual 32 gets no more than that. */
-static uint32_t pull_size(const struct remoting_request *r)
+/* A pull consumer commits too seldom to ever hand a busy partition over. So those of one gateway
+ * divide the queue ids among themselves. */
+static bool is_standby(struct lane *lane, int64_t now_ms)
 {
-    const int64_t asked = frame_number(&r->frame, "maxMsgNums", 0);
-    const uint32_t pace = lane_pace(r->lane, clock_mono_ms());
+    uint64_t count = 0, rank = 0;
 
-    return (uint32_t)(asked < RECEIVE_MAX
-                          ? clamp(asked, 1, RECEIVE_MAX)
-                          : clamp(pace / PULLS_AHEAD, RECEIVE_MAX, FAST_PULL_MAX));
+    if (lane->kind != LANE_PULL || now_ms - lane->ranked_ms < TURN_MS) {
+        return lane->standby;
+    }
+    for (const struct remoting_connection *c = lane->connection->server->connections;
+         c != NULL; c = c->next) {
+        const struct lane *other =
+            lane_find(c, lane->group, lane->topic, lane->queue_id);
+
+        rank = other == lane ? count : rank;
+        count += other != NULL && other->kind == LANE_PULL && c->stream != NULL &&
+                 now_ms - other->heard_ms < ACTIVE_MS;
+    }
+    lane->ranked_ms = now_ms;
+    lane->standby = count > 1 && (uint64_t)lane->queue_id % count != rank;
+    return lane->standby;
 }
 
-static void receive(struct remoting_request *r, const Rmq__Filter *subscribed,
-                    int64_t wait_ms)
+enum step { STEP_WAIT, STEP_RECEIVE, STEP_CONTINUE };
+
+/* A lane keeps its message group for a turn. An orderly one then runs empty before it takes
+ * another, unless its commits stop: the client may need more messages before it commits. */
+static enum step next_step(struct lane *lane, bool partitions, int64_t now_ms)
+{
+    const bool turn_is_over =
+        now_ms - lane->turn_ms > TURN_MS && lane->committed_ms > lane->turn_ms;
+
+    if (!partitions) { /* only one lane keeps the order of a broadcast */
+        return lane->kind == LANE_BROADCAST && lane->queue_id != 0 ? STEP_WAIT
+                                                                   : STEP_RECEIVE;
+    }
+    if (is_standby(lane, now_ms)) {
+        return STEP_WAIT;
+    }
+    if (lane->kind == LANE_CONCURRENT || lane_count(lane) == 0) {
+        return STEP_RECEIVE;
+    }
+    if (lane->kind == LANE_ORDERLY && turn_is_over &&
+        now_ms - lane->committed_ms < 2 * (lane->commit_gap_ms + PAUSE_LAST_MS)) {
+        return STEP_WAIT;
+    }
+    lane->turn_ms = turn_is_over ? now_ms : lane->turn_ms;
+    /* The other kinds commit seldom, and must not spend that time on one of many keys. */
+    return lane->kind != LANE_ORDERLY && (turn_is_over || lane->run_ended)
+               ? STEP_RECEIVE
+               : STEP_CONTINUE;
+}
+
+static void receive(struct remoting_request *r, Rmq__Filter filter, int64_t wait_ms)
 {
     struct lane *lane = r->lane;
-    const uint32_t max = pull_size(r);
-    const int64_t room = (int64_t)(PULLS_AHEAD * max) - lane_count(lane);
+    const int64_t now_ms = clock_mono_ms();
+    const bool partitions = rocketmq_has_level_6(&r->c);
     const bool draining = r->connection->server->config.listener->net->draining;
-    struct receive_plan plan = {.max = (uint32_t)clamp(room, 1, max),
-                                .wait_ms = wait_ms,
-                                .lease_ms = RELEASE_RENEW_MS,
-                                .in_order = lane->in_order,
-                                .deliver = deliver};
-    Rmq__Filter filter = *subscribed;
+    const enum step step = next_step(lane, partitions, now_ms);
+    struct receive_plan plan = {
+        .max = progress_room(lane, frame_number(&r->frame, "maxMsgNums", 0), partitions,
+                             now_ms),
+        .wait_ms = wait_ms,
+        .lease_ms = RELEASE_RENEW_MS,
+        .in_order = lane->kind != LANE_CONCURRENT,
+        .deliver = deliver};
 
     if (lane_count(lane) > 0 || draining) {
-        lane->pause_ms = clamp(2 * lane->pause_ms, PAUSE_FIRST_MS, PAUSE_LAST_MS);
+        lane->pause_ms =
+            remoting_clamp(2 * lane->pause_ms, PAUSE_FIRST_MS, PAUSE_LAST_MS);
         plan.wait_ms = lane->pause_ms;
     }
-    if (room < 1 || draining || *r->c.call.stopping || r->gone) {
-        pause_pull(r, plan.wait_ms);
+    if ((plan.max == 0 && lane->pause_ms >= STALLED_MS) ||
+        (draining && lane->kind == LANE_BROADCAST && lane_count(lane) > 0)) {
+        progress_ask(lane, now_ms);
+    }
+    if (plan.max == 0 || step == STEP_WAIT || draining || *r->c.call.stopping ||
+        r->gone) {
+        pause_pull(r, remoting_clamp(plan.wait_ms, 0, STANDBY_MS));
         return;
+    }
+    if (step == STEP_CONTINUE) {
+        plan.after = lane_last_receipt(lane);
+        r->paused_until_ms = now_ms + plan.wait_ms; /* the cluster does not wait */
     }
     copy_name(lane->queue, r->names.queue);
     copy_name(lane->held_queue, r->names.held);
-    memcpy(lane->token, r->token, sizeof lane->token);
     /* The next heartbeat frees the subscription. */
     filter.expression = rocketmq_text(&r->c, slice_text(filter.expression));
-    if (rocketmq_filter_read(&r->c, &filter, &plan.filter)) {
+    if ((plan.after.data == NULL || call_keep(&r->c.call, &plan.after)) &&
+        rocketmq_filter_read(&r->c, &filter, &plan.filter)) {
         rocketmq_receive(&r->c, &r->names, &plan);
     }
+}
+
+/* The lane that a request names. NULL: it was rejected. */
+static struct lane *open_lane(struct remoting_request *r,
+                              const struct remoting_subscription *s)
+{
+    const char *group = frame_text(&r->frame, "consumerGroup");
+    const char *topic = frame_text(&r->frame, "topic");
+    const enum lane_kind kind = s != NULL && s->broadcasts ? LANE_BROADCAST
+                                : s != NULL && !s->pulls   ? LANE_CONCURRENT
+                                                           : LANE_PULL;
+    struct lane *lane =
+        remoting_is_retry_topic(topic) || remoting_read_consumer(r, s, topic, group)
+            ? lane_open(r, group, topic, frame_number(&r->frame, "queueId", 0), kind)
+            : NULL;
+
+    if (lane != NULL && lane->kind != LANE_ORDERLY) {
+        lane->kind = kind; /* it may be older than the first heartbeat */
+    }
+    return lane;
+}
+
+static const struct remoting_subscription *
+subscription_of(const struct remoting_request *r)
+{
+    return remoting_subscription(r->connection, frame_text(&r->frame, "consumerGroup"),
+                                 frame_text(&r->frame, "topic"));
+}
+
+/* A pull consumer needs no heartbeat, unless it may be one that broadcasts. */
+static bool is_pull_consumer(int64_t flags, int64_t offset)
+{
+    return (flags & (PULL_HAS_FILTER | PULL_COMMITS)) == PULL_HAS_FILTER &&
+           offset < LANE_RANGE_BROADCAST &&
+           (offset >= LANE_RANGE_SHARED || (flags & PULL_LITE) == 0);
+}
+
+static Rmq__Filter filter_of(struct remoting_request *r)
+{
+    Rmq__Filter filter = RMQ__FILTER__INIT;
+
+    filter.type = strcmp(frame_text(&r->frame, "expressionType"), "SQL92") == 0
+                      ? FILTER_BY_SQL
+                      : FILTER_BY_TAG;
+    filter.expression =
+        rocketmq_text(&r->c, slice_text(frame_text(&r->frame, "subscription")));
+    return filter;
+}
+
+/* False: the request has had its response. */
+static bool check_offset(struct remoting_request *r, int64_t offset, int64_t commit)
+{
+    const struct lane *lane = resume_by_offset(r, offset);
+
+    if (!lane_owns(lane, offset) && offset >= LANE_RANGE_ORDERLY &&
+        offset < LANE_RANGE_SHARED) {
+        /* Its leases will expire, and another thread will get the messages in its buffer. */
+        r->connection->rebalance_at_ms = clock_mono_ms() + DROP_MS;
+        respond(r, REMOTING_OFFSET_MOVED, commit, (struct slice){0});
+        return false;
+    }
+    if (lane != NULL && lane->kind == LANE_PULL && lane_owns(lane, offset) &&
+        offset < lane->committed_offset) {
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED, REMOTING_NO_SEEK);
+        return false;
+    }
+    return true;
 }
 
 void remoting_pull(struct remoting_request *r)
@@ -204,13 +347,14 @@ void remoting_pull(struct remoting_request *r)
     const struct frame *f = &r->frame;
     const int64_t flags = frame_number(f, "sysFlag", 0);
     const int64_t offset = frame_number(f, "queueOffset", -1);
-    const int64_t commit =
-        (flags & PULL_COMMITS) != 0 ? frame_number(f, "commitOffset", 0) : 0;
     const int64_t wait_ms =
         (flags & PULL_WAITS) != 0
-            ? clamp(frame_number(f, "suspendTimeoutMillis", 0), 0, LIMIT_WAIT_MS)
+            ? remoting_clamp(frame_number(f, "suspendTimeoutMillis", 0), 0,
+                             LIMIT_WAIT_MS)
             : 0;
-    const struct remoting_subscription *subscription;
+    int64_t commit =
+        (flags & PULL_COMMITS) != 0 ? frame_number(f, "commitOffset", 0) : 0;
+    const struct remoting_subscription *s;
     struct lane *lane;
 
     if (offset < 0 || offset > LANE_OFFSET_MAX || commit > LANE_OFFSET_MAX ||
@@ -219,46 +363,60 @@ void remoting_pull(struct remoting_request *r)
                         "a pull must have valid offsets and no body");
         return;
     }
-    lane = open_lane(r, &subscription);
+    if (!check_offset(r, offset, commit)) {
+        return;
+    }
+    s = subscription_of(r);
+    if (s == NULL && !is_pull_consumer(flags, offset)) {
+        remoting_reject_unsubscribed(r);
+        return;
+    }
+    lane = open_lane(r, s);
     if (lane == NULL) {
         return;
+    }
+    if (s != NULL && s->broadcasts &&
+        (s->pulls || progress_is_unknown(r->connection, clock_mono_ms()))) {
+        commit = offset;
     }
     lane_resume(lane, offset, commit);
     lane->pull = r;
     r->lane = lane;
-    if (remoting_is_retry_topic(
-            lane->topic)) { /* retries come through their own topic */
-        pause_pull(r, wait_ms);
+    if (remoting_is_retry_topic(lane->topic)) {
+        pause_pull(r, wait_ms); /* retries come through their own topic */
     } else {
-        receive(r, &subscription->filter, wait_ms);
+        receive(r,
+                s == NULL || (s->pulls && (flags & PULL_HAS_FILTER) != 0) ? filter_of(r)
+                                                                          : s->filter,
+                wait_ms);
     }
 }
 
 /* ---- offsets ---- */
 
-/* The client starts afresh: it has dropped whatever it had of this queue. */
+/* A push consumer has dropped whatever it had of this queue. A pull consumer asks at any time. */
 void remoting_query_offset(struct remoting_request *r)
 {
-    const struct remoting_subscription *subscription;
-    struct lane *lane = open_lane(r, &subscription);
+    struct lane *lane = open_lane(r, subscription_of(r));
     struct frame_field offset;
 
-    if (lane != NULL) {
-        lane_restart(lane, 0);
-        offset = remoting_number(r, "offset", lane->next_offset);
-        remoting_respond(r, &(struct frame){.fields = &offset, .field_count = 1});
+    if (lane == NULL) {
+        return;
     }
+    if (lane->kind != LANE_PULL) {
+        lane_restart(lane, 0);
+    }
+    offset = remoting_number(r, "offset", lane->committed_offset);
+    remoting_respond(r, &(struct frame){.fields = &offset, .field_count = 1});
 }
 
 void remoting_update_offset(struct remoting_request *r)
 {
-    const struct frame *f = &r->frame;
-    struct lane *lane =
-        lane_find(r->connection, frame_text(f, "consumerGroup"), frame_text(f, "topic"),
-                  frame_number(f, "queueId", 0));
+    const int64_t offset = frame_number(&r->frame, "commitOffset", 0);
+    struct lane *lane = resume_by_offset(r, offset);
 
     if (lane != NULL) {
-        lane_commit(lane, frame_number(f, "commitOffset", 0));
+        lane_commit(lane, offset);
     }
     remoting_ok(r);
 }
@@ -274,10 +432,9 @@ static struct lane *take_entry(const struct remoting_request *r,
     const uint64_t offset = (uint64_t)frame_number(&r->frame, "offset", -1);
     struct lane *lane = connection->lanes;
 
-    while (lane != NULL && (strcmp(lane->group, group) != 0 ||
-                            !secret_equal((const uint8_t *)lane->token,
-                                          (const uint8_t *)r->token, sizeof r->token) ||
-                            !lane_take(lane, offset, out))) {
+    while (lane != NULL &&
+           (strcmp(lane->group, group) != 0 || !lane_has_login(lane, r) ||
+            !lane_take(lane, offset, out))) {
         lane = lane->next;
     }
     return lane;
@@ -305,6 +462,48 @@ static void on_failed(void *ctx, const struct op_error *error,
     remoting_ok(ctx);
 }
 
+/* r->state is the settle request. */
+static void fail(void *ctx, const struct op_error *error, const struct op_reply *reply)
+{
+    struct remoting_request *r = ctx;
+    const struct op_request *request = r->state;
+
+    (void)reply;
+    if (error != NULL) {
+        rocketmq_warn(r->c.door,
+                      "cannot raise max_failures to a consumer's maxReconsumeTimes",
+                      rocketmq_text(&r->c, error_message(error)),
+                      slice_text(frame_text(&r->frame, "originTopic")),
+                      slice_text(frame_text(&r->frame, "group")));
+    }
+    call_try(&r->c.call, request, on_failed, r);
+}
+
+/* The group's default gives way to a client that wants more retries. Any other limit stays. */
+static void allow_more_retries(void *ctx, const struct op_error *error,
+                               const struct op_reply *reply)
+{
+    struct remoting_request *r = ctx;
+    struct op_request request = {
+        .op = OP_QUEUE_SET,
+        .queue_set.queue = ((const struct op_request *)r->state)->settle.queue};
+    struct pairs attributes = {0};
+    struct pack_scalar limit;
+
+    if (reply == NULL ||
+        !pairs_find(reply->queue_list.queues[0].attributes, "max_failures", &limit) ||
+        limit.number.value != GROUP_ATTEMPTS) {
+        fail(r, error, NULL);
+        return;
+    }
+    pairs_number(&attributes, "max_failures",
+                 1 + remoting_clamp(frame_number(&r->frame, "maxReconsumeTimes", 0), 0,
+                                    RETRIES_MAX));
+    if (call_keep_pairs(&r->c.call, &attributes, &request.queue_set.attributes)) {
+        call_try(&r->c.call, &request, fail, r);
+    }
+}
+
 void remoting_send_back(struct remoting_request *r)
 {
     const int64_t level = frame_number(&r->frame, "delayLevel", 0);
@@ -312,6 +511,7 @@ void remoting_send_back(struct remoting_request *r)
     struct {
         struct lane_entry taken;
         struct op_settle_entry entry;
+        struct op_request request;
     } *made = call_alloc(&r->c.call, sizeof *made);
     struct op_request request = {.op = OP_SETTLE,
                                  .settle = {.kind = SETTLE_FAIL, .count = 1}};
@@ -334,11 +534,21 @@ void remoting_send_back(struct remoting_request *r)
     if (level < 0 || (retries >= 0 && made->taken.failures >= retries)) {
         request.settle.kind = SETTLE_REJECT;
     } else if (level > 0) {
-        made->entry.delay = (struct optional_ms){true, record_level_ms(level)};
+        made->entry.delay = (struct optional_ms){true, record_level_ms(&r->c, level)};
     }
     request.settle.entries = &made->entry;
     request.settle.queue = lane_queue_of(lane, &made->taken);
-    if (call_keep(&r->c.call, &request.settle.queue)) {
-        call_try(&r->c.call, &request, on_failed, r);
+    if (!call_keep(&r->c.call, &request.settle.queue)) {
+        return;
+    }
+    made->request = request;
+    r->state = &made->request;
+    if (retries >= GROUP_ATTEMPTS && made->taken.failures == GROUP_ATTEMPTS - 1) {
+        call_try(&r->c.call,
+                 &(struct op_request){.op = OP_QUEUE_SHOW,
+                                      .queue_show.queue = request.settle.queue},
+                 allow_more_retries, r);
+    } else {
+        fail(r, NULL, NULL);
     }
 }

@@ -2,6 +2,7 @@
 #include "broker/gateway/doors/rocketmq/remoting/record.h"
 
 #include "broker/gateway/codec/encode.h"
+#include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/remoting/inflate.h"
 #include "broker/message/notes.h"
 #include "broker/message/text.h"
@@ -16,6 +17,8 @@
 #define END_OF_NAME  '\x01'
 #define END_OF_VALUE '\x02'
 
+#define START_TIME "__STARTDELIVERTIME" /* of Alibaba's client */
+
 #define RECORD_MARKER 0xdaa320a7u
 /* Their length is a signed 16-bit number. The rest is for OMITTED. */
 #define PROPERTIES_BYTES (INT16_MAX - 32u)
@@ -23,13 +26,11 @@
 
 enum { FLAG_COMPRESSED = 1, FLAG_BORN_HOST_V6 = 0x10, FLAG_STORE_HOST_V6 = 0x20 };
 
-int64_t record_level_ms(int64_t level)
+int64_t record_level_ms(const struct rocketmq_call *c, int64_t level)
 {
-    static const int seconds[] = {1,   5,   10,  30,  60,  120,  180,  240,  300,
-                                  360, 420, 480, 540, 600, 1200, 1800, 3600, 7200};
-    const int64_t last = sizeof seconds / sizeof seconds[0];
+    const struct delay_levels *levels = &c->door->config.delay_levels;
 
-    return INT64_C(1000) * seconds[(level < last ? level : last) - 1];
+    return levels->ms[(level < levels->count ? level : levels->count) - 1];
 }
 
 /* ---- from a producer ---- */
@@ -73,7 +74,7 @@ static bool read_delay(struct rocketmq_call *c, Rmq__Properties *p, const char *
     n = n < LIMIT_TIME_MAX_MS ? n : LIMIT_TIME_MAX_MS;
     if (strcmp(name, "DELAY") == 0) {
         p->delay_level = n < INT32_MAX ? (int32_t)n : INT32_MAX;
-        p->deliver_at = rocketmq_time(c, now_ms + record_level_ms(n));
+        p->deliver_at = rocketmq_time(c, now_ms + record_level_ms(c, n));
     } else if (p->delay_level == 0) {
         p->deliver_at =
             rocketmq_time(c, strcmp(name, "TIMER_DELAY_SEC") == 0  ? now_ms + 1000 * n
@@ -122,11 +123,14 @@ static bool read_property(struct rocketmq_call *c, Rmq__Message *m, char *name,
         p->type = strcmp(value, "true") == 0 ? MESSAGE_TYPE_TRANSACTION : 0;
     } else if (strcmp(name, "DELAY") == 0 || strcmp(name, "TIMER_DELAY_SEC") == 0 ||
                strcmp(name, "TIMER_DELAY_MS") == 0 ||
-               strcmp(name, "TIMER_DELIVER_MS") == 0) {
+               strcmp(name, "TIMER_DELIVER_MS") == 0 || strcmp(name, START_TIME) == 0) {
         if (!read_delay(c, p, name, value)) {
             rocketmq_refuse(c, CODE_ILLEGAL_DELIVERY_TIME,
                             "the property %s must be a whole number", name);
             return false;
+        }
+        if (strcmp(name, START_TIME) == 0) { /* its consumers read it too */
+            add_user_property(c, m, name, value);
         }
     } else if (strcmp(name, "REPLY_TO_CLIENT") == 0 ||
                strcmp(name, "TIMER_DEL_UNIQKEY") == 0) {
@@ -260,7 +264,7 @@ static const char *join_keys(struct arena *arena, const Rmq__Properties *p)
     return text;
 }
 
-static void put_properties(struct arena *arena, const Rmq__Message *m, bool is_check,
+static void put_properties(struct arena *arena, const Rmq__Message *m,
                            struct op_buffer *out)
 {
     const Rmq__Properties *p = m->properties;
@@ -271,7 +275,7 @@ static void put_properties(struct arena *arena, const Rmq__Message *m, bool is_c
     put_property(&all, "UNIQ_KEY", p->message_id);
     put_property(&all, "TRACE_ON", "false");
     put_property(&all, "PGROUP", p->producer_group);
-    put_property(&all, "TRAN_MSG", is_check ? "true" : "");
+    put_property(&all, "TRAN_MSG", p->type == MESSAGE_TYPE_TRANSACTION ? "true" : "");
     if (p->delay_level > 0) {
         put_property(&all, "DELAY", arena_print(arena, "%" PRId32, p->delay_level));
     } else if (p->deliver_at != NULL) {
@@ -310,7 +314,7 @@ static struct slice body_of(struct arena *arena, const Rmq__Message *m, uint32_t
 
     if (m->properties->encoding ==
         MESSAGE_GZIP) { /* if that fails, it stays as it is */
-        (void)inflate_body(INFLATE_ZLIB, &body, arena);
+        (void)inflate_body(INFLATE_ZLIB, &body, LIMIT_MESSAGE_BYTES, arena);
     }
     if (body.len > 0) {
         return body;
@@ -354,7 +358,7 @@ void record_write(struct rocketmq_call *c, const Rmq__Message *m,
     op_buffer_append(out, body.data, body.len);
     op_buffer_append(out, &topic_len, 1);
     op_buffer_append(out, d->topic, topic_len);
-    put_properties(c->call.arena, m, d->is_check, out);
+    put_properties(c->call.arena, m, out);
     if (!out->failed) {
         bytes_put_u32(out->data + start, (uint32_t)(out->len - start));
     }

@@ -9,7 +9,7 @@
 #include "broker/gateway/net/stream.h"
 
 /* The delay of a level from 1 on. Higher levels than the last count as the last. */
-int64_t record_level_ms(int64_t level);
+int64_t record_level_ms(const struct rocketmq_call *c, int64_t level);
 
 /* In the arena, without a topic; it borrows the body. NULL: the call was refused. */
 Rmq__Message *record_read(struct rocketmq_call *c, struct slice properties,
@@ -21,7 +21,6 @@ struct record_delivery {
     int64_t offset, physical_offset;
     uint32_t failures;
     const struct net_address *gateway;
-    bool is_check; /* of a transaction */
 };
 
 /* Append the message as clients read it. Out of memory: `out` or the arena has failed. */

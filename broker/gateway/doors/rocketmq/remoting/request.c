@@ -18,9 +18,6 @@
 /* Pulls up to this size are limited by their lanes, and may wait without holding up others. */
 #define PULL_BYTES 8192u
 
-#define NO_OFFSETS                                                                     \
-    "pull consumers and offsets are not supported: use a push consumer, and "          \
-    "'holdfast group reset' to consume messages again"
 #define NO_REPLIES "request and reply are not supported"
 
 static const struct operation {
@@ -42,14 +39,18 @@ static const struct operation {
     {37, true, remoting_end_transaction, NULL},
     {38, false, remoting_list_consumers, NULL},
     {41, false, remoting_lock, NULL},
-    {42, true, remoting_ok, NULL}, /* unlock: the last commit follows it */
+    {42, true, remoting_unlock, NULL},
     {46, false, remoting_check_filter, NULL},
     {105, false, remoting_route, NULL},
     {202, false, remoting_topic_statistics, NULL},
-    {29, false, NULL, NO_OFFSETS},
-    {30, false, NULL, NO_OFFSETS},
-    {31, false, NULL, NO_OFFSETS},
-    {361, false, NULL, NO_OFFSETS},
+    {361, true, remoting_pull, NULL},
+    {28, false, remoting_broker_statistics, NULL},
+    {29, false, remoting_broadcast_offset, NULL},
+    {30, false, remoting_broadcast_offset, NULL},
+    {100, false, remoting_put_setting, NULL},
+    {106, false, remoting_cluster, NULL},
+    {200, false, remoting_update_group, NULL},
+    {31, false, NULL, REMOTING_NO_SEEK},
     {324, false, NULL, NO_REPLIES},
     {325, false, NULL, NO_REPLIES},
     {400, false, NULL, "POP is not supported: remove setClientRebalance(false)"},
@@ -238,22 +239,20 @@ static Rmq__Resource resource_of(struct remoting_request *r, const char *text)
     return out;
 }
 
-void remoting_log_rejection(struct remoting_request *r, const char *topic,
-                            const char *group)
+const char *remoting_topic_text(struct arena *arena, const Rmq__Resource *topic)
 {
-    r->topic = resource_of(r, topic);
-    r->group = resource_of(r, group);
-    r->c.log_topic = &r->topic;
-    r->c.log_group = &r->group;
+    return arena_print(arena, "%s%s%s", topic->space,
+                       topic->space[0] != '\0' ? "%" : "", topic->name);
 }
 
 bool remoting_read_names(struct remoting_request *r, const char *topic,
                          const char *group)
 {
+    r->topic = resource_of(r, topic);
     if (group != NULL) {
-        remoting_log_rejection(r, topic, group);
-    } else {
-        r->topic = resource_of(r, topic);
+        r->group = resource_of(r, group);
+        r->c.log_topic = &r->topic;
+        r->c.log_group = &r->group;
     }
     if (group != NULL && strcmp(r->topic.space, r->group.space) != 0) {
         rocketmq_refuse(&r->c, CODE_ILLEGAL_GROUP,
@@ -350,7 +349,8 @@ void remoting_dispatch(struct remoting_request *r, enum remoting_body body)
     } else if (body == REMOTING_BODY_TOO_LARGE) {
         rocketmq_refuse(c, CODE_BODY_TOO_LARGE, "a request can have at most %u MiB",
                         LIMIT_FRAME_BYTES >> 20);
-    } else if (body == REMOTING_BODY_NO_ROOM) {
+    } else if (body == REMOTING_BODY_NO_ROOM ||
+               (op->run == remoting_send && !net_has_room(config->listener->net, 0))) {
         rocketmq_refuse(
             c, CODE_TOO_MANY_REQUESTS,
             "the gateway has too much data buffered: try again in a moment");

@@ -1,25 +1,22 @@
-/* topics.c: the route of a topic, and the two requests with which programs create a topic and
- * wait for it.
+/* topics.c: routes, and the requests with which programs and mqadmin find brokers and create topics.
  *
  * Every gateway serves every topic. The queues of a route store nothing: a producer's queue id
- * can be a message group, and a consumer's names a lane. */
+ * is a partition, and a consumer's names a lane. */
 #include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/remoting/port.h"
 #include "proto/crc32c.h"
 #include "proto/host_port.h"
 
+#include <arpa/inet.h>
 #include <inttypes.h>
 #include <strings.h>
 
 /* Never change this: producers choose a queue by a key modulo the number of queues. */
-#define WRITE_QUEUES 8
-/* Each has one pull under way. An orderly listener has one thread for each, so ordered topics
- * offer WRITE_QUEUES. */
-#define READ_QUEUES    4
+#define QUEUES         8
 #define READ_AND_WRITE 6
 
 #define CLUSTER "DefaultCluster"
-/* Clients send to any topic if this one has a route. */
+/* Clients use its queues for a topic that has no route. */
 #define AUTO_CREATE_TOPIC "TBW102"
 
 /* The first address of a list; *list moves behind it. Empty: there is none. */
@@ -91,25 +88,55 @@ static const char *broker_name(struct remoting_request *r, unsigned number)
     return arena_print(&r->arena, "holdfast-%u", number);
 }
 
-static void answer_route(struct remoting_request *r, int read_queues, int write_queues)
+/* Gives an array. remoting_respond_json notices a failed allocation, here and below. */
+static json_t *list_brokers(struct remoting_request *r)
 {
     const char *list = r->connection->server->config.advertise;
-    json_t *brokers = json_array(), *queues = json_array();
+    json_t *brokers = json_array();
     struct slice address;
 
     list = list != NULL ? list : r->connection->local.text;
-    /* remoting_respond_json notices a failed allocation. */
     for (unsigned i = 1; (address = next_address(&list)).len > 0; i++) {
-        const char *name = broker_name(r, i);
-
-        (void)json_array_append_new(brokers,
-                                    json_pack("{s:s,s:s,s:{s:s#}}", "brokerName", name,
-                                              "cluster", CLUSTER, "brokerAddrs", "0",
-                                              address.data, (int)address.len));
         (void)json_array_append_new(
-            queues, json_pack("{s:s,s:i,s:i,s:i,s:i}", "brokerName", name, "perm",
-                              READ_AND_WRITE, "readQueueNums", read_queues,
-                              "writeQueueNums", write_queues, "topicSysFlag", 0));
+            brokers,
+            json_pack("{s:s,s:s,s:{s:s#}}", "brokerName", broker_name(r, i), "cluster",
+                      CLUSTER, "brokerAddrs", "0", address.data, (int)address.len));
+    }
+    return brokers;
+}
+
+/* Other names are not resolved: the client would open a second connection, which a load balancer
+ * could give to a gateway that does not have the message. */
+void remoting_broker_address(struct remoting_request *r, const char *broker,
+                             struct net_address *out)
+{
+    const char *list = r->connection->server->config.advertise;
+    char host[LIMIT_ADDRESS + 1];
+    struct net_address found = {0};
+
+    for (unsigned i = 1;
+         list != NULL && split_address(next_address(&list), host, &found.port); i++) {
+        const char *ip = strcmp(host, "localhost") == 0 ? "127.0.0.1" : host;
+
+        found.ip_len = inet_pton(AF_INET, ip, found.ip) == 1    ? 4
+                       : inet_pton(AF_INET6, ip, found.ip) == 1 ? 16
+                                                                : 0;
+        if (found.ip_len != 0 &&
+            ((i == 1 && list[0] == '\0') || strcmp(broker, broker_name(r, i)) == 0)) {
+            *out = found;
+        }
+    }
+}
+
+static void answer_route(struct remoting_request *r, int count)
+{
+    json_t *brokers = list_brokers(r), *queues = json_array();
+
+    for (unsigned i = 1; i <= json_array_size(brokers); i++) {
+        (void)json_array_append_new(
+            queues, json_pack("{s:s,s:i,s:i,s:i,s:i}", "brokerName", broker_name(r, i),
+                              "perm", READ_AND_WRITE, "readQueueNums", count,
+                              "writeQueueNums", count, "topicSysFlag", 0));
     }
     remoting_respond_json(r, json_pack("{s:o,s:o,s:{}}", "brokerDatas", brokers,
                                        "queueDatas", queues, "filterServerTable"));
@@ -117,11 +144,8 @@ static void answer_route(struct remoting_request *r, int read_queues, int write_
 
 static void on_route(void *ctx, const struct op_reply *reply)
 {
-    bool ordered =
-        reply->op == OP_TOPIC_SHOW &&
-        pairs_has_text(reply->topic_list.topics[0].labels, HOLD_LABEL_ORDERED, "yes");
-
-    answer_route(ctx, ordered ? WRITE_QUEUES : READ_QUEUES, WRITE_QUEUES);
+    (void)reply;
+    answer_route(ctx, QUEUES);
 }
 
 void remoting_route(struct remoting_request *r)
@@ -129,15 +153,47 @@ void remoting_route(struct remoting_request *r)
     const char *topic = frame_text(&r->frame, "topic");
 
     if (strcmp(topic, AUTO_CREATE_TOPIC) == 0) {
-        remoting_respond(r,
-                         &(struct frame){.code = REMOTING_NO_TOPIC,
-                                         .remark = "a send does not create its topic"});
+        /* A producer that has sent nothing learns here where to send heartbeats. There are no
+         * queues, because clients would use only four, and keys would later change their queue. */
+        answer_route(r, 0);
     } else if (remoting_is_retry_topic(topic) || strcmp(topic, CLUSTER) == 0) {
         /* An orderly consumer sends its dead letters to the first. createTopic finds the
          * brokers by the second. */
-        answer_route(r, 1, 1);
+        answer_route(r, 1);
     } else if (remoting_read_names(r, topic, NULL)) {
         rocketmq_find_topic(&r->c, &r->topic, on_route);
+    }
+}
+
+void remoting_cluster(struct remoting_request *r)
+{
+    json_t *brokers = list_brokers(r), *table = json_object(), *names = json_array();
+
+    for (unsigned i = 1; i <= json_array_size(brokers); i++) {
+        (void)json_object_set(table, broker_name(r, i), json_array_get(brokers, i - 1));
+        (void)json_array_append_new(names, json_string(broker_name(r, i)));
+    }
+    json_decref(brokers);
+    remoting_respond_json(r, json_pack("{s:o,s:{s:o}}", "brokerAddrTable", table,
+                                       "clusterAddrTable", CLUSTER, names));
+}
+
+/* The gateway keeps no rates, but mqadmin 4 fails without these two. */
+void remoting_broker_statistics(struct remoting_request *r)
+{
+    remoting_respond_json(r, json_pack("{s:{s:s,s:s,s:s,s:s}}", "table",
+                                       "brokerVersionDesc", "Holdfast", "brokerActive",
+                                       "true", "putTps", "0", "getTransferedTps", "0"));
+}
+
+/* `updateTopic -o true` fixes the number of queues in this way. Here it never changes. */
+void remoting_put_setting(struct remoting_request *r)
+{
+    if (strcmp(frame_text(&r->frame, "namespace"), "ORDER_TOPIC_CONFIG") == 0) {
+        remoting_ok(r);
+    } else {
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED,
+                        "the name server stores no settings");
     }
 }
 
@@ -209,6 +265,9 @@ static void on_statistics(void *ctx, const struct op_reply *reply)
 void remoting_topic_statistics(struct remoting_request *r)
 {
     if (read_own_topic(r)) {
-        rocketmq_find_topic(&r->c, &r->topic, on_statistics);
+        call_send(&r->c.call,
+                  &(struct op_request){.op = OP_TOPIC_SHOW,
+                                       .topic_show.topic = r->names.topic},
+                  on_statistics);
     }
 }

@@ -1,0 +1,136 @@
+/* topic.c: see topic.h. The queues come first, because other clients use the topic as soon as it
+ * exists. Every step can be repeated. */
+#include "broker/gateway/doors/rocketmq/topic.h"
+
+#include "broker/base/log.h"
+#include "broker/gateway/doors/rocketmq/door.h"
+#include "broker/gateway/doors/rocketmq/group.h"
+#include "broker/gateway/doors/rocketmq/hold.h"
+#include "broker/gateway/doors/rocketmq/warning.h"
+
+#include <strings.h>
+
+#define NEW_MS       600000
+#define NEW_MESSAGES 10000
+#define SYSTEM_PREFIX                                                                  \
+    "rmq_sys_" /* clients send their traces to such a topic if it has a route */
+
+struct creation {
+    const struct names *names;
+    void (*done)(struct rocketmq_call *c);
+    void *caller; /* its c->group */
+    bool keeps;   /* the queue for the first messages exists */
+};
+
+bool rocketmq_topic_may_create(struct rocketmq_call *c, const struct names *names)
+{
+    const char *topic = rocketmq_text(c, names->topic);
+    const bool enabled = c->door->config.auto_create_topics;
+    const char *why;
+
+    if (enabled && !names->must_exist &&
+        strncasecmp(topic, SYSTEM_PREFIX, strlen(SYSTEM_PREFIX)) != 0) {
+        return true;
+    }
+    why = arena_print(
+        c->call.arena,
+        "there is no such topic: create it with 'holdfast topic create %s'%s", topic,
+        enabled ? "" : ", or start the gateway with --auto-create-topics");
+    if (c->log_topic == NULL) { /* clients report only "No route info of this topic" */
+        rocketmq_warn(c->door, "rejected a client", why, names->topic,
+                      (struct slice){0});
+    }
+    rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "%s", why);
+    return false;
+}
+
+static void finish(void *ctx, const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    const struct creation *t = c->group;
+
+    (void)reply;
+    c->group = t->caller;
+    t->done(c);
+}
+
+static void on_topic(void *ctx, const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    const struct creation *t = c->group;
+    const struct op_request request = {
+        .op = OP_TOPIC_SUBSCRIBE,
+        .topic_subscribe = {.topic = t->names->topic,
+                            .queue = rocketmq_names_new(c, t->names)}};
+
+    if (!reply->existed.existed) {
+        log_line(LOG_INFO, "rocketmq", "created a topic: topic=%s",
+                 rocketmq_text(c, t->names->topic));
+    }
+    if (t->keeps) {
+        call_send(&c->call, &request, finish);
+    } else {
+        rocketmq_warn(c->door,
+                      "only the first group gets the earlier messages of a new topic",
+                      "later groups need cluster level 6, and a creator with the "
+                      "manage permission on TOPIC:*",
+                      t->names->topic, (struct slice){0});
+        finish(c, NULL);
+    }
+}
+
+static void create_topic(void *ctx, const struct op_error *error,
+                         const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    struct creation *t = c->group;
+
+    t->keeps = reply != NULL;
+    if (error != NULL && error->status != HF_E_ACCESS_DENIED) {
+        call_refuse(&c->call, error);
+    } else {
+        call_send(&c->call,
+                  &(struct op_request){.op = OP_TOPIC_CREATE,
+                                       .topic_create.topic = t->names->topic},
+                  on_topic);
+    }
+}
+
+static void on_held_queue(void *ctx, const struct op_error *error,
+                          const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    const struct creation *t = c->group;
+
+    if (reply == NULL) {
+        create_topic(c, error, NULL);
+    } else {
+        rocketmq_group_create_transient(c, rocketmq_names_new(c, t->names),
+                                        NEW_MESSAGES, NEW_MS, &(struct pairs){0},
+                                        create_topic);
+    }
+}
+
+static void begin(struct rocketmq_call *c)
+{
+    const struct creation *t = c->group;
+
+    if (rocketmq_has_level_6(c)) {
+        rocketmq_hold_create_queue(c, t->names, false, on_held_queue);
+    } else {
+        create_topic(c, NULL, NULL);
+    }
+}
+
+void rocketmq_topic_create(struct rocketmq_call *c, const struct names *names,
+                           void (*done)(struct rocketmq_call *c))
+{
+    struct creation *t =
+        rocketmq_topic_may_create(c, names) ? call_alloc(&c->call, sizeof *t) : NULL;
+
+    if (t != NULL) {
+        *t = (struct creation){.names = names, .done = done, .caller = c->group};
+        c->group = t;
+        rocketmq_learn_level(c, begin);
+    }
+}

@@ -1,0 +1,152 @@
+// Producers and consumers that remoting_compare.py controls. That file describes the commands.
+//
+// usage: Agent NAME_SERVER
+
+import io.netty.channel.ChannelFuture;
+import java.util.*;
+import java.util.concurrent.*;
+import org.apache.rocketmq.client.consumer.*;
+import org.apache.rocketmq.client.consumer.listener.*;
+import org.apache.rocketmq.client.producer.*;
+import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
+import org.apache.rocketmq.common.message.*;
+import org.apache.rocketmq.common.protocol.heartbeat.MessageModel;
+
+public class Agent {
+    static final Map<String, DefaultMQPushConsumer> consumers = new ConcurrentHashMap<>();
+    static final Map<String, TransactionMQProducer> producers = new ConcurrentHashMap<>();
+    static final DefaultMQProducer sender = new DefaultMQProducer("senders");
+    static String server;
+
+    static String work(String name, MessageExt message) {
+        String body = new String(message.getBody());
+        String[] parts = body.split(":");
+        if (parts[3].equals("transaction") && message.getTransactionId() == null) return "ok"; // counts as lost
+        System.out.println("begin " + name + " " + body);
+        try {
+            Thread.sleep(Long.parseLong(parts[2]));
+        } catch (InterruptedException stopped) {
+            return "fail";
+        }
+        System.out.println("end " + name + " " + body);
+        return parts[3];
+    }
+
+    static void poll(String name, String topic, String group, boolean assigns) throws Exception {
+        var consumer = new DefaultLitePullConsumer(group);
+        consumer.setNamesrvAddr(server);
+        consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
+        if (!assigns) consumer.subscribe(topic, "*");
+        consumer.start();
+        if (assigns) consumer.assign(consumer.fetchMessageQueues(topic));
+        new Thread(() -> {
+            while (true) consumer.poll().forEach(message -> work(name, message));
+        }).start();
+    }
+
+    static void consume(String name, String topic, String group, String mode, String tag, int retries) throws Exception {
+        var consumer = new DefaultMQPushConsumer(group);
+        consumer.setNamesrvAddr(server);
+        consumer.setInstanceName(name);
+        consumer.setMaxReconsumeTimes(retries);
+        consumer.subscribe(topic, tag);
+        if (mode.contains("broadcast")) consumer.setMessageModel(MessageModel.BROADCASTING);
+        if (mode.contains("orderly")) {
+            consumer.registerMessageListener((MessageListenerOrderly) (messages, context) -> {
+                String result = work(name, messages.get(0));
+                context.setAutoCommit(!result.equals("uncommitted"));
+                return result.equals("fail")
+                        ? ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT
+                        : ConsumeOrderlyStatus.SUCCESS;
+            });
+        } else {
+            consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
+                context.setDelayLevelWhenNextConsume(retries > 0 ? 1 : 0);
+                return work(name, messages.get(0)).equals("fail")
+                        ? ConsumeConcurrentlyStatus.RECONSUME_LATER
+                        : ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
+            });
+        }
+        consumer.start();
+        consumers.put(name, consumer);
+    }
+
+    static void produce(String group, boolean commits) throws Exception {
+        var producer = new TransactionMQProducer(group);
+        producer.setNamesrvAddr(server);
+        producer.setSendMsgTimeout(120000);
+        producer.setTransactionListener(new TransactionListener() {
+            public LocalTransactionState executeLocalTransaction(Message message, Object argument) {
+                return LocalTransactionState.UNKNOW;
+            }
+
+            public LocalTransactionState checkLocalTransaction(MessageExt message) {
+                return commits ? LocalTransactionState.COMMIT_MESSAGE : LocalTransactionState.UNKNOW;
+            }
+        });
+        if (producers.containsKey(group)) producers.get(group).shutdown();
+        producer.start();
+        producers.put(group, producer);
+    }
+
+    static Object field(Object object, String name) throws Exception {
+        var field = object.getClass().getDeclaredField(name);
+        field.setAccessible(true);
+        return field.get(object);
+    }
+
+    static void disconnect(String name) throws Exception {
+        var api = consumers.get(name).getDefaultMQPushConsumerImpl().getmQClientFactory().getMQClientAPIImpl();
+        for (Object wrapper : ((Map<?, ?>) field(api.getRemotingClient(), "channelTables")).values()) {
+            ((ChannelFuture) field(wrapper, "channelFuture")).channel().close();
+        }
+    }
+
+    static synchronized void create(String topic) throws Exception {
+        sender.getDefaultMQProducerImpl().getmQClientFactory().getMQAdminImpl().setTimeoutMillis(120000);
+        sender.createTopic("TBW102", topic, 8);
+    }
+
+    static void run(String[] w) throws Exception {
+        switch (w[1]) {
+            case "topic" -> create(w[2]);
+            case "consume" -> consume(w[2], w[3], w[4], w[5], w[6], Integer.parseInt(w[7]));
+            case "poll" -> poll(w[2], w[3], w[4], w[5].equals("assign"));
+            case "disconnect" -> disconnect(w[2]);
+            case "produce" -> produce(w[2], w[3].equals("commit"));
+            case "prepare" -> producers.get(w[2]).sendMessageInTransaction(new Message(w[3], w[4].getBytes()), null);
+            case "batch" -> {
+                var queue = sender.fetchPublishMessageQueues(w[2]).get(Integer.parseInt(w[5].split(":")[0]));
+                sender.send(Arrays.stream(w).skip(5).map(b -> new Message(w[2], w[3], b.getBytes())).toList(), queue);
+            }
+            default -> {
+                for (String body : Arrays.copyOfRange(w, 5, w.length)) {
+                    var message = new Message(w[2], w[3], body.getBytes());
+                    int key = Integer.parseInt(body.split(":")[0]);
+                    if (!w[4].equals("0")) message.putUserProperty("__STARTDELIVERTIME", w[4]);
+                    sender.send(message, (queues, m, argument) -> queues.get(key % queues.size()), null);
+                }
+            }
+        }
+    }
+
+    public static void main(String[] arguments) throws Exception {
+        var threads = Executors.newCachedThreadPool();
+        sender.setNamesrvAddr(server = arguments[0]);
+        sender.setSendMsgTimeout(120000);
+        sender.setMqClientApiTimeout(120000);
+        sender.start();
+        for (var input = new Scanner(System.in); input.hasNextLine(); ) {
+            String[] words = input.nextLine().split(" ");
+            threads.execute(() -> {
+                try {
+                    run(words);
+                    System.out.println("done " + words[0] + " ok");
+                } catch (Exception error) {
+                    System.out.println("done " + words[0] + " " + error.toString().replace('\n', ' '));
+                }
+            });
+        }
+        System.exit(0);
+    }
+}
