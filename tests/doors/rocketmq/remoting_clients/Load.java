@@ -17,7 +17,7 @@ public class Load {
 
     public static void run(Sender sender) throws Exception {
         var ended = CompletableFuture.runAsync(() -> new java.util.Scanner(System.in).hasNext());
-        for (int n = 0; !ended.isDone(); Thread.sleep(100)) {
+        for (int n = 0; !ended.isDone(); Thread.sleep(200)) {
             String kind = n % 10 == 3 ? "delayed" : n % 10 == 7 ? "transaction" : "ordered";
             String key = kind.equals("ordered") ? "k" + n % 4 : "single" + n, body = key + ":" + n + ":300:" + kind;
             try {

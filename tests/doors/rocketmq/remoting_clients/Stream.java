@@ -17,10 +17,13 @@ public class Stream {
             function.definition=mail;ledger;cache
             stream.bindings.mail-in-0.destination=stream
             stream.bindings.mail-in-0.group=mail
+            stream.bindings.mail-in-0.consumer.concurrency=20
             stream.bindings.ledger-in-0.destination=stream
             stream.bindings.ledger-in-0.group=ledger
+            stream.bindings.ledger-in-0.consumer.concurrency=20
             stream.bindings.cache-in-0.destination=stream
             stream.bindings.cache-in-0.group=cache
+            stream.bindings.cache-in-0.consumer.concurrency=20
             stream.bindings.ordered.destination=stream
             stream.rocketmq.bindings.ordered.producer.group=ordered
             stream.bindings.delayed.destination=stream

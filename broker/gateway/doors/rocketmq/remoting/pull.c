@@ -109,6 +109,12 @@ static const Rmq__Message *show(struct remoting_request *r,
     if (m != NULL && r->lane->kind == LANE_PULL) { /* programs commit by this id */
         m->properties->queue_id = (int32_t)r->lane->queue_id;
     }
+    /* The name of a partition is no sharding key of the sender. */
+    if (m != NULL && m->properties->type != MESSAGE_TYPE_FIFO &&
+        is_partition(stored->group) && m->n_user > 0 &&
+        strcmp(m->user[m->n_user - 1]->key, MESSAGE_SHARDING_KEY) == 0) {
+        m->n_user--;
+    }
     return m;
 }
 
