@@ -1,7 +1,7 @@
 /* crc32c.c: CRC-32C, reflected polynomial 0x82f63b78, initial value and final xor all
  * ones.
  *
- * On x86-64 with SSE 4.2 the CPU's crc32 instruction does eight bytes at a time;
+ * On x86-64 with SSE 4.2, and on ARMv8, the CPU's crc32 instruction does eight bytes at a time;
  * elsewhere a table does one byte at a time. Both give the same numbers: what is on
  * disk must not depend on the machine. */
 #include "proto/crc32c.h"
@@ -97,12 +97,50 @@ uint32_t crc32c_known_portable(uint32_t seed, size_t len, uint32_t sum)
     return moved(seed, len, product_portable) ^ sum;
 }
 
+/* What differs between the CPUs: one step of the checksum, and a carry-less multiplication. */
 #if defined(__x86_64__)
 
 #include <wmmintrin.h>
 
-__attribute__((target("sse4.2"))) static uint32_t
-crc32c_sse42(uint32_t seed, const void *data, size_t len)
+#define WITH_CRC      __attribute__((target("sse4.2")))
+#define WITH_MULTIPLY __attribute__((target("sse4.2,pclmul")))
+#define HAS_CRC       __builtin_cpu_supports("sse4.2")
+#define HAS_MULTIPLY  __builtin_cpu_supports("pclmul")
+#define STEP_64       __builtin_ia32_crc32di
+#define STEP_32       __builtin_ia32_crc32si
+#define STEP_8        __builtin_ia32_crc32qi
+
+WITH_MULTIPLY static uint64_t times(uint64_t sum, uint32_t factor)
+{
+    return (uint64_t)_mm_cvtsi128_si64(_mm_clmulepi64_si128(
+        _mm_cvtsi64_si128((int64_t)sum), _mm_cvtsi64_si128(factor), 0));
+}
+
+/* Clang before 16 declares these functions only if the whole program requires the instructions. */
+#elif defined(__AARCH64EL__) && (!defined(__clang__) || __clang_major__ >= 16)
+
+#include <arm_acle.h>
+#include <arm_neon.h>
+#include <sys/auxv.h>
+
+#define WITH_CRC           __attribute__((target("+crc")))
+#define WITH_MULTIPLY      __attribute__((target("+crc+crypto")))
+#define HAS_CRC            ((getauxval(AT_HWCAP) & HWCAP_CRC32) != 0)
+#define HAS_MULTIPLY       ((getauxval(AT_HWCAP) & HWCAP_PMULL) != 0)
+#define STEP_64(crc, word) __crc32cd((uint32_t)(crc), word)
+#define STEP_32            __crc32cw
+#define STEP_8             __crc32cb
+
+WITH_MULTIPLY static uint64_t times(uint64_t sum, uint32_t factor)
+{
+    return (uint64_t)vmull_p64(sum, factor);
+}
+
+#endif
+
+#ifdef WITH_CRC
+
+WITH_CRC static uint32_t crc32c_words(uint32_t seed, const void *data, size_t len)
 {
     const uint8_t *p = data;
     uint64_t crc = (uint32_t)~seed;
@@ -112,7 +150,7 @@ crc32c_sse42(uint32_t seed, const void *data, size_t len)
         uint64_t word;
 
         memcpy(&word, p, sizeof word);
-        crc = __builtin_ia32_crc32di(crc, word);
+        crc = STEP_64(crc, word);
         p += sizeof word;
         len -= sizeof word;
     }
@@ -121,12 +159,12 @@ crc32c_sse42(uint32_t seed, const void *data, size_t len)
         uint32_t half;
 
         memcpy(&half, p, sizeof half);
-        crc_word = __builtin_ia32_crc32si(crc_word, half);
+        crc_word = STEP_32(crc_word, half);
         p += sizeof half;
         len -= sizeof half;
     }
     while (len > 0) {
-        crc_word = __builtin_ia32_crc32qi(crc_word, *p);
+        crc_word = STEP_8(crc_word, *p);
         p++;
         len--;
     }
@@ -140,12 +178,6 @@ crc32c_sse42(uint32_t seed, const void *data, size_t len)
 #define PAST_ONE_LANE  0xb9e02b86u
 #define PAST_TWO_LANES 0xdd7e3b0cu
 
-__attribute__((target("pclmul"))) static uint64_t times(uint64_t sum, uint32_t factor)
-{
-    return (uint64_t)_mm_cvtsi128_si64(_mm_clmulepi64_si128(
-        _mm_cvtsi64_si128((int64_t)sum), _mm_cvtsi64_si128(factor), 0));
-}
-
 static uint64_t word_at(const uint8_t *p)
 {
     uint64_t word;
@@ -154,8 +186,7 @@ static uint64_t word_at(const uint8_t *p)
     return word;
 }
 
-__attribute__((target("sse4.2,pclmul"))) static uint32_t
-crc32c_lanes(uint32_t seed, const uint8_t *p, size_t len)
+WITH_MULTIPLY static uint32_t crc32c_lanes(uint32_t seed, const uint8_t *p, size_t len)
 {
     uint64_t first = (uint32_t)~seed;
 
@@ -164,38 +195,35 @@ crc32c_lanes(uint32_t seed, const uint8_t *p, size_t len)
         uint64_t third = 0;
 
         for (size_t at = 0; at < LANE_BYTES; at += sizeof(uint64_t)) {
-            first = __builtin_ia32_crc32di(first, word_at(p + at));
-            second = __builtin_ia32_crc32di(second, word_at(p + LANE_BYTES + at));
-            third = __builtin_ia32_crc32di(third, word_at(p + 2 * LANE_BYTES + at));
+            first = STEP_64(first, word_at(p + at));
+            second = STEP_64(second, word_at(p + LANE_BYTES + at));
+            third = STEP_64(third, word_at(p + 2 * LANE_BYTES + at));
         }
-        first = third ^ __builtin_ia32_crc32di(0, times(first, PAST_TWO_LANES) ^
-                                                      times(second, PAST_ONE_LANE));
+        first = third ^ STEP_64(0, times(first, PAST_TWO_LANES) ^ times(second, PAST_ONE_LANE));
     }
-    return crc32c_sse42(~(uint32_t)first, p, len);
+    return crc32c_words(~(uint32_t)first, p, len);
 }
 
 uint32_t crc32c(uint32_t seed, const void *data, size_t len)
 {
-    if (len >= 3 * LANE_BYTES && __builtin_cpu_supports("sse4.2") &&
-        __builtin_cpu_supports("pclmul")) {
+    if (len >= 3 * LANE_BYTES && HAS_CRC && HAS_MULTIPLY) {
         return crc32c_lanes(seed, data, len);
     }
-    if (__builtin_cpu_supports("sse4.2")) {
-        return crc32c_sse42(seed, data, len);
+    if (HAS_CRC) {
+        return crc32c_words(seed, data, len);
     }
     return crc32c_portable(seed, data, len);
 }
 
-__attribute__((target("sse4.2,pclmul"))) static uint32_t product_pclmul(uint32_t a,
-                                                                        uint32_t b)
+WITH_MULTIPLY static uint32_t product_fast(uint32_t a, uint32_t b)
 {
-    return (uint32_t)__builtin_ia32_crc32di(0, times(a, b));
+    return (uint32_t)STEP_64(0, times(a, b));
 }
 
 static uint32_t combine(uint32_t seed, size_t len, uint32_t sum)
 {
-    if (__builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul")) {
-        return moved(seed, len, product_pclmul) ^ sum;
+    if (HAS_CRC && HAS_MULTIPLY) {
+        return moved(seed, len, product_fast) ^ sum;
     }
     return crc32c_known_portable(seed, len, sum);
 }

@@ -273,6 +273,10 @@ add_cluster_test(manual_browser ${CMAKE_SOURCE_DIR}/tests/manual/browser.sh slow
 foreach(release bookworm trixie)
     add_cluster_test(readme_${release} "${CMAKE_SOURCE_DIR}/tests/install/debian;${CMAKE_BINARY_DIR};${release}" slow)
 endforeach()
+foreach(part digests unit)
+    add_cluster_test(arm_${part} "${CMAKE_SOURCE_DIR}/tests/install/arm;${CMAKE_BINARY_DIR};${part}" slow)
+    set_tests_properties(arm_${part} PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/replay RESOURCE_LOCK arm)
+endforeach()
 add_cluster_test(names ${CMAKE_SOURCE_DIR}/tests/cluster/names.py)
 add_cluster_test(local_tls ${CMAKE_SOURCE_DIR}/tests/install/local_tls.sh)
 # The whole Dockerfile.
