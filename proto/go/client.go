@@ -48,6 +48,9 @@ func New(options Options) (*Client, error) {
 	c := &Client{options: options, isolationToken: make(chan struct{}, 1)}
 	c.Ops = Ops{c}
 	dialer.options = &c.options
+	if dialer.defaultTLS {
+		dialer.files = tlsFilesFromEnvironment()
+	}
 	c.finder = newFinder(dialer, addresses)
 	c.producer = newProducer(c)
 	c.settles = gatherer[settleKey, wire.SettleEntry, settled]{client: c, request: c.settleAll}

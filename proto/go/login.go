@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"holdfast.example/proto/go/internal/testnode"
 	"holdfast.example/proto/go/wire"
@@ -24,6 +25,9 @@ type dialer struct {
 	// The program has left these to the environment, which describes a real cluster and not a test node.
 	defaultCluster, defaultTLS bool
 
+	files   tlsFiles
+	renewed atomic.Pointer[tls.Config]
+
 	mu         sync.Mutex // guards the derived key, which is slow to compute
 	salt       string
 	iterations int
@@ -33,12 +37,16 @@ type dialer struct {
 func (d *dialer) dial(ctx context.Context, address string, relay bool) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.options.Timeout)
 	defer cancel()
-	open := new(net.Dialer).DialContext
+	host, port, _ := net.SplitHostPort(address)
+	socket, err := connect(ctx, host, port)
 	plain := (d.defaultCluster || d.defaultTLS) && testnode.Choose(address) == address
-	if d.options.TLS != nil && !plain {
-		open = (&tls.Dialer{Config: d.options.TLS}).DialContext // checks the host of each address
+	if err == nil && d.options.TLS != nil && !plain {
+		secured := tls.Client(socket, d.tlsConfig(host))
+		if err = secured.HandshakeContext(ctx); err != nil {
+			socket.Close()
+		}
+		socket = secured
 	}
-	socket, err := open(ctx, "tcp", address)
 	if err != nil {
 		return nil, explainTLS(err)
 	}
@@ -54,6 +62,22 @@ func (d *dialer) dial(ctx context.Context, address string, relay bool) (*conn, e
 		return nil, explainTLS(err)
 	}
 	return c, nil
+}
+
+// tlsConfig reads the files of the environment again, and keeps their last contents if they are broken.
+func (d *dialer) tlsConfig(host string) *tls.Config {
+	d.renewed.CompareAndSwap(nil, d.options.TLS)
+	config := d.renewed.Load().Clone()
+	if d.files.areRegular() {
+		if fresh := config.Clone(); d.files.load(fresh) == nil {
+			d.renewed.Store(fresh)
+			config = fresh.Clone()
+		}
+	}
+	if config.ServerName == "" {
+		config.ServerName = host
+	}
+	return config
 }
 
 // inspect asks for the status on a new connection, and closes that unless keep returns true.

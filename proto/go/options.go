@@ -92,31 +92,57 @@ func (o *Options) setDefaults() (err error) {
 	return err
 }
 
+// tlsFiles are the absolute paths of the CA, the certificate and the key. Each can be empty.
+type tlsFiles [3]string
+
+func tlsFilesFromEnvironment() (files tlsFiles) {
+	for i, name := range []string{"HOLDFAST_TLS_CA", "HOLDFAST_TLS_CERT", "HOLDFAST_TLS_KEY"} {
+		files[i] = os.Getenv(name)
+		if path, err := filepath.Abs(files[i]); files[i] != "" && err == nil {
+			files[i] = path
+		}
+	}
+	return files
+}
+
 func tlsFromEnvironment() (*tls.Config, error) {
-	ca, cert, key := os.Getenv("HOLDFAST_TLS_CA"), os.Getenv("HOLDFAST_TLS_CERT"), os.Getenv("HOLDFAST_TLS_KEY")
+	files := tlsFilesFromEnvironment()
 	config := &tls.Config{ServerName: os.Getenv("HOLDFAST_TLS_SERVER_NAME"), MinVersion: tls.VersionTLS12}
 	wanted := strings.ToLower(strings.TrimSpace(os.Getenv("HOLDFAST_TLS")))
-	if slices.Contains([]string{"", "0", "no", "false", "off"}, wanted) && ca+cert+key+config.ServerName == "" {
+	if slices.Contains([]string{"", "0", "no", "false", "off"}, wanted) && strings.Join(files[:], "")+config.ServerName == "" {
 		return nil, nil
 	}
+	return config, files.load(config)
+}
+
+// areRegular is false for pipes, which cannot be read twice.
+func (f tlsFiles) areRegular() bool {
+	return !slices.ContainsFunc(f[:], func(path string) bool {
+		info, err := os.Stat(path)
+		return err == nil && !info.Mode().IsRegular()
+	})
+}
+
+func (f tlsFiles) load(config *tls.Config) error {
+	ca, cert, key := f[0], f[1], f[2]
 	if ca != "" {
 		pem, err := os.ReadFile(ca)
 		if err != nil {
-			return nil, fmt.Errorf("HOLDFAST_TLS_CA: %w", err)
+			return fmt.Errorf("HOLDFAST_TLS_CA: %w", err)
 		}
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("HOLDFAST_TLS_CA: %s has no PEM certificate", ca)
+			return fmt.Errorf("HOLDFAST_TLS_CA: %s has no PEM certificate", ca)
 		}
 	}
 	if cert != "" || key != "" {
 		pair, err := tls.LoadX509KeyPair(cert, key)
 		if err != nil {
-			return nil, fmt.Errorf("HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY: %w", err)
+			return fmt.Errorf("HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY: %w", err)
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
-	return config, nil
+	return nil
 }
 
 func parseAddresses(cluster string) ([]string, error) {

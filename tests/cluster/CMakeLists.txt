@@ -278,6 +278,11 @@ foreach(part digests unit)
     set_tests_properties(arm_${part} PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/replay RESOURCE_LOCK arm)
 endforeach()
 add_cluster_test(names ${CMAKE_SOURCE_DIR}/tests/cluster/names.py)
+foreach(driver go java js python)
+    add_cluster_test(names_${driver} "${CMAKE_SOURCE_DIR}/tests/cluster/names.py;Library" DRIVER=${driver})
+endforeach()
+set_property(TEST names_java APPEND PROPERTY LABELS slow) # The JVM keeps addresses for 30 s.
+set_tests_properties(names PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/client_driver)
 add_cluster_test(local_tls ${CMAKE_SOURCE_DIR}/tests/install/local_tls.sh)
 # The whole Dockerfile.
 add_cluster_test(image "${CMAKE_SOURCE_DIR}/tests/install/image/run;${CMAKE_BINARY_DIR}" slow)

@@ -306,10 +306,13 @@ def enter_namespaces():
         print("skipped, this needs namespaces")
         sys.exit(77)
     driver = os.environ.get("DRIVER", "c")
-    os.environ["HOLDFAST_BUILD"] = str(BUILD)
-    (BUILD / "clients" / driver).mkdir(parents=True, exist_ok=True)
+    folder = BUILD if driver == "c" else BUILD / "names"  # The conformance suite may be building its own drivers.
+    variables = {**os.environ, "HOLDFAST_BUILD": folder}
+    (folder / "clients" / driver).mkdir(parents=True, exist_ok=True)
     try:
-        command = subprocess.check_output([f"tests/clients/drivers/{driver}/prepare"], cwd=ROOT, text=True)
+        command = subprocess.check_output(
+            [f"tests/clients/drivers/{driver}/prepare"], cwd=ROOT, env=variables, text=True
+        )
     except subprocess.CalledProcessError as error:
         print(error.output)
         sys.exit(error.returncode)

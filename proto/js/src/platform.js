@@ -8,10 +8,12 @@ const { Worker } = require("node:worker_threads");
 
 module.exports = {
   crypto: require("node:crypto"),
+  dns: require("node:dns"),
   fs: require("node:fs"),
   msgpackr: require("msgpackr"),
   net: require("node:net"),
   os: require("node:os"),
+  path: require("node:path"),
   tls: require("node:tls"),
   types: require("node:util").types,
   util: require("node:util"),

@@ -3,9 +3,11 @@
 import { Worker } from "node:worker_threads";
 
 export { default as crypto } from "node:crypto";
+export { default as dns } from "node:dns";
 export { default as fs } from "node:fs";
 export { default as net } from "node:net";
 export { default as os } from "node:os";
+export { default as path } from "node:path";
 export { default as tls } from "node:tls";
 export { default as util, types } from "node:util";
 export * as msgpackr from "msgpackr";

@@ -2,8 +2,9 @@
 
 "use strict";
 
-const { readFileSync } = require("#platform").fs;
+const { readFileSync, statSync } = require("#platform").fs;
 const { hostname } = require("#platform").os;
+const { resolve } = require("#platform").path;
 const { createSecureContext } = require("#platform").tls;
 const { InvalidArgument } = require("../generated/errors.js");
 const { describe, invalid, milliseconds, rejectUnknown } = require("./values.js");
@@ -26,20 +27,44 @@ function splitAddress(address) {
   return { host: match[1] ?? match[2], port };
 }
 
+/** @param {(string | undefined)[]} files */
+function readTls(files) {
+  const [ca, cert, key] = files.map((file) => file && readFileSync(file, "utf8"));
+  return { ca, cert, key: key ?? cert };
+}
+
+/**
+ * Reads the files again. Broken ones are ignored, and so are pipes, which cannot be read twice.
+ * @param {Settings} settings
+ */
+function renewTls({ tls, tlsFiles }) {
+  try {
+    if (tls && tlsFiles.some(Boolean) && tlsFiles.every((file) => !file || statSync(file).isFile())) {
+      const fresh = readTls(tlsFiles);
+      // Node accepts an empty file, and any text as a CA.
+      if (Object.values(fresh).every((text) => text === undefined || text.includes("-----END "))) {
+        createSecureContext(fresh);
+        Object.assign(tls, fresh);
+      }
+    }
+  } catch {
+    // The last contents stay in use.
+  }
+}
+
 /**
  * @param {ClientOptions["tls"]} choice
+ * @param {(string | undefined)[]} files
  * @param {string | undefined} serverName
  * @returns {import("node:tls").ConnectionOptions | undefined}
  */
-function resolveTls(choice, serverName) {
-  const files = ["TLS_CA", "TLS_CERT", "TLS_KEY"].map(variable);
+function resolveTls(choice, files, serverName) {
   const switchedOn = !/^(|0|no|false|off)$/i.test(variable("TLS")?.trim() ?? "");
   if (!(choice ?? (switchedOn || serverName || files.some(Boolean)))) {
     return undefined;
   }
   try {
-    const [ca, cert, key] = typeof choice === "object" ? [] : files.map((file) => file && readFileSync(file, "utf8"));
-    const options = typeof choice === "object" && choice ? choice : { ca, cert, key: key ?? cert };
+    const options = typeof choice === "object" && choice ? choice : readTls(files);
     createSecureContext(options);
     return options;
   } catch (cause) {
@@ -61,6 +86,8 @@ function resolveSettings(options) {
     throw invalid("timeout", "positive", timeout);
   }
   const serverName = tlsServerName ?? variable("TLS_SERVER_NAME");
+  const variables = tls && typeof tls === "object" ? [] : ["TLS_CA", "TLS_CERT", "TLS_KEY"];
+  const tlsFiles = variables.map(variable).map((file) => file && resolve(file));
   return {
     addresses: [...addresses],
     timeout: timeoutMs,
@@ -70,9 +97,10 @@ function resolveSettings(options) {
     // A user in the options takes precedence over a token in the environment.
     token: (token ?? (user ? undefined : variable("TOKEN")))?.trim(),
     tokenFile,
-    tls: resolveTls(tls, serverName),
+    tls: resolveTls(tls, tlsFiles, serverName),
+    tlsFiles,
     tlsServerName: serverName,
   };
 }
 
-module.exports = { splitAddress, resolveSettings };
+module.exports = { splitAddress, renewTls, resolveSettings };

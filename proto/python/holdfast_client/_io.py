@@ -3,20 +3,17 @@
 import asyncio
 import ipaddress
 import os
-import socket
 import ssl
 import weakref
 from collections import deque
 from collections.abc import Callable
-from concurrent.futures import Future
 from contextlib import suppress
-from functools import partial
 from typing import cast
 
 from ._core.link import Link
 from ._error import HoldfastError
+from ._names import connect
 from ._settings import Settings, split_address
-from ._threads import original, start_thread
 from .errors import AuthFailed, IoError, ProtocolError
 
 READ_BYTES = 128 << 10
@@ -30,29 +27,6 @@ def _translate(error: BaseException | None) -> HoldfastError:
     if "ALERT" in (error.reason or ""):
         return AuthFailed(f"the node rejected the TLS handshake or this client's certificate: {error.reason}")
     return ProtocolError(f"the TLS handshake failed; does the node use TLS? {error.reason}")
-
-
-async def _resolve(name: str) -> list[str]:
-    """The IP addresses of a host. asyncio would use its default executor, which ends with the main thread."""
-    with suppress(ValueError):
-        ipaddress.ip_address(name)
-        return [name]
-    lookup: Future[list[str]] = Future()
-    waiter = asyncio.wrap_future(lookup)
-    getaddrinfo = original("socket", "getaddrinfo")
-
-    def look_up() -> None:
-        if lookup.set_running_or_notify_cancel():
-            try:
-                lookup.set_result([info[4][0] for info in getaddrinfo(name, None, type=socket.SOCK_STREAM)])
-            except Exception as error:
-                lookup.set_exception(error)
-
-    try:
-        start_thread(look_up, "resolver-of-holdfast")
-    except RuntimeError:
-        look_up()
-    return await waiter
 
 
 class Connection(asyncio.BufferedProtocol):
@@ -69,17 +43,9 @@ class Connection(asyncio.BufferedProtocol):
         try:
             name, port = split_address(self._link.address)
             server_name = settings.tls_server_name or name if settings.tls else None
-            connect = partial(self._host.loop.create_connection, ssl=settings.tls, server_hostname=server_name)
-            *first, last = await _resolve(name)
-            for address in first:
-                try:
-                    await connect(lambda: self, address, port)
-                    return
-                except ssl.SSLError:
-                    raise
-                except OSError:
-                    continue
-            await connect(lambda: self, last, port)
+            tls = settings.tls() if settings.tls else None
+            stream = await connect(name, port)
+            await self._host.loop.create_connection(lambda: self, sock=stream, ssl=tls, server_hostname=server_name)
         except (OSError, ValueError, RuntimeError) as error:
             self._link.fail(_translate(error))
 

@@ -4,7 +4,8 @@ import os
 import re
 import socket
 import ssl
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypedDict, cast
@@ -49,7 +50,7 @@ class Settings:
     password: str = field(repr=False)
     token: str = field(repr=False)
     token_file: Path | None
-    tls: ssl.SSLContext | None
+    tls: Callable[[], ssl.SSLContext] | None
     tls_server_name: str
     hooks: Hooks | None
 
@@ -87,15 +88,37 @@ def _variable(name: str) -> str:
     return os.environ.get("HOLDFAST_" + name, "")
 
 
-def _tls_context(choice: ssl.SSLContext | bool | None, server_name: str) -> ssl.SSLContext | None:
+def _tls_context(choice: ssl.SSLContext | bool | None, server_name: str) -> Callable[[], ssl.SSLContext] | None:
     if hasattr(choice, "wrap_bio"):  # not isinstance, because gevent replaces the class
-        return cast(ssl.SSLContext, choice)
+        return lambda: cast(ssl.SSLContext, choice)
     ca, certificate, key = _variable("TLS_CA"), _variable("TLS_CERT"), _variable("TLS_KEY")
     if choice is None:
         switched_on = _variable("TLS").strip().lower() not in ("", "0", "no", "false", "off")
         choice = bool(switched_on or ca or certificate or key or server_name)
-    if not choice:
-        return None
+    return _TlsFiles(ca, certificate, key).current if choice else None
+
+
+class _TlsFiles:
+    """Reads the files again when they change, and keeps their last contents if they are broken."""
+
+    def __init__(self, *paths: str) -> None:
+        self._paths = [path and os.path.abspath(path) for path in paths]
+        self._loaded = self._versions()
+        self._context = _load_tls(*paths)
+
+    def _versions(self) -> list[int] | None:
+        """None if a file is missing, or is a pipe, which cannot be read twice."""
+        paths = list(filter(None, self._paths))
+        return [os.stat(path).st_ctime_ns for path in paths] if all(map(os.path.isfile, paths)) else None
+
+    def current(self) -> ssl.SSLContext:
+        with suppress(OSError, ValueError):
+            if (versions := self._versions()) and versions != self._loaded:
+                self._context, self._loaded = _load_tls(*self._paths), versions
+        return self._context
+
+
+def _load_tls(ca: str, certificate: str, key: str) -> ssl.SSLContext:
     try:
         context = ssl.create_default_context(cafile=ca or None)
         # Python 3.13 sets this flag, which rejects the CAs of clusters that were set up before release 0.4.0.

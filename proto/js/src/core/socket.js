@@ -4,7 +4,8 @@
 
 const { net, tls } = require("#platform");
 const { AuthFailed, IoError, ProtocolError } = require("../../generated/errors.js");
-const { splitAddress } = require("../settings.js");
+const { renewTls, splitAddress } = require("../settings.js");
+const { lookup } = require("./names.js");
 
 /** @import { Socket } from "node:net" */
 /** @import { ConnectionOptions } from "node:tls" */
@@ -18,12 +19,17 @@ const { splitAddress } = require("../settings.js");
 function dial(address, settings, onConnect) {
   const target = { ...splitAddress(address), autoSelectFamily: true };
   if (!settings.tls) {
-    return net.connect(target, onConnect).setNoDelay().unref();
+    return net
+      .connect({ ...target, lookup }, onConnect)
+      .setNoDelay()
+      .unref();
   }
+  renewTls(settings);
   const name = settings.tlsServerName ?? settings.tls.servername ?? target.host;
   /** @type {ConnectionOptions} */
   const options = {
     checkServerIdentity: (_, certificate) => tls.checkServerIdentity(name, certificate),
+    lookup,
     ...settings.tls,
     ...target,
     servername: net.isIP(name) ? undefined : name,

@@ -44,7 +44,7 @@ final class Dialer {
         try {
             socket.setTcpNoDelay(true);
             socket.setKeepAlive(true);
-            socket.connect(new InetSocketAddress(node.getHostString(), node.getPort()), timeout);
+            socket.connect(Names.choose(node.getHostString(), node.getPort(), timeout), timeout);
             boolean plain = settings.tls() == null || (settings.defaultCluster() || settings.defaultTls())
                     && address.equals(RunningNodes.choose(address));
             Socket secured = plain ? socket : handshake(socket, node, timeout);
@@ -63,7 +63,8 @@ final class Dialer {
 
     private Socket handshake(Socket socket, InetSocketAddress node, int timeout) throws IOException {
         String name = settings.serverName() != null ? settings.serverName() : node.getHostString();
-        SSLSocket tls = (SSLSocket) settings.tls().getSocketFactory().createSocket(socket, name, node.getPort(), true);
+        var factory = settings.tls().get().getSocketFactory();
+        SSLSocket tls = (SSLSocket) factory.createSocket(socket, name, node.getPort(), true);
         SSLParameters parameters = tls.getSSLParameters();
         parameters.setEndpointIdentificationAlgorithm("HTTPS"); // without it, Java checks no name
         tls.setSSLParameters(parameters);

@@ -2,6 +2,7 @@ package example.holdfast;
 
 import example.holdfast.wire.Wire.Status;
 import java.io.ByteArrayInputStream;
+import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -16,6 +17,9 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.regex.Pattern;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
@@ -44,8 +48,8 @@ final class Environment {
         return value == null || value.isEmpty() ? null : value;
     }
 
-    /** Returns null if neither {@code wanted} nor a variable asks for TLS. */
-    static SSLContext tls(boolean wanted) {
+    /** Returns null if neither {@code wanted} nor a variable asks for TLS. The supplier follows changed files. */
+    static Supplier<SSLContext> tls(boolean wanted) {
         String ca = get("HOLDFAST_TLS_CA");
         String certificate = get("HOLDFAST_TLS_CERT");
         String key = get("HOLDFAST_TLS_KEY");
@@ -55,6 +59,30 @@ final class Environment {
             return null;
         }
         Errors.require((certificate == null) == (key == null), "set both HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY");
+        var version = new AtomicReference<>(versions(ca, certificate, key));
+        var context = new AtomicReference<>(load(ca, certificate, key));
+        return () -> {
+            String now = versions(ca, certificate, key);
+            if (now != null && !now.equals(version.get())) {
+                try {
+                    context.set(load(ca, certificate, key));
+                    version.set(now);
+                } catch (HoldfastException broken) {
+                    // The last contents stay in use.
+                }
+            }
+            return context.get();
+        };
+    }
+
+    /** Returns null if a file is missing, or is a pipe, which cannot be read twice. */
+    private static String versions(String... paths) {
+        var files = Stream.of(paths).filter(path -> path != null).map(File::new).toList();
+        return files.stream().allMatch(File::isFile)
+                ? files.stream().map(File::lastModified).toList().toString() : null;
+    }
+
+    private static SSLContext load(String ca, String certificate, String key) {
         try {
             TrustManagerFactory trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
             trust.init(ca == null ? null : authorities(ca));

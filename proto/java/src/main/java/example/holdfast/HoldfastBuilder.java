@@ -4,6 +4,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 
 /** Configures a client. What is not set comes from the same HOLDFAST_* variables as in the CLI. */
@@ -15,7 +16,7 @@ public final class HoldfastBuilder {
     private String password;
     private String token;
     private Path tokenFile;
-    private SSLContext tls;
+    private Supplier<SSLContext> tls;
     private String serverName;
     private Hooks hooks = new Hooks() {};
 
@@ -61,7 +62,8 @@ public final class HoldfastBuilder {
 
     /** Enables TLS. Each node's certificate must match its address, or {@link #tlsServerName}. */
     public HoldfastBuilder tls(SSLContext context) {
-        tls = Objects.requireNonNull(context);
+        Objects.requireNonNull(context);
+        tls = () -> context;
         return this;
     }
 

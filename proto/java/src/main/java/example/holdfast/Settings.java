@@ -2,6 +2,7 @@ package example.holdfast;
 
 import java.nio.file.Path;
 import java.util.List;
+import java.util.function.Supplier;
 import javax.net.ssl.SSLContext;
 
 /**
@@ -9,4 +10,5 @@ import javax.net.ssl.SSLContext;
  * two say what the program has left to the environment, which describes a real cluster and not a test node.
  */
 record Settings(List<String> addresses, long timeout, String name, String user, String password, String token,
-        Path tokenFile, SSLContext tls, String serverName, Hooks hooks, boolean defaultCluster, boolean defaultTls) {}
+        Path tokenFile, Supplier<SSLContext> tls, String serverName, Hooks hooks, boolean defaultCluster,
+        boolean defaultTls) {}
