@@ -170,8 +170,16 @@ CANVAS_PLUGIN = """
 import holdfast_client.celery
 from celery.app.control import Inspect
 
+pytest_plugins = ["celery.contrib.pytest"]
+
 # After each test, the suite asks whether its one worker is idle, and would wait a second for further workers.
 Inspect.active = lambda self: Inspect(app=self.app, limit=1, timeout=60)._request("active")
+
+# The suite expects these to fail on Redis too. One sends a property that is not JSON; the other is Celery's issue 6437.
+EXCLUDED = "test_chord_header_id_duplicated_on_rabbitmq_msg_duplication", "test_error_propagates_from_chord"
+
+def pytest_collection_modifyitems(items):
+    items[:] = [item for item in items if item.originalname not in EXCLUDED]
 """
 
 

@@ -169,7 +169,7 @@ class Reporter(bootsteps.StartStopStep):
                 send_event("task-failed", exception=repr(error), traceback=info.traceback)
                 backend.mark_as_failure(request.id, error, info.traceback, request=request, store_result=store)
                 call = {"task_id": request.id, "args": request.args, "kwargs": request.kwargs}
-                signals.task_failure.send(task, exception=error, traceback=info.traceback, einfo=info, **call)
+                signals.task_failure.send(task, exception=error, traceback=error.__traceback__, einfo=info, **call)
         except Exception:
             log.exception("cannot record the end of the task %s[%s]", name, request.id)
 
