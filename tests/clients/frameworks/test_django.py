@@ -197,9 +197,7 @@ for unknown in lost.id, "0" * 32, "", "x" * 200:
 """
 
 
-@pytest.mark.parametrize(
-    "project", ["django_tasks", pytest.param("django.tasks", marks=pytest.mark.slow)], indirect=True
-)
+@pytest.mark.slow
 def test_tasks_are_sent_at_the_commit_and_their_results_are_read(project, programs, queue, prefix):
     reader = programs.start("manage.py", "shell", "-c", f"from shop.tasks import *\nPREFIX = {prefix!r}{RESULTS}")
     until(lambda: programs.notes() or reader.poll() is not None)

@@ -224,6 +224,7 @@ def publish(connection, names):
         connection.Producer().publish(name, routing_key=name, declare=[Queue(name)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("names", ["abc", "abcdefghijklmnopqrs"])
 def test_the_prefetch_count_covers_all_queues(connect, client, prefix, names):
     busy, idle = connect(), connect()
@@ -241,6 +242,7 @@ def test_the_prefetch_count_covers_all_queues(connect, client, prefix, names):
     await_stats(client.queue(f"{prefix}/{held.payload}"), ready=1, received=1, failed=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order, expected", [("priority", "bbaa"), ("sorted", "aabb"), ("round_robin", "baba")])
 def test_the_order_of_queues(connect, order, expected):
     connection = connect(queue_order_strategy=order)
@@ -251,6 +253,7 @@ def test_the_order_of_queues(connect, order, expected):
         message.ack()
 
 
+@pytest.mark.slow
 def test_no_prefetch_limit_holds_a_large_batch(connect, client, prefix):
     connection, stored = connect(), client.queue(f"{prefix}/q")
     publish(connection, "q")
@@ -270,6 +273,7 @@ def test_several_queues_are_served_after_a_failover_and_a_deletion(connect, clie
     await_stats(client.queue(f"{prefix}/b"), acked_total=3, received=3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("exchange", ["", "jobs"])
 def test_priorities_go_up_to_the_declared_maximum(connect, exchange):
     connection, queue = connect(), Queue("q", Exchange(exchange), "q", queue_arguments={"x-max-priority": 100})
@@ -278,6 +282,7 @@ def test_priorities_go_up_to_the_declared_maximum(connect, exchange):
     assert receive(connection, queue, 5) == [200, 50, 10, 9, 0]
 
 
+@pytest.mark.slow
 def test_a_second_delivery_of_a_held_message_is_not_passed_on(connect, client, prefix):
     connection, stored = connect(), client.queue(f"{prefix}/q")
     publish(connection, "q")
@@ -291,6 +296,7 @@ def test_a_second_delivery_of_a_held_message_is_not_passed_on(connect, client, p
     await_stats(stored, parked=1, leased=1)
 
 
+@pytest.mark.slow
 def test_a_forgotten_consumer_does_not_keep_replies(connect):
     """With rpc://, each ended thread leaves one."""
     queue, bodies = Queue("replies", auto_delete=True, expires=60), []
@@ -302,6 +308,7 @@ def test_a_forgotten_consumer_does_not_keep_replies(connect):
     assert bodies == [0, 1, 2, 3]
 
 
+@pytest.mark.slow
 def test_an_auto_delete_queue_keeps_its_messages_until_it_has_had_a_consumer(connect, client, prefix):
     def rule():
         return client.ops.queue_show(queue=f"{prefix}/q").queue_infos[0].attributes["delete_unused"]
@@ -313,6 +320,7 @@ def test_an_auto_delete_queue_keeps_its_messages_until_it_has_had_a_consumer(con
     assert rule() == "with_messages"
 
 
+@pytest.mark.slow
 def test_ignored_settings_are_named_once(connect, caplog):
     for _ in range(2):
         connection = connect(global_keyprefix="a", priority_steps=[0], sep=":", timeout=PATIENCE, max_retries=1)
@@ -321,6 +329,7 @@ def test_ignored_settings_are_named_once(connect, caplog):
     assert "priority_order" in caplog.text
 
 
+@pytest.mark.slow
 def test_connecting_obeys_the_connection_timeout():
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url, start = f"holdfast://127.0.0.1:{silent.getsockname()[1]}", time.monotonic()

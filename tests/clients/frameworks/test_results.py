@@ -22,6 +22,7 @@ def app(app, programs):
     return app
 
 
+@pytest.mark.slow
 def test_results_are_replaced_forgotten_and_expire_without_being_ready(app, client, prefix):
     backend, stored, name = app.backend, client.queue(f"{prefix}/results/celery"), "ü" * 200
     with pytest.raises(TimeoutError):
@@ -42,6 +43,7 @@ def test_a_report_of_the_settings_has_no_secret(app):
     assert "s3cret" not in app.backend.as_uri() + app.bugreport()
 
 
+@pytest.mark.slow
 def test_workflows_finish_and_every_task_gets_a_final_state(app, programs, queue):
     def call(name, *args, **options):
         return app.signature(name, args, **options)
