@@ -19,6 +19,7 @@
     32 /* from this pause on, a full lane asks for the client's progress */
 #define TURN_MS          5000 /* after this time, a lane lets other message groups have a turn */
 #define RETRIES_MAX      999999 /* by the range of max_failures */
+#define DRAIN_MS         2000   /* the longest wait for a commit at the end of a turn */
 #define STANDBY_MS       1000
 #define ACTIVE_MS        25000    /* a live pull consumer is heard within this time */
 #define DROP_MS          11500    /* clients take 10 s to drop a queue */
@@ -228,7 +229,8 @@ static enum step next_step(struct lane *lane, bool partitions, int64_t now_ms)
         return STEP_RECEIVE;
     }
     if (lane->kind == LANE_ORDERLY && turn_is_over &&
-        now_ms - lane->committed_ms < 2 * (lane->commit_gap_ms + PAUSE_LAST_MS)) {
+        now_ms - lane->committed_ms <
+            remoting_clamp(2 * (lane->commit_gap_ms + PAUSE_LAST_MS), 0, DRAIN_MS)) {
         return STEP_WAIT;
     }
     lane->turn_ms = turn_is_over ? now_ms : lane->turn_ms;
