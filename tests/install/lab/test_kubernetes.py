@@ -216,7 +216,7 @@ class Upgrade(Installation):
 
     def test_from_the_manifest_of_0_4_0(self) -> None:
         old = commands.Page(Path("deploy/0.4.0/README.md").resolve())
-        sh(old("Installing on Kubernetes", 1).replace("deploy/kubernetes", "deploy/0.4.0"))
+        sh(old("Holdfast on Kubernetes", 1).replace("deploy/kubernetes", "deploy/0.4.0"))
         sh("cp tls.crt trusted.crt; kubectl rollout status deployment/holdfast-gateway")
         sh(page("Certificates", 2, 3) + "cat ca.crt >>trusted.crt")
         with load("upgrade"):
@@ -293,4 +293,4 @@ class Outside(Installation):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    unittest.main(verbosity=2, warnings="ignore")
