@@ -23,6 +23,15 @@ static void search_after(uv_work_t *work, int status)
     repacker_tick(r);
 }
 
+/* A long reader holds the pages that a repack frees, and is cancelled if they become too many. That
+ * is worth it only while sends are rejected. */
+static bool would_cancel_reader(const struct raftlog *r)
+{
+    return r->space.verdict.pressure >= PRESSURE_CHECKPOINT && !r->disk_low &&
+           machine_store_excess_bytes(r->machine) == 0 &&
+           (compare_busy(r) || copy_busy(r) || replica_sends(r));
+}
+
 void repacker_tick(struct raftlog *r)
 {
     struct space *s = &r->space;
@@ -36,7 +45,7 @@ void repacker_tick(struct raftlog *r)
         repacker_busy(r) || s->verdict.pressure >= PRESSURE_READERS ||
         r->phase != NODE_RUNNING || r->failed || r->damaged ||
         r->shrink.phase != SHRINK_IDLE || r->replica.in.staged ||
-        PLANTED(pages_never_repacked) ||
+        would_cancel_reader(r) || PLANTED(pages_never_repacked) ||
         !repack_begin(machine_store(r->machine), &s->repack)) {
         return;
     }
