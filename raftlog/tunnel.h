@@ -37,6 +37,8 @@ void tunnel_close(struct tunnel *t);
 
 /* Returns how many bytes were taken. */
 size_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t len);
+/* Nothing more will be written: the other end gets empty data, and may still write. */
+void tunnel_shutdown(struct tunnel *t);
 /* The owner has dealt with all data so far, and has room for more. */
 void tunnel_consumed(struct tunnel *t);
 

@@ -189,6 +189,17 @@ void conn_drain(struct conn *c)
     conn_mark(c);
 }
 
+/* The replies may carry leased messages, and a half-closed peer still reads. */
+void conn_end_input(struct conn *c)
+{
+    if (c->kind == CONN_RELAYING) {
+        tunnel_shutdown(c->tunnel); /* the leader closes it after its last reply */
+        return;
+    }
+    dispatch_session_close(c->set->dispatch, &c->session);
+    conn_drain(c);
+}
+
 void conn_refuse_stream(struct conn *c, const char *why)
 {
     c->set->metrics->connections_bad++;
@@ -302,7 +313,7 @@ static void conn_resume(struct conn *c)
         return;
     }
     if (c->kind == CONN_RELAYED) {
-        tunnel_consumed(c->tunnel);
+        conn_relay_read_more(c);
     } else if (!c->reading &&
                uv_read_start((uv_stream_t *)&c->tcp, conn_on_room, conn_on_read) != 0) {
         conn_close(c, "read failed");
@@ -403,11 +414,10 @@ static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
         conn_mark(c); /* its turn comes */
         return;
     }
-    if (n == UV_EOF && c->state == CONN_OPEN && conn_unsent(c) > 0) {
-        /* The replies may carry leased messages, and a half-closed peer still reads. */
-        dispatch_session_close(c->set->dispatch, &c->session);
+    if (n == UV_EOF && c->state == CONN_OPEN &&
+        (conn_unsent(c) > 0 || c->kind == CONN_RELAYING)) {
         c->reading = false; /* libuv has stopped */
-        conn_drain(c);
+        conn_end_input(c);
         return;
     }
     if (n < 0) {

@@ -48,6 +48,7 @@ struct conn {
     bool tunnel_full;  /* CONN_RELAYING: bytes wait in the reader */
     bool screens;      /* CONN_RELAYING: see screen_login */
     size_t unscreened; /* CONN_RELAYING: bytes of the hello still to forward */
+    bool input_ended;  /* CONN_RELAYED: the client has closed its side */
     char tls_version[16], tls_cipher[48]; /* CONN_RELAYED */
     struct dispatch_session session;
 };
@@ -63,6 +64,8 @@ void conn_count_read(struct conn *c, size_t bytes);
 void conn_process(struct conn *c);
 void conn_throttle(struct conn *c);
 void conn_drain(struct conn *c);
+/* The client has closed its side, and all its requests are taken. */
+void conn_end_input(struct conn *c);
 void conn_refuse_stream(struct conn *c, const char *why);
 void conn_close(struct conn *c, const char *why);
 
@@ -71,6 +74,8 @@ void conn_close(struct conn *c, const char *why);
 /* `hello` is the message that was last taken from the reader. */
 bool conn_relay_begin(void *ctx, struct slice hello);
 void conn_relay_forward(struct conn *c);
+/* CONN_RELAYED: all requests so far are taken. */
+void conn_relay_read_more(struct conn *c);
 
 /* ---- conn_write.c ---- */
 

@@ -145,8 +145,18 @@ static void on_opened(void *ctx, struct tunnel *t, struct slice greeting)
     }
 }
 
+void conn_relay_read_more(struct conn *c)
+{
+    if (c->input_ended) {
+        conn_end_input(c);
+    } else {
+        tunnel_consumed(c->tunnel);
+    }
+}
+
 static void take_requests(struct conn *c, struct slice data)
 {
+    c->input_ended = data.len == 0;
     for (size_t at = 0, len = 0; at < data.len; at += len) {
         uint8_t *room;
 
@@ -162,7 +172,7 @@ static void take_requests(struct conn *c, struct slice data)
     conn_process(c);
     conn_throttle(c);
     if (c->state == CONN_OPEN && c->reading) {
-        tunnel_consumed(c->tunnel);
+        conn_relay_read_more(c);
     }
 }
 

@@ -132,6 +132,11 @@ size_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t len)
     return len;
 }
 
+void tunnel_shutdown(struct tunnel *t)
+{
+    send_frame(t->link, t->id, DATA, slice_text(""));
+}
+
 void tunnel_consumed(struct tunnel *t)
 {
     uint8_t bytes[4];

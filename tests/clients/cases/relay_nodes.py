@@ -96,6 +96,21 @@ def a_relayed_client_that_does_not_read(t):
 
 
 @case("c", "direct")
+def a_half_close_loses_no_relayed_response(t):
+    """A stopping gateway ends its long polls in this way."""
+    t.create(max_message_bytes=4 << 20)
+    client, body = Relayed(t, t.cluster.followers()[0]), bytes(3 << 20)
+    assert client.call("SEND", queue=t.queue, entries=[{"body": body}]).status == OK
+    client.post("RECEIVE", queues=[t.queue])
+    assert client.file.peek(1)  # Most of the response is still on the leader.
+    client.post("PING")
+    client.socket.shutdown(socket.SHUT_WR)
+    assert client.read().fields["messages"][0]["body"] == body
+    assert client.read().status == OK
+    assert client.read() is None
+
+
+@case("c", "direct")
 def the_leader_sees_the_relayed_address(t):
     use_cluster_with_logins(t, 3)
     t.cluster.flags += ["--max-connections-per-address", "8"]

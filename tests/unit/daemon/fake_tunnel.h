@@ -47,6 +47,11 @@ size_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t len)
     return len;
 }
 
+void tunnel_shutdown(struct tunnel *t)
+{
+    (void)t;
+}
+
 void tunnel_consumed(struct tunnel *t)
 {
     (void)t;
