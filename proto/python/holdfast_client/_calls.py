@@ -34,11 +34,14 @@ class Named(Caller):
         return f"<{type(self).__name__} {self.name}>"
 
 
-def produce(self: Named, op: int, destination: Fields, entries: list[Fields]) -> Plan[list[Any]]:
+def produce(
+    self: Named, op: int, destination: Fields, entries: list[Fields], waits_for_room: bool = True
+) -> Plan[list[Any]]:
     """A field map or an error for each entry. If all fail for the same reason, that error is raised."""
     hooks = self._runner.settings.hooks
     with hooked(hooks, self.name, entries) if hooks else nullcontext(entries) as ready:
-        results: list[Any] = (yield Request(op, destination, list(map(pack, ready)))).fields[Field.RESULTS]
+        request = Request(op, destination, list(map(pack, ready)), waits_for_room=waits_for_room)
+        results: list[Any] = (yield request).fields[Field.RESULTS]
         first = results[0]
         if isinstance(first, HoldfastError) and all(
             type(other) is type(first) and other.message == first.message for other in results
@@ -52,9 +55,9 @@ def send(self: Named, body: Body | None = None, **options: Unpack[SendOptions]) 
     return SendResult.decode((yield from produce(self, Op.SEND, {Field.QUEUE: self.name}, [entry(body, options)]))[0])
 
 
-def store(self: Named, body: Body, options: SendOptions) -> Plan[object]:
+def store(self: Named, body: Body, options: SendOptions, waits_for_room: bool = True) -> Plan[object]:
     """`send` for the adapters, which do not need its result decoded."""
-    return produce(self, Op.SEND, {Field.QUEUE: self.name}, [entry(body, options)])
+    return produce(self, Op.SEND, {Field.QUEUE: self.name}, [entry(body, options)], waits_for_room)
 
 
 def send_batch(self: Named, messages: Iterable[Outgoing | Body]) -> Plan[list[SendResult | HoldfastError]]:

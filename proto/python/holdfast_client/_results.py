@@ -37,16 +37,16 @@ class ResultStore:
         self.name = f"{prefix}results/{framework}"
         self._client, self._queue = client, client.queue(self.name)
 
-    def put(self, key: str, value: bytes | str, seconds: float | None) -> None:
+    def put(self, key: str, value: bytes | str, seconds: float | None, waits_for_room: bool = True) -> None:
         """Without `seconds`, it is kept for as long as the cluster allows."""
         life = min(timedelta(seconds=seconds), LONGEST_DELAY) if seconds and seconds > 0 else LONGEST_DELAY
         options: SendOptions = {"key": key, "dedup_id": key, "delay": life, "ttl": 0.001}
         try:
-            self._queue._store(value, options)
+            self._queue._store(value, options, waits_for_room)
         except QueueNotFound:
             attributes: QueueAttributes = {**LARGEST_LIMITS, "dedup_mode": "replace", "on_expire": "delete"}
             self._queue.ensure(**attributes)
-            self._queue._store(value, options)
+            self._queue._store(value, options, waits_for_room)
 
     def get(self, keys: Iterable[str]) -> list[bytes | None]:
         requests = [Request(Op.GET, {Field.QUEUE: self.name, Field.KEY: key}) for key in keys]

@@ -164,11 +164,15 @@ app.conf.beat_schedule = {"weekly": {"task": "note", "args": ["x"], "schedule": 
 app.conf.beat_schedule["friday13"] = {"task": "note", "schedule": crontab(day_of_week=5, day_of_month=13)}
 app.conf.beat_schedule["lazy"] = {"task": "note", "schedule": 5, "args": [BeatLazyFunc(time.time)]}
 class Locking(app.Task):
+    __module__ = "celery_singleton.singleton"
     def apply_async(self, *args, **options):
         note("locked")
 @app.task(name="sync", base=Locking)
 def sync(): pass
 app.conf.beat_schedule["sync"] = {"task": "sync", "schedule": 2}
+@app.task(name="skipped", apply_async=lambda *_, **__: None)
+def skipped(): pass
+app.conf.beat_schedule["skipped"] = {"task": "skipped", "schedule": 2}
 app.conf.beat_scheduler = "django_celery_beat.schedulers:DatabaseScheduler"
 """
     queue.create()
@@ -176,12 +180,30 @@ app.conf.beat_scheduler = "django_celery_beat.schedulers:DatabaseScheduler"
     (programs.folder / "settings").write_text(settings + wrong)
     output = programs.run(*CELERY, "holdfast", "schedule", code=1)
     assert "friday13: it restricts both" in output and "lazy: its arguments" in output and "weekly" not in output
-    assert "sync: its task overrides apply_async" in output and "keep beat running" in output and not programs.notes()
+    assert "skipped: sending it does not produce" in output
+    assert "sync: its task takes a lock" in output and "keep beat running" in output and not programs.notes()
     assert len(client.ops.recur_list(queue=queue.name).recurs) == 1
     (programs.folder / "settings").write_text(settings)
     programs.run(*CELERY, "holdfast", "schedule")
     rules = [(rule.key, rule.cron, rule.zone) for rule in client.ops.recur_list(queue=queue.name).recurs]
     assert rules == [("beat:jobs/weekly", "0 9 * * 0,1", "Europe/Berlin"), ("foreign", "", "")]
+
+
+@pytest.mark.slow
+def test_schedule_calls_an_override_of_apply_async_except_in_a_dry_run(app, programs, client, prefix):
+    settings = """
+class Routing(app.Task):
+    def apply_async(self, *args, **options):
+        note("called")
+        return super().apply_async(*args, **options, queue="tenant")
+@app.task(name="sync", base=Routing)
+def sync(): pass
+app.conf.beat_schedule = {"sync": {"task": "sync", "schedule": 3600}}
+"""
+    (programs.folder / "settings").write_text(settings)
+    assert "would set" in programs.run(*CELERY, "holdfast", "schedule", "--dry-run") and not programs.notes()
+    assert "sync overrides apply_async" in programs.run(*CELERY, "holdfast", "schedule")
+    assert [rule.key for rule in client.ops.recur_list(queue=f"{prefix}/tenant").recurs] == ["beat:jobs/sync"]
 
 
 def send_many(app, count, **options):

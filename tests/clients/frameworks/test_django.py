@@ -6,7 +6,7 @@ import sysconfig
 import pytest
 from conftest import await_stats, blocks
 from holdfast_client.records import MessageState
-from support import PATIENCE, until
+from support import PATIENCE, local_cluster, until
 
 MANAGE = """
 import os, sys
@@ -165,6 +165,66 @@ def test_a_worker_survives_a_restart_of_postgresql(project, queue, postgres):
     postgres.control("restart")
     project.shell("query.enqueue()")
     await_stats(queue, acked_total=2, failed=0)
+
+
+STEPS = """
+from django.db import transaction
+
+backend, seen = value.get_backend(), []
+queue = backend.ensure_queue("default")
+task_finished.connect(lambda task_result, seen=seen, **_: seen.append(task_result.return_value), weak=False)
+with transaction.atomic():
+    value.enqueue("0")
+    transaction.set_rollback(True)
+with transaction.atomic():
+    late = value.enqueue("[1]")
+    assert queue.stats().sent == 0
+assert value.get_result(late.id).status == "READY"
+odd = value.enqueue("{2}")
+foreign = queue.send(json={"task": "shop.tasks.value", "args": ["3"], "id": 17}, rank=101)
+for message in queue.receive(max=10, lease=600):
+    backend.handle(message)
+    message.ack()
+assert seen == [[1], {2}, 3], seen
+assert (value.get_result(late.id).return_value, value.get_result(foreign.id).return_value) == ([1], 3)
+assert "not JSON" in value.get_result(odd.id).errors[0].traceback
+"""
+
+
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+def test_a_commit_sends_and_the_handler_stores_results(project):
+    project.configure(timeout=PATIENCE)
+    project.shell(STEPS)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+def test_a_worker_does_not_wait_for_room_for_results(project, queue, client, prefix):
+    client.queue(f"{prefix}/results/django").create(max_messages=1)
+    project.configure(timeout=10 * PATIENCE)
+    project.shell("query.enqueue(); query.enqueue()")
+    worker = project.worker()
+    await_stats(queue, acked_total=2, failed=0)
+    assert worker.log().count("cannot store the result") == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+def test_a_task_that_ends_during_an_outage_keeps_its_result(project, programs, queue):
+    task_id = project.shell("print(gated.enqueue().id)").strip()
+    worker = project.worker()
+    programs.notes(1)
+    for node in "123":
+        local_cluster("kill", node)
+    try:
+        (programs.folder / "open").touch()
+        programs.await_log(worker, "cannot store the result")
+    finally:
+        for node in "123":
+            local_cluster("start-node", node)
+    await_stats(queue, acked_total=1)
+    assert project.shell(f"print(gated.get_result({task_id!r}).status)") == "SUCCESSFUL\n"
+    assert programs.notes() == ["gated"]
 
 
 RESULTS = """

@@ -22,7 +22,6 @@ def app(app, programs):
     return app
 
 
-@pytest.mark.slow
 def test_results_are_replaced_forgotten_and_expire_without_being_ready(app, client, prefix):
     backend, stored, name = app.backend, client.queue(f"{prefix}/results/celery"), "ü" * 200
     with pytest.raises(TimeoutError):

@@ -24,6 +24,8 @@ class Request:
     """The packed messages of a SEND or PUBLISH, which the producer may regroup into other requests."""
     timeout: float | None = None
     """Seconds that replace the client's timeout if they are fewer. Not for sends."""
+    waits_for_room: bool = True
+    """A send is retried while the queue or the disk is full."""
 
     def wait(self) -> float:
         """Seconds for which a long poll may wait, in addition to the client's timeout."""

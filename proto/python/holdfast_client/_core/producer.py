@@ -180,6 +180,8 @@ class Producer:
         again, pause = [], 0.0
         for part, error in rejected:
             retriable = error.category == "retriable" and not self._closing
+            if isinstance(error, errors.QueueFull | errors.DiskLow) and not part.send.request.waits_for_room:
+                retriable = False
             own_pause = self._dispatcher.pause(part.send.deadline, part.rejections, error) if retriable else None
             if own_pause is None:
                 part.finish(error)

@@ -23,6 +23,8 @@ from ._envelope import RECURRING, Envelope
 from ._names import escape, shorten
 from ._transport import TASK_QUEUE, Channel, Transport
 
+LOCKING_PACKAGES = {"celery_once", "celery_singleton"}
+
 
 @dataclass
 class Rule:
@@ -74,7 +76,23 @@ def _times(app: Any, when: Any) -> dict[str, Any]:
     return {"cron": " ".join(cron), "zone": zone}
 
 
-def _rule(app: Any, recorder: Recorder, key: str, entry: dict[str, Any]) -> Rule:
+def _send(task: Any, args: object, kwargs: object, options: dict[str, Any], dry_run: bool) -> None:
+    """An override of `apply_async` may choose the route or add headers. A dry run avoids its other effects."""
+    if LOCKING_PACKAGES & {kind.__module__.partition(".")[0] for kind in type(task).__mro__}:
+        raise ValueError("its task takes a lock when it is sent, which a rule cannot do")
+    if getattr_static(task, "apply_async") is not getattr_static(Task, "apply_async"):
+        click.echo(
+            f"Warning: {task.name} overrides apply_async. That runs once when its rule is set, "
+            "not at each firing and not in a dry run. If it takes a lock, keep the entry in beat.",
+            err=True,
+        )
+        if dry_run:
+            task.app.send_task(task.name, args, kwargs, **{**task._get_exec_options(), **options})
+            return
+    task.apply_async(args, kwargs, **options)
+
+
+def _rule(app: Any, recorder: Recorder, key: str, entry: dict[str, Any], dry_run: bool) -> Rule:
     if "task" not in entry or "schedule" not in entry:
         raise ValueError("it needs a task and a schedule")
     times = _times(app, entry["schedule"])
@@ -84,14 +102,12 @@ def _rule(app: Any, recorder: Recorder, key: str, entry: dict[str, Any]) -> Rule
     if entry.get("relative") or options.get("countdown") or options.get("eta"):
         raise ValueError("relative, countdown and eta cannot be converted")
     task = app.tasks.get(entry["task"])
-    if task and getattr_static(task, "apply_async") is not getattr_static(Task, "apply_async"):
-        raise ValueError("its task overrides apply_async, which a rule cannot call when it fires")
     expires = options.get("expires", task and task.expires)
     options["headers"] = {**options.get("headers", {}), "celery_beat_task": True}
     options.update(producer=Producer(recorder), task_id="recurring")
     recorder.tasks = []
     if task:
-        task.apply_async(args, kwargs, **options)
+        _send(task, args, kwargs, options, dry_run)
     else:
         app.send_task(entry["task"], args, kwargs, **options)
     if [one["headers"]["task"] for one in recorder.tasks] != [entry["task"]]:
@@ -136,7 +152,7 @@ def _synchronize(app: Any, recorder: Recorder, dry_run: bool) -> None:
     rules, problems = [], []
     for name, entry in _entries(app).items():
         try:
-            rules.append(_rule(app, recorder, shorten(owner + name), entry))
+            rules.append(_rule(app, recorder, shorten(owner + name), entry, dry_run))
         except (KombuError, TypeError, ValueError) as error:
             problems.append(f"  {name}: {error}")
     if problems:

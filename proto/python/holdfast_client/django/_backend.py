@@ -11,7 +11,7 @@ import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from datetime import datetime
 from functools import cache, partial
 from importlib import import_module
@@ -34,7 +34,7 @@ from .._spec import Field, Op
 from .._sync import Client, Queue
 from .._values import seconds
 from .._verdict import Reject, _describe, find_verdict
-from ..errors import AccessDenied, QueueNotFound, TooLarge
+from ..errors import AccessDenied, NoLeader, NotLeader, QueueNotFound, Timeout, TooLarge, Unavailable, UnknownOutcome
 from ..records import MessageState, QueueAttributes
 
 _PACKAGE = "django.tasks" if django.VERSION >= (6,) else "django_tasks"  # the backport has the same interface
@@ -51,6 +51,7 @@ log = logging.getLogger("holdfast")
 OWN_OPTIONS = {"cluster", "prefix", "retries", "on_commit", "result_ttl"}
 TIMES = ("enqueued_at", "started_at", "last_attempted_at", "finished_at")
 KEPT_ERRORS = 20  # of earlier attempts
+STORE_RETRIES = 20  # during an outage; each lasts for the client's timeout
 QUEUE_NAME = r"\w[\w.:/-]{0,127}"
 
 
@@ -220,7 +221,8 @@ class Backend(BaseTaskBackend):
     def _from_message(self, message: Message | records.Message, queue: str) -> Any:
         body = json.loads(message.body)
         result = self._from_body(body, queue)
-        _update(result, id=body.get("id", message.id), enqueued_at=_django_time(message.sent_at))
+        result_id = body["id"] if body.get("id") in message.keys else message.id  # other senders may have their own id
+        _update(result, id=result_id, enqueued_at=_django_time(message.sent_at))
         _update(result, worker_ids=[""] * message.deliveries)  # Django counts attempts by their workers
         return result
 
@@ -286,7 +288,15 @@ class Backend(BaseTaskBackend):
         record |= {"queue": self._full_name(result.task.queue_name), "workers": result.worker_ids}
         record |= {"status": result.status, "value": normalize_json(result._return_value)}
         record["errors"] = [asdict(error) for error in result.errors]
-        self._results.put(result.id, json.dumps(record, separators=(",", ":")), self._result_ttl)
+        text = json.dumps(record, separators=(",", ":"))
+        # A full disk must not slow down the workers, whose acks make room.
+        put = partial(self._results.put, result.id, text, self._result_ttl, waits_for_room=False)
+        for _ in range(STORE_RETRIES):
+            try:
+                return put()
+            except (NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome) as error:
+                log.warning("cannot store the result %s, trying again: %s", result.id, error)
+        put()
 
     # The worker.
 
@@ -339,15 +349,15 @@ class Backend(BaseTaskBackend):
                 self._store_or_fail(result)
         except AccessDenied as error:
             _warn_once(f"results are not stored: {error}. Grant the permission, or set result_ttl to 0")
-        except HoldfastError as error:
+        except Exception as error:  # reading a lazy return value can raise anything
             log.error("cannot store the result of the task %s (%s): %s", result.task.module_path, result.id, error)
         signals.task_finished.send_robust(type(self), task_result=result)
 
     def _store_or_fail(self, result: Any) -> None:
+        """Only the stored copy fails. It omits the arguments, which may be what is too large."""
         try:
             self._store(result)
         except (RecursionError, TooLarge, TypeError, ValueError) as error:
             problem = ValueError(f"the result is {'too large' if isinstance(error, TooLarge) else 'not JSON'}: {error}")
-            log.error("the task %s (%s) failed, because %s", result.task.module_path, result.id, problem)
-            _update(result, status=Status.FAILED, _return_value=None, errors=[_task_error(problem)])
-            self._store(result)
+            _warn_once(f"results of {result.task.module_path} that are too large or not JSON are stored as FAILED")
+            self._store(replace(result, status=Status.FAILED, args=[], kwargs={}, errors=[_task_error(problem)]))
