@@ -15,7 +15,7 @@
 #define NAMES_MAX 256U
 /* Callers within this time share a result. It is short, because a restarted node may have moved. */
 #define FRESH_MS 200
-/* An older request was given up, and must not accept an equally old result. */
+/* An older request was abandoned, and must not accept an equally old result. */
 #define ABANDONED_MS 3000
 
 struct name {

@@ -459,7 +459,7 @@ static void a_long_output_is_cut_down_to_its_end(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-/* The node answers at `at_ms` of a stopwatch that stands still. */
+/* The node answers at `at_ms` of a stopwatch that is paused. */
 static void report_status(struct monitor *m, int64_t at_ms, uint64_t id,
                           uint64_t leader, uint64_t term)
 {
