@@ -128,7 +128,7 @@ class Connection:
     def produce(self, topic: str, body: bytes, properties: Fields | None = None, **fields: object) -> Frame:
         return self.call(SEND, {"a": "senders", "b": topic, "i": join_properties(properties or {}), **fields}, body)
 
-    def heartbeat(self, groups: Mapping[str, Mapping[str, str]], **settings: str) -> Frame:
+    def heartbeat(self, groups: Mapping[str, Mapping[str, str]], **settings: object) -> Frame:
         """`groups` has the filter of each topic. One that begins with `sql:` is SQL92."""
 
         def subscription(topic: str, text: str) -> Fields:

@@ -80,7 +80,7 @@ class Consumer:
         group: str = "g",
         wanted: str = "*",
         orderly: bool = False,
-        **settings: str,
+        **settings: object,
     ) -> None:
         self.connection, self.topic, self.group = connection, topic, group
         self.lane = {"consumerGroup": group, "topic": topic, "queueId": 0}
@@ -407,6 +407,25 @@ class Rules(unittest.TestCase):
         self.send("c")
         self.assertEqual(bodies(Consumer(self.connect(), self.topic, messageModel="BROADCASTING").take(2)), ["b", "c"])
         self.assertEqual(bodies(self.consumer().take(1)), ["before"])
+
+    def test_a_late_heartbeat_loses_no_broadcast_of_a_new_topic(self) -> None:
+        def subscribed_at(ms: int) -> Consumer:
+            topics = [{"topic": self.topic, "subString": "*", "subVersion": ms}]
+            return Consumer(self.connect(), self.topic, "late", messageModel="BROADCASTING", subscriptionDataSet=topics)
+
+        self.topic += "-new"
+        self.send("first")
+        created = int(api("topic-show", topic=self.topic)["topics"][0]["created_at"])
+        early, late, unknown = map(subscribed_at, (created - 1, created + 1, 0))
+        self.send("second")
+        self.assertEqual([bodies(c.take(1)) for c in (early, late, unknown)], [["first"], ["second"], ["second"]])
+
+    def test_one_pull_of_a_fifo_group_gets_a_message_of_each_key(self) -> None:
+        cli("topic", "label", self.topic, "rocketmq.ordered=yes")
+        cli("group", "create", self.topic, "g", "--fifo")
+        for queue, body in (0, b"a1"), (0, b"a2"), (1, b"b1"):
+            self.assertEqual(self.producer.produce(self.topic, body, e=queue).code, 0)
+        self.assertEqual(bodies(self.consumer().pull(most=2)), ["a1", "b1"])
 
     def test_dead_broadcasting_consumers_block_no_batch(self) -> None:
         c = self.connect()

@@ -501,7 +501,7 @@ static void read_subscriptions(const struct rocketmq_call *c,
     /* On a new topic, a producer may begin to hold at any moment. */
     f->claims =
         rocketmq_has_level_6(c) && may_be_first && (f->holds || (is_new && !has_group));
-    f->copies = is_new && !names->skips_earlier;
+    f->copies = is_new && names->since_ms <= topic->created_at;
 }
 
 static void on_topic(void *ctx, const struct op_reply *reply)

@@ -22,7 +22,7 @@ struct names {
     struct slice group; /* as the client names it; no data: none was asked for */
     bool must_exist;    /* this use does not create the topic */
     bool broadcasts;    /* `queue` is that of one consumer */
-    bool skips_earlier; /* it wants nothing that was sent before its start */
+    int64_t since_ms;   /* it skips the earlier messages of a topic older than this */
 };
 
 /* `group` may be NULL. The names live until the answer. False: the call was refused, since

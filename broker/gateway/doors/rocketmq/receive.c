@@ -359,6 +359,9 @@ static void ask(struct rocketmq_call *c, const struct group *group)
         r->receive.partitioned = r->in_order && rocketmq_group_has_partitions(c, group);
         r->receive.receipt = r->receive.partitioned ? r->after : (struct slice){0};
         r->receive.unordered = !r->in_order && !group->fifo && rocketmq_has_level_6(c);
+        /* This spares `choose` releasing the rest of each run. */
+        r->receive.max_run =
+            !r->in_order && !r->receive.unordered && c->door->level >= 5 ? 1 : 0;
     }
     if (group->held) { /* what is there is older */
         r->queues[count++] = group->names.held;

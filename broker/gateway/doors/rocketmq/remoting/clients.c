@@ -113,7 +113,7 @@ bool remoting_read_consumer(struct remoting_request *r,
     if (!remoting_read_names(r, topic, group)) {
         return false;
     }
-    r->names.skips_earlier = s != NULL && s->broadcasts && !s->from_first;
+    r->names.since_ms = s != NULL && s->broadcasts ? s->since_ms : 0;
     return s == NULL || !s->broadcasts ||
            rocketmq_names_broadcast(&r->c, &r->names, s->instance);
 }
@@ -180,6 +180,18 @@ static bool has_text(json_t *object, const char *name, const char *wanted)
     return text != NULL && strcasecmp(text, wanted) == 0;
 }
 
+/* If a client's first request times out, its heartbeat comes up to 30 s after its start. But in
+ * Java, the version of a subscription is the Unix time in ms at which it was made. */
+static int64_t read_since_ms(json_t *consumer, json_t *subscription)
+{
+    const int64_t version = json_integer_value(member(subscription, "subVersion"));
+
+    if (has_text(consumer, "consumeFromWhere", "CONSUME_FROM_FIRST_OFFSET")) {
+        return 0;
+    }
+    return version > 0 ? version : INT64_MAX;
+}
+
 struct heartbeat {
     struct remoting_subscription *subscriptions;
     uint32_t count;
@@ -209,13 +221,12 @@ static bool read_subscriptions(struct arena *arena, json_t *body, struct heartbe
         struct remoting_subscription s = {
             .group = text_of(arena, consumer, "groupName"),
             .pulls = has_text(consumer, "consumeType", "CONSUME_ACTIVELY"),
-            .broadcasts = has_text(consumer, "messageModel", "BROADCASTING"),
-            .from_first =
-                has_text(consumer, "consumeFromWhere", "CONSUME_FROM_FIRST_OFFSET")};
+            .broadcasts = has_text(consumer, "messageModel", "BROADCASTING")};
 
         for (size_t k = 0; k == 0 || k < json_array_size(topics); k++) {
             s.topic = text_of(arena, json_array_get(topics, k), "topic");
             s.filter = read_filter(arena, json_array_get(topics, k));
+            s.since_ms = read_since_ms(consumer, json_array_get(topics, k));
             out->subscriptions[out->count++] = s;
         }
     }
