@@ -86,8 +86,10 @@ groups:
       - alert: HoldfastNoConsumer
         # A consumer that polls without waiting shows only in the leases and deliveries, and a rate limit can
         # keep those away. Push targets have their own alerts. A task result is ready for an instant as it expires.
+        # RocketMQ's queues for a new topic and for a broadcasting consumer delete themselves if nobody reads them.
         expr: >-
-          max by (queue) (holdfast_queue_messages{state="ready", queue!~".*results/(celery|django)"}) > 0
+          max by (queue) (holdfast_queue_messages{state="ready", queue!~".*(results/(celery|django)|:[.](new|b-.*))"})
+          > 0
           unless on (queue) holdfast_queue_consumers > 0
           unless on (queue) holdfast_queue_messages{state="leased"} > 0
           unless on (queue) delta(holdfast_queue_received_total[2m]) > 0

@@ -154,6 +154,8 @@ tests:
       - {series: 'holdfast_queue_messages{instance="a", queue="paused", state="ready"}', values: "7x20"}
       - {series: 'holdfast_queue_messages{instance="a", queue="empty", state="ready"}', values: "0x20"}
       - {series: 'holdfast_queue_messages{instance="a", queue="shop/results/celery", state="ready"}', values: "2x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="orders:.new", state="ready"}', values: "2x20"}
+      - {series: 'holdfast_queue_messages{instance="a", queue="orders:.b-1f", state="ready"}', values: "2x20"}
       - {series: 'holdfast_queue_consumers{instance="a", queue="forgotten"}', values: "0x20"}
       - {series: 'holdfast_queue_received_total{instance="a", queue="forgotten"}', values: "5x20"}
       - {series: 'holdfast_queue_consumers{instance="a", queue="deserted"}', values: "2x9 0x10"}
