@@ -24,7 +24,7 @@ target_link_libraries(whole PRIVATE $<TARGET_FILE:clients> $<TARGET_FILE:daemon>
                       raft::archive PkgConfig::LMDB PkgConfig::MSGPACK PkgConfig::OPENSSL PkgConfig::CMOCKA
                       Threads::Threads m)
 set(wrapped read poll socket close connect setsockopt getsockopt getpeername send recv clock_gettime getrandom
-    getrusage pthread_create pthread_timedjoin_np requests_take store_set_runs unlink)
+    getrusage pthread_create pthread_timedjoin_np repack_begin requests_take store_set_runs unlink)
 list(TRANSFORM wrapped PREPEND -Wl,--wrap=)
 target_link_options(whole PRIVATE ${wrapped})
 
@@ -41,7 +41,7 @@ endfunction()
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some six times slower
     whole_test(whole_three_nodes full --seeds 3)
     whole_fresh(whole_five_nodes full --seeds 1 --nodes 5)
-    whole_test(whole_space_sanitized slow --space --seeds 18)
+    whole_test(whole_space_sanitized slow --space --seeds 19)
     whole_test(whole_rates unsanitized --rates --speed usual --seeds 2)
     whole_test(whole_clocks unsanitized --clocks --seeds 3)
     return()
@@ -54,7 +54,7 @@ whole_test(whole_five_nodes_short subset --seeds 2 --nodes 5)
 whole_test(whole_five_nodes full --seeds 8 --nodes 5)
 whole_fresh(whole_five_nodes_fresh slow --seeds 200 --nodes 5)
 whole_test(whole_space_short subset --space --seeds 1)
-whole_test(whole_space full --space --seeds 18 --all-mechanisms) # each story once
+whole_test(whole_space full --space --seeds 19 --all-mechanisms) # each story once
 whole_fresh(whole_space_fresh slow --space --seeds 130)
 whole_test(whole_rates full --rates --speed usual --seeds 2)
 whole_test(whole_slow full --slow --seeds 25)

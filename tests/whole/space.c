@@ -7,6 +7,7 @@
 #include "tests/whole/volume.h"
 
 #include "raftlog/machine/state.h"
+#include "raftlog/store/repack.h"
 #include "raftlog/store/scale.h"
 #include "tests/lib/backlog.h"
 #include "tests/lib/probe.h"
@@ -37,6 +38,8 @@ static struct {
     unsigned nodes;
     struct verdict *verdict;
     struct backlog backlog;
+    const struct store *slow_store; /* It repacks one stretch a second. */
+    int64_t repack_ms;
 } scene;
 
 /* After a violation, the run ends here. */
@@ -86,6 +89,20 @@ static uint64_t messages_in(uint64_t bytes)
 }
 
 /* ---- hazards ---- */
+
+bool __real_repack_begin(struct store *s, struct repack *p);
+bool __wrap_repack_begin(struct store *s, struct repack *p);
+
+bool __wrap_repack_begin(struct store *s, struct repack *p)
+{
+    if (s == scene.slow_store) {
+        if (clockwork_now() < scene.repack_ms) {
+            return false;
+        }
+        scene.repack_ms = clockwork_now() + 1000;
+    }
+    return __real_repack_begin(s, p);
+}
 
 static void delay_all_jobs(int64_t ms)
 {
@@ -178,6 +195,24 @@ static void removal_makes_room(void)
     fill_up();
     expect(backlog_send_more(&scene.backlog, remove_half() / 2, ROOM_MS), HF_OK,
            "the removal has made too little room");
+}
+
+/* The others have room long before this node, and more of it than the reserve. */
+static void sends_wait_for_a_slow_repack(void)
+{
+    struct backlog *b = &scene.backlog;
+    uint64_t dropped;
+
+    fill_up();
+    await(host_all_well, "the nodes do not catch up");
+    dropped = backlog_count(b, "drop");
+    scene.slow_store =
+        machine_store(raftlog_machine(host_log(host_leader() % scene.nodes + 1)));
+    expect(backlog_remove(b, REMOVAL_purge), HF_OK, "the purge");
+    expect(backlog_send_more(b, dropped / 4 * 3, 10 * (int64_t)ROOM_MS), HF_OK,
+           "the sends after the purge");
+    await(host_all_well, "the slow node does not catch up");
+    scene.slow_store = NULL;
 }
 
 /* First during a backup. Then it takes the last byte while the nodes are down, so all of their room
@@ -561,6 +596,7 @@ static const struct story stories[SPACE_STORIES] = {
     {a_redrive_waits_for_room, BY_NOTHING, REMOVAL_purge, 0},
     {recurring_rules_wait_for_room, BY_NOTHING, REMOVAL_purge, 0},
     {a_full_follower_comes_back, BY_NOTHING, REMOVAL_purge, 0},
+    {sends_wait_for_a_slow_repack, BY_NOTHING, REMOVAL_purge, 0},
 };
 
 /* The first seeds follow the table. Later ones also draw their hazards and messages. */
@@ -584,6 +620,9 @@ void space_draw(struct host_options *o)
         o->map_bytes = (500 + (uint64_t)chance_below(c, 100)) * MIB;
     } else if (scene.story.limit == BY_QUOTA) {
         o->quota_bytes = (100 + (uint64_t)chance_below(c, 100)) * MIB;
+    }
+    if (scene.story.tell == sends_wait_for_a_slow_repack) {
+        o->disk_bytes = 1400 * MIB;
     }
     if (scene.story.tell == a_refill_is_resumed) {
         o->checkpoint_bytes = o->trailing_bytes = o->refill_rate = 10 * MIB;

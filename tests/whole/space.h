@@ -10,7 +10,7 @@
 #include "tests/whole/host.h"
 #include "tests/whole/run.h"
 
-#define SPACE_STORIES 18U
+#define SPACE_STORIES 19U
 
 /* Choose the limits of the nodes, before they start. */
 void space_draw(struct host_options *o);

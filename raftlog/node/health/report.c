@@ -26,6 +26,7 @@
  *      .  u8   its condition (pace.h). This and the rest are later than release 0.4.0
  *      .  u32  ms since the clock at 86 reached the sender
  *      .  i32  its worst recent wait in ms, for each of enum pace_wait
+ *      .  u8   1 if it is making room by repacking
  *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
  *              entries, so it shall carry no reports either, even in an idle cluster
  *
@@ -221,6 +222,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
     bytes_write_text(&tail, r->config.client_address);
     bytes_write_u64(&tail, replica_receiving(r));
     pace_write(r, p, &tail);
+    bytes_write_u8(&tail, repacker_makes_room(r));
     welcome_send_copy(l, FRAME_REPORT, payload,
                       PLANTED(reports_unpadded) ? REPORT_BYTES + tail.len : sizeof payload);
 }
@@ -465,6 +467,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         hear_addresses(r, p, &tail);
         p->refill_index = bytes_read_u64(&tail);
         pace_read(r, p, reached_ms, &tail);
+        p->repacks = bytes_read_u8(&tail) != 0;
     }
     p->damaged = (payload.data[1] & REPORT_DAMAGED) != 0;
     p->hears_ms = reached_ms != 0 ? reached_ms : node_mono(r); /* not told: not doubted */

@@ -4,7 +4,9 @@
 
 #include "proto/planted.h"
 
-#define LINGER_MS 60000
+#define LINGER_MS   60000
+#define PROGRESS_MS 30000
+#define LATELY_MS   3600000
 
 static void search_work(uv_work_t *work)
 {
@@ -18,7 +20,10 @@ static void search_after(uv_work_t *work, int status)
     struct raftlog *r = work->data;
 
     CHECK(status == 0);
-    r->space.repacks += repack_end(machine_store(r->machine), &r->space.repack);
+    if (repack_end(machine_store(r->machine), &r->space.repack)) {
+        r->space.repacks++;
+        r->space.repacked_ms = node_mono(r);
+    }
     space_applied(r, 0);
     repacker_tick(r);
 }
@@ -56,4 +61,21 @@ void repacker_tick(struct raftlog *r)
 bool repacker_busy(const struct raftlog *r)
 {
     return r->space.repack.view != NULL;
+}
+
+static bool repacked_within(const struct raftlog *r, int64_t ms)
+{
+    return r->space.repacks > 0 && node_mono(r) - r->space.repacked_ms < ms;
+}
+
+bool repacker_makes_room(const struct raftlog *r)
+{
+    /* During a search, `next` belongs to the worker. */
+    return repacked_within(r, PROGRESS_MS) &&
+           (repacker_busy(r) || r->space.repack.next.len > 0);
+}
+
+bool repacker_ran_lately(const struct raftlog *r)
+{
+    return repacked_within(r, LATELY_MS);
 }

@@ -34,8 +34,9 @@ bool space_is_scarce(const struct raftlog *r)
 /* ---- whether sends are refused ---- */
 
 /* A voter with a full disk, if those with room are no majority: more sends would stop the full
- * ones, and then receives and acks would end too. 0 otherwise. */
-static uint64_t full_voter_needed(const struct raftlog *r)
+ * ones, and then receives and acks would end too. Or one that is still making room after a removal,
+ * which sends would overtake. 0 otherwise. */
+static uint64_t full_voter_needed(const struct raftlog *r, bool *repacks)
 {
     const struct membership *m = driver_membership(r->driver);
     uint32_t voters = 0;
@@ -52,6 +53,10 @@ static uint64_t full_voter_needed(const struct raftlog *r)
         voters++;
         if (p != NULL && p->disk_full) {
             full = identity_node_of(raft_id);
+            *repacks = p->repacks && repacker_ran_lately(r);
+            if (*repacks) {
+                return full;
+            }
         } else if (p != NULL || raft_id == r->raft_id) {
             with_room++;
         }
@@ -60,7 +65,7 @@ static uint64_t full_voter_needed(const struct raftlog *r)
 }
 
 /* Why this node takes no sends, or "". */
-static void explain(struct raftlog *r, uint64_t full)
+static void explain(struct raftlog *r, uint64_t full, bool repacks)
 {
     if (r->disk_full) {
         (void)snprintf(
@@ -78,10 +83,9 @@ static void explain(struct raftlog *r, uint64_t full)
                        r->config.node, machine_store_bytes(r->machine) >> 20);
     } else if (full != 0) {
         (void)snprintf(r->disk_why, sizeof r->disk_why,
-                       "the disk of node %" PRIu64
-                       " is nearly full, and the nodes with "
-                       "room are not a majority",
-                       full);
+                       "the disk of node %" PRIu64 " is nearly full, and %s", full,
+                       repacks ? "it is still making room"
+                               : "the nodes with room are not a majority");
     } else {
         r->disk_why[0] = '\0';
     }
@@ -89,7 +93,8 @@ static void explain(struct raftlog *r, uint64_t full)
 
 void space_judge(struct raftlog *r)
 {
-    uint64_t full = r->driver != NULL ? full_voter_needed(r) : 0;
+    bool repacks = false;
+    uint64_t full = r->driver != NULL ? full_voter_needed(r, &repacks) : 0;
     bool refused = r->disk_why[0] != '\0';
 
     if (r->failed || r->machine == NULL) {
@@ -103,7 +108,7 @@ void space_judge(struct raftlog *r)
     }
     r->disk_full = r->space.verdict.fullness >= SPACE_FULL;
     r->disk_low = r->disk_full || machine_store_full(r->machine);
-    explain(r, node_leads(r) ? full : 0);
+    explain(r, node_leads(r) ? full : 0, repacks);
     if (!refused && r->disk_why[0] != '\0') {
         node_note(r, RAFTLOG_WARN, "sends are rejected: %s; its data is in %.250s",
                   r->disk_why, r->config.dir);

@@ -23,6 +23,7 @@ struct space {
     struct repack repack;
     uv_work_t repack_work;
     int64_t repack_until_ms;
+    int64_t repacked_ms; /* When a stretch was last rewritten. */
 };
 
 /* ---- space.c ---- */
@@ -52,6 +53,10 @@ void space_cut_log(struct raftlog *r);
 
 void repacker_tick(struct raftlog *r);
 bool repacker_busy(const struct raftlog *r);
+/* A pass is under way and makes progress. */
+bool repacker_makes_room(const struct raftlog *r);
+/* This node has repacked lately, so a full node that still does is only slower, and will have room. */
+bool repacker_ran_lately(const struct raftlog *r);
 
 /* ---- readers.c: the jobs that read the state on a worker, and so hold its freed pages ---- */
 
