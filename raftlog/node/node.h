@@ -113,6 +113,7 @@ struct peer_report {
     bool disk_low;  /* its disk is full, or its store */
     bool disk_full; /* its disk; release 0.2.0 does not say */
     bool repacks;   /* see repacker_makes_room */
+    bool repacked;  /* see repacker_ran_lately */
     bool shrinks;
     int64_t heard_ms;
     uint64_t digest_index; /* of its newest digest; 0 = none, or of another program */

@@ -197,12 +197,15 @@ static void removal_makes_room(void)
            "the removal has made too little room");
 }
 
-/* The others have room long before this node, and more of it than the reserve. */
+/* The others have room long before this node, and more of it than the reserve. The leader never needs
+ * to repack. */
 static void sends_wait_for_a_slow_repack(void)
 {
     struct backlog *b = &scene.backlog;
     uint64_t dropped;
 
+    await(host_all_well, "the nodes do not start");
+    volume_enlarge(host_leader(), 4000 * MIB);
     fill_up();
     await(host_all_well, "the nodes do not catch up");
     dropped = backlog_count(b, "drop");

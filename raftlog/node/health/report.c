@@ -27,6 +27,7 @@
  *      .  u32  ms since the clock at 86 reached the sender
  *      .  i32  its worst recent wait in ms, for each of enum pace_wait
  *      .  u8   1 if it is making room by repacking
+ *      .  u8   1 if it has repacked lately
  *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
  *              entries, so it shall carry no reports either, even in an idle cluster
  *
@@ -223,6 +224,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
     bytes_write_u64(&tail, replica_receiving(r));
     pace_write(r, p, &tail);
     bytes_write_u8(&tail, repacker_makes_room(r));
+    bytes_write_u8(&tail, repacker_ran_lately(r));
     welcome_send_copy(l, FRAME_REPORT, payload,
                       PLANTED(reports_unpadded) ? REPORT_BYTES + tail.len : sizeof payload);
 }
@@ -468,6 +470,10 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         p->refill_index = bytes_read_u64(&tail);
         pace_read(r, p, reached_ms, &tail);
         p->repacks = bytes_read_u8(&tail) != 0;
+        p->repacked = bytes_read_u8(&tail) != 0;
+        if (p->disk_full && p->repacks && !raftlog_disk_low(r)) {
+            space_judge(r);
+        }
     }
     p->damaged = (payload.data[1] & REPORT_DAMAGED) != 0;
     p->hears_ms = reached_ms != 0 ? reached_ms : node_mono(r); /* not told: not doubted */

@@ -29,7 +29,7 @@ static void search_after(uv_work_t *work, int status)
 }
 
 /* A long reader holds the pages that a repack frees, and is cancelled if they become too many. That
- * is worth it only while sends are rejected. */
+ * is worth it only while sends are rejected, or the state is close to its quota. */
 static bool would_cancel_reader(const struct raftlog *r)
 {
     return r->space.verdict.pressure >= PRESSURE_CHECKPOINT && !r->disk_low &&
@@ -44,6 +44,9 @@ void repacker_tick(struct raftlog *r)
     if (s->verdict.fullness >= SPACE_SHORT ||
         machine_store_excess_bytes(r->machine) > 0) {
         s->repack_until_ms = node_mono(r) + LINGER_MS;
+    }
+    if (would_cancel_reader(r) && repacker_makes_room(r)) {
+        s->repacked_ms = node_mono(r); /* This pause ends when the disk is full. */
     }
     /* It pauses before its own writes would make entries wait. */
     if (s->repack_until_ms == 0 || node_mono(r) > s->repack_until_ms ||

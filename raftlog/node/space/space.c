@@ -42,6 +42,8 @@ static uint64_t full_voter_needed(const struct raftlog *r, bool *repacks)
     uint32_t voters = 0;
     uint32_t with_room = 0;
     uint64_t full = 0;
+    uint64_t repacking = 0;
+    bool made_room = repacker_ran_lately(r);
 
     for (uint32_t i = 0; i < m->count; i++) {
         uint64_t raft_id = m->members[i].raft_id;
@@ -53,13 +55,15 @@ static uint64_t full_voter_needed(const struct raftlog *r, bool *repacks)
         voters++;
         if (p != NULL && p->disk_full) {
             full = identity_node_of(raft_id);
-            *repacks = p->repacks && repacker_ran_lately(r);
-            if (*repacks) {
-                return full;
-            }
+            repacking = p->repacks ? full : repacking;
         } else if (p != NULL || raft_id == r->raft_id) {
             with_room++;
+            made_room = made_room || (p != NULL && p->repacked);
         }
+    }
+    *repacks = repacking != 0 && made_room;
+    if (*repacks) {
+        return repacking;
     }
     return with_room > voters / 2 ? 0 : full;
 }
