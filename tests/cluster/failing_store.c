@@ -1,7 +1,7 @@
 /* failing_store.c: goes into a holdfastd of its own (holdfastd_failing) whose calls of
  * LMDB can fail. The file HOLDFAST_FAIL names holds a number, in memory that the test
- * shares: 0 = no call fails; 1 = every call fails. A single failure could hit a preload,
- * which may fail without harm. */
+ * shares: 0 = no call fails; 1 = the event loop's next call fails. Other threads are left out,
+ * because a preload may fail without harm. */
 #include "tests/lib/lmdb_calls.h"
 
 #include <fcntl.h>
@@ -13,7 +13,11 @@ static volatile unsigned *left;
 
 static int fail(enum lmdb_call call)
 {
-    return *left != 0 ? lmdb_call_error(call, 0) : 0;
+    if (*left == 0 || gettid() != getpid()) {
+        return 0;
+    }
+    *left = 0;
+    return lmdb_call_error(call, 0);
 }
 
 __attribute__((constructor)) static void begin(void)

@@ -56,7 +56,7 @@ static void fill(struct cluster *c)
 }
 
 /* A digest brings all records from memory into LMDB, so that a question has to call it. */
-static void fail_all_calls(struct cluster *c)
+static void fail_next_call(struct cluster *c)
 {
     cluster_agree_running(c, PATIENCE_MS);
     *left = 1;
@@ -102,7 +102,7 @@ static void no_question_is_answered_by_a_failed_store(void **state)
         int rc;
 
         assert_non_null(w);
-        fail_all_calls(c);
+        fail_next_call(c);
         rc = wire_call(w, &questions[i], PATIENCE_MS, &a);
         if (rc != HF_E_CLOSED) {
             fail_msg("%s: the failed store's answer is %s", op_name(questions[i].op),
@@ -120,7 +120,7 @@ static void metrics_are_not_made_of_a_failed_store(void **state)
     struct cluster *c = *state;
     char body[256];
 
-    fail_all_calls(c);
+    fail_next_call(c);
     assert_int_equal(probe_http(c->node[1].http_port, "/metrics", body, sizeof body),
                      0);
     ended_with_a_sentence(c);
