@@ -122,7 +122,9 @@ add_cluster_test(gateway_connections ${CMAKE_SOURCE_DIR}/tests/cluster/gateway_c
 add_cluster_test(gateway_results ${CMAKE_SOURCE_DIR}/tests/doors/results/results.sh)
 add_cluster_test(gateway_edges ${CMAKE_SOURCE_DIR}/tests/doors/proxy/edges.sh)
 add_cluster_test(gateway_proxies ${CMAKE_SOURCE_DIR}/tests/doors/proxy/proxy.sh)
-add_cluster_test(closed_polls ${CMAKE_SOURCE_DIR}/tests/doors/ports/closed_polls.py)
+add_cluster_test(closed_polls "${CMAKE_SOURCE_DIR}/tests/doors/ports/closed_polls.py;ClosedPolls")
+# A busy, sanitized gateway may not parse all bodies before the first poll ends, after at most 60 s.
+add_cluster_test(large_polls "${CMAKE_SOURCE_DIR}/tests/doors/ports/closed_polls.py;LargePolls" unsanitized)
 add_cluster_test(gateway_ports ${CMAKE_SOURCE_DIR}/tests/doors/ports/ports.sh)
 # The door for programs of Amazon SQS: each of its rules, and the clients that people use.
 add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh)

@@ -1,6 +1,7 @@
 """A send is stored once and in order, or its error says what is known."""
 
 import collections
+import dataclasses
 import time
 
 from support import until
@@ -90,9 +91,21 @@ def rejected_entries_get_a_new_number(t):
 
 @case()
 def full_queue(t):
+    """The last attempt has only a tenth of the timeout, so the proxy answers the repeats without waiting for a sync."""
     t.create(max_messages=1)
     t.put("first")
-    assert t.driver(timeout_ms=5000).error("send", queue=t.queue, message=message("x"))["status"] == "QueueFull"
+    client, rejections = t.driver(timeout_ms=5000), []
+
+    def replay_the_rejection(passing):
+        if send_reply(passing):
+            rejections.append(passing.frame)
+        elif passing.is_request("SEND") and rejections:
+            passing.link.to_client(dataclasses.replace(rejections[0], id=passing.frame.id).encode())
+            return DROP
+        return None
+
+    t.network.add(replay_the_rejection)
+    assert client.error("send", queue=t.queue, message=message("x"))["status"] == "QueueFull"
 
 
 @case()

@@ -170,7 +170,7 @@ class LargePolls(unittest.TestCase):
     def test_the_parsed_body_of_a_poll_counts_against_the_budget(self) -> None:
         """Bodies may take 256 MiB in all."""
         rig.call("queue-create", queue="large", attributes={"wait": "60s"})
-        body = "Action=ReceiveMessage&QueueUrl=large&Filler=" + "x" * (4 << 20)
+        body = "Action=ReceiveMessage&QueueUrl=large&Filler=" + "x" * 4_100_000
 
         def poll(gateway: support.Gateway) -> HTTPConnection:
             connection = HTTPConnection(gateway.address, timeout=support.PATIENCE)
@@ -179,9 +179,9 @@ class LargePolls(unittest.TestCase):
             return connection
 
         with support.Gateway() as gateway:
-            for _ in range(63):
+            for _ in range(65):
                 poll(gateway)
-            until(lambda: gateway.metric("receives_waiting") == 63)
+            until(lambda: gateway.metric("receives_waiting") == 65)
             self.assertIn("too much data buffered", support.finish(poll(gateway)).text)
 
 
