@@ -74,6 +74,7 @@
  *      a cancel with `attempt` is remembered with its result (cancel_attempt.h)
  *      partitions (lease/partition.h): a receive with `partitioned`, `receipt` or `unordered`
  *      the `checker` of a prepared message; a TOPIC_SUBSCRIBE with `replaces` or `copy_from`
+ *      `delete_oldest` can displace all messages of a short queue (SHORT_QUEUE in displace.c)
  *      a FIRE can leave out what takes space (FIRE_SAVES_SPACE in command.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H

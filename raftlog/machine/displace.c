@@ -13,6 +13,8 @@
 #define RANKED  1u /* the line of the index by age */
 #define LINES   (2u + LIMIT_RANKS_SEARCHED)
 
+#define SHORT_QUEUE 16384 /* up to this `max_messages`, a send may delete all of them */
+
 /* The first entry of a line that was not chosen yet. */
 struct head {
     int64_t position_ms;
@@ -21,7 +23,7 @@ struct head {
 };
 
 struct choice {
-    uint64_t ids[LIMIT_DISPLACED];
+    uint64_t ids[SHORT_QUEUE];
     uint32_t count;
     uint64_t bytes;
 };
@@ -103,6 +105,16 @@ static uint64_t bytes_to_free(const struct queue *q, uint64_t bytes)
     return q->bytes >= most ? bytes : q->bytes + bytes - most;
 }
 
+static uint32_t most_displaced(const struct machine *m, const struct queue *q)
+{
+    const int64_t length = q->config.value[QUEUE_max_messages];
+    const bool is_short = length > 0 && length <= SHORT_QUEUE;
+
+    return m->level >= 6 && is_short && q->config.value[QUEUE_on_full] == FULL_DELETES
+               ? SHORT_QUEUE
+               : LIMIT_DISPLACED;
+}
+
 /* False: they are not enough. Entries that a purge has left count against the bound; the
  * sweep removes them within moments. */
 static bool choose(struct machine *m, struct queue *q, uint64_t bytes, struct choice *c)
@@ -112,7 +124,7 @@ static bool choose(struct machine *m, struct queue *q, uint64_t bytes, struct ch
 
     c->count = 0;
     c->bytes = 0;
-    for (uint32_t seen = 0; seen < LIMIT_DISPLACED; seen++) {
+    for (uint32_t seen = 0; seen < most_displaced(m, q); seen++) {
         uint32_t oldest = 0;
         struct place place;
         struct slot slot;

@@ -60,6 +60,25 @@ static void a_send_displaces_what_it_needs_or_nothing(void **state)
     assert_int_equal(rig_stats(r, "q")->displaced, LIMIT_DISPLACED + 3);
 }
 
+static void from_level_6_on_a_send_can_empty_a_short_queue(void **state)
+{
+    struct rig *r = *state;
+
+    make(r, "q", "max_bytes", 2000, "delete_oldest");
+    for (int i = 0; i < 2000; i++) {
+        rig_send(r, "q", "x");
+    }
+    rig_set(r, "q", "max_messages", 16384);
+    rig_level(r, 5);
+    assert_int_equal(send_bytes(r, 2000), HF_E_QUEUE_FULL);
+    rig_level(r, 6);
+    rig_set(r, "q", "max_messages", 16385);
+    assert_int_equal(send_bytes(r, 2000), HF_E_QUEUE_FULL);
+    rig_set(r, "q", "max_messages", 16384);
+    assert_int_equal(send_bytes(r, 2000), HF_OK);
+    assert_int_equal(rig_stats(r, "q")->displaced, 2000);
+}
+
 static void a_publish_loses_nothing_when_queues_share_their_last_room(void **state)
 {
     struct rig *r = *state;
@@ -95,6 +114,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_oldest_ready_one_goes_whatever_its_priority),
         TEST(a_send_displaces_what_it_needs_or_nothing),
+        TEST(from_level_6_on_a_send_can_empty_a_short_queue),
         TEST(a_publish_loses_nothing_when_queues_share_their_last_room),
     };
 
