@@ -331,6 +331,19 @@ class Rules(unittest.TestCase):
         wrong = json.dumps({"subscriptionData": {"expressionType": "SQL92", "subString": "n >"}})
         self.assert_rejected(self.producer.call(remoting.CHECK_FILTER, {}, wrong.encode()), 23, "SQL filter")
 
+    def test_a_partition_waits_for_the_consumer_whose_filter_matches(self) -> None:
+        a = Consumer(self.connect(), self.topic, wanted="a", orderly=True)
+        b = Consumer(self.connect(), self.topic, wanted="b", consumeType="CONSUME_ACTIVELY")
+        self.assertEqual(a.pull() + b.pull(), [])
+        for text in "x0", "b1", "x2", "a3", "b4", "a5":
+            self.send(text, TAGS=text[0])
+        self.send("a6", TAGS="a", queue=1)
+        for consumer, text in (a, "a6"), (b, "b1"), (a, "a3"), (b, "b4"), (a, "a5"):
+            got = until(consumer.pull)
+            self.assertEqual([(record.body.decode(), record.failures) for record in got], [(text, 0)])
+            consumer.update(consumer.offset)
+        self.wait_for("acked_total", 7)
+
     def test_transactions(self) -> None:
         def prepare(c: Connection, text: str, group: str) -> str:
             return c.produce(self.topic, text.encode(), {"TRAN_MSG": "true"}, a=group).fields["transactionId"]
@@ -382,6 +395,12 @@ class Rules(unittest.TestCase):
             self.send(*texts[5:])
         for consumer in *consumers, self.consumer("late"):
             self.assertEqual(bodies(consumer.take(30) + consumer.pull()), texts)
+
+    def test_a_new_topic_keeps_16_mib_and_rejects_no_send_for_it(self) -> None:
+        self.topic += "-2"
+        self.assertEqual(self.producer.produce(self.topic, remoting.batch([(b"x", {})] * 2000), m="true").code, 0)
+        self.send(*(letter * 3_500_000 for letter in "abcde"))
+        self.assertEqual(count(self.topic + ":.new", "ready"), 4)
 
     def test_a_grpc_client_creates_its_topic_too(self) -> None:
         self.topic += "-2"

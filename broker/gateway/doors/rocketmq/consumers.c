@@ -11,6 +11,7 @@
 struct consumer {
     struct consumer *next;
     uint32_t client, group, queue, filter;
+    char *tags; /* of its filter; NULL: it may want any message */
     int64_t timeout_ms;
     int64_t until_ms;
 };
@@ -35,6 +36,7 @@ static void drop_silent(struct consumers *known, struct consumer **at, int64_t n
         } else {
             *at = one->next;
             known->count--;
+            free(one->tags);
             free(one);
         }
     }
@@ -88,6 +90,12 @@ void rocketmq_consumers_note(const struct rocketmq_call *c, const struct names *
     if (one == NULL && (one = add(c, names, now_ms)) == NULL) {
         extend(&c->door->consumers.incomplete_until_ms, now_ms + wait_ms + SILENCE_MS);
         return;
+    }
+    if (one->filter != filter->digest) {
+        free(one->tags);
+        one->tags = filter->tags.data != NULL && filter->cluster_takes
+                        ? strndup((const char *)filter->tags.data, filter->tags.len)
+                        : NULL;
     }
     one->filter = filter->digest;
     one->timeout_ms = timeout_ms > 0 ? timeout_ms : one->timeout_ms;
@@ -149,6 +157,23 @@ bool rocketmq_consumers_disagree(const struct rocketmq_call *c,
          one = one->next) {
         if (one->queue == queue && one->client != client &&
             one->filter != filter->digest && one->until_ms > now_ms) {
+            return true;
+        }
+    }
+    return c->door->consumers.incomplete_until_ms > now_ms;
+}
+
+bool rocketmq_consumers_want(const struct rocketmq_call *c, const struct names *names,
+                             struct slice tag)
+{
+    const uint32_t queue = rocketmq_names_hash(names->queue);
+    const int64_t now_ms = clock_mono_ms();
+
+    for (const struct consumer *one = *list_of(c, names->group); one != NULL;
+         one = one->next) {
+        if (one->queue == queue && one->until_ms > now_ms &&
+            (one->tags == NULL ||
+             rocketmq_filter_judge_tag(slice_text(one->tags), tag) == FILTER_TAKES)) {
             return true;
         }
     }

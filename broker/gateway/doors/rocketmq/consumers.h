@@ -33,6 +33,9 @@ bool rocketmq_consumers_awaited(const struct rocketmq_call *c, int64_t created_m
 bool rocketmq_consumers_disagree(const struct rocketmq_call *c,
                                  const struct names *names,
                                  const struct rocketmq_filter *filter);
+/* May a consumer of this queue want a message with this tag? */
+bool rocketmq_consumers_want(const struct rocketmq_call *c, const struct names *names,
+                             struct slice tag);
 /* The request timeout in the settings of this call's client; 0 if it is not known. */
 int64_t rocketmq_consumers_timeout(const struct rocketmq_call *c,
                                    const struct names *names);

@@ -126,7 +126,7 @@ bool rocketmq_filter_fits_cluster(struct rocketmq_call *c,
 
 /* ---- judging ---- */
 
-static enum filter_verdict judge_tag(struct slice tags, struct slice tag)
+enum filter_verdict rocketmq_filter_judge_tag(struct slice tags, struct slice tag)
 {
     struct slice one;
 
@@ -196,7 +196,7 @@ enum filter_verdict rocketmq_filter_judge(const struct rocketmq_call *c,
         return FILTER_TAKES;
     }
     if (f->sql.data == NULL && (m->tag.len > 0 || f->cluster_takes)) {
-        return judge_tag(f->tags, m->tag);
+        return rocketmq_filter_judge_tag(f->tags, m->tag);
     }
     arena_init(&arena, 2 * (size_t)LIMIT_MESSAGE_BYTES);
     if (notes_read(m->attributes, &arena, &sent)) {
@@ -204,7 +204,7 @@ enum filter_verdict rocketmq_filter_judge(const struct rocketmq_call *c,
 
         verdict = f->sql.data != NULL
                       ? judge_sql(&c->door->filters, f->sql, m, tag, &sent, &arena)
-                      : judge_tag(f->tags, tag);
+                      : rocketmq_filter_judge_tag(f->tags, tag);
     }
     arena_done(&arena);
     return verdict;

@@ -35,5 +35,6 @@ enum filter_verdict { FILTER_TAKES, FILTER_SKIPS, FILTER_NO_MEMORY };
 enum filter_verdict rocketmq_filter_judge(const struct rocketmq_call *c,
                                           const struct rocketmq_filter *f,
                                           const struct op_message *m);
+enum filter_verdict rocketmq_filter_judge_tag(struct slice tags, struct slice tag);
 
 #endif

@@ -135,14 +135,14 @@ void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,
     call_ensure_queue(&c->call, queue, CREATOR_ROCKETMQ, attributes, labels, done, c);
 }
 
-/* It has no `max_bytes`: a large message could fail to displace enough small ones. */
 void rocketmq_group_create_transient(struct rocketmq_call *c, struct slice queue,
-                                     int64_t messages, int64_t unused_ms,
+                                     int64_t messages, int64_t bytes, int64_t unused_ms,
                                      struct pairs *labels, call_done_fn done)
 {
     struct pairs attributes = {0};
 
     pairs_number(&attributes, "max_messages", messages);
+    pairs_number(&attributes, "max_bytes", bytes);
     pairs_text(&attributes, "on_full", slice_text("delete_oldest"));
     pairs_number(&attributes, "delete_unused_after", unused_ms);
     pairs_text(&attributes, "delete_unused", slice_text("with_messages"));
@@ -431,7 +431,7 @@ static void on_queue(void *ctx, const struct op_reply *reply)
         rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "the group has no dead-letter queue");
     } else if (reply == NULL && f->group.names.broadcasts) {
         pairs_text(&labels, "rocketmq.group", f->group.names.group);
-        rocketmq_group_create_transient(c, f->group.names.queue, BROADCAST_MESSAGES,
+        rocketmq_group_create_transient(c, f->group.names.queue, BROADCAST_MESSAGES, 0,
                                         BROADCAST_UNUSED_MS, &labels, on_made);
     } else if (reply == NULL && c->door->config.reject_unknown_groups) {
         refuse_unknown(c, &f->group.names);

@@ -7,7 +7,8 @@
  *
  * If other consumers may want those messages, the cluster filters from the start. Even then
  * a message group comes whole, because it would wait for ever behind a message that the
- * filter does not take. */
+ * filter does not take. A receive by partition puts every message into a group, so it acks only
+ * those that no consumer wants. At any other, the partition waits for that consumer. */
 #include "broker/gateway/call/release.h"
 #include "broker/gateway/codec/encode.h"
 #include "broker/gateway/doors/rocketmq/consumers.h"
@@ -33,6 +34,8 @@
 /* So long after the end of its wait a receive still waits for a move. */
 #define MOVE_MS       300
 #define ATTEMPT_BYTES 16u
+/* The longest wait of a receive that cannot pass over messages that nobody wants. */
+#define YIELD_MS 1000
 
 /* What happens to a received message. */
 enum outcome {
@@ -51,6 +54,7 @@ struct receiving {
     uint32_t max;  /* of the response; more may be received, to pass over them faster */
     bool last;     /* the time is up: the cluster filters, and nothing more is asked */
     bool no_whole; /* the cluster is below level 3 */
+    bool yields;   /* a partition waits for another consumer: take only matching runs */
     struct slice queues[2];
     int64_t until_ms; /* the end of its wait */
     unsigned missing; /* so often a queue was not there */
@@ -137,7 +141,7 @@ static bool keeps_unmatched(const struct rocketmq_call *c)
     }
     if (!rocketmq_consumers_disagree(c, &r->group.names, &r->filter)) {
         /* The first consumer after a restart must not ack the messages of the others. */
-        return r->filter.cluster_takes &&
+        return r->filter.cluster_takes && !r->group.names.broadcasts &&
                rocketmq_consumers_awaited(c, r->group.created_ms);
     }
     rocketmq_warn(c->door, "the consumers of a group have different filters",
@@ -146,12 +150,20 @@ static bool keeps_unmatched(const struct rocketmq_call *c)
     return true;
 }
 
+static bool is_for_another(const struct rocketmq_call *c, const struct op_message *m)
+{
+    const struct receiving *r = c->state;
+
+    return rocketmq_consumers_awaited(c, r->group.created_ms) ||
+           rocketmq_consumers_want(c, &r->group.names, m->tag);
+}
+
 /* Clients of a group that is not in order work on all messages of an answer at once: of a
  * message group they get one, and the others go back. Returns how many are sent. */
 static uint32_t choose(const struct rocketmq_call *c,
                        const struct op_receive_reply *received, enum outcome *outcomes)
 {
-    const struct receiving *r = c->state;
+    struct receiving *r = c->state;
     bool keeps = keeps_unmatched(c); /* a consumer may have come during the wait */
     bool in_order = c->grpc != NULL ? r->group.fifo : r->in_order;
     bool run_has_one = false, undecided = false;
@@ -163,7 +175,11 @@ static uint32_t choose(const struct rocketmq_call *c,
 
         run_has_one = run_has_one && m->follows;
         undecided = undecided || verdict == FILTER_NO_MEMORY;
-        if (verdict == FILTER_SKIPS) {
+        if (verdict == FILTER_SKIPS && keeps && r->receive.partitioned &&
+            is_for_another(c, m)) {
+            outcomes[i] = OUTCOME_RELEASED;
+            r->yields = undecided = true; /* the rest of the run must not overtake it */
+        } else if (verdict == FILTER_SKIPS) {
             outcomes[i] =
                 keeps && m->group.len == 0 ? OUTCOME_RELEASED : OUTCOME_PASSED_OVER;
         } else if (undecided || *c->call.gone || sent == r->max ||
@@ -255,7 +271,10 @@ static void on_passed_over(void *ctx, int status)
         r->deliver(c, NULL, 0);
         return;
     }
-    r->last = late;
+    if (r->yields && left_ms > YIELD_MS) {
+        r->until_ms -= left_ms - YIELD_MS;
+    }
+    r->last = late || r->yields;
     r->receive.wait_ms = left_ms > 0 ? left_ms : 0;
     ask(c, &r->group);
 }
@@ -354,7 +373,7 @@ static void ask(struct rocketmq_call *c, const struct group *group)
         return;
     }
     r->receive.filter = cluster_filters ? r->filter.tags : (struct slice){0};
-    r->receive.whole = cluster_filters && !r->no_whole;
+    r->receive.whole = cluster_filters && !r->no_whole && !r->yields;
     if (c->grpc == NULL) {
         r->receive.partitioned = r->in_order && rocketmq_group_has_partitions(c, group);
         r->receive.receipt = r->receive.partitioned ? r->after : (struct slice){0};

@@ -12,6 +12,7 @@
 
 #define NEW_MS       600000
 #define NEW_MESSAGES 10000
+#define NEW_BYTES    (16 << 20)
 #define SYSTEM_PREFIX                                                                  \
     "rmq_sys_" /* clients send their traces to such a topic if it has a route */
 
@@ -106,8 +107,8 @@ static void on_held_queue(void *ctx, const struct op_error *error,
         create_topic(c, error, NULL);
     } else {
         rocketmq_group_create_transient(c, rocketmq_names_new(c, t->names),
-                                        NEW_MESSAGES, NEW_MS, &(struct pairs){0},
-                                        create_topic);
+                                        NEW_MESSAGES, NEW_BYTES, NEW_MS,
+                                        &(struct pairs){0}, create_topic);
     }
 }
 
