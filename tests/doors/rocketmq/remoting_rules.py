@@ -489,6 +489,17 @@ class Rules(unittest.TestCase):
             (response.code, int(response.fields["nextBeginOffset"])), (remoting.OFFSET_MOVED, consumer.commit)
         )
 
+    def test_a_pull_that_was_lost_with_its_connection_ends_on_the_next(self) -> None:
+        consumer = Consumer(self.connect(), self.topic, orderly=True)
+        self.send("a")
+        number = consumer.connection.begin_pull("g", self.topic, 0, consumer.offset, consumer.commit, 1, 60)
+        self.wait_for("leased", 1)
+        consumer.connection = self.connect()
+        consumer.update(consumer.commit)
+        empty = consumer.connection.responses[number]
+        self.assertEqual((empty.code, int(empty.fields["nextBeginOffset"])), (remoting.NO_MESSAGE, consumer.offset))
+        self.assertEqual(bodies(consumer.take(1)), ["a"])
+
     def test_finished_messages_behind_a_slow_one_make_room(self) -> None:
         consumer = self.consumer()
         consumer.report(consumer.commit, 0)

@@ -66,11 +66,13 @@ struct lane {
         commit_gap_ms; /* its last ack, and the time since the one before */
 
     /* pull.c */
-    int64_t turn_ms;    /* since when it has its message group */
-    bool has_partition; /* that group is a partition, not a key of the sender */
-    bool run_ended;     /* that group is unlikely to get more messages */
-    bool standby;       /* another pull consumer serves this queue id */
-    int64_t ranked_ms;  /* when that was decided */
+    int64_t turn_ms;     /* since when it has its message group */
+    bool has_partition;  /* that group is a partition, not a key of the sender */
+    bool run_ended;      /* that group is unlikely to get more messages */
+    bool standby;        /* another pull consumer serves this queue id */
+    int64_t ranked_ms;   /* when that was decided */
+    int32_t pull_opaque; /* of its latest pull */
+    bool reconnected;    /* since that pull */
 
     /* progress.c */
     uint32_t finished; /* entries that are done, but not committed */

@@ -389,6 +389,8 @@ void remoting_pull(struct remoting_request *r)
     }
     lane_resume(lane, offset, commit);
     lane->pull = r;
+    lane->pull_opaque = f->opaque;
+    lane->reconnected = false;
     r->lane = lane;
     if (remoting_is_retry_topic(lane->topic)) {
         pause_pull(r, wait_ms); /* retries come through their own topic */
@@ -418,6 +420,24 @@ void remoting_query_offset(struct remoting_request *r)
     remoting_respond(r, &(struct frame){.fields = &offset, .field_count = 1});
 }
 
+/* The Go client waits 30 s for a pull whose connection broke, but takes the response from any
+ * connection. A client that no longer waits ignores it. */
+static void end_lost_pull(struct remoting_request *r, struct lane *lane)
+{
+    struct frame_field next =
+        remoting_number(r, "nextBeginOffset", lane->pulled_offset);
+
+    if (lane->kind != LANE_PULL && lane_owns(lane, lane->pulled_offset) &&
+        !r->arena.failed) {
+        remoting_write(r->connection, &(struct frame){.code = REMOTING_NO_MESSAGE,
+                                                      .opaque = lane->pull_opaque,
+                                                      .flags = FRAME_RESPONSE,
+                                                      .fields = &next,
+                                                      .field_count = 1});
+    }
+    lane->reconnected = false;
+}
+
 void remoting_update_offset(struct remoting_request *r)
 {
     const int64_t offset = frame_number(&r->frame, "commitOffset", 0);
@@ -425,6 +445,9 @@ void remoting_update_offset(struct remoting_request *r)
 
     if (lane != NULL) {
         lane_commit(lane, offset);
+        if (lane->reconnected && lane_owns(lane, offset)) { /* it is the same process */
+            end_lost_pull(r, lane);
+        }
     }
     remoting_ok(r);
 }

@@ -48,6 +48,7 @@ static void take_over(struct remoting_request *r, struct remoting_connection *ol
         DL_APPEND(c->lanes, lane);
         c->lane_count++;
         lane->connection = c;
+        lane->reconnected = true;
         c->resumed_ms = clock_mono_ms();
     }
 }
