@@ -154,7 +154,8 @@ add_cluster_test(remoting_losses ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoti
 add_cluster_test(remoting_client "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_clients.sh;--short")
 add_cluster_test(remoting_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_clients.sh slow)
 add_cluster_test(remoting_scenario "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_compare.py;--short")
-add_cluster_test(remoting_compare ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_compare.py slow)
+add_cluster_test(remoting_compare_java "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_compare.py;java" slow)
+add_cluster_test(remoting_compare_go "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_compare.py;go;mqadmin" slow)
 add_cluster_test(remoting_spring ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_spring.py slow)
 add_cluster_test(remoting_memory ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_memory.py slow)
 # Push delivery, to endpoints on loopback.
@@ -171,8 +172,8 @@ add_cluster_test(push_outage_long "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;-k
 # What follows builds programs for itself, in its own way, or tries files that sanitizers do not see.
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     # Their time goes into other people's clients; the rules of the same doors run under sanitizers every time.
-    set_property(TEST sqs_clients mns_clients rocketmq_clients http_workers console remoting_compare remoting_spring
-                 APPEND PROPERTY LABELS unsanitized)
+    set_property(TEST sqs_clients mns_clients rocketmq_clients http_workers console remoting_spring
+                 remoting_compare_java remoting_compare_go APPEND PROPERTY LABELS unsanitized)
     # These measure the memory of the gateway, and the CPU time of its logins.
     set_property(TEST gateway_ports console_sessions remoting_memory APPEND PROPERTY LABELS unsanitized)
     # Only here, where the generated requests can also find memory errors. The label leaves it to --long.

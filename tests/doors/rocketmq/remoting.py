@@ -111,7 +111,8 @@ class Connection:
     def read_frame(self) -> None:
         size, header_size = struct.unpack(">II", self.read(8))
         header = json.loads(self.read(header_size))
-        got = Frame(header["code"], header.get("remark", ""), header["extFields"], self.read(size - 4 - header_size))
+        body = self.read(size - 4 - header_size)
+        got = Frame(header["code"], header.get("remark", ""), header.get("extFields", {}), body)
         if header["flag"] & RESPONSE:
             self.responses[header["opaque"]] = got
         else:

@@ -12,13 +12,16 @@ An agent reads lines that begin with an id, and answers `done ID ok`. jobs.py de
     topic TOPIC                                        consume NAME TOPIC GROUP MODE TAG RETRIES
     send|batch TOPIC TAG DUE_MS BODY...                poll NAME TOPIC GROUP subscribe|assign
     produce GROUP commit|unknown   (starts it again)   disconnect NAME
-    prepare GROUP TOPIC BODY
+    prepare GROUP TOPIC BODY                           stop NAME   (only Java)
 """
 
 import atexit
 import contextlib
 import itertools
 import os
+import select
+import socket
+import socketserver
 import subprocess
 import sys
 import threading
@@ -28,12 +31,15 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
+import remoting
 from jobs import PROGRAMS, Faults, Jobs, java, tool
-from support import PATIENCE, TIMING, api, enter_temporary_folder, start_cluster, until
+from support import PATIENCE, TIMING, Gateway, api, enter_temporary_folder, free_address, start_cluster, until
 
 ROCKETMQ = "127.0.0.1:9876"
+CASES_AT_ONCE = 6  # more would overload two cores, and some timeouts of the clients cannot be raised
 NUMBERS = itertools.count()
 consumers: dict[str, Jobs] = {}
+have_worked: set[str] = set()
 
 
 class Agent:
@@ -50,6 +56,7 @@ class Agent:
                     self.results[number].set_result(result)
                 case ["begin" | "end" as event, name, body]:
                     consumers[name].note(event, body)
+                    have_worked.add(name)
         for result in list(self.results.values()):
             if not result.done():
                 result.set_result("the agent has ended")
@@ -66,6 +73,32 @@ class Agent:
         self.process.wait()
 
 
+class PortMapping(socketserver.ThreadingTCPServer):
+    """Forwards its connections to `target`."""
+
+    daemon_threads = True
+
+    def __init__(self, target: str) -> None:
+        super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        self.target, self.address = target, f"127.0.0.1:{self.server_address[1]}"
+        self.clients: set[socket.socket] = set()
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def finish_request(self, client: socket.socket, _: object) -> None:
+        self.clients.add(client)
+        with contextlib.suppress(ConnectionError), socket.create_connection(self.target.split(":")) as server:
+            peers = {client: server, server: client}
+            while data := (source := select.select(peers, [], [])[0][0]).recv(65536):
+                peers[source].sendall(data)
+        self.clients.remove(client)
+
+
+def wait_for_route(topic: str) -> None:
+    """RocketMQ's broker tells its name server later."""
+    with contextlib.closing(remoting.Connection(ROCKETMQ)) as c:
+        until(lambda: c.call(remoting.ROUTE, {"topic": topic}).code == 0, f"a route for {topic}", interval=0.2)
+
+
 class Run:
     """One scenario with one client on one server. With `stream`, the consumers start before the sends."""
 
@@ -74,24 +107,26 @@ class Run:
         self.admin, self.sender, self.receiver = admin, sender, receiver
         self.groups: dict[str, Jobs] = {}
         self.expected: dict[str, list[str]] = {}
-        self.last_consumer = ""
+        self.consumers: list[str] = []
+        self.finishes = True  # every job succeeds within the test
         self.start = time.time()
 
     def create(self) -> None:
         self.admin("topic", self.topic)
         if not self.on_holdfast:
-            time.sleep(2)  # its broker tells the name server later
+            wait_for_route(self.topic)
 
     def label(self) -> None:
         if self.on_holdfast:
             assert "error" not in api("topic-label", topic=self.topic, labels={"rocketmq.ordered": "yes"})
 
     def consume(self, mode: str, group: str = "g", tag: str = "*", retries: int = -1) -> None:
-        name = self.last_consumer = f"c{next(NUMBERS)}"
+        name = f"c{next(NUMBERS)}"
         jobs = Jobs(ordered=mode not in ("concurrent", "broadcast"))
         consumers[name] = self.groups.setdefault(name if "broadcast" in mode else group, jobs)
         verb = "poll" if mode in ("subscribe", "assign") else "consume"
         self.receiver(verb, name, self.topic, f"{self.topic}-{group}", mode, tag, retries)
+        self.consumers.append(name)
 
     def send(self, bodies: list[str], tag: str = "t", due: float = 0) -> None:
         """A stream has up to 20 bursts. Larger ones are sent as one batch for each key."""
@@ -115,11 +150,18 @@ class Run:
         self.expect(bodies)
 
     def expect(self, bodies: list[str], *groups: str) -> None:
+        self.finishes &= not any(body.endswith("fail") for body in bodies)
         for group in groups or self.groups:
             self.expected.setdefault(group, []).extend(body for body in bodies if not body.endswith("fail"))
 
     def wait_for_jobs(self, count: int) -> None:
         until(lambda: all(len(jobs.began) >= count for jobs in self.groups.values()), f"{self.topic} has begun")
+
+    def is_all_acked(self) -> bool:
+        """Otherwise Holdfast repeats a job when its lease expires."""
+        names = [f"{self.topic}:{self.topic}-{group}" for group in self.groups if group not in self.consumers]
+        queues = [api("queue-show", queue=name)["queue_infos"][0] for name in names]
+        return not any(queue[state] for queue in queues for state in ("ready", "leased", "scheduled"))
 
     def faults(self) -> Faults:
         each = [self.groups[group].faults(bodies) for group, bodies in self.expected.items()]
@@ -130,7 +172,7 @@ def jobs(count: int, keys: Iterable[int] = range(8), ms: int = 0, first: int = 1
     return [f"{key}:{first + n}:{ms}:ok" for n, key in zip(range(count), itertools.cycle(keys))]
 
 
-# ---- scenarios; one whose name begins with "new" gets no topic ----
+# ---- scenarios; one whose name begins with "new" gets no topic, and with "mapped" a port mapping ----
 
 
 def failing_key(r: Run) -> None:
@@ -144,6 +186,7 @@ def parallel_keys(r: Run) -> None:
 def slow_jobs(r: Run) -> None:
     bodies = jobs(3000)
     bodies[::300] = jobs(10, ms=300_000, first=5000)
+    r.finishes = False
     r.work(bodies, "concurrent")
 
 
@@ -153,6 +196,7 @@ def start_time(r: Run) -> None:
     r.send([late], due=due)
     r.wait_for_jobs(2)
     assert not r.on_holdfast or r.groups["g"].began[late] > due - 0.01  # RocketMQ ignores the time
+    r.start += 10 * r.on_holdfast  # the delay is no stall
 
 
 def restarted_producer(r: Run) -> None:
@@ -171,7 +215,7 @@ def reconnect(r: Run, mode: str, bodies: list[str]) -> None:
     half = len(bodies) // 2 if r.stream else len(bodies)
     r.work(bodies[:half], mode)
     r.wait_for_jobs(3)
-    r.receiver("disconnect", r.last_consumer)
+    r.receiver("disconnect", r.consumers[0])
     if r.stream:
         r.send(bodies[half:])
         r.expect(bodies[half:])
@@ -216,12 +260,18 @@ def broadcast(r: Run) -> None:
 
 def poison(r: Run) -> None:
     r.work(["0:0:0:fail", *jobs(10, [0])], "orderly", retries=2)
+    r.expected["g"].append("0:0:0:fail")  # its retries count as repeats
+
+
+def mapped_poison(r: Run) -> None:
+    poison(r)
 
 
 def added_consumer(r: Run) -> None:
     r.work(jobs(400, ms=4000), "concurrent")
     r.wait_for_jobs(21)
     r.consume("concurrent")
+    until(lambda: r.consumers[1] in have_worked, "the added consumer gets work")
 
 
 def many_retries(r: Run) -> None:
@@ -255,6 +305,7 @@ BOTH_WAYS += [late_commits, new_topic, new_application, broadcast, poison, label
 CASES = [(s, client, False) for s in (restarted_producer, many_retries, start_time) for client in ("java", "go")]
 CASES += itertools.product(BOTH_WAYS, ("java", "go"), (False, True))
 CASES += itertools.product((lite_subscribe, lite_assign), ("java",), (False, True))
+CASES += itertools.product((mapped_poison,), ("go",), (False, True))
 
 
 def name_of(scenario: Scenario, client: str, stream: bool) -> str:
@@ -263,11 +314,17 @@ def name_of(scenario: Scenario, client: str, stream: bool) -> str:
 
 def play(server: str, admin: Agent, scenario: Scenario, client: str, stream: bool) -> tuple[Faults, float]:
     with contextlib.ExitStack() as stack:
+        if mapped := scenario.__name__.startswith("mapped") and server != ROCKETMQ:
+            mapping = PortMapping(free_address())
+            server = mapping.address
+            gateway = stack.enter_context(Gateway("--remoting-listen", mapping.target, "--remoting-advertise", server))
         sender, receiver = (
             admin if client == "java" else stack.enter_context(contextlib.closing(Agent("./agent", server)))
             for _ in range(2)
         )
         r = Run(name_of(scenario, client, stream), server, admin, sender, receiver, stream)
+        if client == "java":
+            stack.callback(lambda: [admin("stop", name) for name in r.consumers])
         if not r.topic.startswith("new"):
             r.create()
         scenario(r)
@@ -277,6 +334,10 @@ def play(server: str, admin: Agent, scenario: Scenario, client: str, stream: boo
         seconds = time.time() - r.start
         if "--short" not in sys.argv:
             time.sleep(12)  # for repeats
+            if r.on_holdfast and r.finishes and not r.faults().lost:
+                until(r.is_all_acked, "every job is acked", interval=1)
+        if mapped:
+            assert gateway.metric("remoting_connections") == len(mapping.clients), "a client has bypassed the mapping"
         return r.faults(), seconds
 
 
@@ -291,6 +352,7 @@ def start_rocketmq(stack: contextlib.ExitStack) -> None:
         command = [*java("rocketmq-server"), *opens, *f"org.apache.rocketmq.{program}".split()]
         stack.callback(subprocess.Popen(command, stdout=stack.enter_context(log.open("w"))).kill)
         until(lambda log=log: "boot success" in log.read_text(), program)
+    wait_for_route("TBW102")
 
 
 def check_mqadmin(server: str) -> None:
@@ -305,6 +367,25 @@ def check_mqadmin(server: str) -> None:
     assert api("topic-show", topic="by-mqadmin")["topics"]
 
 
+def judge(agents: dict[str, Agent], case: tuple[Scenario, str, bool]) -> bool:
+    """Both servers run the case at the same time, and so under the same load."""
+    with ThreadPoolExecutor() as pool:
+        pair = [pool.submit(play, *server, *case) for server in agents.items()]
+    if any(errors := [run.exception() for run in pair]):
+        good, text = False, str([error or run.result() for error, run in zip(errors, pair, strict=True)])
+    else:
+        (ours, our_time), (theirs, their_time) = (run.result() for run in pair)
+        good = ours.lost == 0 and all(a <= b for a, b in zip(ours, theirs, strict=True))
+        good &= not TIMING or our_time <= 1.25 * their_time + 10
+        text = f"{tuple(ours)} {our_time:5.1f}   {tuple(theirs)} {their_time:5.1f}"
+    print(f"{'ok' if good else 'FAILED':7}{name_of(*case):35}{text}", flush=True)
+    return good
+
+
+def is_selected(name: str) -> bool:
+    return any(part in name for part in sys.argv[1:] or [""])
+
+
 def compare(stack: contextlib.ExitStack, holdfast: str, agent: list[str]) -> bool:
     folder = tool("remoting-go")
     go = os.environ | {"GOTOOLCHAIN": "local", "GOWORK": "off", "GOPROXY": "off", "GOMODCACHE": f"{folder}/modules"}
@@ -312,28 +393,17 @@ def compare(stack: contextlib.ExitStack, holdfast: str, agent: list[str]) -> boo
         ["go", "build", "-o", Path("agent").resolve(), PROGRAMS / "agent.go"], cwd=folder, env=go, check=True
     )
     os.environ["HOME"] = os.environ["ROCKETMQ_HOME"] = str(Path.cwd())
-    if not sys.argv[1:]:
+    if is_selected("mqadmin"):
         check_mqadmin(holdfast)
     start_rocketmq(stack)
     agents = {server: stack.enter_context(contextlib.closing(Agent(*agent, server))) for server in (holdfast, ROCKETMQ)}
-    pool, passed = stack.enter_context(ThreadPoolExecutor(24)), True
-    cases = [case for case in CASES if any(part in name_of(*case) for part in sys.argv[1:] or [""])]
-    runs = {}
-    for case in cases:
-        runs[name_of(*case)] = [pool.submit(play, *server, *case) for server in agents.items()]
-        time.sleep(1)  # some timeouts of the clients cannot be raised
-    print(f"{', '.join(Faults._fields)} and seconds: Holdfast, then RocketMQ")
-    for name, pair in runs.items():
-        if any(errors := [run.exception() for run in pair]):
-            good, text = False, str([error or run.result() for error, run in zip(errors, pair, strict=True)])
-        else:
-            (ours, our_time), (theirs, their_time) = (run.result() for run in pair)
-            good = ours.lost == 0 and all(a <= b for a, b in zip(ours, theirs, strict=True))
-            good &= not TIMING or our_time <= 1.25 * their_time + 10
-            text = f"{tuple(ours)} {our_time:5.1f}   {tuple(theirs)} {their_time:5.1f}"
-        print(f"{'ok' if good else 'FAILED':7}{name:35}{text}", flush=True)
-        passed &= good
-    return passed and bool(runs)
+    for admin in agents.values():  # the first send of a JVM is slow, also in the broker
+        admin("topic", "warm-up")
+        admin("send", "warm-up", "t", 0, *jobs(8))
+    print(f"{', '.join(Faults._fields)} and seconds: Holdfast, then RocketMQ", flush=True)
+    with ThreadPoolExecutor(CASES_AT_ONCE) as pool:
+        results = [pool.submit(judge, agents, case) for case in CASES if is_selected(name_of(*case))]
+    return all(result.result() for result in results) and (bool(results) or is_selected("mqadmin"))
 
 
 def main() -> bool:
@@ -344,7 +414,7 @@ def main() -> bool:
         )
     enter_temporary_folder()
     atexit.register(unittest.doModuleCleanups)
-    agent = [*java("remoting-java4", "Agent.java"), "Agent"]
+    agent = [*java("remoting-java4", "Agent.java"), "-Dcom.rocketmq.remoting.client.connect.timeout=120000", "Agent"]
     start_cluster("--nodes", "1")
     subprocess.run(["holdfast", "cluster", "upgrade"], check=True)
     holdfast = f"127.0.0.1:{int(os.environ['GATEWAY'].rsplit(':', 1)[1]) + 3}"

@@ -14,6 +14,7 @@ import org.apache.rocketmq.common.protocol.heartbeat.MessageModel;
 
 public class Agent {
     static final Map<String, DefaultMQPushConsumer> consumers = new ConcurrentHashMap<>();
+    static final Map<String, DefaultLitePullConsumer> pollers = new ConcurrentHashMap<>();
     static final Map<String, TransactionMQProducer> producers = new ConcurrentHashMap<>();
     static final DefaultMQProducer sender = new DefaultMQProducer("senders");
     static String server;
@@ -35,12 +36,15 @@ public class Agent {
     static void poll(String name, String topic, String group, boolean assigns) throws Exception {
         var consumer = new DefaultLitePullConsumer(group);
         consumer.setNamesrvAddr(server);
+        consumer.setMqClientApiTimeout(120000);
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         if (!assigns) consumer.subscribe(topic, "*");
         consumer.start();
         if (assigns) consumer.assign(consumer.fetchMessageQueues(topic));
+        pollers.put(name, consumer);
         new Thread(() -> {
-            while (true) consumer.poll().forEach(message -> work(name, message));
+            while (pollers.containsKey(name)) consumer.poll().forEach(message -> work(name, message));
+            consumer.shutdown();
         }).start();
     }
 
@@ -48,6 +52,7 @@ public class Agent {
         var consumer = new DefaultMQPushConsumer(group);
         consumer.setNamesrvAddr(server);
         consumer.setInstanceName(name);
+        consumer.setMqClientApiTimeout(120000);
         consumer.setMaxReconsumeTimes(retries);
         consumer.subscribe(topic, tag);
         if (mode.contains("broadcast")) consumer.setMessageModel(MessageModel.BROADCASTING);
@@ -75,6 +80,7 @@ public class Agent {
         var producer = new TransactionMQProducer(group);
         producer.setNamesrvAddr(server);
         producer.setSendMsgTimeout(120000);
+        producer.setMqClientApiTimeout(120000);
         producer.setTransactionListener(new TransactionListener() {
             public LocalTransactionState executeLocalTransaction(Message message, Object argument) {
                 return LocalTransactionState.UNKNOW;
@@ -113,6 +119,9 @@ public class Agent {
             case "consume" -> consume(w[2], w[3], w[4], w[5], w[6], Integer.parseInt(w[7]));
             case "poll" -> poll(w[2], w[3], w[4], w[5].equals("assign"));
             case "disconnect" -> disconnect(w[2]);
+            case "stop" -> {
+                if (pollers.remove(w[2]) == null) consumers.remove(w[2]).shutdown();
+            }
             case "produce" -> produce(w[2], w[3].equals("commit"));
             case "prepare" -> producers.get(w[2]).sendMessageInTransaction(new Message(w[3], w[4].getBytes()), null);
             case "batch" -> {
