@@ -240,9 +240,11 @@ if [ "$level" -ge 2 ]; then
     hf topic subscribe alerts red --filter red
     hf topic subscribe alerts after --fallback
     hf publish alerts "to the fallback" --tag green --delay 300d
+    remoting=()
+    [ "$level" -lt 6 ] || remoting=(--remoting-listen "$(address 4 2)" --auto-create-topics)
     # A rank, and more sends than the window of a producer session has: both by a gateway.
     "$(dirname "$daemon")/holdfast-gateway" --http-listen "$(address 4 0)" --grpc-listen off \
-        --beanstalk-listen "$(address 4 1)" >>node4.log 2>&1 &
+        --beanstalk-listen "$(address 4 1)" "${remoting[@]}" >>node4.log 2>&1 &
     node[4]=$!
     listens() { (: <"/dev/tcp/$net.4/$((port + 1))") 2>/dev/null; }
     await listens
@@ -427,6 +429,14 @@ if [ "$level" -ge 2 ]; then
             api recover "{\"queue\": \"recovered\", \"hash\": \"$(printf %064d $total)\", \"epoch\": 1,
                 \"total\": $total, \"entries\": [{\"body\": \"back\"}], \"done\": true}" | grep '"offset":1'
         done
+        # A large message that displaces more than 1,024 small ones.
+        hf queue create short max_messages=2000 max_bytes=2000 on_full=delete_oldest
+        printf 'x\n%.0s' {1..2000} | hf send short --lines >/dev/null
+        hf send short "$(printf %01999d 0)"
+        # Partitions, the first messages of a new topic, and checks for a producer group.
+        "$here/partitions.py" "$(address 4 2)"
+        hf topic set shop --check-interval 12h
+        hf queue set shop:.new delete_unused_after=300d
     fi
     end 4 -TERM
 fi
