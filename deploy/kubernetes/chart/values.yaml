@@ -47,7 +47,8 @@ archive:
   size: 100Gi
   storageClass: ""
 
-# Queues, topics and users in the format of `holdfast apply`. Each installation and upgrade applies them.
+# Queues, topics and users in the format of `holdfast apply`. Each installation and upgrade applies them; if that
+# fails, see `kubectl logs holdfast-definitions`. Example: {queues: [{name: shop/mail, attributes: {lease: 2m}}]}
 definitions: {}
 
 monitoring:
