@@ -30,12 +30,14 @@
 /* It stands in line for so long, then it joins anew: a timer that no one waits for. */
 #define SUBSCRIPTION_WAIT_MS 3600000
 /* With a session it then checks whether a half-open earlier connection has claimed its next
- * attempt. Heartbeats would keep those messages hidden. */
+ * attempt. Heartbeats would keep those messages hidden. Without a session it checks once, this long
+ * after its start: by then the leader has ended the relays of a follower that was cut off. */
 #define SUBSCRIPTION_CHECK_MS 5000
 
 struct subscription {
     struct request request; /* begins as struct waiting does */
     struct waiter waiter;
+    int64_t check_ms; /* cluster time of that one check; 0 = none */
     uint32_t credit;
     bool claiming;
     bool in_line;
@@ -96,8 +98,12 @@ static bool checks_attempt(const struct subscription *sub)
 
 static int64_t wait_until_ms(const struct subscription *sub)
 {
-    return raftlog_now_ms(dispatch_of(sub)->log) +
-           (checks_attempt(sub) ? SUBSCRIPTION_CHECK_MS : SUBSCRIPTION_WAIT_MS);
+    const int64_t now = raftlog_now_ms(dispatch_of(sub)->log);
+
+    if (now < sub->check_ms) {
+        return sub->check_ms;
+    }
+    return now + (checks_attempt(sub) ? SUBSCRIPTION_CHECK_MS : SUBSCRIPTION_WAIT_MS);
 }
 
 /* The last 8 bytes of an attempt are a number that counts. */
@@ -418,10 +424,11 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
 void subscription_on_timeout(struct dispatch *d, struct waiter *w)
 {
     struct subscription *sub = SUBSCRIPTION_OF(w);
+    const bool checks = checks_attempt(sub) || w->timeout.deadline_ms == sub->check_ms;
 
     (void)d;
     sub->in_line = false;
-    sub->resuming = sub->resuming || (checks_attempt(sub) && has_level_4(sub));
+    sub->resuming = sub->resuming || (checks && has_level_4(sub));
     join(sub);
 }
 
@@ -516,6 +523,7 @@ void subscription_begin(struct dispatch *d, struct dispatch_session *s,
     sub->wanted.max_run = op->max_run;
     sub->credit = op->credit - op->watch.len / RECEIPT_BYTES;
     sub->resuming = op->attempt.data != NULL;
+    sub->check_ms = sub->resuming ? raftlog_now_ms(d->log) + SUBSCRIPTION_CHECK_MS : 0;
     sub->waiter.wants[0].queue = q.number;
     sub->waiter.want_count = 1;
     sub->waiter.filters = op->filter.data != NULL;

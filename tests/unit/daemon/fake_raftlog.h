@@ -50,6 +50,7 @@ static struct {
     bool disk_critical;
     bool disk_low;
     int64_t now_ms;
+    uint32_t level; /* 0 = the default of machine_level */
     int64_t clock_ms;
     uint64_t term;
     uint64_t leader_id;
@@ -602,11 +603,11 @@ bool machine_find_expendable(struct machine *m, uint64_t bytes,
     return false;
 }
 
-/* What depends on level 4 is tested with real nodes, in tests/clients/cases/heartbeats.py. */
+/* Most of level 4 is tested with real nodes, in tests/clients/cases/heartbeats.py. */
 uint32_t machine_level(const struct machine *m)
 {
     (void)m;
-    return 3;
+    return fake.level != 0 ? fake.level : 3;
 }
 
 bool machine_knows_attempt(struct machine *m, const struct op_receive *op)
