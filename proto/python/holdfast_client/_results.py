@@ -4,21 +4,21 @@ A value is a message whose key and dedup id are its name, so a later one replace
 life, and expires when it becomes due. So it never counts as waiting for a consumer.
 """
 
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
 from datetime import timedelta
 
-from ._core.call import Outcome, Request
+from ._core.call import Outcome, Reply, Request
 from ._error import HoldfastError
 from ._outgoing import SendOptions
 from ._spec import Field, Limit, Op
 from ._sync import Client
 from ._values import Fields
-from .errors import MessageNotFound, QueueNotFound
-from .records import QueueAttributes
+from .errors import MessageNotFound, NoLeader, NotLeader, QueueNotFound, Timeout, Unavailable, UnknownOutcome
+from .records import MessageState, ModifyKind, QueueAttributes
 
 LONGEST_DELAY = timedelta(milliseconds=Limit.DELAY_HARD_MS)
 LARGEST_LIMITS: QueueAttributes = {"max_message_bytes": 4 << 20, "max_delay": LONGEST_DELAY}
+OUTAGE = NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
 
 
 def found(outcome: Outcome) -> list[Fields]:
@@ -30,6 +30,17 @@ def found(outcome: Outcome) -> list[Fields]:
     return list(outcome.fields.get(Field.MESSAGES, ()))
 
 
+def find_all(client: Client, requests: list[Request]) -> Iterator[tuple[str, Fields]]:
+    """The unacked messages on all pages of these GETs, each with the key that found it."""
+    while requests:
+        answered, requests = zip(requests, client._runner.call_all(requests), strict=True), []
+        for request, outcome in answered:
+            key = request.fields[Field.KEY]
+            yield from ((key, message) for message in found(outcome) if message[Field.STATE] != MessageState.ACKED)
+            if isinstance(outcome, Reply) and (cursor := outcome.fields.get(Field.CURSOR)):
+                requests.append(Request(Op.GET, {**request.fields, Field.CURSOR: cursor}))
+
+
 class ResultStore:
     """The console and deploy/monitoring/alerts.yml recognize the queue by its name."""
 
@@ -37,10 +48,12 @@ class ResultStore:
         self.name = f"{prefix}results/{framework}"
         self._client, self._queue = client, client.queue(self.name)
 
-    def put(self, key: str, value: bytes | str, seconds: float | None, waits_for_room: bool = True) -> None:
-        """Without `seconds`, it is kept for as long as the cluster allows."""
+    def put(
+        self, key: str, value: bytes | str, seconds: float | None, waits_for_room: bool = True, dedup_id: str = ""
+    ) -> None:
+        """Without `seconds`, it is kept for as long as the cluster allows. Another `dedup_id` adds a version."""
         life = min(timedelta(seconds=seconds), LONGEST_DELAY) if seconds and seconds > 0 else LONGEST_DELAY
-        options: SendOptions = {"key": key, "dedup_id": key, "delay": life, "ttl": 0.001}
+        options: SendOptions = {"key": key, "dedup_id": dedup_id or key, "delay": life, "ttl": 0.001}
         try:
             self._queue._store(value, options, waits_for_room)
         except QueueNotFound:
@@ -48,10 +61,17 @@ class ResultStore:
             self._queue.ensure(**attributes)
             self._queue._store(value, options, waits_for_room)
 
-    def get(self, keys: Iterable[str]) -> list[bytes | None]:
+    def versions(self, keys: Iterable[str]) -> dict[str, list[bytes]]:
+        """The values of each key that has any, latest first. An undone purge can store an old value after a new one."""
         requests = [Request(Op.GET, {Field.QUEUE: self.name, Field.KEY: key}) for key in keys]
-        return [one[-1].get(Field.BODY) if one else None for one in map(found, self._client._runner.call_all(requests))]
+        values: dict[str, list[bytes]] = {}
+        pairs = sorted(find_all(self._client, requests), key=lambda pair: pair[1].get(Field.NEXT_VISIBLE_AT, 0))
+        for key, one in reversed(pairs):
+            values.setdefault(key, []).append(one.get(Field.BODY, b""))
+        return values
 
-    def delete(self, key: str) -> None:
-        with suppress(MessageNotFound, QueueNotFound):
-            self._queue.cancel(key=key, include_ready=True)
+    def delete(self, keys: Iterable[str]) -> None:
+        fields = {Field.QUEUE: self.name, Field.KIND: ModifyKind.CANCEL, Field.INCLUDE_READY: True}
+        for outcome in self._client._runner.call_all([Request(Op.MODIFY, {**fields, Field.KEY: key}) for key in keys]):
+            if isinstance(outcome, HoldfastError) and not isinstance(outcome, MessageNotFound | QueueNotFound):
+                raise outcome

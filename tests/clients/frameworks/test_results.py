@@ -11,7 +11,7 @@ from celery.exceptions import ChordError, TimeoutError, WorkerLostError
 from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
 from holdfast_client import Outgoing
 from kombu.exceptions import EncodeError
-from support import PATIENCE, TIMING, until
+from support import PATIENCE, TIMING, local_cluster, until
 
 
 @pytest.fixture
@@ -35,6 +35,85 @@ def test_results_are_replaced_forgotten_and_expire_without_being_ready(app, clie
     backend.mark_as_done("brief", 1)
     await_stats(stored, scheduled=0, ready=0, expired=1)
     assert backend.get_state(name) == backend.get_state("brief") == "PENDING"
+
+
+@pytest.mark.parametrize("final", ["SUCCESS", "FAILURE"])
+def test_a_late_retry_state_does_not_hide_the_result(app, monkeypatch, final):
+    backend = app.backend
+    backend.mark_as_started("1")
+    backend.mark_as_retry("1", ValueError())
+    before = backend.get_task_meta("1")
+    assert before["status"] == "RETRY"
+    backend.store_result("1", ValueError() if final == "FAILURE" else "x" * (3 << 20), final)
+    with monkeypatch.context() as patch:
+        patch.setattr(backend, "_get_task_meta_for", lambda _: before)  # it read before the next attempt ended
+        backend.mark_as_retry("1", ValueError())
+    assert backend.get_state("1") == final
+    backend.forget("1")
+    assert backend.get_state("1") == "PENDING"
+
+
+def test_a_recovered_state_does_not_hide_a_later_one(app, client, prefix):
+    app.backend.store_result("1", None, "NEW")
+    client.queue(f"{prefix}/results/celery").send(json={"status": "OLD"}, key="celery-task-meta-1", delay=3600)
+    assert app.backend.get_state("1") == "NEW"
+
+
+@pytest.mark.slow
+def test_a_chord_outlasts_the_results_of_its_members(app, programs, client, prefix):
+    with (programs.folder / "settings").open("a") as settings:
+        settings.write("app.conf.result_expires = 0.1")
+    members = [app.signature("add", [1]), app.signature("note", ["slow"], {"gate": "open"})]
+    chord(members)(app.signature("note", ["body"], immutable=True))
+    app.backend.mark_as_done("other", 1)
+    start_workers(programs, "prefork")
+    await_stats(stored := client.queue(f"{prefix}/results/celery"), expired=1)
+    (programs.folder / "open").touch()
+    assert programs.notes(2) == ["slow", "body"]
+    await_stats(stored, scheduled=1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("nested", [False, True])
+def test_a_poll_that_runs_twice_starts_the_body_once(app, programs, queue, nested):
+    body = app.signature("note", ["body"], immutable=True)
+    chord([app.signature("add", [1])])(chord([app.signature("add")], body) if nested else body)
+    await_stats(queue, ready=2)
+    for message in queue.receive(max=2, lease=0.1):
+        if message.attributes["task"] == "celery.chord_unlock":
+            queue.send(message.body)  # as if its worker had died before the ack
+    start_workers(programs, "prefork")
+    await_stats(queue, ready=0, leased=0, scheduled=0)
+    assert programs.notes() == ["body"]
+
+
+@pytest.mark.slow
+def test_workflows_pass_through_a_named_exchange(app, programs):
+    with (programs.folder / "settings").open("a") as settings:
+        settings.write("app.conf.task_default_exchange_type = 'topic'")
+    start_workers(programs, "prefork")
+    assert (app.signature("add", [1]) | app.signature("add", [2]))().get(PATIENCE) == 3
+
+
+@pytest.mark.slow
+def test_workflows_continue_after_an_outage(app, programs):
+    with (programs.folder / "settings").open("a") as settings:
+        settings.write("app.conf.update(broker_connection_timeout=1, broker_transport_options={'timeout': 3})")
+    gated, last = (app.signature("note", [text], {"gate": "open"}, immutable=True) for text in ("first", "last"))
+    [worker] = start_workers(programs, "prefork")
+    first = (gated.clone() | last.clone())().parent
+    [member] = chord([gated.clone().set(ignore_result=True)])(last.clone()).parent.results
+    programs.notes(2)
+    for node in "123":
+        local_cluster("kill", node)
+    try:
+        (programs.folder / "open").touch()
+        for task in first, member:
+            until(lambda task=task: any(f"{task.id}] {word}" in worker.log() for word in ("waits", "raised")))
+    finally:
+        for node in "123":
+            local_cluster("start-node", node)
+    assert programs.notes(4) == ["first", "first", "last", "last"]
 
 
 def test_a_report_of_the_settings_has_no_secret(app):

@@ -21,9 +21,11 @@ def _extend_worker(sender: Any, **_: object) -> None:
     from celery.worker.consumer.mingle import Mingle  # producers do not need the worker's modules
 
     from ._worker import Reporter
+    from ._workflows import protect_workflows
 
     Mingle.compatible_transports.add(Transport.driver_type)  # new workers learn which tasks are revoked
     sender.app.steps["consumer"].add(Reporter)
+    protect_workflows(sender.app)
 
 
 @signals.worker_ready.connect

@@ -22,6 +22,8 @@ RECURRING = "holdfast_recurring"
 """Marks the envelope of a recurring rule. Its value has the task's `expires` in seconds."""
 REVOKED = "holdfast_revoked"
 """Marks the copy of a revoked task, which a worker only reports."""
+DEDUP_ID = "holdfast_dedup_id"
+"""A property of the tasks that a running task sends."""
 UNFINISHED = " [task did not finish]"
 """Ends the error of a task for which Celery has recorded no result."""
 
@@ -44,6 +46,7 @@ class Message(virtual.Message):
 
     def __init__(self, envelope: Envelope, channel: Any, received: BaseMessage | records.Message) -> None:
         headers, properties = envelope.get("headers") or {}, envelope["properties"]
+        properties.pop(DEDUP_ID, None)  # or a copy that the consumer publishes would be dropped
         properties["delivery_tag"] = received.receipt.hex()
         properties["delivery_info"]["redelivered"] = received.deliveries > 1
         if (rule := envelope.get(RECURRING)) is not None:

@@ -3,7 +3,7 @@
 
 import json
 import logging
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 
@@ -14,7 +14,7 @@ from kombu.utils.functional import maybe_list
 from .._core.call import Reply, Request
 from .._error import HoldfastError
 from .._outgoing import entry
-from .._results import found
+from .._results import find_all
 from .._spec import Field, Op
 from .._sync import Client
 from .._values import Fields, pack
@@ -43,7 +43,7 @@ def revoked_ids(broadcast: dict[str, Any]) -> list[object]:
 def revoke(client: Client, queues: Iterable[str], keys: set[str]) -> None:
     """This also removes a leased task, because its worker may be dead or shutting down. A live one reports it."""
     requests = [Request(Op.GET, {Field.QUEUE: queue, Field.KEY: key}) for queue in queues for key in keys]
-    messages = list(_find(client, requests))
+    messages = [message for _, message in find_all(client, requests)]
     outcomes = client._runner.call_all(list(map(_cancel, messages)))
     notices = []
     for message, outcome in zip(messages, outcomes, strict=True):
@@ -56,15 +56,6 @@ def revoke(client: Client, queues: Iterable[str], keys: set[str]) -> None:
     for outcome in outcomes:
         if isinstance(outcome, HoldfastError) and not isinstance(outcome, MessageNotFound | InFlight | QueueNotFound):
             raise outcome
-
-
-def _find(client: Client, requests: list[Request]) -> Iterator[Fields]:
-    while requests:
-        answered, requests = zip(requests, client._runner.call_all(requests), strict=True), []
-        for request, outcome in answered:
-            yield from (message for message in found(outcome) if message[Field.STATE] != MessageState.ACKED)
-            if isinstance(outcome, Reply) and (cursor := outcome.fields.get(Field.CURSOR)):
-                requests.append(Request(Op.GET, {**request.fields, Field.CURSOR: cursor}))
 
 
 def _cancel(message: Fields) -> Request:

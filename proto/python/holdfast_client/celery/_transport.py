@@ -33,7 +33,7 @@ from .._sync import Client, Queue
 from .._verdict import Later, Reject, verdict
 from ..errors import AuthFailed, QueueNotFound
 from ..records import MessageState, QueueAttributes, QueueInfo
-from ._envelope import MALFORMED, Envelope, Message, Settle, eta
+from ._envelope import DEDUP_ID, MALFORMED, Envelope, Message, Settle, eta
 from ._exchanges import Exchanges, binding
 from ._feed import Feed, Wakeup
 from ._names import Broker, login, mask_login, shorten, without_login
@@ -203,6 +203,8 @@ class Channel(virtual.Channel):
         body, options = _encode(message), self.send_options(message)
         if exchange:
             return self._exchanges.publish(exchange, routing_key or "", body, **options)
+        if dedup_id := message["properties"].get(DEDUP_ID):  # a topic would reject it
+            options["dedup_id"] = shorten(dedup_id)
         try:
             self._queue(routing_key)._store(body, options)
         except QueueNotFound:

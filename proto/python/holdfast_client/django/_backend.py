@@ -29,12 +29,12 @@ from .._core.call import Request
 from .._error import HoldfastError
 from .._message import Message
 from .._outgoing import Outgoing
-from .._results import LARGEST_LIMITS, ResultStore, found
+from .._results import LARGEST_LIMITS, OUTAGE, ResultStore, found
 from .._spec import Field, Op
 from .._sync import Client, Queue
 from .._values import seconds
 from .._verdict import Reject, _describe, find_verdict
-from ..errors import AccessDenied, NoLeader, NotLeader, QueueNotFound, Timeout, TooLarge, Unavailable, UnknownOutcome
+from ..errors import AccessDenied, QueueNotFound, TooLarge
 from ..records import MessageState, QueueAttributes
 
 _PACKAGE = "django.tasks" if django.VERSION >= (6,) else "django_tasks"  # the backport has the same interface
@@ -274,9 +274,9 @@ class Backend(BaseTaskBackend):
         return None
 
     def _load(self, result_id: str) -> Any:
-        if (stored := self._results.get([result_id])[0]) is None:
+        if not (stored := self._results.versions([result_id])):
             return None
-        record = json.loads(stored)
+        record = json.loads(stored[result_id][0])
         result = self._from_body(record, record["queue"])
         _update(result, id=result_id, status=Status(record["status"]), _return_value=record["value"])
         _update(result, errors=[tasks.TaskError(**error) for error in record["errors"]], worker_ids=record["workers"])
@@ -294,7 +294,7 @@ class Backend(BaseTaskBackend):
         for _ in range(STORE_RETRIES):
             try:
                 return put()
-            except (NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome) as error:
+            except OUTAGE as error:
                 log.warning("cannot store the result %s, trying again: %s", result.id, error)
         put()
 
