@@ -23,7 +23,8 @@ struct space {
     struct repack repack;
     uv_work_t repack_work;
     int64_t repack_until_ms;
-    int64_t repacked_ms; /* When the pass last rewrote a stretch, or waited for a reader. */
+    int64_t
+        repacked_ms; /* When the pass last rewrote a stretch, or waited for a reader. */
 };
 
 /* ---- space.c ---- */
