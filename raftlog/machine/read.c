@@ -48,6 +48,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->ends_unused = unused_is_watched(q);
     out->next_due_ms = due_next_ms(m, q);
     out->deleted = (q->flags & QUEUE_DELETED) != 0;
+    out->purged = (q->flags & QUEUE_SWEEPING) != 0 && queue_messages(q) == 0;
     out->single = q->config.value[QUEUE_single_active_consumer] != 0;
     out->prompt = q->config.value[QUEUE_delay] == 0 && limit == 0 && !out->single &&
                   out->rate.step_ns == 0 && !pause_holds(m, q, PAUSE_RECEIVE);

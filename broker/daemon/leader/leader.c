@@ -1,7 +1,8 @@
 /* leader.c: see leader.h. Here are the term, its table of queues and its timer.
  *
- * SWEEPS. Nobody waits for the messages of a deleted queue to go. While other queues are in
- * use, and the disk has room, it is fired only every LEADER_SWEEP_MS.
+ * SWEEPS. Nobody waits for the messages of a deleted queue to go, or of a purged one that is
+ * still empty. While other queues are in use, and the disk has room, it is fired only every
+ * LEADER_SWEEP_MS.
  *
  * Running out of memory for a queue's record would lose its deadline; then the whole
  * table is loaded again a little later (LEADER_RETRY_MS), until it is complete. */
@@ -202,7 +203,7 @@ static void leader_arm(struct leader *l, struct leader_queue *q)
 {
     int64_t due_ms = q->next_due_ms;
 
-    if (q->deleted && due_ms < q->fired_ms + LEADER_SWEEP_MS &&
+    if (q->only_sweeps && due_ms < q->fired_ms + LEADER_SWEEP_MS &&
         q->fired_ms - l->used_ms < LEADER_IDLE_MS && !raftlog_disk_low(l->log)) {
         due_ms = q->fired_ms + LEADER_SWEEP_MS;
     }
@@ -251,6 +252,7 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
         q->asked = true;
     }
     q->deleted = q->deleted || seen->deleted; /* numbers are never used again */
+    q->only_sweeps = q->deleted || seen->purged;
     if (q->deleted) {
         leader_dismiss(l, q, HF_E_QUEUE_NOT_FOUND);
     }
@@ -306,9 +308,11 @@ static void leader_follow(struct leader *l)
     do {
         count = machine_take_touched(raftlog_machine(l->log), touched, LEADER_TOUCHED);
         for (size_t i = 0; i < count; i++) {
+            const bool sweeps = touched[i].deleted || touched[i].purged;
+
             leader_update(l, &touched[i], true);
-            used = used || !touched[i].deleted;
-            if (!touched[i].deleted && touched[i].number != 0) {
+            used = used || !sweeps;
+            if (!sweeps && touched[i].number != 0) {
                 shared = shared || touched[i].number != l->used_queue;
                 l->used_queue = touched[i].number;
             }

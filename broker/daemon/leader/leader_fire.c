@@ -101,7 +101,7 @@ static void leader_give_way(const struct leader *l, struct leader_fire *fire,
 {
     if (fire->count == 1 && now_ms - fire->due_ms[0] > LEADER_LONG_MS &&
         now_ms - l->shared_ms < LEADER_IDLE_MS &&
-        !leader_fired_queue(fire, 0)->deleted) { /* a sweep has its own pace */
+        !leader_fired_queue(fire, 0)->only_sweeps) { /* a sweep has its own pace */
         fire->limit /= 2;
         fire->records = fire->records < fire->limit ? fire->records : fire->limit;
     }

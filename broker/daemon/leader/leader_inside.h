@@ -17,10 +17,11 @@
 struct leader_queue {
     uint32_t number;
     bool deleted;
-    bool firing;  /* in a FIRE that is not applied yet */
-    bool pending; /* in the list of queues to look at after the next apply */
-    bool routes;  /* see machine_queue */
-    bool single;  /* single, held, stalled and active: see machine_queue */
+    bool only_sweeps; /* deleted, or purged and still empty */
+    bool firing;      /* in a FIRE that is not applied yet */
+    bool pending;     /* in the list of queues to look at after the next apply */
+    bool routes;      /* see machine_queue */
+    bool single;      /* single, held, stalled and active: see machine_queue */
     bool held;
     bool stalled;
     bool yields; /* the active consumer is stalled, and another one waits */
@@ -83,7 +84,7 @@ struct leader {
     int64_t leases_warn_ms;        /* the same for deliveries */
     int64_t released_ms; /* the stamp of the last FIRE that was applied; 0 = long ago */
     int64_t wake_ms;     /* cluster time at which paused answers may leave */
-    int64_t used_ms;     /* when a queue that is not deleted was touched last */
+    int64_t used_ms;     /* when a queue that does not only sweep was touched last */
     int64_t shared_ms;   /* the same, if another queue had been touched before it */
     uint32_t used_queue; /* the number of the last one */
     struct {

@@ -23,6 +23,7 @@ struct fake_queue {
     uint64_t ready;
     int64_t next_due_ms;
     bool deleted;
+    bool purged;
     bool touched;
     bool prompt;
     bool single; /* one consumer at a time */
@@ -116,6 +117,7 @@ static struct machine_queue fake_describe(uint32_t place)
                                   .leased = q->leased,
                                   .next_due_ms = q->next_due_ms,
                                   .deleted = q->deleted,
+                                  .purged = q->purged,
                                   .prompt = q->prompt,
                                   .ends_unused = q->unused_after_ms != 0,
                                   .single = q->single,

@@ -121,6 +121,20 @@ static void a_sweep_gives_way(void **state)
     assert_int_equal(proposed_after_a_round(), 1);
 }
 
+/* New messages may stand behind the purged ones, so they end the pauses. */
+static void the_sweep_of_a_purge_gives_way_while_the_queue_is_empty(void **state)
+{
+    (void)state;
+    fake.queues[0].purged = true;
+    make_due(&fake.queues[0]);
+    assert_int_equal(proposed_after_a_round(), 1);
+    send_messages(&clients[0], "b", 1, 2);
+    assert_int_equal(proposed_after_a_round(), 0);
+    fake.queues[0].purged = false;
+    send_messages(&clients[0], "a", 1, 3);
+    assert_int_equal(proposed_after_a_round(), 1);
+}
+
 /* How many messages the FIRE moves that follows the present round, a millisecond later. */
 static uint32_t next_step(void)
 {
@@ -201,6 +215,7 @@ int main(void)
         TEST(a_claim_in_vain_keeps_its_turn),
         TEST(a_released_message_waits_for_the_next_millisecond),
         TEST(a_sweep_gives_way),
+        TEST(the_sweep_of_a_purge_gives_way_while_the_queue_is_empty),
         TEST(a_long_release_gives_way),
         TEST(each_use_gives_an_unused_queue_its_whole_span),
     };
