@@ -33,10 +33,7 @@ int tool_backup_write(void *file, const void *data, size_t len)
 {
     struct tool_backup_file *f = file;
 
-    f->error_number = archive_write_all(f->fd, data, len) ? 0 : errno;
-    if (f->error_number == 0 && page_cache_is_due(&f->cached_bytes, len)) {
-        f->error_number = page_cache_drop_written(f->fd);
-    }
+    f->error_number = page_cache_write(f->fd, data, len, &f->cached_bytes);
     return f->error_number;
 }
 

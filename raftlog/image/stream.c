@@ -234,20 +234,8 @@ int export_send(struct export *e, const struct export_target *target)
 int stream_file_write(void *file, const uint8_t *data, size_t len)
 {
     struct stream_file *f = file;
-    int error = 0;
+    int error = page_cache_write(f->fd, data, len, &f->cached_bytes);
 
-    for (size_t at = 0; at < len && error == 0;) {
-        ssize_t n = write(f->fd, data + at, len - at);
-
-        if (n > 0) {
-            at += (size_t)n;
-        } else if (n == 0 || errno != EINTR) {
-            error = n == 0 ? EIO : errno;
-        }
-    }
-    if (error == 0 && page_cache_is_due(&f->cached_bytes, len)) {
-        error = page_cache_drop_written(f->fd);
-    }
     return error == 0                           ? HF_OK
            : error == ENOSPC || error == EDQUOT ? HF_E_NO_SPACE
                                                 : HF_E_IO;

@@ -2,6 +2,7 @@
 #include "raftlog/node/statedir.h"
 
 #include "proto/check.h"
+#include "raftlog/store/writeout.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -66,9 +67,18 @@ static int remove_flat(int parent, const char *name)
 int statedir_remove(const char *dir, uint64_t number)
 {
     char path[STATEDIR_PATH_BYTES];
+    char data[sizeof path + sizeof "/data.mdb"];
+    int fd;
+    int rc;
 
     statedir_path(dir, number, path);
-    return remove_flat(AT_FDCWD, path);
+    (void)snprintf(data, sizeof data, "%s/data.mdb", path);
+    fd = open(data, O_WRONLY | O_CLOEXEC);
+    rc = remove_flat(AT_FDCWD, path);
+    if (fd >= 0) {
+        writeout_close_deleted(fd);
+    }
+    return rc;
 }
 
 /* Remove every state but `keep`, and the files of transfers. */

@@ -35,7 +35,7 @@ int statedir_open(const char *dir, uint64_t *number, char *why, size_t size);
 int statedir_clear(const char *dir);
 /* Make a state the one in force, durably. */
 int statedir_switch(const char *dir, uint64_t number);
-/* Remove one state's directory; any thread. */
+/* Remove one state's directory, which must be closed. It takes its time, so not on the event loop. */
 int statedir_remove(const char *dir, uint64_t number);
 
 void statedir_path(const char *dir, uint64_t number, char out[STATEDIR_PATH_BYTES]);

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdint.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -14,6 +15,10 @@
 #define GENTLE_BYTES (64ll << 10) /* of a piece, until then */
 #define PIECE_BYTES  (256ll << 10)
 #define PAUSE_MAX_MS 50 /* a disk that hangs is not given even more time */
+
+#define FREE_BYTES (2LL << 20)
+#define FREE_STEPS 1024 /* a larger file takes larger steps */
+#define FREE_MS    5000 /* a stop, a refill or sends may be waiting */
 
 /* As long as the piece took: so long others had to wait. */
 static void pause_ms(int64_t ms)
@@ -60,4 +65,22 @@ int writeout(const char *path, const atomic_bool *hurry)
     }
     (void)close(fd); /* nothing was written through it */
     return error;
+}
+
+void writeout_close_deleted(int fd)
+{
+    const int64_t until_ms = clock_mono_ms() + FREE_MS;
+    struct stat st;
+    off_t size = fstat(fd, &st) == 0 && st.st_nlink == 0 ? st.st_size : 0;
+    const off_t step = MAX(FREE_BYTES, size / FREE_STEPS);
+
+    for (size -= step; size > 0; size -= step) {
+        const int64_t began_ms = clock_mono_ms();
+
+        if (began_ms >= until_ms || ftruncate(fd, size) != 0) {
+            break;
+        }
+        pause_ms(clock_mono_ms() - began_ms);
+    }
+    (void)close(fd); /* nobody needs its contents */
 }

@@ -19,4 +19,9 @@ int writeout(const char *path, const atomic_bool *hurry);
  * the call. */
 bool writeout_is_failure(int error);
 
+/* Close a file that is open for writing. If it has no name left, first free its blocks in small
+ * steps, for a few seconds at most: freeing 200 MiB at once can hold up every sync for 100 ms.
+ * Nobody may have it mapped. Not for the event loop. */
+void writeout_close_deleted(int fd);
+
 #endif

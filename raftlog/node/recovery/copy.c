@@ -10,6 +10,7 @@
 #include "proto/check.h"
 #include "raftlog/image/backup.h"
 #include "raftlog/store/page_cache.h"
+#include "raftlog/store/writeout.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -52,7 +53,7 @@ static void close_work(uv_work_t *work)
 {
     struct raftlog_copy *c = work->data;
 
-    (void)close(c->fd); /* nobody will miss it; giving back its room takes a while */
+    writeout_close_deleted(c->fd);
 }
 
 static void copy_settle(struct raftlog_copy *c);

@@ -157,6 +157,34 @@ static void clearing_removes_everything(void **state)
     assert_int_equal(number, 1);
 }
 
+/* The size of a data file of 9 MiB after its removal. */
+static off_t size_after_removal(bool has_other_name)
+{
+    char data[FOLDER_BYTES + 64];
+    char other[FOLDER_BYTES + 64];
+    off_t size;
+    int fd;
+
+    make("state-2");
+    path_of("state-2/data.mdb", data, sizeof data);
+    path_of("copy", other, sizeof other);
+    fd = open(data, O_RDWR | O_CREAT, 0600);
+    assert_int_equal(ftruncate(fd, 9 << 20), 0);
+    assert_true(!has_other_name || link(data, other) == 0);
+    assert_int_equal(statedir_remove(dir, 2), HF_OK);
+    assert_false(there("state-2"));
+    size = lseek(fd, 0, SEEK_END);
+    (void)close(fd);
+    return size;
+}
+
+static void a_data_file_is_freed_in_steps_unless_it_has_a_hard_link(void **state)
+{
+    (void)state;
+    assert_in_range(size_after_removal(false), 1, 8 << 20);
+    assert_int_equal(size_after_removal(true), 9 << 20);
+}
+
 #define t(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -165,6 +193,7 @@ int main(void)
         t(it_begins_with_the_first_state), t(a_switch_is_found_at_the_next_start),
         t(what_nobody_names_is_removed),   t(a_damaged_name_is_refused),
         t(clearing_removes_everything),
+        t(a_data_file_is_freed_in_steps_unless_it_has_a_hard_link),
     };
 
     return cmocka_run_group_tests_name("statedir", tests, NULL, NULL);
