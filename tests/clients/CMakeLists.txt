@@ -32,8 +32,6 @@ target_include_directories(client_driver PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(client_driver PRIVATE holdfast_static PkgConfig::JANSSON Threads::Threads)
 add_dependencies(client_driver holdfastd)
 
-add_library(clients_slow_sync MODULE slow_sync.c)
-
 file(GLOB drivers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/drivers drivers/*)
 foreach(driver ${drivers})
     add_cluster_test(clients_${driver} "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver}")
@@ -42,9 +40,14 @@ foreach(driver ${drivers})
     if(driver STREQUAL c)
         list(APPEND cases overload_of_the_gateway)
     endif()
-    add_cluster_test(overload_${driver} "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver};${cases}" slow)
+    set(rate 100)
+    if(driver STREQUAL java)
+        set(rate 400) # It still stores all of 100 sends per second.
+    endif()
+    add_cluster_test(overload_${driver} "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver};${cases}" slow
+                     HOLDFAST_OVERLOAD_RATE=${rate})
     set_tests_properties(overload_${driver} PROPERTIES
-                         REQUIRED_FILES "${CMAKE_BINARY_DIR}/client_driver;${CMAKE_BINARY_DIR}/libclients_slow_sync.so")
+                         REQUIRED_FILES "${CMAKE_BINARY_DIR}/client_driver;${CMAKE_BINARY_DIR}/slow_sync")
     if(NOT driver STREQUAL c)
         add_cluster_test(clients_${driver}_long "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver}" slow HOLDFAST_LONG=1)
     endif()

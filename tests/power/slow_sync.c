@@ -1,6 +1,7 @@
 /* slow_sync.c: run a program whose syncs can be delayed while it runs.
  *
  *     SLOW_SYNC_PROGRAM=PATH SLOW_SYNC_DIR=DIR slow_sync ARGUMENT...
+ *     SLOW_SYNC_PROGRAM=PATH SLOW_SYNC_MS=FIXED_DELAY slow_sync ARGUMENT...
  *
  * The program keeps this process id. Each fsync and fdatasync waits for as many milliseconds as the
  * file DIR/sync-delay.PID says, and a new value also applies to calls that are waiting. It uses
@@ -11,6 +12,7 @@
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -21,7 +23,7 @@
 #include <unistd.h>
 
 #define CALLS_MAX 256U
-#define STEP_MS   5
+#define STEP_US   5000
 
 static int intercept_syncs(void)
 {
@@ -39,38 +41,44 @@ static int intercept_syncs(void)
                         SECCOMP_FILTER_FLAG_NEW_LISTENER, &program);
 }
 
-static int64_t delay_ms(const char *path)
+static int64_t delay_us(const char *path)
 {
-    FILE *file = fopen(path, "r");
+    const char *fixed = getenv("SLOW_SYNC_MS");
+    FILE *file = fixed == NULL ? fopen(path, "r") : NULL;
     char text[32];
-    int64_t ms = 0;
+    int64_t ms = fixed != NULL ? strtoll(fixed, NULL, 10) : 0;
 
     if (file != NULL) {
         ms = fgets(text, sizeof text, file) != NULL ? strtoll(text, NULL, 10) : 0;
         (void)fclose(file);
     }
-    return ms;
+    return ms * 1000;
 }
 
 static _Noreturn void supervise(int listener, const char *path)
 {
     static struct {
         uint64_t id;
-        int64_t began_ms;
+        int64_t began_us;
     } calls[CALLS_MAX];
+    int64_t wait_us = 0;
 
+    /* Keep short delays exact, also on a busy machine, where that is permitted. */
+    (void)sched_setscheduler(0, SCHED_FIFO, &(struct sched_param){.sched_priority = 1});
     for (unsigned first = 0, end = 0;;) {
         struct pollfd ready = {.fd = listener,
                                .events = end - first < CALLS_MAX ? POLLIN : 0};
         struct seccomp_notif call = {0};
+        struct timespec wait = {.tv_nsec =
+                                    (wait_us < STEP_US ? wait_us : STEP_US) * 1000};
 
-        if (poll(&ready, 1, first != end ? STEP_MS : -1) > 0 &&
+        if (ppoll(&ready, 1, first != end ? &wait : NULL, NULL) > 0 &&
             ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &call) == 0) {
             calls[end % CALLS_MAX].id = call.id;
-            calls[end++ % CALLS_MAX].began_ms = clock_mono_ms();
+            calls[end++ % CALLS_MAX].began_us = clock_mono_us();
         }
-        while (first != end &&
-               clock_mono_ms() - calls[first % CALLS_MAX].began_ms >= delay_ms(path)) {
+        while (first != end && (wait_us = calls[first % CALLS_MAX].began_us +
+                                          delay_us(path) - clock_mono_us()) <= 0) {
             struct seccomp_notif_resp go = {.id = calls[first++ % CALLS_MAX].id,
                                             .flags = SECCOMP_USER_NOTIF_FLAG_CONTINUE};
 
@@ -89,8 +97,9 @@ int main(int argc, char **argv)
     pid_t child;
 
     argv[0] = getenv("SLOW_SYNC_PROGRAM");
-    CHECK(argc > 0 && argv[0] != NULL && dir != NULL && listener >= 0);
-    (void)snprintf(path, sizeof path, "%s/sync-delay.%d", dir, (int)program);
+    CHECK(argc > 0 && argv[0] != NULL && listener >= 0);
+    (void)snprintf(path, sizeof path, "%s/sync-delay.%d", dir != NULL ? dir : ".",
+                   (int)program);
     child = fork();
     CHECK(child >= 0);
     if (child == 0) {

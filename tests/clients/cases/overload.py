@@ -21,22 +21,23 @@ RATE = int(os.environ.get("HOLDFAST_OVERLOAD_RATE", 100))
 def start_node(t):
     t.use_own_cluster(size=1)
     t.cluster.addresses[1] = "{}:{}".format(*t.cluster.direct[1])  # the proxy would keep every frame
-    library = BUILD / "libclients_slow_sync.so"
-    t.cluster.environment |= {"LD_PRELOAD": str(library), "HOLDFAST_SLOW_SYNC": str(t.folder / "slow")}
+    t.cluster.programs[1] = BUILD / "slow_sync"
+    t.cluster.environment |= {"SLOW_SYNC_PROGRAM": str(BUILD / "holdfastd"), "SLOW_SYNC_DIR": str(t.folder)}
     t.cluster.heal()
     t.create()
 
 
 def measure(t, start, status_of):
     assert status_of(start()) is None
-    (t.folder / "slow").touch()
+    delay = t.folder / f"sync-delay.{t.cluster.processes[1].pid}"
+    delay.write_text("500")
     began, sends = time.monotonic(), []
     for n in range(RATE * SECONDS):
         time.sleep(max(0, began + n / RATE - time.monotonic()))
         sends.append(start())
     seconds, stored_meanwhile = time.monotonic() - began, t.stats()["sent"]
     statuses = collections.Counter(map(status_of, sends))
-    (t.folder / "slow").unlink()
+    delay.unlink()
     assert status_of(start()) is None
     stored, confirmed = t.stats()["sent"] - 2, statuses.pop(None, 0)
     print(f"offered {len(sends) / seconds:.0f}/s, stored {stored_meanwhile / seconds:.0f}/s")
