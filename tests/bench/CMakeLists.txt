@@ -42,3 +42,7 @@ foreach(peer rabbitmq nats redis)
     string(REPLACE redis hiredis client ${peer})
     target_link_libraries(bench_${peer} PRIVATE ${client} PkgConfig::JANSSON Threads::Threads m)
 endforeach()
+
+# The network delay of `peers --cloud`.
+add_executable(bench_delay EXCLUDE_FROM_ALL peer/delay.c)
+target_link_libraries(bench_delay PRIVATE proto netfilter_queue nfnetlink)

@@ -2,7 +2,8 @@
  *
  * usage: bench_BROKER PORT SECONDS PRODUCERS CONSUMERS INFLIGHT RATE SIZE QUEUES WINDOW [BACKLOG]
  *
- * With a BACKLOG it sends this many messages, waits for a line of input, and then consumes them.
+ * With a BACKLOG it sends this many messages, waits for a line of input, and then consumes them,
+ * or purges them if it has no consumers.
  * With 0 consumers it only sends; a rate of 0 is full speed; a window of 0 is no --window.
  * Each message goes to a random queue, and the consumers divide the queues among them.
  * Threads, bounds and the names in the line of JSON are those of broker/tool/bench. A line on
@@ -327,6 +328,10 @@ static json_t *run_backlog(struct load *load, const struct link *admin)
 
     fputs("the backlog is complete\n", stderr);
     (void)getchar();
+    if (load->consumers == 0) {
+        free(runners);
+        return NULL;
+    }
     load->began_us = now_us();
     connect_runners(load, admin, runners, load->producers, count);
     start_runners(load, runners, load->producers, count);
@@ -371,14 +376,20 @@ int main(int argc, char **argv)
         .backlog = argc == 11 ? number_in(argv[10], 1, 100000000) : 0,
     };
 
+    bool purges = load.backlog > 0 && load.consumers == 0;
+
     for (unsigned i = 0; i < load.queues; i++) {
-        snprintf(queue_names[i], LOAD_NAME_BYTES, LOAD_QUEUE, i);
+        snprintf(queue_names[i], LOAD_NAME_BYTES, purges ? "purged%u" : LOAD_QUEUE, i);
     }
     bool light = load.inflight == 1 || load.rate > 0;
     struct link *admin =
         peer_create_queues((int)number_in(argv[1], 1, UINT16_MAX), load.queues, light);
     json_t *result = (load.backlog > 0 ? run_backlog : run)(&load, admin);
 
+    if (purges) {
+        peer_purge(admin, queue_names[0]);
+        return 0;
+    }
     json_dumpf(result, stdout, 0);
     json_decref(result);
     putchar('\n');

@@ -34,6 +34,7 @@ struct runner; /* a thread of the load loop */
 /* Create the queues through the server at `port`. Gives the link for the calls below.
  * Under a `light` load a client must not hold a request back to gather more. */
 struct link *peer_create_queues(int port, unsigned count, bool light);
+void peer_purge(struct link *admin, const char *queue);
 void peer_delete_queues(struct link *admin, unsigned count);
 
 /* Connect to the leader of the first queue. A consumer asks each of its queues for

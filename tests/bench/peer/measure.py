@@ -43,7 +43,7 @@ class Meter:
 
     def counters(self, sync: bool) -> list[float]:
         load_cpu = cpu_seconds([self.load_pid]) if self.load_pid else 0
-        return [cpu_seconds(self.system.groups), load_cpu, disk_bytes(self.system.folder, sync)]
+        return [cpu_seconds(self.system.groups), load_cpu, sum(disk_bytes(disk, sync) for disk in self.system.disks())]
 
     def skip_setup(self) -> None:
         self.used = self.counters(sync=False)  # the load is running, and a sync would hold it up

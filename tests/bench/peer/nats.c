@@ -107,6 +107,11 @@ struct link *peer_create_queues(int port, unsigned count, bool light)
     return admin;
 }
 
+void peer_purge(struct link *admin, const char *queue)
+{
+    must(js_PurgeStream(admin->jetstream, queue, NULL, NULL), "purge a stream");
+}
+
 void peer_delete_queues(struct link *admin, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {

@@ -119,6 +119,12 @@ struct link *peer_create_queues(int port, unsigned count, bool light)
     return admin;
 }
 
+void peer_purge(struct link *admin, const char *queue)
+{
+    amqp_queue_purge(admin->amqp, CHANNEL, amqp_cstring_bytes(queue));
+    must_reply(amqp_get_rpc_reply(admin->amqp), "purge a queue");
+}
+
 void peer_delete_queues(struct link *admin, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {

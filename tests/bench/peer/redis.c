@@ -72,6 +72,12 @@ struct link *peer_create_queues(int port, unsigned count, bool light)
     return admin;
 }
 
+void peer_purge(struct link *admin, const char *queue)
+{
+    redisAppendCommand(admin->redis, "UNLINK %s", queue);
+    finish_pipeline(admin, 1);
+}
+
 void peer_delete_queues(struct link *admin, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {

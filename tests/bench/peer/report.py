@@ -45,6 +45,14 @@ def print_table(rows: dict[str, list[Sample]]) -> None:
         bases = bases if any(bases) else [median(column) for column in columns]
 
 
+def print_tails(rows: dict[str, list[Sample]]) -> None:
+    print("\n| system | p99.9, ms | longest, ms | longest wait of a bare sync loop, ms |\n|---|---|---|---|")
+    for name, samples in rows.items():
+        columns = [[sample.load["end_to_end_us"][key] / 1000 for sample in samples] for key in ("p99.9", "max")]
+        columns.append([sample.load["longest_bare_sync_ms"] for sample in samples])
+        print(f"| {name} | {' | '.join(cell(column, 0) for column in columns)} |")
+
+
 def print_report(results: Results) -> None:
     print(
         *results.conditions,
@@ -59,3 +67,5 @@ def print_report(results: Results) -> None:
         if scenario.name in results.samples:
             print(f"\n### {scenario.title} (`{scenario.name}`)\n")
             print_table(results.samples[scenario.name])
+            if scenario.purge:
+                print_tails(results.samples[scenario.name])

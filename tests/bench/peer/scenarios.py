@@ -23,6 +23,7 @@ class Scenario:
     connections: int = 0  # Holdfast makes round trips on this many, instead of using producers and consumers
     tls: bool = False
     neighbour: bool = False
+    purge: int = 0  # messages in another queue, which is purged during the run
     stretch: int = 1  # a run takes this many times --seconds
 
 
@@ -81,6 +82,16 @@ SETS = {
         ),
     ],
     "queues": [in_queues(count) for count in (1, 100, 1000, 20000)],
+    "steady": [
+        replace(
+            LIVES,
+            name="maintenance",
+            title="Messages at 2,000 a second while a million others are purged; Holdfast also takes a backup",
+            rate=2000,
+            purge=1_000_000,
+            stretch=75,
+        )
+    ],
 }
 SCENARIOS = list(dict.fromkeys(scenario for members in SETS.values() for scenario in members))
 

@@ -13,6 +13,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from pathlib import Path
 
+from . import cloud
 from .host import HOST, Failure, cpu_seconds, listening, live_processes, need_free, output, wait_until
 from .scenarios import Scenario
 
@@ -33,6 +34,18 @@ class System(ABC):
         self.port = port
         self.description = ""  # the version, and what an answer promises
         self.groups: list[int] = []  # each server leads a process group
+        self.in_cloud = False
+        self.limits = contextlib.ExitStack()
+
+    def node_folder(self, node: int) -> Path:
+        return self.folder / str(node)
+
+    def disks(self) -> list[Path]:
+        return [self.node_folder(node) for node in NODES] if self.in_cloud else [self.folder]
+
+    def between_nodes(self) -> list[str]:
+        """The options of iptables that match the packets between nodes."""
+        return [f"-m multiport --ports {self.port + 10}:{self.port + 12}"]
 
     @abstractmethod
     def start(self) -> None:
@@ -52,7 +65,7 @@ class System(ABC):
 
     def spent_by(self, scenario: Scenario) -> bool:
         """Whether the cluster ends after a run: what many deleted queues leave behind would slow later runs."""
-        return scenario.queues > 1
+        return scenario.queues > 1 or scenario.purge > 0
 
     def send_signal(self, number: int) -> None:
         for group in self.groups:
@@ -66,6 +79,9 @@ class System(ABC):
         for port in range(self.port, self.port + PORTS_EACH):
             need_free(port)
         self.folder.mkdir()
+        if self.in_cloud:
+            for limit in *map(cloud.disk, self.disks()), *map(cloud.delayed, self.between_nodes()):
+                self.limits.enter_context(limit)
         self.start()
 
     def idle(self) -> bool:
@@ -74,12 +90,15 @@ class System(ABC):
         return cpu_seconds(self.groups) - before <= IDLE_LOOK_SECONDS * IDLE_CORES
 
     def rest(self) -> None:
+        if self.in_cloud:
+            self.end()  # its disks take memory
         self.send_signal(signal.SIGSTOP)
 
     def end(self) -> None:
         self.send_signal(signal.SIGKILL)
         wait_until(f"the end of {self.name}", self.ended)
         self.groups = []
+        self.limits.close()
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def ended(self) -> bool:
@@ -96,6 +115,12 @@ class Holdfast(System):
         self.first_build = first_build
         self.own_tool = own_tool
         self.addresses = ""
+
+    def node_folder(self, node: int) -> Path:
+        return self.folder / f"n{node + 1}"
+
+    def between_nodes(self) -> list[str]:
+        return [f"-m multiport --ports {self.port + 11},{self.port + 21},{self.port + 31}"]
 
     def start(self) -> None:
         cluster = [ROOT / "deploy/local-cluster", "--dir", self.folder]
@@ -121,9 +146,8 @@ class Holdfast(System):
 
     def runs(self, scenario: Scenario) -> bool:
         """Runs that differ only in the number of queues all get a new cluster, so that they have the same history."""
-        return self.kind == (
-            "tls" if scenario.tls else "new" if scenario.connections or scenario.neighbour else "plain"
-        )
+        new = scenario.connections or scenario.neighbour or scenario.purge
+        return self.kind == ("tls" if scenario.tls else "new" if new else "plain")
 
     def reports_setup(self, scenario: Scenario) -> bool:
         return scenario.connections > 0
@@ -234,14 +258,20 @@ class Peer(System):
 
 class Redis(Peer):
     queues_max = 1000
+    replica_address = "127.0.0.2"  # replicas use the clients' port
+
+    def between_nodes(self) -> list[str]:
+        return [f"-s {self.replica_address}", f"-d {self.replica_address}"]
 
     def start(self) -> None:
         for node in NODES:
-            (self.folder / str(node)).mkdir()
+            self.node_folder(node).mkdir(exist_ok=True)
             self.spawn(
                 self.server,
                 "--bind",
                 HOST,
+                "--bind-source-addr",
+                self.replica_address,
                 "--port",
                 self.port + node,
                 "--dir",
@@ -290,7 +320,7 @@ class Nats(Peer):
                 listen: "{HOST}:{self.port + node}"
                 max_pending: 512MB
                 http: "{HOST}:{self.port + 20 + node}"
-                jetstream {{ store_dir: "{self.folder}/{node}"{", sync_interval: always" if syncs else ""} }}
+                jetstream {{ store_dir: "{self.node_folder(node)}"{", sync_interval: always" if syncs else ""} }}
                 cluster {{ name: bench, listen: "{HOST}:{self.port + 10 + node}", routes: [{routes}] }}
             """
             )
@@ -339,7 +369,7 @@ class RabbitMQ(Peer):
             "RABBITMQ_CONFIG_FILES": f"{self.folder}/conf.d",
             "RABBITMQ_ADVANCED_CONFIG_FILE": f"{self.folder}/advanced.config",
             "RABBITMQ_ENABLED_PLUGINS_FILE": f"{self.folder}/plugins",
-            "RABBITMQ_MNESIA_BASE": f"{self.folder}/data",
+            "RABBITMQ_MNESIA_BASE": str(self.node_folder(node)),
             "RABBITMQ_LOG_BASE": f"{self.folder}/logs",
         }
 
