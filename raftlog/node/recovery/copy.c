@@ -171,7 +171,8 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
         return HF_E_UNAVAILABLE;
     }
     if (r->exports.copy != NULL) {
-        return HF_E_CONFLICT;
+        /* Clients wait while the node is unavailable, as it is while it frees the last file. */
+        return r->exports.copy->closing ? HF_E_UNAVAILABLE : HF_E_CONFLICT;
     }
     if (!space_fits_export(r)) {
         return HF_E_DISK_LOW;

@@ -197,6 +197,7 @@ static void a_copy_given_up_leaves_nothing(void **state)
                              HF_E_CONFLICT);
         }
         raftlog_copy_end(t.copy);
+        assert_int_equal(raftlog_copy_begin(r, &other), HF_E_UNAVAILABLE);
         fclose(t.out);
         nodes_wait(n, nameless_files() == files);
         assert_int_equal(t.pieces, 0);
