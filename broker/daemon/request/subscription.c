@@ -259,6 +259,10 @@ static void join(struct subscription *sub)
         return;
     }
     sub->waiter.max = sub->credit < LIMIT_BATCH ? sub->credit : LIMIT_BATCH;
+    if (sub->check_ms != 0 && raftlog_now_ms(d->log) >= sub->check_ms) {
+        sub->check_ms = 0;
+        sub->resuming = sub->resuming || has_level_4(sub);
+    }
     if (is_repeat(sub)) {
         sub->waiter.timeout.deadline_ms = wait_until_ms(sub);
         subscription_on_offer(d, &sub->waiter, sub->waiter.max);
@@ -424,11 +428,10 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
 void subscription_on_timeout(struct dispatch *d, struct waiter *w)
 {
     struct subscription *sub = SUBSCRIPTION_OF(w);
-    const bool checks = checks_attempt(sub) || w->timeout.deadline_ms == sub->check_ms;
 
     (void)d;
     sub->in_line = false;
-    sub->resuming = sub->resuming || (checks && has_level_4(sub));
+    sub->resuming = sub->resuming || (checks_attempt(sub) && has_level_4(sub));
     join(sub);
 }
 
