@@ -441,7 +441,6 @@ static uint64_t who_leads(struct hf_client *client)
     uint64_t term = 0;
     size_t count = 0;
 
-    /* The ping is answered by the new leader. */
     if (nodes != NULL && hf_ping(client, &ignored) == HF_OK &&
         hf_cluster_status(client, 0, nodes, HF_MEMBERS_MAX, &count, &ignored) == HF_OK) {
         for (size_t i = 0; i < count; i++) {
@@ -461,6 +460,7 @@ int tool_cluster_transfer(struct tool *t)
     struct hf_client *client = tool_client(t);
     struct hf_error error;
     int64_t node = 0;
+    int64_t end_ms;
     uint64_t leader;
 
     if (client == NULL) {
@@ -472,7 +472,11 @@ int tool_cluster_transfer(struct tool *t)
     if (hf_transfer(client, (uint64_t)node, &error) != HF_OK) {
         return tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
     }
-    leader = who_leads(client);
+    /* The old leader responds when it has stepped down, which may be before the election ends. */
+    end_ms = clock_mono_ms() + t->timeout_ms;
+    while ((leader = who_leads(client)) == 0 && clock_mono_ms() < end_ms) {
+        (void)poll(NULL, 0, PAUSE_MS);
+    }
     if (t->json) {
         tool_print(json_pack("{s:I, s:s, s:I}", "id", (json_int_t)node, "done",
                              "asked to lead", "leader", (json_int_t)leader));
