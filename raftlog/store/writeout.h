@@ -1,4 +1,4 @@
-/* writeout.h: what changed in a large file goes to the disk in small steps.
+/* writeout.h: what changed in a large file goes to the disk, or is freed, in small steps.
  *
  * A sync hands everything that changed since the last one to the disk at once, and
  * every other sync, those of the log above all, waits behind it: 100 ms where 0.3 are

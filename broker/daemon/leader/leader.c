@@ -2,7 +2,7 @@
  *
  * SWEEPS. Nobody waits for the messages of a deleted queue to go, or of a purged one that is
  * still empty. While other queues are in use, and the disk has room, it is fired only every
- * LEADER_SWEEP_MS.
+ * LEADER_SWEEP_MS, and in quarter steps.
  *
  * Running out of memory for a queue's record would lose its deadline; then the whole
  * table is loaded again a little later (LEADER_RETRY_MS), until it is complete. */
@@ -199,12 +199,17 @@ void leader_set_timer(struct leader *l)
     CHECK(uv_timer_start(&l->timer, leader_on_timer, (uint64_t)delay_ms, 0) == 0);
 }
 
+bool leader_paces_sweep(const struct leader *l, const struct leader_queue *q)
+{
+    return q->only_sweeps && q->fired_ms - l->used_ms < LEADER_IDLE_MS &&
+           !raftlog_disk_low(l->log);
+}
+
 static void leader_arm(struct leader *l, struct leader_queue *q)
 {
     int64_t due_ms = q->next_due_ms;
 
-    if (q->only_sweeps && due_ms < q->fired_ms + LEADER_SWEEP_MS &&
-        q->fired_ms - l->used_ms < LEADER_IDLE_MS && !raftlog_disk_low(l->log)) {
+    if (due_ms < q->fired_ms + LEADER_SWEEP_MS && leader_paces_sweep(l, q)) {
         due_ms = q->fired_ms + LEADER_SWEEP_MS;
     }
     if (!q->firing) {

@@ -99,12 +99,18 @@ static uint32_t leader_fire_limit(int64_t since_ms)
 static void leader_give_way(const struct leader *l, struct leader_fire *fire,
                             int64_t now_ms)
 {
-    if (fire->count == 1 && now_ms - fire->due_ms[0] > LEADER_LONG_MS &&
-        now_ms - l->shared_ms < LEADER_IDLE_MS &&
-        !leader_fired_queue(fire, 0)->only_sweeps) { /* a sweep has its own pace */
-        fire->limit /= 2;
-        fire->records = fire->records < fire->limit ? fire->records : fire->limit;
+    const struct leader_queue *q = leader_fired_queue(fire, 0);
+
+    if (fire->count > 1) {
+        return;
     }
+    if (leader_paces_sweep(l, q)) {
+        fire->limit /= 4;
+    } else if (!q->only_sweeps && now_ms - fire->due_ms[0] > LEADER_LONG_MS &&
+               now_ms - l->shared_ms < LEADER_IDLE_MS) {
+        fire->limit /= 2;
+    }
+    fire->records = fire->records < fire->limit ? fire->records : fire->limit;
 }
 
 static enum fire_scope leader_fire_scope(const struct leader *l,

@@ -109,6 +109,8 @@ struct leader_queue *leader_get(struct leader *l, uint32_t number);
 /* Arm and serve the queue after the next apply. */
 void leader_look_later(struct leader *l, struct leader_queue *q);
 void leader_set_timer(struct leader *l);
+/* Does the queue only sweep, and give way to others? See SWEEPS in leader.c. */
+bool leader_paces_sweep(const struct leader *l, const struct leader_queue *q);
 /* Log a request of the leader's own. `done` runs only if this returns HF_OK. */
 int leader_propose_request(struct leader *l, const struct op_request *request,
                            void (*done)(void *ctx, int status,

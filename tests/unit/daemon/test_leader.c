@@ -115,10 +115,12 @@ static void a_sweep_gives_way(void **state)
     assert_int_equal(proposed_after_a_round(), 1);
     send_messages(&clients[0], "b", 1, 2);
     assert_int_equal(proposed_after_a_round(), 0);
-    fake.now_ms += 10;
+    fake.now_ms += 5;
     assert_int_equal(proposed_after_a_round(), 1);
+    assert_int_equal(leader->fires[0].limit, 64);
     fake.disk_low = true;
     assert_int_equal(proposed_after_a_round(), 1);
+    assert_int_equal(leader->fires[0].limit, 256);
 }
 
 /* New messages may stand behind the purged ones, so they end the pauses. */
