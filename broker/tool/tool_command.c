@@ -429,6 +429,9 @@ static const struct tool_flag bench_flags[] = {
     {"window", "N", false,
      "maximum number of messages in flight, from the send to the ack, for "
      "lifecycle and roundtrip"},
+    {"receive", "N", false,
+     "messages per receive request, for lifecycle; a consumer still holds at most "
+     "--batch times --inflight (default: --batch)"},
     {"size", "BYTES", false,
      "body size, such as 64KiB; bodies are random (default: 100)"},
     {"batch", "N", false,

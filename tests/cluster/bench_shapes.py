@@ -99,6 +99,11 @@ class Bench(unittest.TestCase):
             self.assertEqual((result["queues"], result["window"]), (queues, 256))
             self.assertEqual(result["round_trip_us"]["count"], result["sent"])
 
+    def test_large_receives_leave_sends_and_acks_single(self):
+        result = self.bench("--batch 1 --inflight 64 --receive 64 --consumers 1")
+        self.assertEqual([result[f"{call}_us"]["count"] for call in ("send", "ack")], [result["sent"]] * 2)
+        self.assertLess(result["receive_us"]["count"], result["sent"] / 2)
+
     def test_a_schedule_is_probed_and_deleted(self):
         for flags, counted in (("--queues 3 --keys", True), ("--topic --spread 10m", False)):
             result = json.loads(subprocess.check_output(command(f"bench --scenario schedule --count 2560 {flags}")))

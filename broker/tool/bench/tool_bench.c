@@ -154,8 +154,9 @@ json_t *bench_begin_result(const struct bench *b, int64_t took_us)
 
 static void put_shape(json_t *object, const struct bench *b)
 {
-    const char *const names[] = {"connections", "queues", "groups", "window"};
-    const int64_t values[] = {b->connections, b->queues, b->groups, b->window};
+    const char *const names[] = {"connections", "queues", "groups", "window", "receive"};
+    const int64_t values[] = {b->connections, b->queues, b->groups, b->window,
+                              b->receive};
 
     for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
         if (values[i] > 0) {
@@ -779,7 +780,7 @@ static const struct scenario scenarios[] = {
     {NULL, 0, 0, 0, 0, 0},
 };
 
-/* --queues, --connections, --groups and --window. */
+/* --queues, --connections, --groups, --window and --receive. */
 static int read_shape_flags(struct tool *t, struct bench *b)
 {
     bool lifecycle = strcmp(b->scenario, "lifecycle") == 0;
@@ -804,6 +805,15 @@ static int read_shape_flags(struct tool *t, struct bench *b)
     }
     if (b->window > 0 && b->window < b->batch && tool_flag(t, "batch") == NULL) {
         b->batch = b->window;
+    }
+    if (!lifecycle && tool_flag(t, "receive") != NULL) {
+        return tool_usage(t, "--receive needs the scenario lifecycle");
+    }
+    if (!tool_flag_number(t, "receive", b->batch, HF_BATCH_MAX, &has, &b->receive)) {
+        return TOOL_USAGE;
+    }
+    if (b->receive > b->batch * b->inflight) {
+        return tool_usage(t, "--receive must be at most --batch times --inflight");
     }
     if (roundtrip) {
         return roundtrip_read_flags(b);
@@ -927,6 +937,7 @@ int tool_bench(struct tool *t)
         b->load.size = (unsigned)b->size;
         b->load.batch = (unsigned)b->batch;
         b->load.inflight = (unsigned)b->inflight;
+        b->load.receive_max = (unsigned)b->receive;
         b->load.groups = (unsigned)b->groups;
         b->load.gather = tool_flag(t, "gather") != NULL;
         pthread_mutex_init(&b->load.lock, NULL);

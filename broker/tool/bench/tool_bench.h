@@ -15,6 +15,7 @@ struct bench {
     int64_t producers, consumers, size, batch, inflight, duration_ms, count;
     int64_t connections, queues; /* 0 unless the scenario has several */
     int64_t groups, window;      /* 0 = none */
+    int64_t receive;             /* 0 = batch */
     int64_t spread_ms;           /* of the delays of schedule */
     uint64_t backlog;            /* messages sent before the measurement */
     int64_t fill_us;             /* how long that took */

@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/timerfd.h>
 #include <time.h>
 #include <unistd.h>
@@ -24,6 +25,7 @@ struct slot {
     uint64_t first; /* number of its first message */
     unsigned count;
     unsigned owed; /* in a round trip: messages sent and not yet received */
+    unsigned acks; /* requests that ack its messages and have no response yet */
     char queue[QUEUE_SET_NAME_BYTES];
     struct slot *next_free;
     struct hf_messages *messages;
@@ -328,7 +330,9 @@ static void on_acked(void *ctx, const struct hf_error *error,
     uint64_t acked = 0;
 
     if (results == NULL) {
-        note_error(load, error, slot->count);
+        note_error(load, error, 0); /* its messages are counted after the slot's last ack */
+    } else {
+        slot->count -= (unsigned)count;
     }
     for (size_t i = 0; results != NULL && i < count; i++) {
         if (results[i].error.status == HF_OK) {
@@ -344,8 +348,11 @@ static void on_acked(void *ctx, const struct hf_error *error,
         tool_histogram_add(&slot->runner->round_trip_us, load_now_us() - slot->sent_us);
     }
     atomic_fetch_add(&load->acked, acked);
-    hf_messages_free(slot->messages);
-    give_slot(slot);
+    if (--slot->acks == 0) {
+        atomic_fetch_add(&load->errors, slot->count);
+        hf_messages_free(slot->messages);
+        give_slot(slot);
+    }
 }
 
 static void look_at(struct runner *r, const struct hf_message *m, int64_t seen_ms,
@@ -375,16 +382,21 @@ static void ack(struct runner *r, struct slot *slot)
 {
     struct hf_settle_entry entries[HF_BATCH_MAX];
     struct hf_error error;
+    const unsigned count = (unsigned)slot->messages->count;
+    const unsigned batch = r->load->batch;
 
-    memset(entries, 0, slot->messages->count * sizeof *entries);
-    for (size_t i = 0; i < slot->messages->count; i++) {
+    memset(entries, 0, count * sizeof *entries);
+    for (unsigned i = 0; i < count; i++) {
         entries[i].receipt = slot->messages->items[i].receipt;
     }
-    slot->count = (unsigned)slot->messages->count;
+    slot->count = count;
+    slot->acks = (count + batch - 1) / batch;
     slot->began_us = load_now_us();
-    if (hf_settle_begin(r->client, slot->queue, HF_ACK, entries, slot->messages->count,
-                        on_acked, slot, &error) != HF_OK) {
-        on_acked(slot, &error, NULL, 0);
+    for (unsigned at = 0; at < count; at += batch) {
+        if (hf_settle_begin(r->client, slot->queue, HF_ACK, entries + at,
+                            MIN(batch, count - at), on_acked, slot, &error) != HF_OK) {
+            on_acked(slot, &error, NULL, 0);
+        }
     }
 }
 
@@ -417,6 +429,11 @@ static void on_received(void *ctx, const struct hf_error *error,
     ack(r, slot);
 }
 
+static unsigned receive_max(const struct load *load)
+{
+    return load->receive_max > 0 ? load->receive_max : load->batch;
+}
+
 static void begin_receive(struct runner *r)
 {
     struct slot *slot = take_slot(r);
@@ -425,7 +442,7 @@ static void begin_receive(struct runner *r)
         .queues = queues, .queue_count = 1, .wait_ms = WAIT_MS};
     struct hf_error error;
 
-    receive.max = r->role == ROUND_TRIPPER ? slot->owed : r->load->batch;
+    receive.max = r->role == ROUND_TRIPPER ? slot->owed : receive_max(r->load);
     if (r->role == CONSUMER && r->load->queues > 0) {
         queue_set_name(r->load->queue,
                        (unsigned)(atomic_fetch_add(&r->load->next_queue, 1) % r->load->queues),
@@ -441,9 +458,10 @@ static void begin_receive(struct runner *r)
 static void consume(struct runner *r)
 {
     struct load *load = r->load;
+    const unsigned receives = load->inflight * load->batch / receive_max(load);
 
     while (!atomic_load(&load->stop_receiving) || r->busy > 0) {
-        while (!atomic_load(&load->stop_receiving) && r->busy < load->inflight) {
+        while (!atomic_load(&load->stop_receiving) && r->busy < receives) {
             begin_receive(r);
         }
         (void)hf_poll(r->client, NULL, 0, WAIT_MS);

@@ -37,6 +37,7 @@ struct load {
     uint64_t window; /* messages from the start of the send to the ack; 0 = no limit */
     unsigned size;         /* bytes of a body */
     unsigned batch;        /* messages of a request */
+    unsigned receive_max;  /* of a consumer's receive, if it differs from `batch`; else 0 */
     unsigned inflight;     /* requests of a thread on the wire */
     bool gather;           /* hf_client_gather_sends */
     bool noop;             /* send commands without effect instead */

@@ -44,6 +44,7 @@ static const struct row settings[] = {
     {"subscribers", "Subscribers", COUNT},
     {"size", "Body size", BYTES},
     {"batch", "Messages per request", COUNT},
+    {"receive", "Messages per receive", COUNT},
     {"inflight", "Requests per connection", COUNT},
     {"window", "Most messages in flight", COUNT},
     {"backlog", "Backlog", COUNT},

@@ -16,6 +16,7 @@ class Scenario:
     batch: int = 1  # 0 is the default of `holdfast bench`
     rate: int = 0  # messages a second; 0 is full speed
     gather: bool = False  # Holdfast's library may put sends into one request
+    receive: int = 0  # Holdfast receives this many in one request, as the others always do; 0 is `batch`
     size: int = 100
     window: int = 0  # messages from the start of the send to the ack; 0 bounds only confirmed messages
     queues: int = 1
@@ -54,6 +55,7 @@ def with_tls(scenario: Scenario) -> Scenario:
 LIVES = Scenario("lives", "Messages at full speed; senders pause at 1,024 confirmed and not acked", 2, 2, 128)
 BATCHES = Scenario("batches", "`holdfast bench`: messages in batches of 32", 2, 2, 16, batch=32)
 SINGLE = Scenario("size", "one message per request, 1,024 in flight", 2, 2, 128, window=1024)
+PREFETCHED = replace(SINGLE, name="prefetch", title="single sends and acks, receives of 64", receive=64)
 BATCHED = Scenario("batches", "`holdfast bench --size`: batches of 32, or of 1 MiB", 2, 2, 16, batch=0)
 TLS_PAIRS = [BATCHES, LIVES, sized(BATCHED, 4 * KIB)]
 
@@ -66,6 +68,7 @@ SETS = {
         Scenario("calm", "Messages at 2,000 a second, evenly spaced", 2, 2, 128, rate=2000),
     ],
     "sizes": [sized(SINGLE, size) for size in SIZES],
+    "prefetched": [sized(PREFETCHED, size) for size in (100, 4 * KIB)],
     "batched": [BATCHES] + [sized(BATCHED, size) for size in SIZES[1:]],
     "tls": TLS_PAIRS + [with_tls(scenario) for scenario in TLS_PAIRS],
     "others": [

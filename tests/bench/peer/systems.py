@@ -182,6 +182,7 @@ class Holdfast(System):
         newer = {
             "--rate": scenario.rate,
             "--window": scenario.window,
+            "--receive": scenario.receive,
             "--groups": scenario.groups,
             "--connections": scenario.connections,
         }
@@ -219,7 +220,7 @@ class Peer(System):
 
     def runs(self, scenario: Scenario) -> bool:
         """None of them has message groups, and their TLS is not set up."""
-        only_holdfast = scenario.batch != 1 or scenario.gather or scenario.groups or scenario.tls
+        only_holdfast = scenario.batch != 1 or scenario.gather or scenario.receive or scenario.groups or scenario.tls
         return not only_holdfast and scenario.queues <= self.queues_max
 
     def reports_setup(self, scenario: Scenario) -> bool:

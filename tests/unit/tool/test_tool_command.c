@@ -130,6 +130,8 @@ static void wrong_usage_is_told(void **state)
     expect("bench --queues 2 --window 8 --inflight 2", TOOL_USAGE,
            "either --window or");
     expect("bench --window 8 --batch 9", TOOL_USAGE, "at least --batch");
+    expect("bench --batch 1 --receive 17", TOOL_USAGE, "at most --batch times");
+    expect("bench --queues 2 --receive 8", TOOL_USAGE, "needs the scenario lifecycle");
     expect("bench --window 8 --rate 9", TOOL_USAGE, "cannot be combined with --rate");
     expect("bench --size 65536 --batch 17", TOOL_USAGE, "batch limit of 1 MiB");
     expect("stats --timeout 0", TOOL_USAGE, "--timeout must be");
