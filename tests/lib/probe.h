@@ -25,7 +25,7 @@ int probe_patience_ms(void);
 /* The value of probe_mono_ms at which a wait that begins now has failed. */
 int64_t probe_deadline(void);
 
-/* True with HOLDFAST_TIMING=1: the test has the machine to itself, so it may check durations. */
+/* True with HOLDFAST_TIMING=1: the machine is not overloaded, so the test may check durations. */
 bool probe_timing(void);
 /* An assertion that a slow or busy machine could break. It is checked only if probe_timing. */
 #define assert_timely(condition) assert_true((condition) || !probe_timing())

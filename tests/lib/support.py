@@ -19,7 +19,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("HOLDFAST_BUILD", "build")).resolve()
 PATIENCE = int(os.environ.setdefault("HOLDFAST_PATIENCE", "120"))  # seconds; only ends a test that hangs
-TIMING = os.environ.get("HOLDFAST_TIMING") == "1"  # the machine is idle, so upper bounds on durations are checked
+TIMING = os.environ.get("HOLDFAST_TIMING") == "1"  # upper bounds on durations are checked
 FUTURE_YEAR = time.gmtime().tm_year + 2
 FUTURE_MS = calendar.timegm((FUTURE_YEAR, 1, 1, 0, 0, 0)) * 1000  # when that year begins
 OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))

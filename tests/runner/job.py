@@ -39,6 +39,7 @@ class Job:
     timeout: float = 3600  # seconds; only ends a job that hangs
     real_time: bool = False  # it has timers on the real clock, so it gets the processor first
     alone: bool = False
+    lock: str = ""  # jobs with the same lock do not overlap
     reports: str = ""  # pattern of the programs whose sanitizer reports fail the job, whatever its exit code
     after: list["Job"] = field(default_factory=list)
 

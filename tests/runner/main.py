@@ -146,7 +146,7 @@ def run(options: argparse.Namespace, report: Report) -> list[str]:
     report.skips_fail = options.tier > Tier.QUICK or any(Tier.QUICK not in step.tiers for step in steps)
     if options.tier > Tier.QUICK or "lint" in options.only:
         schedule.run([installation(steps)], recorded, report.add)
-    longest = costs.Cost(costs.STEP_SECONDS, costs.STEP_SECONDS)
+    longest = costs.Cost(costs.STEP_SECONDS, costs.STEP_SECONDS / 3)
     expected = {step.name: longest for step in steps if "slow" in step.test.labels} | recorded
 
     def ended(result: Result) -> None:

@@ -34,6 +34,16 @@ REAL_TIME = [*WITH_SERVERS, "unit"]
 # The tests in which threads meet: the client library, and a node's workers (syncs, checkpoints, exports, digests).
 RACE_TESTS = """*_real_time test_checkpoint test_transfer test_disk_posix
     cluster_consumer cluster_examples""".split()
+# With --long, these have the machine to themselves: their bounds on durations or rates leave no room for other load.
+NEED_IDLE_MACHINE = """cluster_delays* cluster_hot cluster_schedules* celery_results remoting_memory slow_nodes_*
+    overload_* readme_*""".split()
+# The tests of a group share a build folder, or need much memory or disk, so they take turns.
+LOCKS = {
+    "mutants": ["mutants_*", "drill_planted"],
+    "machines": "kubernetes_* docker_* systemd_* packages* manual_* wheels* arm_* image archive outside".split(),
+    "disk": ["cluster_full_disks*", "cluster_transfer", "cold_backlog*", "shrink_long"],
+    "rocketmq": ["remoting_compare_*", "remoting_spring"],
+}
 
 
 @dataclass(frozen=True)
@@ -83,6 +93,9 @@ class Step:
     def layer(self) -> str:
         return layer_of(self.test)
 
+    def matches(self, patterns: list[str]) -> bool:
+        return any(fnmatch(self.test.name, pattern) for pattern in patterns)
+
     def job(self, tier: Tier, after: list[Job]) -> Job:
         properties = self.test.properties
         environment = dict(pair.split("=", 1) for pair in self.test.values("ENVIRONMENT"))
@@ -90,12 +103,13 @@ class Step:
         job.timeout = float(properties.get("TIMEOUT", job.timeout))
         job.real_time = self.layer in REAL_TIME
         job.alone = properties.get("RUN_SERIAL") == "ON"
+        job.lock = next((lock for lock, patterns in LOCKS.items() if self.matches(patterns)), "")
         if self.build is THREADS:
             job.reports = "*"
         elif self.build is SANITIZE and self.layer in WITH_SERVERS:
             job.reports = "holdfast*"
         elif self.build is RELEASE and tier == Tier.LONG and job.real_time and self.layer != "mutants":
-            job.alone = True
+            job.alone |= self.matches(NEED_IDLE_MACHINE)
             job.environment["HOLDFAST_TIMING"] = "1"
         return job
 
@@ -122,10 +136,8 @@ def steps_of(tests: dict[Build, list[catalog.Test]]) -> list[Step]:
         if layer_of(test) != "lint" and not test.labels & {"full", "slow"}:
             tiers.add(Tier.QUICK)
         steps.append(Step(test, RELEASE, {Tier.QUICK} if "subset" in test.labels else tiers))
-    for test in tests.get(THREADS, []):
-        if any(fnmatch(test.name, pattern) for pattern in RACE_TESTS):
-            steps.append(Step(test, THREADS, {Tier.LONG}))
-    return steps
+    races = [Step(test, THREADS, {Tier.LONG}) for test in tests.get(THREADS, [])]
+    return steps + [step for step in races if step.matches(RACE_TESTS)]
 
 
 def jobs_of(steps: list[Step], tier: Tier, repeat: int) -> list[Job]:

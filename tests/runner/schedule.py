@@ -33,6 +33,8 @@ def fits(job: Job, running: list[Job], costs: dict[str, Cost]) -> bool:
         return True
     if job.alone or any(other.alone or other.name == job.name for other in running):
         return False
+    if job.lock and any(other.lock == job.lock for other in running):
+        return False
     alike = [job, *(other for other in running if other.real_time == job.real_time)]
     if job.real_time:
         return len(alike) <= MOST_REAL_TIME_JOBS and sum(load(other, costs) for other in alike) <= REAL_TIME_CORES

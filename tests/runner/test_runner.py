@@ -110,6 +110,11 @@ class Runner(unittest.TestCase):
         self.assertEqual(self.expect(0, "*"), ["costs", "full", "quick"])
         self.assertEqual(self.expect(2, "quick", "misspelled"), [])
 
+    def test_tests_with_a_lock_or_tight_bounds_do_not_overlap(self):
+        for name in "mutants_a", "mutants_b", "overload_a":
+            self.given(name, "mkdir taken; sleep 0.2; rmdir taken", "cluster;slow")
+        self.assertEqual(len(self.expect(0, "--long")), 3)
+
     def test_a_test_without_a_layer_is_an_error(self):
         self.given("lost", labels="full")
         self.expect(1)
