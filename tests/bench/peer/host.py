@@ -83,6 +83,20 @@ def live_processes(groups: list[int]) -> int:
     return sum(fields[0] != "Z" for fields in group_members(groups))
 
 
+def steal_meter() -> Callable[[], float]:
+    """Returns a function that gives the percentage of CPU time that the hypervisor has withheld since this call."""
+
+    def ticks() -> list[int]:
+        return [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]  # steal is the last
+
+    def percent() -> float:
+        after = ticks()
+        return 100 * (after[-1] - before[-1]) / max(1, sum(after) - sum(before))
+
+    before = ticks()
+    return percent
+
+
 def cpu_seconds(groups: list[int]) -> float:
     """User and system time, with that of children that have ended."""
     return sum(int(ticks) for fields in group_members(groups) for ticks in fields[11:15]) / os.sysconf("SC_CLK_TCK")

@@ -9,7 +9,16 @@ import time
 from collections.abc import Iterator
 from typing import IO, Any, NamedTuple
 
-from .host import PATIENCE_SECONDS, Failure, cpu_seconds, disk_bytes, group_pids, own_memory_mib, wait_until
+from .host import (
+    PATIENCE_SECONDS,
+    Failure,
+    cpu_seconds,
+    disk_bytes,
+    group_pids,
+    own_memory_mib,
+    steal_meter,
+    wait_until,
+)
 from .scenarios import Scenario
 from .systems import NODES, Holdfast, System
 
@@ -30,6 +39,7 @@ class Sample(NamedTuple):
     memory_mib: float  # the highest of node_memory_mib
     node_memory_mib: list[float]
     load: dict[str, Any]  # the line that the load printed
+    steal_percent: float
 
 
 class Meter:
@@ -40,6 +50,7 @@ class Meter:
         self.peaks = dict.fromkeys(group_pids(system.groups), 0.0)
         self.load_pid = 0
         self.used = self.counters(sync=True)
+        self.steal_percent = steal_meter()
 
     def counters(self, sync: bool) -> list[float]:
         load_cpu = cpu_seconds([self.load_pid]) if self.load_pid else 0
@@ -80,6 +91,7 @@ class Meter:
             peaks[0],
             peaks,
             load,
+            self.steal_percent(),
         )
 
 

@@ -18,6 +18,7 @@ COLUMNS = {
     "disk_bytes": "disk, bytes",
     "written_per_body_byte": "disk per body byte and node",
     "memory_mib": "peak memory of a node, MiB",
+    "steal_percent": "CPU steal, %",
 }
 
 

@@ -47,7 +47,7 @@ def read_results(paths: list[Path]) -> Results:
             results.notes = list(dict.fromkeys(results.notes + saved["notes"]))
             results.systems |= saved["systems"]
             for row in saved["samples"]:
-                values = [math.nan if row[key] is None else row[key] for key in Sample._fields]
+                values = [math.nan if row.get(key) is None else row[key] for key in Sample._fields]
                 results.add(row["scenario"], row["system"], Sample(*values))
         except (OSError, ValueError, KeyError, TypeError) as error:
             raise Failure(f"{path} is not a file that `peers --save` wrote: {error}") from error
