@@ -49,10 +49,29 @@ static void the_document_is_built_once_and_whole(void **state)
     json_decref(document);
 }
 
+/* An invalid request gets an error without the counts that every other response has. */
+static void errors_do_not_require_the_fields_of_a_reply(void **state)
+{
+    json_t *document;
+    json_t *error;
+    json_t *reply;
+
+    (void)state;
+    assert_true(fetch());
+    document = json_loadb((const char *)response.data, response.len, 0, NULL);
+    assert_int_equal(json_unpack(document, "{s:{s:{s:{s:[o, o]}}}}", "components",
+                                 "schemas", "RecoverError", "allOf", &error, &reply),
+                     0);
+    assert_non_null(json_object_get(json_object_get(reply, "properties"), "total"));
+    assert_null(json_object_get(reply, "required"));
+    json_decref(document);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_document_is_built_once_and_whole)};
+        cmocka_unit_test(the_document_is_built_once_and_whole),
+        cmocka_unit_test(errors_do_not_require_the_fields_of_a_reply)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -75,17 +75,37 @@ static json_t *error_schema(json_t *schemas)
     return api_schema_of_record(schemas, record_of_error(), VIEW_RESPONSE);
 }
 
-/* The error of a batch in which every entry failed has the fields of its reply too. */
+static json_t *resolve(json_t *schemas, const json_t *reference)
+{
+    const char *path = json_string_value(json_object_get(reference, "$ref"));
+
+    return path != NULL ? json_object_get(schemas, strrchr(path, '/') + 1) : NULL;
+}
+
+static bool requires_fields(json_t *schemas, const json_t *reference)
+{
+    return json_object_get(resolve(schemas, reference), "required") != NULL;
+}
+
+/* The error of a batch in which every entry failed has the fields of its reply too. Other errors
+ * do not, so none of these fields is required. */
 static json_t *batch_error_schema(json_t *schemas, const char *name, unsigned op)
 {
+    json_t *reply = api_schema_of_record(schemas, record_of_reply(op), VIEW_RESPONSE);
     char error_name[64];
 
+    if (requires_fields(schemas, reply)) {
+        json_t *optional = json_copy(resolve(schemas, reply));
+
+        (void)json_object_del(optional, "required");
+        json_decref(reply);
+        reply = optional;
+    }
     (void)snprintf(error_name, sizeof error_name, "%c%.40sError", op_name(op)[0],
                    name + 1);
     return api_schema_named(
         schemas, error_name,
-        json_pack("{s:[o, o]}", "allOf", error_schema(schemas),
-                  api_schema_of_record(schemas, record_of_reply(op), VIEW_RESPONSE)));
+        json_pack("{s:[o, o]}", "allOf", error_schema(schemas), reply));
 }
 
 /* Takes both. `batch_error` is NULL for the ordinary errors. */
@@ -133,15 +153,6 @@ static json_t *success(json_t *schemas, unsigned op)
 
 /* ---- /v1/OPERATION ---- */
 
-static bool needs_body(json_t *schemas, const json_t *reference)
-{
-    const char *path = json_string_value(json_object_get(reference, "$ref"));
-
-    return path != NULL &&
-           json_object_get(json_object_get(schemas, strrchr(path, '/') + 1),
-                           "required") != NULL;
-}
-
 static void add_operation(json_t *paths, json_t *schemas, unsigned op)
 {
     json_t *request =
@@ -162,7 +173,7 @@ static void add_operation(json_t *paths, json_t *schemas, unsigned op)
                   "operationId", id, "tags", api_texts[op].subject, "summary",
                   api_plain_text(api_texts[op].summary), "description",
                   api_plain_text(api_texts[op].description), "requestBody", "required",
-                  needs_body(schemas, request), "content", JSON, "schema", request,
+                  requires_fields(schemas, request), "content", JSON, "schema", request,
                   "responses", responses));
 }
 
