@@ -86,7 +86,8 @@ void janitor_replace(struct janitor *j, pid_t old, pid_t group)
     if (j == NULL) {
         return;
     }
-    while (j->groups[i] != old) {
+    /* A new group is added twice: by the child, and then by the drill. */
+    while (j->groups[i] != old && (group == 0 || j->groups[i] != group)) {
         i++;
         CHECK(i < GROUPS);
     }

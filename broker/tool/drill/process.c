@@ -78,6 +78,8 @@ static _Noreturn void become(const struct process_setup *setup, char **environme
     int error;
 
     (void)setsid();
+    /* The drill may be killed before it does this, when the program already has children. */
+    janitor_replace(setup->janitor, 0, getpid());
     (void)signal(SIGPIPE, SIG_DFL);
     if (setup->janitor != NULL) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
