@@ -19,9 +19,10 @@ class Consumer:
     @contextlib.contextmanager
     def connect(self, op, **fields):
         """Send one request. Gives a function that reads the bodies of the next response with messages."""
+        early = []  # A delivery may come before the response to the PING.
 
         def bodies():
-            while not (messages := Frame.decode(read_frame(file)).fields.get("messages")):
+            while not (messages := (early.pop(0) if early else Frame.decode(read_frame(file))).fields.get("messages")):
                 pass
             return [message["body"].decode() for message in messages]
 
@@ -31,8 +32,8 @@ class Consumer:
             requests += [(op, {"session": self.session, "attempt": self.attempt} | fields), ("PING", {})]
             for number, request in enumerate(requests, 1):
                 connection.sendall(Frame(number, *request).encode())
-            while Frame.decode(read_frame(file)).id != len(requests):  # the request is in line
-                pass
+            while (frame := Frame.decode(read_frame(file))).id != len(requests):  # the request is in line
+                early.append(frame)
             yield bodies
 
     def subscribe(self, credit, **fields):
