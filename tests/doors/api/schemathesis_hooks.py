@@ -79,7 +79,7 @@ def before_load_schema(context, document):
     schemas = document["components"]["schemas"]
     for schema in schemas.values():
         for part in schema.pop("allOf", []):
-            part = schemas[part["$ref"].split("/")[-1]]
+            part = schemas[part["$ref"].split("/")[-1]] if "$ref" in part else part
             schema.setdefault("properties", {}).update(part["properties"])
             schema.setdefault("required", []).extend(part.get("required", []))
         if "properties" in schema:
