@@ -133,9 +133,10 @@ class Runner(unittest.TestCase):
 
     def test_the_long_run_continues_after_an_interruption_and_leaves_no_process(self):
         os.mkfifo(self.root / "pipe")
-        self.given("a", labels="cluster;slow")
-        self.given("b", "[ -e pipe ] || exit 0; setsid sleep 600 >pipe & wait", "cluster;slow")
-        self.given("c", "[ -e repaired ]", "cluster;slow")
+        in_order = "cluster;slow", "RUN_SERIAL ON"
+        self.given("a", "", *in_order)
+        self.given("b", "[ -e pipe ] || exit 0; setsid sleep 600 >pipe & wait", *in_order)
+        self.given("c", "[ -e repaired ]", *in_order)
         self.assertEqual(self.expect(3, "--long", "--for", "5m"), [])
         for number in signal.SIGINT, signal.SIGKILL:
             with self.start("--long") as process, open(self.root / "pipe") as pipe:
