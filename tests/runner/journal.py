@@ -32,8 +32,11 @@ def current_commit() -> str:
 class Journal:
     def __init__(self, path: Path, seed: str, commit: str) -> None:
         self.path, self.seed, self.commit = path, seed, commit
-        lines = path.read_text().splitlines()[1:] if path.exists() else []
-        self.entries = {name: Entry(*rest) for name, *rest in map(str.split, lines)}
+        self.entries = self.read()
+
+    def read(self) -> dict[str, Entry]:
+        lines = self.path.read_text().splitlines()[1:] if self.path.exists() else []
+        return {name: Entry(*rest) for name, *rest in map(str.split, lines)}
 
     def left(self, names: list[str]) -> list[str]:
         return [name for name in names if name not in self.entries or self.entries[name].verdict != "passed"]
@@ -44,6 +47,7 @@ class Journal:
         self.save()
 
     def record(self, result: Result) -> None:
+        self.entries = self.read()  # another call may have repeated a step meanwhile
         before = self.entries.get(result.job.name)
         failures = (int(before.failures) if before else 0) + (result.verdict == "FAILED")
         entry = Entry(result.verdict, self.seed, self.commit, f"{result.wall:.0f}", str(failures))
