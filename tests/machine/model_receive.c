@@ -45,6 +45,16 @@ static bool attempt_holds(struct model *m, const struct model_attempt *a, uint32
     return true;
 }
 
+/* Like any other receive, this one can end the independence of the message's group. */
+static void mark_repeated(struct model *m, struct model_message *msg)
+{
+    if (!msg->repeated) {
+        model_leave(m, msg);
+        msg->repeated = true;
+        model_enter(m, msg, MESSAGE_LEASED);
+    }
+}
+
 static bool check_attempt(struct model *m, const struct model_attempt *a,
                           const struct op_receive_reply *got)
 {
@@ -58,7 +68,7 @@ static bool check_attempt(struct model *m, const struct model_attempt *a,
         if (!model_check_delivery(m, msg, &got->messages[i])) {
             return false;
         }
-        msg->repeated = true;
+        mark_repeated(m, msg);
     }
     return true;
 }
@@ -79,6 +89,7 @@ static struct model_attempt salvage(struct model *m, const struct model_attempt 
         }
         if (msg->state == MESSAGE_LEASED && left.count < max) {
             left.entries[left.count++] = a->entries[i];
+            mark_repeated(m, msg);
             continue;
         }
         model_settled(m, msg);
