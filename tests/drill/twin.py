@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 FLAW = os.environ["FLAW"]
+stopping = threading.Event()
 
 
 def work(job):
@@ -18,7 +19,8 @@ def work(job):
         Path(f"{effect}-again").touch()
     if not effect.exists():
         time.sleep(0.3)
-        effect.touch()
+        if not (FLAW == "acks_at_sigterm" and stopping.is_set()):
+            effect.touch()
 
 
 def a_node_is_down():
@@ -32,14 +34,7 @@ def a_node_is_down():
 
 def serve(receive, ack):
     """`receive` returns pairs of a job and its handle."""
-    stopping = threading.Event()
-
-    def on_sigterm(*_):
-        stopping.set()
-        if FLAW == "acks_at_sigterm":
-            sys.exit()
-
-    signal.signal(signal.SIGTERM, on_sigterm)
+    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
     while not stopping.is_set():
         if FLAW == "stalls_" + os.environ["DRILL_WORKER"] and a_node_is_down():
             stopping.wait()
