@@ -93,6 +93,18 @@ class Long(Real):
         self.assertIn("other clients: 1 of 2 reconnected", summary)
         self.assertRegex(summary, rf"not seen again: \S*{stuck.pid} \(127.0.0.1\), which was receiving from invoices")
 
+    def test_a_client_is_reported_if_the_search_for_it_is_cut_short(self):
+        self.consumer("invoices").send_signal(signal.SIGSTOP)
+        first = int(local_cluster("leader"))
+        drill = self.drill("--watch", "--duration", "1h", *PATIENT)
+        drill.wait_for("is healthy")
+        tool(f"cluster transfer {first % 3 + 1}", *PATIENT)
+        drill.wait_for(f"node {first % 3 + 1} leads")
+        tool(f"cluster transfer {first}", *PATIENT)
+        drill.process.send_signal(signal.SIGINT)
+        result = drill.result("PASS", "INCONCLUSIVE")
+        self.assertRegex("\n".join(result["summary"]), "other clients: (1 not checked|0 of 1 reconnected)")
+
     def test_a_break_without_effect_is_inconclusive(self):
         result = self.drill("--yes", "--break", "true", "--hold", "1s").result("INCONCLUSIVE")
         self.assertIn("had no effect", reason(result))

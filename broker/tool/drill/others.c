@@ -30,6 +30,7 @@ struct other {
     unsigned round; /* The last listing that had it. */
     bool awaited;   /* The current search has not found it yet. */
     bool compared;  /* It was part of a search. */
+    bool found;     /* Its last search found it. */
     bool missing;   /* A search ended without it. */
 };
 
@@ -86,6 +87,7 @@ static void see(struct others *o, const struct op_connection_info *info, int64_t
     }
     if (c != NULL && c->awaited) {
         c->awaited = false;
+        c->found = true;
         c->round = o->round;
         if (now_ms - o->search_ms > o->slowest_ms) {
             o->slowest_ms = now_ms - o->search_ms;
@@ -165,6 +167,7 @@ static void begin_search(struct others *o, int64_t now_ms)
     for (struct other *c = o->table; c != NULL; c = c->hh.next) {
         c->awaited = is_current(o, c);
         c->compared |= c->awaited;
+        c->found &= !c->awaited;
     }
     o->round += 2;
     o->searching = true;
@@ -186,7 +189,6 @@ static void search(struct others *o, int64_t now_ms)
     }
     for (struct other *c = o->table; c != NULL; c = c->hh.next) {
         if (c->awaited && is_void) {
-            c->compared = c->missing;
             c->round = o->round;
         }
         c->missing |= c->awaited && is_over && !is_void;
@@ -220,6 +222,7 @@ json_t *others_json(const struct others *o)
 {
     json_int_t consumers = 0;
     json_int_t reconnected = 0;
+    json_int_t unchecked = 0;
     json_t *missing;
 
     if (o->searches == 0) {
@@ -227,8 +230,9 @@ json_t *others_json(const struct others *o)
     }
     missing = json_array();
     for (const struct other *c = o->table; c != NULL; c = c->hh.next) {
-        consumers += c->missing || (c->compared && !c->awaited);
-        reconnected += c->compared && !c->awaited && !c->missing;
+        consumers += c->missing || c->found;
+        reconnected += !c->missing && c->found;
+        unchecked += !c->missing && !c->found && c->compared;
         if (c->missing && json_array_size(missing) < JOURNAL_LIST_MAX) {
             json_array_append_new(missing,
                                   json_pack("{s:o, s:o, s:o}", "name",
@@ -237,9 +241,9 @@ json_t *others_json(const struct others *o)
                                             journal_text("%s", c->queue)));
         }
     }
-    return json_pack("{s:I, s:I, s:I, s:o}", "consumers", consumers, "reconnected",
+    return json_pack("{s:I, s:I, s:I, s:o, s:I}", "consumers", consumers, "reconnected",
                      reconnected, "within_ms", (json_int_t)o->slowest_ms, "missing",
-                     missing);
+                     missing, "unchecked", unchecked);
 }
 
 void others_done(struct others *o)

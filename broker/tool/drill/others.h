@@ -35,7 +35,8 @@ void others_step(struct others *o);
 void others_refresh(struct others *o);
 
 /* Gives `consumers`, `reconnected`, `within_ms`, and `missing` with the `name`, `host` and
- * `queue` of each. NULL: there was no leader change to compare. */
+ * `queue` of each. `unchecked` counts the further consumers whose search was cut short.
+ * NULL: there was no leader change to compare. */
 json_t *others_json(const struct others *o);
 
 #endif

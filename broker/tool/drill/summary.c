@@ -171,7 +171,9 @@ static void say_others(json_t *lines, const json_t *result)
         SAY(lines,
             "other clients: not checked, because that needs the permission cluster");
     } else if (json_is_object(others) && field_number(others, "consumers") == 0) {
-        SAY(lines, "other clients: none was receiving");
+        if (field_number(others, "unchecked") == 0) {
+            SAY(lines, "other clients: none was receiving");
+        }
     } else if (json_is_object(others) && field_number(others, "reconnected") == 0) {
         SAY(lines, "other clients: 0 of %s reconnected",
             number(others, "consumers").text);
@@ -189,6 +191,12 @@ static void say_others(json_t *lines, const json_t *result)
             field_text(c, "host"), field_text(c, "queue"));
     }
     say_rest(lines, missing);
+    if (field_number(others, "unchecked") > 0) {
+        SAY(lines,
+            "other clients: %s not checked, because the new leader was not seen for "
+            "long enough",
+            number(others, "unchecked").text);
+    }
 }
 
 /* One line with the items of a list, or with one field of each. */
