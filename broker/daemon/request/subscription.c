@@ -96,6 +96,39 @@ static bool checks_attempt(const struct subscription *sub)
     return sub->wanted.session.data != NULL && sub->wanted.attempt.data != NULL;
 }
 
+static bool is_same_stream(const struct subscription *sub, const struct request *r)
+{
+    const struct subscription *other = (const void *)r;
+
+    return r->op == OP_SUBSCRIBE && !r->in_doubt &&
+           other->wanted.attempt.len == sub->wanted.attempt.len &&
+           memcmp(other->wanted.attempt.data, sub->wanted.attempt.data, 8) == 0 &&
+           slice_equal(other->wanted.queue, sub->wanted.queue);
+}
+
+/* Its client continues the stream on a connection that it has used since. */
+static bool is_abandoned(const struct subscription *sub)
+{
+    for (const struct dispatch_session *s = dispatch_of(sub)->inspect.listed; s != NULL;
+         s = s->listed_next) {
+        for (const struct request *r = s->requests;
+             r != NULL && s->used_ns > sub->request.session->used_ns; r = r->next) {
+            if (is_same_stream(sub, r)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* See SUBSCRIPTION_CHECK_MS. The half-open connection itself must not resume, because it would
+ * cancel the deliveries of its successor. */
+static void resume_if_claimed(struct subscription *sub)
+{
+    sub->resuming = sub->resuming || (has_level_4(sub) && is_known(sub, sub->wanted.attempt) &&
+                                      !is_abandoned(sub));
+}
+
 static int64_t wait_until_ms(const struct subscription *sub)
 {
     const int64_t now = raftlog_now_ms(dispatch_of(sub)->log);
@@ -261,7 +294,7 @@ static void join(struct subscription *sub)
     sub->waiter.max = sub->credit < LIMIT_BATCH ? sub->credit : LIMIT_BATCH;
     if (sub->check_ms != 0 && raftlog_now_ms(d->log) >= sub->check_ms) {
         sub->check_ms = 0;
-        sub->resuming = sub->resuming || has_level_4(sub);
+        resume_if_claimed(sub);
     }
     if (is_repeat(sub)) {
         sub->waiter.timeout.deadline_ms = wait_until_ms(sub);
@@ -431,7 +464,9 @@ void subscription_on_timeout(struct dispatch *d, struct waiter *w)
 
     (void)d;
     sub->in_line = false;
-    sub->resuming = sub->resuming || (checks_attempt(sub) && has_level_4(sub));
+    if (checks_attempt(sub)) {
+        resume_if_claimed(sub);
+    }
     join(sub);
 }
 
