@@ -1,8 +1,11 @@
 """Celery with Holdfast as its broker and its result backend."""
 
+import os
 import pickle
+import re
 import time
 import uuid
+from pathlib import Path
 from statistics import median
 
 import pytest
@@ -114,6 +117,31 @@ def test_workflows_continue_after_an_outage(app, programs):
         for node in "123":
             local_cluster("start-node", node)
     assert programs.notes(4) == ["first", "first", "last", "last"]
+
+
+@pytest.mark.slow
+def test_a_chain_continues_after_the_cluster_was_full(app, programs):
+    def restart(text):
+        flags.write_text(text)
+        for node in "123":
+            local_cluster("kill", node)
+            local_cluster("start-node", node)
+
+    flags = Path(os.environ["CLUSTER_DIR"], "settings")
+    usual = flags.read_text()
+    with (programs.folder / "settings").open("a") as settings:
+        settings.write("app.conf.broker_transport_options = {'timeout': 3}")
+    gated, last = (app.signature("note", [text], {"gate": "open"}, immutable=True) for text in ("first", "last"))
+    [worker] = start_workers(programs, "prefork")
+    first = (gated | last)().parent
+    programs.notes(1)
+    try:
+        restart(usual + "flag=--quota-bytes=1\n")
+        (programs.folder / "open").touch()
+        until(lambda: re.search(f"{first.id}] (waits.*quota-bytes|raised)", worker.log()))
+    finally:
+        restart(usual)
+    assert programs.notes(2) == ["first", "last"]
 
 
 def test_a_report_of_the_settings_has_no_secret(app):

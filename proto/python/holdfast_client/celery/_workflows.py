@@ -16,12 +16,15 @@ from kombu.exceptions import OperationalError
 
 from .._error import HoldfastError
 from .._results import OUTAGE
+from ..errors import DiskLow, MemoryLow, RateLimited
 from ._envelope import DEDUP_ID
 from ._transport import Transport
 
 T = TypeVar("T")
 
 CHORD_POLL = "celery.chord_unlock"
+# Not QueueFull: only the waiting workers could make room in their queue.
+AWAITED = *OUTAGE, DiskLow, MemoryLow, RateLimited
 
 
 def running_task() -> Any:
@@ -35,13 +38,13 @@ def is_chord_poll() -> bool:
 
 
 def retry_in_task(call: Callable[[], T]) -> T:
-    """In a running task, repeat the call for as long as the cluster is unreachable."""
+    """In a running task, repeat the call for as long as the cluster is unreachable, full or overloaded."""
     while True:
         try:
             return call()
         except (HoldfastError, OperationalError) as error:
             cause = error.__cause__ if isinstance(error, OperationalError) else error
-            if not isinstance(cause, OUTAGE) or not (task := running_task()):
+            if not isinstance(cause, AWAITED) or not (task := running_task()):
                 raise
             logging.getLogger("holdfast").warning("%s[%s] waits for the cluster: %s", task.name, task.request.id, error)
             time.sleep(1)
