@@ -435,7 +435,7 @@ class Rules(unittest.TestCase):
         self.topic += "-new"
         self.send("first")
         created = int(api("topic-show", topic=self.topic)["topics"][0]["created_at"])
-        early, late, unknown = map(subscribed_at, (created - 1, created + 1, 0))
+        early, late, unknown = map(subscribed_at, (created + 50_000, created + 61_000, 0))
         self.send("second")
         self.assertEqual([bodies(c.take(1)) for c in (early, late, unknown)], [["first"], ["second"], ["second"]])
 

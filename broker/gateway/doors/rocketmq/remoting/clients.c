@@ -181,7 +181,10 @@ static bool has_text(json_t *object, const char *name, const char *wanted)
 }
 
 /* If a client's first request times out, its heartbeat comes up to 30 s after its start. But in
- * Java, the version of a subscription is the Unix time in ms at which it was made. */
+ * Java, the version of a subscription is the Unix time in ms at which it was made, or last
+ * rebalanced. The first rebalance can precede that heartbeat, hence the margin. */
+#define FIRST_REBALANCE_MS 60000
+
 static int64_t read_since_ms(json_t *consumer, json_t *subscription)
 {
     const int64_t version = json_integer_value(member(subscription, "subVersion"));
@@ -189,7 +192,7 @@ static int64_t read_since_ms(json_t *consumer, json_t *subscription)
     if (has_text(consumer, "consumeFromWhere", "CONSUME_FROM_FIRST_OFFSET")) {
         return 0;
     }
-    return version > 0 ? version : INT64_MAX;
+    return version > 0 ? version - FIRST_REBALANCE_MS : INT64_MAX;
 }
 
 struct heartbeat {
