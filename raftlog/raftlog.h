@@ -264,8 +264,8 @@ struct raftlog_backup {
 struct raftlog_copy;
 
 /* Begin one of the state applied here now. HF_E_CONFLICT: another one is under way.
- * HF_E_UNAVAILABLE: this node has no state to give now. HF_E_DISK_LOW: there is no room
- * for it beside the data. HF_E_MEMORY_LOW, HF_E_IO. */
+ * HF_E_UNAVAILABLE: this node has no state to give now, or still frees the previous copy.
+ * HF_E_DISK_LOW: there is no room for it beside the data. HF_E_MEMORY_LOW, HF_E_IO. */
 int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out);
 /* True: a large write buffer is flushed first, so the copy has no index yet. `started` then runs
  * once, on the loop, unless the copy is ended before. */

@@ -145,7 +145,9 @@ static bool keeps_unmatched(const struct rocketmq_call *c)
                rocketmq_consumers_awaited(c, r->group.created_ms);
     }
     rocketmq_warn(c->door, "the consumers of a group have different filters",
-                  "messages that match none of them stay in the queue",
+                  r->receive.partitioned
+                      ? "a queue waits at each message that another consumer wants"
+                      : "messages that match none of them stay in the queue",
                   r->group.names.topic, r->group.names.group);
     return true;
 }
