@@ -37,11 +37,12 @@ RACE_TESTS = """*_real_time test_checkpoint test_transfer test_disk_posix
 # With --long, these have the machine to themselves: their bounds on durations or rates leave no room for other load.
 NEED_IDLE_MACHINE = """cluster_delays* cluster_hot cluster_schedules* celery_results remoting_memory slow_nodes_*
     overload_* readme_*""".split()
-# The tests of a group share a build folder, or need much memory or disk, so they take turns.
+# The tests of a group share a build folder, or need much memory, disk or CPU time, so they take turns.
 LOCKS = {
     "mutants": ["mutants_*", "drill_planted"],
     "machines": "kubernetes_* docker_* systemd_* packages* manual_* wheels* arm_* image archive outside".split(),
     "disk": ["cluster_full_disks*", "cluster_transfer", "cold_backlog*", "shrink_long"],
+    "nemesis": ["nemesis_hour_*", "nemesis_relays", "upgrade_nemesis_long_*", "upgrade_released_clients_*"],
     "rocketmq": ["remoting_compare_*", "remoting_spring"],
 }
 
