@@ -8,7 +8,7 @@ import time
 
 HANGS_S = 900  # only ends a command that hangs
 PROMPT = re.compile(r"<ended (\d+)>\Z")
-ANSWERS = {r"password: ": "correct horse", r"\[Y/n\] ": "y", r"this node, too\? \[yes/no\] ": "yes"}
+ANSWERS = {r"password: ": "correct horse", r"\[Y/n\] ": "y", r"\[yes/no\] ": "yes"}
 
 
 class Shell:
