@@ -86,7 +86,8 @@ bool group_name_of(struct machine *m, uint64_t id, uint8_t copy[LIMIT_GROUP],
     struct message message;
 
     if (message_field(m->store, id, FIELD_GROUP, copy, LIMIT_GROUP, name) != HF_OK ||
-        (name->data == NULL && (m->level < 6 || !message_peek(m->store, id, &message)))) {
+        (name->data == NULL && (m->level < 6 || /* alike at level 5, unless the state is damaged */
+                                !message_peek(m->store, id, &message)))) {
         store_fail(m->store, HF_E_CORRUPT);
         return false;
     }
