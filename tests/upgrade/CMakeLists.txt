@@ -124,7 +124,7 @@ set(version 0.1.0)
 set(level 1)
 release_test(upgrade_manual holdfastd "${here}/manual.sh;${build}" slow)
 # It builds the state machine anew for each place that waits for a level.
-set(parts 6)
+set(parts 3)
 foreach(part RANGE 1 ${parts})
     release_test(upgrade_levels_${part} replay "${here}/levels.sh;${build};${CMAKE_C_COMPILER}" slow
                  PART=${part} PARTS=${parts})

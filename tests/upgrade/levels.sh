@@ -4,10 +4,9 @@
 # usage: [PART=I PARTS=N] tests/upgrade/levels.sh BUILD CC [WORD...]
 #
 # In a copy of the tree, one `level >= N` or `level < N` of the state machine after the other is decided as at N. Then a
-# unit test that has to do with levels must fail, or a random log of the last release must leave another state than it
-# did there. A line that says "alike at level" is left out: below N both ways do the same.
+# unit test that has to do with levels must fail, or a random log must leave another state than in the last release
+# below N. A line that says "alike at level" is left out: below N both ways do the same.
 # WORD: only places whose file or line has it. PART: only every Nth place, from the Ith on.
-# Needs `replay` of release 0.1.0 from released.sh.
 set -euo pipefail
 build=$(cd "$1" && pwd) cc=$2
 shift 2
@@ -24,33 +23,47 @@ mapfile -t tests < <(grep -lE 'rig_level|LEVEL_' tests/unit/*/test_*.c | sed 's|
 mapfile -t places < <(grep -rnE 'level (>=|<) [0-9]' raftlog/machine --include=*.c | grep -v 'alike at level' | cut -d: -f1,2)
 [ ${#places[@]} -gt 0 ] || { echo "levels: nothing waits for a level" >&2; exit 1; }
 
-for ((seed = 1; seed <= episodes; seed++)); do
-    "$build/released/0.1.0/replay" draw $seed $commands 1 "$work/log$seed"
-    "$build/released/0.1.0/replay" apply "$work/log$seed" >"$work/then$seed"
-done
-
-# noticed: by which test.
-noticed()
+make_tests()
 {
-    local test seed
-    for test in "${tests[@]}"; do
-        "$work/build/$test" >/dev/null 2>&1 || { echo "$test"; return; }
-    done
+    cmake --build "$work/build" --target "$@" >"$work/build.log" 2>&1 || { tail -n 40 "$work/build.log" >&2; exit 1; }
+}
+
+# replay_notices VERSION and test_notices set `by`.
+replay_notices()
+{
+    local seed
+    by="a log of release $1"
+    make_tests replay
     for ((seed = 1; seed <= episodes; seed++)); do
-        "$work/build/replay" apply "$work/log$seed" 2>/dev/null | cmp -s - "$work/then$seed" ||
-            { echo "a log of the last release"; return; }
+        "$work/build/replay" apply "$work/log$seed-$1" 2>/dev/null | cmp -s - "$work/then$seed-$1" || return 0
     done
     return 1
 }
 
-make_tests()
+test_notices()
 {
-    cmake --build "$work/build" --target replay "${tests[@]}" >"$work/build.log" 2>&1 ||
-        { tail -n 40 "$work/build.log" >&2; exit 1; }
+    for by in "${tests[@]}"; do
+        make_tests "$by"
+        "$work/build/$by" >/dev/null 2>&1 || return 0
+    done
+    return 1
 }
-cmake -S "$work/tree" -B "$work/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS=-w -DCMAKE_C_COMPILER="$cc" >/dev/null
-make_tests
-! test=$(noticed) || { echo "levels: with nothing changed there fails: $test" >&2; exit 1; }
+
+fails_unchanged() { echo "levels: with nothing changed there fails: $by" >&2; exit 1; }
+
+# A build type of its own has no debug information, which would take most of the time to link.
+cmake -S "$work/tree" -B "$work/build" -G Ninja -DCMAKE_BUILD_TYPE=Plain '-DCMAKE_C_FLAGS=-Og -w' \
+    -DCMAKE_C_COMPILER="$cc" >/dev/null
+! test_notices || fails_unchanged
+make_tests replay
+while read -r version _ level; do
+    HOLDFAST_RELEASE=$version tests/upgrade/released.sh "$build" "$cc" --targets=replay </dev/null
+    for ((seed = 1; seed <= episodes; seed++)); do
+        "$work/build/replay" draw $seed $commands "$level" "$work/log$seed-$version"
+        "$build/released/$version/replay" apply "$work/log$seed-$version" >"$work/then$seed-$version"
+    done
+    ! replay_notices "$version" || fails_unchanged
+done < <(grep '^[0-9]' tests/upgrade/releases)
 
 bad=0
 for ((i = ${PART:-1} - 1; i < ${#places[@]}; i += ${PARTS:-1})); do
@@ -59,9 +72,10 @@ for ((i = ${PART:-1} - 1; i < ${#places[@]}; i += ${PARTS:-1})); do
     text=$(sed -n "${line}s/^ *//p" "$file")
     [ $# = 0 ] || grep -qF "$(printf '%s\n' "$@")" <<<"$place $text" || continue
     sed -i -E "${line}s/[a-z>.-]*level >= [0-9]+/true/; ${line}s/[a-z>.-]*level < [0-9]+/false/" "$work/tree/$file"
-    make_tests
-    if test=$(noticed); then
-        printf '%s: noticed by %s\n' "$place" "$test"
+    level=$(sed -E 's/.*level (>=|<) ([0-9]+).*/\2/' <<<"$text")
+    version=$(awk -v level="$level" '/^[0-9]/ && $3 < level {last = $1} END {print last}' tests/upgrade/releases)
+    if replay_notices "$version" || test_notices; then
+        printf '%s: noticed by %s\n' "$place" "$by"
     else
         printf '%s: NOBODY NOTICES: %s\n' "$place" "$text"
         bad=1

@@ -324,7 +324,7 @@ void apply_user_set(struct machine *m, const struct apply *a)
         memcpy(user.stored_key, op->stored_key.data, USER_HASH_BYTES);
         memcpy(user.server_key, op->server_key.data, USER_HASH_BYTES);
     }
-    if (m->level >= 4 && (op->disabled || op->salt.data != NULL)) {
+    if (m->level >= 4 && (op->disabled || op->salt.data != NULL)) { /* alike at level 3 */
         sign_in_remove_all(m, op->user);
     }
     user.disabled = op->disabled;
@@ -374,7 +374,7 @@ void apply_user_remove(struct machine *m, const struct apply *a)
         store_drop(m->store, TREE_GRANT);
         more = store_next(m->store, TREE_GRANT, &key, &value);
     }
-    if (m->level >= 4) {
+    if (m->level >= 4) { /* alike at level 3, which has no sign-ins */
         sign_in_remove_all(m, name);
     }
     store_delete(m->store, TREE_USER, name);
