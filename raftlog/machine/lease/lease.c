@@ -221,7 +221,7 @@ static void count_end(struct machine *m, struct queue *q, uint64_t id, struct sl
         slot_set_error(slot, reason);
         break;
     case LEASE_RELEASED:
-        if (m->level >= 5 && reason.len > 0) {
+        if (m->level >= 5 && reason.len > 0) { /* alike at level 4, which rejects a reason */
             slot_set_error(slot, reason);
         }
         break;

@@ -255,6 +255,24 @@ static uint64_t fail_next_probe(struct rig *r)
     return probe->id.low;
 }
 
+static void at_level_4_only_the_last_probe_counts_and_no_hold_ends_early(void **state)
+{
+    struct rig *r = *state;
+    struct op_message other;
+    int64_t until_ms;
+
+    prepare(r, 100);
+    control(r, PUSH_CONTROL_HOLD, NULL, 404);
+    for (int i = 0; i < 4; i++) {
+        (void)fail_next_probe(r);
+    }
+    until_ms = show(r).until;
+    other = *next_probe(r);
+    assert_int_equal(r->now_ms, until_ms);
+    other.id.low++;
+    assert_int_equal(control(r, PUSH_CONTROL_RECOVER, &other, 0).state, PUSH_TRYING);
+}
+
 static void prepare_held(struct rig *r, int count)
 {
     prepare(r, count);
@@ -384,6 +402,7 @@ static void a_release_keeps_its_reason_from_level_5_on(void **state)
                      HF_OK);
     assert_int_equal(machine_check(r->machine, &decoded, &error), HF_E_UNSUPPORTED);
     op_buffer_done(&fields);
+    assert_int_not_equal(rig_apply(r, &release)->error.status, HF_OK);
     rig_level(r, 5);
     rig_apply(r, &release);
     assert_true(slice_equal(receive(r)->messages[0].last_error, entry.reason));
@@ -447,6 +466,7 @@ int main(void)
         TEST(a_review_counts_towards_the_limit_of_its_fire),
         TEST(a_hold_that_the_endpoint_asked_for_is_kept),
         TEST(a_slow_probe_keeps_no_other_back_and_still_counts),
+        TEST(at_level_4_only_the_last_probe_counts_and_no_hold_ends_early),
         TEST(a_release_keeps_its_reason_from_level_5_on),
         TEST(a_timeout_must_fit_into_the_lease),
         TEST(targets_are_listed_in_pages_and_limited_in_number),
