@@ -5,7 +5,8 @@
 #
 # VERSION is listed in tests/upgrade/releases; the default is the last one. BUILD/released/VERSION becomes its build
 # folder, with the source in source/. The default targets are holdfastd and holdfast. Besides the release's own targets,
-# there are `examples`, and `replay` of this tree. Nothing is optimized, because that costs more than the tests gain.
+# there are `examples`, and `replay` of this tree. The programs are optimized only for tests/run --long, where a node
+# must keep up with minutes of load. In short tests, that would cost more than it gains.
 #
 # In a source tree without that history (a tarball, a shallow clone) the script says what is missing and exits with 77,
 # which counts as a skipped test.
@@ -19,6 +20,8 @@ mkdir -p "$1/released"
 out=$(cd "$1/released" && pwd)/$version
 compiler=$2
 shift 2
+optimization=-O0
+[ "${HOLDFAST_TIMING:-}" != 1 ] || optimization=-O1
 wanted=holdfastd,holdfast
 if [[ ${1:-} == --targets=* ]]; then
     wanted=${1#*=}
@@ -57,7 +60,7 @@ configure()
     cp -r "$root/tests/upgrade/replay" "$out/source/tests/"
     # A build type that the release does not know has no debug information and no link-time optimisation.
     # -w: warnings of a later compiler must not stop the build.
-    logged cmake -S "$out/source" -B "$out" -G Ninja -DCMAKE_BUILD_TYPE=Plain '-DCMAKE_C_FLAGS=-O0 -w' \
+    logged cmake -S "$out/source" -B "$out" -G Ninja -DCMAKE_BUILD_TYPE=Plain "-DCMAKE_C_FLAGS=$optimization -w" \
         -DCMAKE_C_COMPILER="$compiler" '-DHOLDFAST_TEST_FOLDERS=attack;replay'
 }
 
@@ -65,7 +68,7 @@ configure()
 exec 9>"$out.lock"
 flock 9
 
-mark="$commit $(cat "$root"/tests/upgrade/replay/* | cksum)"
+mark="$commit $optimization $(cat "$root"/tests/upgrade/replay/* | cksum)"
 if [ "$(cat "$out/configured" 2>/dev/null)" != "$mark" ]; then
     configure
     echo "$mark" >"$out/configured"
