@@ -415,10 +415,11 @@ static void a_node_alone_says_that_its_state_is_damaged(void **state)
 }
 
 /* An entry in the log of one node is another one than the leader sealed. The node does not
- * go on without it: it ends, and is filled anew. */
+ * go on without it: it ends, and is filled anew. The shared cluster will not do: rot_entry
+ * reads a copy of the identity that every_file_may_rot may have left damaged. */
 static void a_damaged_entry_is_not_skipped(void **state)
 {
-    struct cluster *c = *state;
+    struct cluster *c = cluster_start(&(struct cluster_options){0});
     struct load_options o = {
         .queue = "entry", .senders = 2, .consumers = 1, .pause_ms = 2, .body_bytes = 100};
     int node = cluster_follower(c);
@@ -426,6 +427,7 @@ static void a_damaged_entry_is_not_skipped(void **state)
     struct load *l;
     bool wiped;
 
+    (void)state;
     cluster_caller(c, &k, "entry");
     assert_status(queue_create(&k, "entry", "lease=30000"), HF_OK);
     l = load_start(c, &o);
@@ -439,6 +441,7 @@ static void a_damaged_entry_is_not_skipped(void **state)
     load_check(l);
     caller_done(&k);
     cluster_agree(c);
+    cluster_stop(c);
 }
 
 /* Two nodes got each other's data directory: neither starts, both say whose it is, and
@@ -517,7 +520,7 @@ int main(void)
         cmocka_unit_test(without_auto_rejoin_it_waits),
         cluster_unit_test(exchanged_directories_are_refused),
         cluster_unit_test(every_file_may_rot),
-        cluster_unit_test(a_damaged_entry_is_not_skipped),
+        cmocka_unit_test(a_damaged_entry_is_not_skipped),
         cmocka_unit_test(a_state_unlike_the_others_is_noticed),
         cmocka_unit_test(a_queue_that_lacks_messages_is_noticed),
         cmocka_unit_test(a_node_alone_says_that_its_state_is_damaged),
