@@ -5,7 +5,7 @@ import time
 from pathlib import Path
 
 import costs
-from job import Result
+from job import FAILURE, Result
 from plan import LAYERS
 
 SHOWN_LINES = 200
@@ -53,8 +53,15 @@ class Report:
             if result.verdict != "passed":
                 print(f"  {result.verdict}: {result.job.name}: {result.reason}")
             if result.verdict == "FAILED":
-                for line in result.output.splitlines()[-REPEATED_LINES:]:
+                for line in excerpt(result.output):
                     print(f"    {line}")
+
+
+def excerpt(output: str) -> list[str]:
+    """The lines around the first failure, or else the last ones. A failed case is often followed by leak reports."""
+    lines = output.splitlines()
+    first = next((number for number, line in enumerate(lines) if FAILURE.search(line)), len(lines))
+    return lines[: first + REPEATED_LINES // 2][-REPEATED_LINES:]
 
 
 def row(name: str, results: list[Result]) -> str:

@@ -62,6 +62,11 @@ class Runner(unittest.TestCase):
         for name in *names, "absent":
             self.assertIn(f"FAILED: {name}:", self.output)
 
+    def test_the_summary_shows_the_first_failure(self):
+        self.given("leaks", "seq 100; echo '[  ERROR   ] the cause'; seq 100; false")
+        self.expect(1)
+        self.assertIn("the cause", self.output.partition("FAILED: leaks:")[2])
+
     def test_a_test_that_hangs_fails(self):
         self.given("hangs", "sleep 600", properties="TIMEOUT 0.1")
         self.expect(1)
