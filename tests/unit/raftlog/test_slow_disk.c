@@ -27,8 +27,8 @@ int fdatasync(int fd)
     n = readlink(link, path, sizeof path - 1);
     path[n > 0 ? n : 0] = '\0';
     for (int waited = 0;
-         strstr(path, slow_dir) == path && strstr(path, "/log/") != NULL &&
-         waited < atomic_load(&slow_ms);
+         waited < atomic_load(&slow_ms) && /* first: slow_dir is written while it is 0 */
+         strstr(path, slow_dir) == path && strstr(path, "/log/") != NULL;
          waited++) {
         (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
     }
