@@ -83,7 +83,8 @@ class ColdBacklog(unittest.TestCase):
         self.assertEqual(bench.wait(PATIENCE), 0)
 
     def test_a_small_receive_does_not_overtake_one_that_waits_for_the_disk(self):
-        lines = "".join(f"<<{number:03}>>{'x' * 9000}\n" for number in range(400))
+        # More than SMALL_STATE_BYTES: a smaller state is preloaded only from the tick after its first page fault.
+        lines = "".join(f"<<{number:04}>>{'x' * 9000}\n" for number in range(4000))
         subprocess.run(holdfast("queue create line"), check=True, capture_output=True)
         subprocess.run(holdfast("send line --lines"), input=lines, text=True, check=True, capture_output=True)
         restart_cold()
@@ -92,7 +93,7 @@ class ColdBacklog(unittest.TestCase):
             pipeline(connection, HELLO)
             responses = [pipeline(connection, receive(1))[0] for _ in range(5)]  # now a few are read ahead
             responses += pipeline(connection, receive(100), receive(1))
-        self.assertEqual(list(map(int, re.findall(rb"<<(\d{3})>>", b"".join(responses)))), list(range(106)))
+        self.assertEqual(list(map(int, re.findall(rb"<<(\d{4})>>", b"".join(responses)))), list(range(106)))
 
 
 class Operations(unittest.TestCase):
