@@ -76,6 +76,7 @@
  *      the `checker` of a prepared message; a TOPIC_SUBSCRIBE with `replaces` or `copy_from`
  *      `delete_oldest` can displace all messages of a short queue (SHORT_QUEUE in displace.c)
  *      a FIRE can leave out what takes space (FIRE_SAVES_SPACE in command.h)
+ *      with `fair`, an expired head lets no message of its group overtake a lease (group_room)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

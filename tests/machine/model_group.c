@@ -246,7 +246,8 @@ void model_run_begin(struct model *m, const struct model_message *head, bool ind
                 : c->per_group == 1              ? LIMIT_BATCH
                                                  : c->per_group - leased;
     run->end.id = 0;
-    if (head->group != 0 && c->per_group == 1 && leased > 0) {
+    if (head->group != 0 && c->per_group == 1 && leased > 0 &&
+        (c->fair == 0 || m->level >= 6)) {
         run->end = *first_in(m, head->queue, head->group, MESSAGE_LEASED);
         run->left = independent ? run->left : 1;
     }

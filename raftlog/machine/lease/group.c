@@ -382,18 +382,22 @@ struct group_room group_room(struct machine *m, const struct queue *q,
                              const struct group *g, bool independent)
 {
     int64_t most = q->config.value[QUEUE_max_inflight_per_group];
+    const bool fair = q->config.value[QUEUE_fair] != FAIR_NONE;
     struct group_room room = {LIMIT_BATCH, INT64_MAX, 0};
     int64_t held_ms = 0;
     int64_t deadline_ms;
 
-    if (q->config.value[QUEUE_fair] != FAIR_NONE) {
-        room.count = 1;
-    } else if (most != 1) {
+    if (most != 1) {
         room.count = (uint32_t)(most - (int64_t)g->leased);
-    } else if (g->independent && next_held(m, q, g, &held_ms, 0, &room.id, &deadline_ms)) {
+    } else if (g->independent && (!fair || m->level >= 6) &&
+               next_held(m, q, g, &held_ms, 0, &room.id, &deadline_ms)) {
+        /* Even a run of one message needs this end, because the head may have expired. */
         room.position_ms = held_ms;
         /* An ordinary receiver would expect its run to return as a whole. */
         room.count = independent ? LIMIT_BATCH : 1;
+    }
+    if (fair) {
+        room.count = 1;
     }
     return room;
 }

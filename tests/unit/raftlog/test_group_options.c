@@ -145,6 +145,34 @@ static void a_group_that_is_given_back_goes_behind(void **state)
     assert_string_equal(take_independent(r, 2, NULL), "a1");
 }
 
+/* The first message has returned and expired, and the second is still leased. */
+static const char *take_fairly_behind_an_expired_head(struct rig *r)
+{
+    const struct op_send_entry head = {
+        .body = slice_text("1"), .group = slice_text("g"), .ttl = {true, 2000}};
+    struct op_receive_reply *got;
+
+    (void)send_one(r, "q", head);
+    fill(r, "g", "23");
+    assert_string_equal(take_independent(r, 2, &got), "12");
+    assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
+    settle(r, SETTLE_RELEASE, &got->messages[0], -1);
+    r->now_ms += 2001;
+    return take_independent(r, 10, NULL);
+}
+
+static void an_expired_head_lets_nothing_overtake_a_lease(void **state)
+{
+    rig_level(*state, 6);
+    assert_string_equal(take_fairly_behind_an_expired_head(*state), "");
+}
+
+static void at_level_5_an_expired_head_lets_one_overtake(void **state)
+{
+    rig_level(*state, 5);
+    assert_string_equal(take_fairly_behind_an_expired_head(*state), "3");
+}
+
 /* ---- in_order ---- */
 
 static int64_t send_in_order(struct rig *r, const char *group, const char *body)
@@ -321,6 +349,8 @@ int main(void)
         CASE(an_ordinary_receiver_keeps_its_rules),
         CASE(groups_take_turns_with_a_run_each),
         CASE(a_group_that_is_given_back_goes_behind),
+        CASE(an_expired_head_lets_nothing_overtake_a_lease),
+        CASE(at_level_5_an_expired_head_lets_one_overtake),
         CASE(a_shortened_delay_keeps_the_order),
         CASE(the_order_holds_behind_a_long_schedule),
         CASE(a_delay_of_its_own_holds_nobody_back),
