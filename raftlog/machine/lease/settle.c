@@ -231,7 +231,7 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
     bool backs_off =
         h->place.state == MESSAGE_SCHEDULED &&
         (h->slot.flags & (SLOT_LAPSED | SLOT_RETRY)) == (SLOT_LAPSED | SLOT_RETRY) &&
-        s->m->level >= 4;
+        s->m->level >= 4; /* alike at level 3, which lacks that attribute */
 
     if (!leased && !backs_off &&
         (h->place.state != MESSAGE_READY ||

@@ -505,6 +505,42 @@ static void a_new_cluster_begins_at_the_highest_level(void **state)
     (void)nodes_agree(n);
 }
 
+static void a_list_of_numbers_in_a_filter_needs_level_5(void **state)
+{
+    struct rig *r = *state;
+    struct op_request topic = {.op = OP_TOPIC_CREATE,
+                               .topic_create.topic = slice_text("t")};
+    struct op_request subscribe = {
+        .op = OP_TOPIC_SUBSCRIBE,
+        .topic_subscribe = {.topic = slice_text("t"),
+                            .queue = slice_text("q"),
+                            .where = slice_text("n IN (1, 2)")}};
+
+    rig_level(r, 4);
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(rig_apply(r, &topic)->error.status, HF_OK);
+    assert_int_equal(rig_apply(r, &subscribe)->error.status, HF_E_INVALID_ARGUMENT);
+    rig_level(r, 5);
+    assert_int_equal(rig_apply(r, &subscribe)->error.status, HF_OK);
+}
+
+static void a_fire_that_saves_space_needs_level_6(void **state)
+{
+    struct rig *r = *state;
+    struct machine_queue q;
+
+    rig_level(r, 5);
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(machine_find_queue(r->machine, slice_text("q"), &q), HF_OK);
+    (void)rig_send_delayed(r, "q", "x", 1000);
+    r->now_ms += 1001;
+    (void)rig_fire(r, q.number | FIRE_SAVES_SPACE);
+    assert_int_equal(rig_stats(r, "q")->ready, 0);
+    rig_level(r, 6);
+    (void)rig_fire(r, q.number | FIRE_SAVES_SPACE);
+    assert_int_equal(rig_stats(r, "q")->ready, 1);
+}
+
 int main(void)
 {
 #define T(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
@@ -521,6 +557,8 @@ int main(void)
         T(a_new_command_waits_for_its_level),
         T(the_first_wait_is_as_it_was_set),
         T(a_queue_keeps_its_messages_unless_told_otherwise),
+        T(a_list_of_numbers_in_a_filter_needs_level_5),
+        T(a_fire_that_saves_space_needs_level_6),
         T(a_log_that_crosses_the_level_is_replayed_alike),
         cmocka_unit_test_setup_teardown(a_new_cluster_begins_at_the_highest_level,
                                         setup_nodes, teardown_nodes),

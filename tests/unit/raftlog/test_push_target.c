@@ -264,7 +264,7 @@ static void at_level_4_only_the_last_probe_counts_and_no_hold_ends_early(void **
     prepare(r, 100);
     control(r, PUSH_CONTROL_HOLD, NULL, 404);
     for (int i = 0; i < 4; i++) {
-        (void)fail_next_probe(r);
+        assert_int_equal(fail_next_probe(r), 100 - i); /* from the end of the line */
     }
     until_ms = show(r).until;
     other = *next_probe(r);

@@ -116,6 +116,20 @@ static void a_retry_from_level_4_is_not_counted(void **state)
     expect_retries(r, "b");
 }
 
+static void level_4_rejects_a_list_of_retries(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request peek = {.op = OP_PEEK,
+                                    .peek = {.queue = slice_text("q"),
+                                             .state = MESSAGE_SCHEDULED,
+                                             .retry = true,
+                                             .limit = 1}};
+    struct op_reply reply = {0};
+
+    machine_read(r->machine, &peek, r->now_ms, &r->arena, &reply);
+    assert_int_equal(reply.error.status, HF_E_UNSUPPORTED);
+}
+
 /* Messages 1 and 3 of a group go to the dead-letter queue, 2 is parked, and 4 stays ready. */
 static const char *order_after_retry(struct rig *r)
 {
@@ -190,6 +204,7 @@ int main(void)
         TEST(retries_are_listed_apart_from_delayed_messages, 5),
         TEST(a_purge_forgets_them, 5),
         TEST(a_retry_from_level_4_is_not_counted, 4),
+        TEST(level_4_rejects_a_list_of_retries, 4),
         TEST(dead_letters_of_a_group_return_in_order, 5),
         TEST(with_retention_they_return_in_order_at_the_back, 5),
         TEST(at_level_4_parked_ones_return_first, 4),
