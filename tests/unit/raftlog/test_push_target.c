@@ -1,4 +1,5 @@
 /* test_push_target.c: push targets and their circuit breaker. The model draws more cases. */
+#include "raftlog/machine/push/target.h"
 #include "tests/lib/rig.h"
 #include "tests/lib/test.h"
 
@@ -273,6 +274,20 @@ static void at_level_4_only_the_last_probe_counts_and_no_hold_ends_early(void **
     assert_int_equal(control(r, PUSH_CONTROL_RECOVER, &other, 0).state, PUSH_TRYING);
 }
 
+/* A count needs a record format that release 0.3.0 cannot read. */
+static void at_level_4_probes_are_not_counted(void **state)
+{
+    struct rig *r = *state;
+    struct target t;
+
+    prepare(r, 1);
+    control(r, PUSH_CONTROL_HOLD, NULL, 404);
+    (void)fail_next_probe(r);
+    assert_true(
+        target_get(r->machine, queue_find(&r->machine->queues, slice_text("q")), &t));
+    assert_int_equal(t.probes, 0);
+}
+
 static void prepare_held(struct rig *r, int count)
 {
     prepare(r, count);
@@ -467,6 +482,7 @@ int main(void)
         TEST(a_hold_that_the_endpoint_asked_for_is_kept),
         TEST(a_slow_probe_keeps_no_other_back_and_still_counts),
         TEST(at_level_4_only_the_last_probe_counts_and_no_hold_ends_early),
+        TEST(at_level_4_probes_are_not_counted),
         TEST(a_release_keeps_its_reason_from_level_5_on),
         TEST(a_timeout_must_fit_into_the_lease),
         TEST(targets_are_listed_in_pages_and_limited_in_number),
