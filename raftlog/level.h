@@ -77,6 +77,7 @@
  *      `delete_oldest` can displace all messages of a short queue (SHORT_QUEUE in displace.c)
  *      a FIRE can leave out what takes space (FIRE_SAVES_SPACE in command.h)
  *      with `fair`, an expired head lets no message of its group overtake a lease (group_room)
+ *      stricter attributes hold at once for groups that wait for a review (group_should_close)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

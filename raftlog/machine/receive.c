@@ -253,6 +253,7 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     uint8_t copy[LIMIT_GROUP];
     struct slice name;
     struct group g = {.known = false};
+    bool should_close;
 
     if (line_group(t->m, q, head, copy, &name)) {
         group_load(t->m, q, name, &g);
@@ -262,10 +263,20 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
         t->removed++;
         return;
     }
-    take_of_group(t, q, &g, group_room(t->m, q, &g, t->a->request->receive.independent), limit);
+    should_close = group_should_close(t->m, q, &g);
+    if (!should_close || t->m->level < 6) {
+        take_of_group(t, q, &g, group_room(t->m, q, &g, t->a->request->receive.independent),
+                      limit);
+    }
     t->full = t->full || (t->a->request->receive.partitioned && t->count > 0);
     if (t->count == begin && t->removed == before && !t->full) {
-        store_fail(t->m->store, HF_E_CORRUPT); /* its head does not lead to it */
+        if (!should_close) {
+            store_fail(t->m->store, HF_E_CORRUPT); /* its head does not lead to it */
+            return;
+        }
+        /* At every level: releases up to 0.4.0 stop here, so they have no other result. */
+        group_review(t->m, q, name);
+        t->removed++;
     }
     line_moved(line, name);
 }

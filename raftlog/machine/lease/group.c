@@ -233,6 +233,11 @@ bool group_should_open(struct machine *m, const struct queue *q, const struct gr
     return order_allows(m, q, g) && !waits_for_rate(m, q, g);
 }
 
+bool group_should_close(struct machine *m, const struct queue *q, const struct group *g)
+{
+    return (q->flags & QUEUE_SWEEPING) != 0 && g->open && !order_allows(m, q, g);
+}
+
 static void remove_head(struct machine *m, struct queue *q, const struct group *g)
 {
     uint8_t key[READY_KEY_BYTES];
@@ -412,7 +417,7 @@ bool group_allows(struct machine *m, const struct queue *q, uint64_t id)
 {
     struct group g;
 
-    if (!load_of(m, q, id, &g)) {
+    if (!load_of(m, q, id, &g) || (m->level >= 6 && group_should_close(m, q, &g))) {
         return false;
     }
     return (g.open ||

@@ -148,6 +148,8 @@ void group_expire(struct machine *m, struct queue *q, uint32_t *budget);
 bool group_is_blocked(const struct queue *q, const struct group *g);
 /* By its messages and the attributes of the queue. */
 bool group_should_open(struct machine *m, const struct queue *q, const struct group *g);
+/* It is open only because the sweep has not yet reviewed it after a change of attributes. */
+bool group_should_close(struct machine *m, const struct queue *q, const struct group *g);
 /* Open or close again by the present attributes. */
 void group_review(struct machine *m, struct queue *q, struct slice name);
 /* The first LIMIT_FIRE groups of the queue; false: there are more. */
