@@ -130,6 +130,7 @@ static void files_shrink_through_power_cuts(void **state)
     (void)state;
     powered_start_with(&p, NULL);
     cluster_caller(p.c, &k, "shrink");
+    assert_status(caller_session(&k), HF_OK);
     assert_status(queue_create(&k, "load", "lease=5000"), HF_OK);
     assert_status(queue_create(&k, "backlog", ""), HF_OK);
     assert_status(queue_create(&k, "stays", ""), HF_OK);
