@@ -78,6 +78,7 @@
  *      a FIRE can leave out what takes space (FIRE_SAVES_SPACE in command.h)
  *      with `fair`, an expired head lets no message of its group overtake a lease (group_room)
  *      stricter attributes hold at once for groups that wait for a review (group_should_close)
+ *      an idle producer session ends with the first FIRE that removes any of its results
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

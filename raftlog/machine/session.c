@@ -411,6 +411,7 @@ static void chore_one(struct machine *m, int64_t due_ms, uint64_t number,
     uint8_t copy[SESSION_ID_BYTES];
     struct slice value;
     bool current;
+    bool finished;
 
     CHECK(id.len == SESSION_ID_BYTES);
     memcpy(copy, id.data, sizeof copy);
@@ -423,14 +424,16 @@ static void chore_one(struct machine *m, int64_t due_ms, uint64_t number,
         --*budget;
         return;
     }
-    if (!forget_results(m, number, budget) || *budget == 0) {
-        return;
-    }
-    --*budget;
-    if (current) {
+    finished = forget_results(m, number, budget) && *budget > 0;
+    /* A session that outlives some of its results would store a repeated send again. */
+    if (current && (finished || m->level >= 6)) {
         (void)store_delete(m->store, TREE_SESSION, slice_of(copy, sizeof copy));
         m->sessions--;
     }
+    if (!finished) {
+        return;
+    }
+    --*budget;
     if (due_find(m, 0, LANE_CHORE, due_ms, number, &value)) {
         store_drop(m->store, TREE_DUE);
     }

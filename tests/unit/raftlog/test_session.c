@@ -299,6 +299,33 @@ static void zero_session_is_refused(void **state)
     assert_int_equal(close_session(r, zero, 1), HF_E_INVALID_ARGUMENT);
 }
 
+/* One FIRE removes the results of an idle session, and has no budget left for anything else. */
+static int repeat_during_expiry(struct rig *r, uint32_t level)
+{
+    uint32_t epoch;
+
+    rig_level(r, level);
+    epoch = open_session(r, session_id)->session_open.epoch;
+    for (uint64_t sequence = 1; sequence <= LIMIT_FIRE; sequence++) {
+        assert_int_equal(send_numbered(r, epoch, sequence, 1)->error.status, HF_OK);
+    }
+    r->now_ms += LIMIT_SESSION_IDLE_MS + 1;
+    (void)rig_fire(r, 0);
+    return send_numbered(r, epoch, LIMIT_FIRE, 1)->error.status;
+}
+
+static void a_session_ends_before_its_results_are_removed(void **state)
+{
+    assert_int_equal(repeat_during_expiry(*state, 6), HF_E_SEQUENCE_TOO_OLD);
+    rig_verify(*state);
+    (void)rig_fire_due(*state);
+}
+
+static void at_level_5_it_ends_after_them(void **state)
+{
+    assert_int_equal(repeat_during_expiry(*state, 5), HF_OK);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
 
 int main(void)
@@ -313,6 +340,8 @@ int main(void)
         T(old_results_go_in_steps),
         T(refused_sends_are_not_remembered),
         T(idle_sessions_are_forgotten),
+        T(a_session_ends_before_its_results_are_removed),
+        T(at_level_5_it_ends_after_them),
         T(superseded_results_are_swept),
         T(only_the_holder_closes_a_session),
         T(a_closed_id_never_gets_an_old_epoch),
