@@ -270,12 +270,15 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     }
     t->full = t->full || (t->a->request->receive.partitioned && t->count > 0);
     if (t->count == begin && t->removed == before && !t->full) {
-        if (!should_close) {
+        /* No FIRE has applied the queue's new attributes to this group yet. Closing it needs no
+         * level: releases up to 0.4.0 stop here, so they have no other result. */
+        if (should_close) {
+            group_review(t->m, q, name);
+        } else if (group_rate_room(t->m, q, name) == 0) {
+            group_rate_review(t->m, q, name);
+        } else {
             store_fail(t->m->store, HF_E_CORRUPT); /* its head does not lead to it */
-            return;
         }
-        /* At every level: releases up to 0.4.0 stop here, so they have no other result. */
-        group_review(t->m, q, name);
         t->removed++;
     }
     line_moved(line, name);

@@ -310,5 +310,6 @@ void model_rate_refund(struct model *m, int queue, int group, int64_t taken_ms);
 /* Before the queue gets these attributes. */
 void model_rate_configure(struct model *m, int queue, const struct model_config *c);
 void model_rate_fire(struct model *m, int queue);
+void model_rate_review(struct model *m, int queue, int group);
 
 #endif

@@ -113,6 +113,12 @@ void model_rate_configure(struct model *m, int queue, const struct model_config 
     }
 }
 
+void model_rate_review(struct model *m, int queue, int group)
+{
+    plan(m, queue, group, &m->queues[queue]);
+    model_group_review(m, queue, group);
+}
+
 /* The order decides the turns of the groups that open. */
 void model_rate_fire(struct model *m, int queue)
 {
@@ -134,7 +140,6 @@ void model_rate_fire(struct model *m, int queue)
         if (first == 0) {
             return;
         }
-        plan(m, queue, first, q);
-        model_group_review(m, queue, first);
+        model_rate_review(m, queue, first);
     }
 }

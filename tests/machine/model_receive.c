@@ -229,6 +229,10 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
             if (msg == NULL) {
                 break;
             }
+            if (msg->group != 0 && !model_rate_allows(m, queue, msg->group)) {
+                model_rate_review(m, queue, msg->group);
+                continue;
+            }
             model_run_begin(m, msg, op->independent, &run);
             if (op->push_version != 0 && m->queues[queue].config.per_group == 1) {
                 run.left = 1;

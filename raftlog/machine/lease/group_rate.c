@@ -232,6 +232,14 @@ void group_rate_configure(struct machine *m, struct queue *q,
     }
 }
 
+void group_rate_review(struct machine *m, struct queue *q, struct slice name)
+{
+    const struct record was = load(m, q, name);
+    const struct record r = record_for(m, q, was.bucket);
+
+    renew(m, q, name, &was, &r);
+}
+
 bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget)
 {
     if ((q->flags & QUEUE_DELETED) != 0 && q->rate.group_due_ms != 0) {

@@ -15,7 +15,7 @@
  * Those of older generations sort first and are due at once, so FIREs recompute them in steps.
  *
  * I24: each bucket has one timer; the queue knows the first one, and counts the waiting groups.
- *      A group that does not wait has room for a delivery. */
+ *      A group that does not wait has room for a delivery, unless its generation is old. */
 #ifndef HF_RAFTLOG_GROUP_RATE_H
 #define HF_RAFTLOG_GROUP_RATE_H
 
@@ -37,6 +37,8 @@ void group_rate_refund(struct machine *m, struct queue *q, struct slice name,
 /* Call before the queue gets these attributes. */
 void group_rate_configure(struct machine *m, struct queue *q,
                           const struct queue_config *config);
+/* Apply the present limit to one group, ahead of the FIRE. This may close the group. */
+void group_rate_review(struct machine *m, struct queue *q, struct slice name);
 /* End the waits that are over and remove full buckets; of a deleted queue, all buckets.
  * False: the budget ran out first. */
 bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget);

@@ -1,5 +1,5 @@
-/* test_group_review.c: stricter attributes in a queue with more groups than one command reviews.
- * Group "z" is first in the line, and last in the review. */
+/* test_group_review.c: a receive meets a group that no FIRE has reviewed since the queue got
+ * stricter attributes. Group "z" is first in the line, and last in the review. */
 #include "tests/unit/raftlog/group_rig.h"
 
 #include <stdio.h>
@@ -56,6 +56,27 @@ static void an_independent_group_is_skipped(void **state)
 {
     lower_limit(*state, 1, 1, true);
     assert_string_equal(take(*state, 1, NULL), "a");
+}
+
+static void a_group_whose_old_rate_returns_waits_again(void **state)
+{
+    struct rig *r = *state;
+
+    assert_int_equal(rig_set(r, "q", "rate_period", 60000), HF_OK);
+    assert_int_equal(rig_set(r, "q", "group_rate", 1), HF_OK);
+    put(r, "z", "z");
+    put(r, "z", "z");
+    put(r, "a", "a");
+    settle(r, SETTLE_ACK, receive(r, false)->messages, -1);
+    assert_int_equal(rig_set(r, "q", "group_rate", 60), HF_OK);
+    assert_int_equal(rig_set(r, "q", "rate_burst", 100), HF_OK);
+    r->now_ms += 2000;
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_set(r, "q", "group_rate", 1), HF_OK);
+    assert_string_equal(take(r, 2, NULL), "a");
+    r->now_ms += 60000;
+    (void)rig_fire_due(r);
+    assert_string_equal(take(r, 1, NULL), "z");
 }
 
 /* Below level 6, the other cases still deliver from the group. */
@@ -126,6 +147,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         BOTH_LEVELS(a_group_at_the_new_limit_is_skipped),
         BOTH_LEVELS(an_independent_group_is_skipped),
+        BOTH_LEVELS(a_group_whose_old_rate_returns_waits_again),
         BOTH_LEVELS(a_group_above_the_new_limit),
         BOTH_LEVELS(a_fair_group),
         BOTH_LEVELS(a_group_that_a_parked_message_now_blocks),
