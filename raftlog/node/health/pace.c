@@ -231,6 +231,7 @@ void pace_second(struct raftlog *r, int64_t now)
         pace_meter_end_second(&p->meters[wait], unfinished_ms[wait]);
         p->facts.usual_ms[wait] =
             pace_meter_usual(&p->meters[wait], (enum pace_wait)wait);
+        p->facts.latest_ms[wait] = pace_meter_latest(&p->meters[wait]);
         p->facts.baseline_ms[wait] = baseline_ms(r, wait, now);
     }
     memmove(p->commits, p->commits + 1, sizeof p->commits - sizeof *p->commits);

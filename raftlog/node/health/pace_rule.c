@@ -67,6 +67,11 @@ int64_t pace_meter_usual(const struct pace_meter *m, enum pace_wait wait)
     return nth_largest(m->samples_ms, PACE_SAMPLES, waits[wait].samples);
 }
 
+int64_t pace_meter_latest(const struct pace_meter *m)
+{
+    return m->samples_ms[(m->count + PACE_SAMPLES - 1) % PACE_SAMPLES];
+}
+
 int64_t pace_baseline(const int64_t *figures_ms, uint32_t count)
 {
     return nth_largest(figures_ms, count, count / 2 + 1);
@@ -95,6 +100,9 @@ static bool is_slow(const struct pace_facts *f, int wait)
     int64_t limit_ms =
         MAX(f->election_ms / waits[wait].floor_divisor, PACE_FACTOR * baseline_ms);
 
+    if (f->before == CONDITION_OK && f->latest_ms[wait] <= limit_ms) {
+        return false;
+    }
     return baseline_ms != PACE_UNKNOWN &&
            f->usual_ms[wait] >
                (f->before == waits[wait].slow ? limit_ms / 2 : limit_ms);

@@ -7,7 +7,8 @@
  * Slow is relative: three of the last nine samples are above a floor, and four times as long as the
  * worst sample of the other voters. Nodes that slow down together therefore never accuse each
  * other, although their reports are a second old. The floors are fractions of the election timeout,
- * by which the operator has said how much jitter is normal.
+ * by which the operator has said how much jitter is normal. A healthy node becomes slow only if its
+ * latest sample is one of the long ones: a peer that has restarted has no record of earlier seconds.
  *
  * Stuck is absolute: some work has waited for PACE_STUCK_MS. */
 #ifndef HF_RAFTLOG_PACE_RULE_H
@@ -37,6 +38,7 @@ void pace_meter_end_second(struct pace_meter *m, int64_t unfinished_ms);
 int64_t pace_meter_worst(const struct pace_meter *m, enum pace_wait wait);
 /* What the node itself is judged by. */
 int64_t pace_meter_usual(const struct pace_meter *m, enum pace_wait wait);
+int64_t pace_meter_latest(const struct pace_meter *m);
 
 /* The figure that half of the other voters achieve; PACE_UNKNOWN if `count` is 0. */
 int64_t pace_baseline(const int64_t *figures_ms, uint32_t count);
@@ -45,6 +47,7 @@ struct pace_facts {
     enum condition before;
     int64_t election_ms;
     int64_t usual_ms[PACE_WAITS];
+    int64_t latest_ms[PACE_WAITS];
     int64_t baseline_ms[PACE_WAITS];
     int64_t sync_age_ms, read_age_ms, checkpoint_age_ms; /* Of unfinished work. */
     uint64_t stored, applied;

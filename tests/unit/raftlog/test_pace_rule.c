@@ -9,6 +9,7 @@ static enum condition with_syncs(int64_t own_ms, int64_t others_ms,
     return pace_rule(&(struct pace_facts){.before = before,
                                           .election_ms = 300,
                                           .usual_ms[PACE_SYNC] = own_ms,
+                                          .latest_ms[PACE_SYNC] = own_ms,
                                           .baseline_ms[PACE_SYNC] = others_ms});
 }
 
@@ -27,6 +28,23 @@ static void a_slow_node_recovers_at_half_of_the_limit(void **state)
     (void)state;
     assert_int_equal(with_syncs(201, 100, CONDITION_SLOW_SYNC), CONDITION_SLOW_SYNC);
     assert_int_equal(with_syncs(200, 100, CONDITION_SLOW_SYNC), CONDITION_OK);
+}
+
+static void long_waits_that_have_ended_make_no_node_slow(void **state)
+{
+    struct pace_facts f = {
+        .before = CONDITION_OK, .election_ms = 300, .baseline_ms[PACE_SYNC] = 50};
+    struct pace_meter m = {0};
+
+    (void)state;
+    for (unsigned i = 1; i <= PACE_SAMPLES; i++) {
+        pace_meter_end_second(&m, i < PACE_SAMPLES ? 400 : 50);
+    }
+    f.usual_ms[PACE_SYNC] = pace_meter_usual(&m, PACE_SYNC);
+    f.latest_ms[PACE_SYNC] = pace_meter_latest(&m);
+    assert_int_equal(pace_rule(&f), CONDITION_OK);
+    f.before = CONDITION_SLOW_SYNC;
+    assert_int_equal(pace_rule(&f), CONDITION_SLOW_SYNC);
 }
 
 static void two_bad_seconds_count_only_for_the_others(void **state)
@@ -80,6 +98,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slow_is_above_a_floor_and_relative),
         cmocka_unit_test(a_slow_node_recovers_at_half_of_the_limit),
+        cmocka_unit_test(long_waits_that_have_ended_make_no_node_slow),
         cmocka_unit_test(two_bad_seconds_count_only_for_the_others),
         cmocka_unit_test(the_baseline_is_what_half_of_the_others_achieve),
         cmocka_unit_test(stuck_names_the_earliest_cause),
