@@ -124,13 +124,18 @@ static int64_t policy_delay(struct machine *m, const struct queue *q, uint64_t i
                             const struct slot *slot, uint64_t random)
 {
     struct queue_config config = q->config;
+    struct arena arena; /* The command's arena cannot hold all the messages of a batch. */
+    int64_t delay_ms;
 
+    arena_init(&arena, 2 * (size_t)LIMIT_FRAME_BYTES);
     if ((slot->flags & SLOT_OWN_RETRY) != 0) {
         struct message message;
         struct op_error ignored = {0};
+        const int rc = message_read(m->store, id, &arena, &message);
 
-        if (message_read(m->store, id, &m->arena, &message) != HF_OK) {
-            store_fail(m->store, HF_E_CORRUPT);
+        if (rc != HF_OK) {
+            store_fail(m->store, rc == HF_E_MEMORY_LOW ? rc : HF_E_CORRUPT);
+            arena_done(&arena);
             return 0;
         }
         (void)retry_parse(
@@ -142,7 +147,9 @@ static int64_t policy_delay(struct machine *m, const struct queue *q, uint64_t i
         /* It bounds the growth: a queue whose first wait is ten minutes has it. */
         config.value[QUEUE_retry_max] = config.value[QUEUE_retry_initial];
     }
-    return retry_delay_ms(&config, slot->failures, random, id);
+    delay_ms = retry_delay_ms(&config, slot->failures, random, id);
+    arena_done(&arena);
+    return delay_ms;
 }
 
 int64_t lease_backoff_ms(struct machine *m, const struct queue *q, uint64_t id,

@@ -265,6 +265,34 @@ static void message_may_bring_its_own_policy(void **state)
     op_buffer_done(&b);
 }
 
+/* Together they are larger than the memory of one command. */
+static void large_messages_with_their_own_policy_expire_together(void **state)
+{
+    enum { COUNT = 260 };
+    static const uint8_t body[255 << 10];
+    struct rig *r = *state;
+    struct op_buffer b = {0};
+    struct op_send_entry e = {.body = slice_of(body, sizeof body)};
+    struct op_request create = {.op = OP_QUEUE_CREATE, .queue_create.queue = slice_text("q")};
+
+    rig_level(r, 4);
+    create.queue_create.attributes = rig_attribute_bool(r, "lease_backoff", true);
+    assert_int_equal(rig_apply(r, &create)->error.status, HF_OK);
+    pack_map(&b, 1);
+    pack_text(&b, slice_text("initial"));
+    pack_int(&b, 7000);
+    e.retry = slice_of(b.data, b.len);
+    for (int i = 0; i < COUNT; i++) {
+        (void)send_one(r, "q", e);
+        (void)take_for(r, "q", 1000);
+        arena_reset(&r->arena);
+    }
+    r->now_ms += 3000;
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_stats(r, "q")->scheduled, COUNT);
+    op_buffer_done(&b);
+}
+
 /* The next failure of the message waits so long. */
 static void fail_and_wait(struct rig *r, int64_t wait_ms)
 {
@@ -706,6 +734,7 @@ int main(void)
         T(release_counts_nothing_and_keeps_the_place),
         T(failures_wait_by_policy),
         T(message_may_bring_its_own_policy),
+        T(large_messages_with_their_own_policy_expire_together),
         T(steps_are_waited_one_after_the_other),
         T(bad_steps_are_refused),
         T(message_may_bring_its_own_steps),
