@@ -149,6 +149,25 @@ static void lose_power(void *ctx)
 
 /* ---- stories ---- */
 
+/* Small dead letters take more room than they leave, and can use up what moves are allowed. A purge
+ * must then let the rest move. Returns how many it removed. */
+static uint64_t remove_with_purge(struct backlog *b, enum removal how)
+{
+    int rc = backlog_remove(b, how);
+    uint64_t purged = 0;
+
+    if (how >= REMOVAL_reject &&
+        rc == (how == REMOVAL_reject ? HF_E_DISK_LOW : HF_E_TIMEOUT)) {
+        purged = backlog_count(b, "dead");
+        require(purged > backlog_count(b, "drop"), "few dead letters had room", purged);
+        expect(queue_purge(&b->caller, "dead"), HF_OK, "the purge on the way");
+        probe_pause(ROOM_MS);
+        rc = backlog_remove(b, how);
+    }
+    expect(rc, HF_OK, removal_name(how));
+    return purged;
+}
+
 /* Returns how many messages are gone. */
 static uint64_t remove_half(void)
 {
@@ -156,6 +175,7 @@ static uint64_t remove_half(void)
     struct backlog *b = &scene.backlog;
     const uint64_t kept = backlog_count(b, "keep");
     const uint64_t dropped = backlog_count(b, "drop");
+    uint64_t purged;
 
     if ((s->hazards & REFILL) != 0) {
         (void)wipe_follower();
@@ -169,12 +189,12 @@ static uint64_t remove_half(void)
     if ((s->hazards & POWER_LOSS) != 0) {
         clockwork_after(100 + chance_below(&scene.chance, 2000), lose_power, NULL);
     }
-    expect(backlog_remove(b, s->removal), HF_OK, removal_name(s->removal));
+    purged = remove_with_purge(b, s->removal);
     probe_pause(5000);
     delay_all_jobs(0);
     if (s->removal >= REMOVAL_reject) {
-        require(backlog_count(b, "dead") == dropped, "dead letters are missing",
-                dropped);
+        require(backlog_count(b, "dead") == dropped - purged,
+                "dead letters are missing", dropped);
         expect(queue_purge(&b->caller, "dead"), HF_OK, "the purge of the dead letters");
     }
     require(backlog_count(b, "keep") == kept, "the other queue has changed", kept);
