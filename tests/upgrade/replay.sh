@@ -11,9 +11,19 @@ released=$build/released/$HOLDFAST_RELEASE level=$HOLDFAST_RELEASE_LEVEL
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
+# A release can differ from its own model, through a fault that was fixed later. Its log then ends before that command.
+draw()
+{
+    local said
+    said=$("$writer/replay" draw "$seed" "$commands" "$level" "$work/log" 2>&1) && return
+    echo "$writer, seed $seed: $said" >&2
+    [[ $writer = "$released" && $said =~ command\ ([0-9]+): ]] || return 1
+    "$writer/replay" draw "$seed" "${BASH_REMATCH[1]}" "$level" "$work/log"
+}
+
 for ((seed = first; seed < first + episodes; seed++)); do
     for writer in "$build" "$released"; do
-        "$writer/replay" draw $seed "$commands" "$level" "$work/log"
+        draw
         for reader in "$build" "$released"; do
             "$reader/replay" apply "$work/log" >"$work/$(basename "$reader")" || true
         done
@@ -25,4 +35,4 @@ for ((seed = first; seed < first + episodes; seed++)); do
         grep -q 'status 0$' "$work/$HOLDFAST_RELEASE" || { cat "$work/$HOLDFAST_RELEASE" >&2; exit 1; }
     done
 done
-echo "$((2 * episodes)) logs of $commands commands leave the same state"
+echo "$((2 * episodes)) logs of up to $commands commands leave the same state"
