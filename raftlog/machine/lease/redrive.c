@@ -892,8 +892,10 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
     struct next next;
     struct slot slot;
     uint32_t seen = 0;
+    struct arena no_text; /* No command runs, so nothing would reset the machine's arena. */
 
-    if (q == NULL || filter_check(&m->arena, filter, &(struct op_error){0}) != HF_OK) {
+    arena_init(&no_text, 0);
+    if (q == NULL || filter_check(&no_text, filter, &(struct op_error){0}) != HF_OK) {
         return true; /* check_redrive_start rejects it */
     }
     r.source = q->number;
