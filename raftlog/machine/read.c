@@ -508,6 +508,11 @@ int read_message(struct machine *m, const struct queue *q, uint64_t id,
                : HF_E_MEMORY_LOW;
 }
 
+bool read_page_is_full(const struct op_receive_reply *page, uint32_t limit, uint64_t bytes)
+{
+    return page->count == limit || bytes > LIMIT_BATCH_BYTES;
+}
+
 bool read_page_takes(struct op_receive_reply *page, uint64_t *bytes)
 {
     const struct op_message *last = &page->messages[page->count];
@@ -616,7 +621,7 @@ static void peek_range(struct machine *m, const struct queue *q,
     while (more && in_range(r, key)) {
         uint64_t id = bytes_get_u64(key.data + r->key_len - 8);
 
-        if (page->count == op->limit || skipped == LIMIT_FIRE) {
+        if (read_page_is_full(page, op->limit, bytes) || skipped == LIMIT_FIRE) {
             page_ends(reply, arena, last, r->key_len);
             return;
         }
@@ -805,7 +810,7 @@ static void get_keyed(struct machine *m, struct queue *q, const struct op_get *o
     uint8_t last[8];
 
     for (uint32_t seen = 0; keys_next(m, q->number, op->key, &id); seen++) {
-        if (page->count == op->limit || seen == LIMIT_FIRE) {
+        if (read_page_is_full(page, op->limit, bytes) || seen == LIMIT_FIRE) {
             page_ends(reply, arena, last, sizeof last);
             return;
         }

@@ -9,6 +9,10 @@ int read_message(struct machine *m, const struct queue *q, uint64_t id,
                  const struct slot *slot, struct place place, struct arena *arena,
                  struct op_message *out);
 
+/* Ask before each message is read: two of the largest do not fit into the arena of a request. */
+bool read_page_is_full(const struct op_receive_reply *page, uint32_t limit,
+                       uint64_t bytes);
+
 /* Add the message that was described behind the last one to the page, unless the page would
  * be too large for a response. A page has at least one message. */
 bool read_page_takes(struct op_receive_reply *page, uint64_t *bytes);

@@ -23,7 +23,7 @@ static int list_messages(struct failed_walk *w, uint32_t limit, struct arena *ar
     if (page.messages == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    while (failed_walk_next(w, &f) && page.count < limit) {
+    while (failed_walk_next(w, &f) && !read_page_is_full(&page, limit, bytes)) {
         int rc = read_message(w->m, f.holder, f.id, &f.slot, f.place, arena,
                               &page.messages[page.count]);
 

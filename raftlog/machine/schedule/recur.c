@@ -804,6 +804,7 @@ void machine_recur_list(struct machine *m, const struct op_recur_list *op,
         more = store_next(m->store, TREE_RECUR, &key, &value);
     }
     while (more && bytes_get_u32(key.data) == q->number) {
+        const size_t used_before = arena->used_bytes;
         struct recur r;
 
         if (page->count == op->limit || bytes >= LIMIT_BATCH_BYTES) {
@@ -818,7 +819,8 @@ void machine_recur_list(struct machine *m, const struct op_recur_list *op,
         if (reply->error.status != HF_OK) {
             return;
         }
-        bytes += page->recurs[page->count++].template->body.len + 512;
+        bytes += arena->used_bytes - used_before; /* the whole rule, not only its body */
+        page->count++;
         more = store_next(m->store, TREE_RECUR, &key, &value);
     }
 }
