@@ -149,6 +149,16 @@ static void lose_power(void *ctx)
 
 /* ---- stories ---- */
 
+/* The alert and `cluster status --check` both go by this. */
+static void require_alarm(void)
+{
+    struct raftlog_status status;
+
+    require(host_leader() != 0, "there is no leader", 0);
+    raftlog_status(host_log(host_leader()), &status);
+    require(status.disk_why[0] != '\0', "work waits, but the status is good", 0);
+}
+
 /* Small dead letters take more room than they leave, and can use up what moves are allowed. A purge
  * must then let the rest move. Returns how many it removed. */
 static uint64_t remove_with_purge(struct backlog *b, enum removal how)
@@ -156,8 +166,9 @@ static uint64_t remove_with_purge(struct backlog *b, enum removal how)
     int rc = backlog_remove(b, how);
     uint64_t purged = 0;
 
-    if (how >= REMOVAL_reject &&
+    if (how >= REMOVAL_reject && b->body_bytes < 1000 &&
         rc == (how == REMOVAL_reject ? HF_E_DISK_LOW : HF_E_TIMEOUT)) {
+        require_alarm();
         purged = backlog_count(b, "dead");
         require(purged > backlog_count(b, "drop"), "few dead letters had room", purged);
         expect(queue_purge(&b->caller, "dead"), HF_OK, "the purge on the way");
@@ -262,16 +273,6 @@ static void another_program_fills_the_disks(void)
     for (unsigned host = 1; host <= scene.nodes; host++) {
         volume_enlarge(host, 100 * MIB);
     }
-}
-
-/* The alert and `cluster status --check` both go by this. */
-static void require_alarm(void)
-{
-    struct raftlog_status status;
-
-    require(host_leader() != 0, "there is no leader", 0);
-    raftlog_status(host_log(host_leader()), &status);
-    require(status.disk_why[0] != '\0', "work waits, but the status is good", 0);
 }
 
 static void dead_letters_leave_the_last_room(void)
