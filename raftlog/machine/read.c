@@ -595,13 +595,13 @@ static bool is_retry(struct slice value)
 
 static void peek_range(struct machine *m, const struct queue *q,
                        const struct op_peek *op, const struct range *r,
-                       struct slice cursor, struct arena *arena, struct op_reply *reply)
+                       struct slice cursor, uint64_t *bytes, struct arena *arena,
+                       struct op_reply *reply)
 {
     struct op_receive_reply *page = &reply->receive;
     struct slice start = slice_of(r->prefix, r->prefix_len);
     uint8_t from[DUE_KEY_BYTES];
     uint8_t last[GROUPED_KEY_BYTES] = {0};
-    uint64_t bytes = 0;
     uint32_t skipped = 0;
     struct slice key;
     struct slice value;
@@ -621,7 +621,7 @@ static void peek_range(struct machine *m, const struct queue *q,
     while (more && in_range(r, key)) {
         uint64_t id = bytes_get_u64(key.data + r->key_len - 8);
 
-        if (read_page_is_full(page, op->limit, bytes) || skipped == LIMIT_FIRE) {
+        if (read_page_is_full(page, op->limit, *bytes) || skipped == LIMIT_FIRE) {
             page_ends(reply, arena, last, r->key_len);
             return;
         }
@@ -635,7 +635,7 @@ static void peek_range(struct machine *m, const struct queue *q,
                 refuse_message(m, id, rc, arena, &reply->error);
                 return;
             }
-            if (!read_page_takes(page, &bytes)) {
+            if (!read_page_takes(page, bytes)) {
                 page_ends(reply, arena, last, r->key_len);
                 return;
             }
@@ -676,6 +676,7 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
 {
     struct range r;
     struct range grouped = {.prefix_len = 0};
+    uint64_t bytes = 0;
 
     if (op->limit == 0 || op->limit > LIMIT_LIST) {
         (void)refuse_bounds(arena, &reply->error, HF_E_INVALID_ARGUMENT, "limit", 1,
@@ -721,13 +722,13 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
         out_of_memory(reply);
         return;
     }
-    peek_range(m, q, op, &r, op->cursor, arena, reply);
+    peek_range(m, q, op, &r, op->cursor, &bytes, arena, reply);
     if (op->state == MESSAGE_READY && r.key_len != GROUPED_KEY_BYTES &&
         reply->error.status == HF_OK && reply->receive.cursor.data == NULL &&
         q->grouped > 0) {
         const struct slice none = {NULL, 0};
 
-        peek_range(m, q, op, &grouped, none, arena, reply); /* group after group */
+        peek_range(m, q, op, &grouped, none, &bytes, arena, reply); /* group after group */
     }
     if (reply->error.status == HF_OK && op->cursor.data == NULL &&
         reply->receive.cursor.data == NULL && !op->from.set && !op->to.set && !op->retry) {

@@ -49,6 +49,26 @@ static void the_largest_messages_are_listed_one_at_a_time(void **state)
     assert_true(first_page(r, failed).failed_list.cursor.len > 0);
 }
 
+static void grouped_and_other_ready_messages_share_a_page(void **state)
+{
+    struct rig *r = *state;
+    struct op_request peek = {
+        .op = OP_PEEK,
+        .peek = {.queue = slice_text("q"), .state = MESSAGE_READY, .limit = 10}};
+    struct op_send_entry e = {.body = slice_of(zeros, sizeof zeros - 64)};
+    struct op_reply first = {0};
+
+    assert_int_equal(rig_set(r, "q", "max_message_bytes", sizeof zeros), HF_OK);
+    (void)send_one(r, "q", e);
+    e.group = slice_text("g");
+    (void)send_one(r, "q", e);
+    machine_read(r->machine, &peek, r->now_ms, &r->arena, &first);
+    assert_int_equal(first.receive.count, 1);
+    peek.peek.cursor = first.receive.cursor;
+    assert_int_equal(first_page(r, peek).receive.count, 1);
+    assert_int_equal(first_page(r, peek).receive.cursor.len, 0);
+}
+
 static void the_attributes_of_recurring_rules_count(void **state)
 {
     enum { RULES = 300, VALUE_BYTES = 30000 };
@@ -86,6 +106,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_largest_messages_are_listed_one_at_a_time),
+        TEST(grouped_and_other_ready_messages_share_a_page),
         TEST(the_attributes_of_recurring_rules_count),
     };
 
