@@ -19,10 +19,17 @@ static bool is_too_early_to_vote(const struct driver *d, const struct rpc *m)
            driver_now_ms(d) - d->opened_ms < (int64_t)d->config.election_ms;
 }
 
-/* Time spent on disks is not a sign of failure: on its own vote, or on that of a successor. */
-static bool waits_for_disk(const struct driver *d)
+/* Another voter may have had to finish a write first, so its vote can come one sync later. */
+static bool election_waits_for_disks(const struct driver *d)
 {
     return driver_vote_pending(d) ||
+           (d->leader_ms < d->voting_ms && driver_now_ms(d) - d->voting_ms < d->sync_ms);
+}
+
+/* Time spent on disks is not a sign of failure: on the votes, or on that of a successor. */
+static bool waits_for_disk(const struct driver *d)
+{
+    return election_waits_for_disks(d) ||
            (d->transferee != 0 && driver_transfer_age_ms(d) < driver_transfer_slack_ms(d));
 }
 
@@ -30,6 +37,9 @@ void driver_tick(struct driver *d)
 {
     if (d->failed) {
         return;
+    }
+    if (driver_vote_pending(d)) {
+        d->voting_ms = driver_now_ms(d);
     }
     if (waits_for_disk(d)) {
         core_restart_timer(d->core, driver_now_ms(d));
@@ -244,7 +254,7 @@ static int receive_other(struct driver *d, uint64_t from, const struct rpc *m)
         return HF_OK;
     }
     /* An election is under way. A late answer would start another one against its winner. */
-    if (m->type == RPC_VOTE && m->vote.pre_vote && driver_vote_pending(d)) {
+    if (m->type == RPC_VOTE && m->vote.pre_vote && election_waits_for_disks(d)) {
         return HF_OK;
     }
     f = answering(d, from, m);

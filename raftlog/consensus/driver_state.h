@@ -57,6 +57,7 @@ struct driver {
     bool stands_last;    /* See driver_set_pace. */
     int64_t sync_ms;
     int64_t campaign_ms; /* When it first wanted votes after the last leader. */
+    int64_t voting_ms; /* The last tick at which its term or vote was not yet durable. */
     int64_t led_ms;      /* The last tick as leader. */
     bool apply_reading;
     bool behind; /* the owner had enough of applying */

@@ -58,6 +58,7 @@ whole_test(whole_space full --space --seeds 19 --all-mechanisms) # each story on
 whole_fresh(whole_space_fresh slow --space --seeds 130)
 whole_test(whole_rates full --rates --speed usual --seeds 2)
 whole_test(whole_slow full --slow --seeds 25)
+whole_test(whole_slow_late_vote full --slow --nodes 5 --from 1798623029 --seeds 1) # two candidates, and one late voter
 whole_fresh(whole_slow_fresh slow --slow --seeds 500)
 whole_fresh(whole_slow_five_nodes slow --slow --seeds 250 --nodes 5)
 # On four, five and three nodes. One run is half an hour on the clock, or more.
