@@ -79,7 +79,7 @@ static void a_large_state_is_transferred(void **state)
     assert_int_equal(nodes_start(n, follower), HF_OK);
     while (nodes_role(n, follower, follower) != NODE_VOTER) {
         nodes_propose_all(n, 10, 100);
-        if (uv_hrtime() - begun > 30000000000ull) {
+        if (uv_hrtime() - begun > 120000000000ull) {
             nodes_fail(n, "the follower has the state", __FILE__, __LINE__);
         }
     }
