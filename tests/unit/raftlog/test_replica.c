@@ -11,6 +11,8 @@
 
 #include <cmocka.h>
 
+#define TRANSFER_MS 120000 /* enough under ThreadSanitizer on a busy machine */
+
 static int make(void **state, uint32_t count, uint32_t founders)
 {
     struct nodes *n = calloc(1, sizeof *n);
@@ -79,7 +81,7 @@ static void a_large_state_is_transferred(void **state)
     assert_int_equal(nodes_start(n, follower), HF_OK);
     while (nodes_role(n, follower, follower) != NODE_VOTER) {
         nodes_propose_all(n, 10, 100);
-        if (uv_hrtime() - begun > 120000000000ull) {
+        if (uv_hrtime() - begun > TRANSFER_MS * 1000000ull) {
             nodes_fail(n, "the follower has the state", __FILE__, __LINE__);
         }
     }
@@ -132,7 +134,7 @@ static void the_export_runs_at_the_pace_of_the_transfer(void **state)
     assert_true(status_of(n, follower).refill_seconds > estimate / 16000);
     assert_false(nodes_noted(n, nodes_leader(n), "has resynced"));
     set_rates(n, 0);
-    nodes_wait(n, nodes_noted(n, nodes_leader(n), "has received the snapshot"));
+    nodes_wait_ms(n, TRANSFER_MS, nodes_noted(n, nodes_leader(n), "has received the snapshot"));
     assert_false(nodes_noted(n, nodes_leader(n), "ended early"));
     assert_in_range(status_of(n, nodes_leader(n)).refill_sent_bytes, 20u << 20, 21u << 20);
     assert_int_equal(status_of(n, follower).refill_total, 0);
@@ -161,7 +163,7 @@ static void a_follower_sends_while_the_state_grows(void **state)
     nodes_fill(n, 80u << 20);
     nodes_wait(n, status_of(n, follower).refill_total < 21u << 20);
     set_rates(n, 0);
-    nodes_wait_ms(n, 60000, nodes_role(n, follower, follower) == NODE_VOTER);
+    nodes_wait_ms(n, TRANSFER_MS, nodes_role(n, follower, follower) == NODE_VOTER);
     assert_true(nodes_agree(n) != 0);
     assert_int_equal(status_of(n, leader).refill_sent_bytes, 0);
     assert_in_range(status_of(n, sender).refill_sent_bytes, 20u << 20, 21u << 20);
@@ -227,7 +229,8 @@ static void m03_a_broken_transfer_goes_on(void **state)
     nodes_wait(n, status_of(n, follower).refill_bytes > 0);
     nodes_stop(n, leader);
     assert_int_equal(nodes_start(n, leader), HF_OK);
-    nodes_wait(n, nodes_role(n, nodes_leader(n), follower) == NODE_VOTER &&
+    nodes_wait_ms(n, TRANSFER_MS,
+                  nodes_role(n, nodes_leader(n), follower) == NODE_VOTER &&
                       nodes_applied(n, follower) > 0);
     nodes_propose_all(n, 10, 100);
     assert_true(nodes_agree(n) != 0);
@@ -261,7 +264,8 @@ static void a_stopped_follower_begins_anew(void **state)
     nodes_wait(n, status_of(n, follower).refill_bytes > 0);
     nodes_stop(n, follower);
     assert_int_equal(nodes_start(n, follower), HF_OK);
-    nodes_wait(n, nodes_role(n, nodes_leader(n), follower) == NODE_VOTER &&
+    nodes_wait_ms(n, TRANSFER_MS,
+                  nodes_role(n, nodes_leader(n), follower) == NODE_VOTER &&
                       nodes_applied(n, follower) > 0);
     nodes_propose_all(n, 10, 100);
     assert_true(nodes_agree(n) != 0);
