@@ -22,6 +22,7 @@
 struct term {
     uint64_t number;
     int64_t lost_ms; /* when the leader before it was heard last; all in cluster time */
+    int64_t logged_ms; /* of its last entry: it may have ended leases until then */
     int64_t begin_ms;
     int64_t until_ms; /* of its grace */
 };
@@ -53,6 +54,7 @@ void exact_serving(unsigned host, uint64_t term, int64_t outage_ms)
     exact.terms[exact.term_count++] =
         (struct term){.number = term,
                       .lost_ms = outage_ms == INT64_MAX ? now_ms : now_ms - outage_ms,
+                      .logged_ms = machine_cluster_ms(raftlog_machine(host_log(host))),
                       .begin_ms = now_ms,
                       .until_ms = now_ms + grace_ms};
 }
@@ -103,8 +105,8 @@ static void judge_grace(const struct event *d, const struct event *next)
         const struct term *t = &exact.terms[i];
 
         if (t->number == next->term && d->term < t->number &&
-            d->told_ms > t->lost_ms + PHASE_MS && claimed_ms >= t->begin_ms &&
-            claimed_ms < t->until_ms) {
+            d->told_ms > t->lost_ms + PHASE_MS && d->told_ms > t->logged_ms &&
+            claimed_ms >= t->begin_ms && claimed_ms < t->until_ms) {
             accuse_pair(d, next, "its lease ended within the grace of a new leader",
                         t->until_ms - claimed_ms);
             return;
