@@ -561,8 +561,10 @@ int message_read(struct store *s, uint64_t id, struct arena *arena, struct messa
 
     if (rc == HF_OK && m->original != 0) {
         rc = read_verified(s, m->original, arena, &original);
-        if (rc == HF_E_MESSAGE_NOT_FOUND || !original.is_original ||
-            original.body_bytes != m->body_bytes ||
+        if (rc != HF_OK) {
+            return rc == HF_E_MESSAGE_NOT_FOUND ? HF_E_CORRUPT : rc;
+        }
+        if (!original.is_original || original.body_bytes != m->body_bytes ||
             original.fields_bytes != m->fields_bytes) {
             return HF_E_CORRUPT;
         }
