@@ -63,10 +63,12 @@ static void on_note(void *ctx, enum raftlog_level level, const char *text)
     size_t have = strlen(x->notes);
     size_t len = strlen(text) + 1;
 
-    (void)level;
     if (getenv("NODES_NOTES") != NULL) {
         (void)fprintf(stderr, "%8" PRIu64 " node %" PRIu64 ": %s\n",
                       uv_hrtime() / 1000000u % 100000000u, x->number, text);
+    }
+    if (level == RAFTLOG_DEBUG && strstr(x->notes, text) != NULL) {
+        return; /* repeats would push out the notes that a test looks for */
     }
     if (have + len + 1 > sizeof x->notes) {
         memmove(x->notes, x->notes + sizeof x->notes / 2,
