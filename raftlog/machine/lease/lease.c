@@ -33,6 +33,7 @@ void lease_locate(struct machine *m, struct queue *q, const struct receipt *rece
     if (due_find(m, q->number, LANE_LEASE, receipt->deadline_ms, receipt->message,
                  &value)) {
         if (!place_slot(m, value, &hold->slot)) {
+            hold->kind = HOLD_STALE; /* the store has failed, and the slot is invalid */
             return;
         }
         if (place_is_purged(q, receipt->message, &hold->slot)) {

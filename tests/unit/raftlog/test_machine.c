@@ -1,5 +1,7 @@
 /* test_machine.c: a message's life in the state machine, and what apply promises. */
 #include "proto/pack.h"
+#include "raftlog/machine/place.h"
+#include "raftlog/machine/schedule/due.h"
 #include "tests/unit/raftlog/queue_rig.h"
 
 #include <unistd.h>
@@ -222,6 +224,36 @@ static void a_damaged_entry_stops_the_node(void **state)
     b.buffer.data[b.buffer.len - 1] ^= 1;
     assert_int_equal(apply_to_fresh(slice_of(b.buffer.data, b.buffer.len)),
                      HF_E_CORRUPT);
+    op_buffer_done(&b.buffer);
+}
+
+/* The length of the last error is wrong, so the record must not be written again. */
+static void a_damaged_lease_stops_the_node(void **state)
+{
+    struct rig *r = *state;
+    struct store *s = r->machine->store;
+    struct op_settle_entry entry = {.delay = {.set = true, .value = 1000}};
+    struct op_request extend = {
+        .op = OP_SETTLE,
+        .settle = {
+            .queue = slice_text("q"), .kind = SETTLE_EXTEND, .entries = &entry, .count = 1}};
+    uint8_t key[DUE_KEY_BYTES] = {0};
+    uint8_t record[SLOT_BYTES_MAX];
+    struct entry_builder b = {0};
+    struct outcomes o;
+    struct slice k, v;
+
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    rig_send(r, "q", "x");
+    entry.receipt = rig_receive(r, "q", 1)->messages[0].receipt;
+    assert_true(store_seek(s, TREE_DUE, slice_of(key, sizeof key), &k, &v));
+    memcpy(key, k.data, sizeof key);
+    memcpy(record, v.data, v.len);
+    memset(record + v.len - 2, 0xff, 2);
+    store_put(s, TREE_DUE, slice_of(key, sizeof key), slice_of(record, v.len));
+    add_request(&b, &extend);
+    assert_int_equal(apply_builder(r, &b, &o), HF_E_CORRUPT);
+    assert_int_equal(o.count, 0);
     op_buffer_done(&b.buffer);
 }
 
@@ -766,6 +798,7 @@ int main(void)
         T(each_command_has_one_outcome),
         T(barrier_moves_the_index),
         T(a_damaged_entry_stops_the_node),
+        T(a_damaged_lease_stops_the_node),
         T(a_command_of_a_later_version_stops_the_node),
         T(m15_unknown_command_stops_the_node),
         T(leader_hears_what_changed),
