@@ -190,6 +190,8 @@ bool workload_hangs(struct workload *w)
 /* Wait for a thread, but not for one that hangs. */
 static bool actor_join(struct workload *w, struct actor *a)
 {
+    int64_t end = probe_mono_ms() + DRAIN_MS;
+
     while (a->running) {
         struct timespec until;
 
@@ -198,6 +200,10 @@ static bool actor_join(struct workload *w, struct actor *a)
         if (pthread_timedjoin_np(a->thread, NULL, &until) == 0) {
             a->running = false;
         } else if (workload_hangs(w)) {
+            return false;
+        } else if (probe_mono_ms() > end) {
+            violation(w->v, "client %s still retries after %d s without faults", a->name,
+                      DRAIN_MS / 1000);
             return false;
         }
     }
