@@ -78,9 +78,8 @@ static uint64_t ready_bytes(struct taker *t)
     return rc == HF_OK ? bytes : 0;
 }
 
-/* The whole file. While each piece is on its way commands go on at `leader` (0 = none).
- */
-static void take(struct nodes *n, struct taker *t, const char *file, uint64_t leader)
+/* Read the whole file. With `busy`, propose a command while each piece is being read. */
+static void take(struct nodes *n, struct taker *t, const char *file, bool busy)
 {
     int proposed = n->answered;
 
@@ -95,8 +94,8 @@ static void take(struct nodes *n, struct taker *t, const char *file, uint64_t le
                                            left < PIECE ? (uint32_t)left : PIECE,
                                            on_piece, t),
                          HF_OK);
-        if (leader != 0) {
-            proposed += nodes_propose(n, leader, 100) == HF_OK;
+        if (busy) {
+            proposed += nodes_propose(n, nodes_leader(n), 100) == HF_OK;
         }
         nodes_wait(n, t->pieces > pieces);
         assert_int_equal(t->status, HF_OK);
@@ -126,19 +125,17 @@ static void a_follower_gives_its_state(void **state)
     struct raftlog_backup about;
     char file[FOLDER_BYTES + 16];
     char why[512];
-    uint64_t leader;
     uint64_t follower;
     uint64_t digest;
     int fd;
 
     nodes_start_all(n, 3);
-    leader = nodes_leader(n);
     nodes_fill(n, 1u << 20);
     digest = nodes_agree(n);
-    follower = nodes_follower(n, leader);
+    follower = nodes_follower(n, nodes_leader(n));
     assert_int_equal(raftlog_copy_begin(n->node[follower].r, &t.copy), HF_OK);
     (void)snprintf(file, sizeof file, "%s/backup", n->dir);
-    take(n, &t, file, leader);
+    take(n, &t, file, true);
     nodes_agree(n);
     about = *raftlog_copy_about(t.copy);
     raftlog_copy_end(t.copy);
@@ -268,7 +265,7 @@ static uint64_t restored(struct nodes *n, struct raftlog_backup *about)
     ready = ready_now(n, 1);
     assert_int_equal(raftlog_copy_begin(n->node[1].r, &t.copy), HF_OK);
     (void)snprintf(file, sizeof file, "%s/backup", n->dir);
-    take(n, &t, file, 0);
+    take(n, &t, file, false);
     raftlog_copy_end(t.copy);
     nodes_stop(n, 1);
     if (raftlog_restore(file, n->node[2].dir, NULL, NULL, about, why, sizeof why) != HF_OK) {
