@@ -36,7 +36,7 @@ RACE_TESTS = """*_real_time test_checkpoint test_transfer test_disk_posix
     cluster_consumer cluster_examples""".split()
 # With --long, these have the machine to themselves: their bounds on durations or rates leave no room for other load.
 NEED_IDLE_MACHINE = """cluster_delays* cluster_hot cluster_schedules* celery_results remoting_memory slow_nodes_*
-    overload_* readme_* cluster_partition_long""".split()
+    overload_* readme_* cluster_partition_long celery_canvas""".split()
 # The tests of a group share a build folder, or need much memory, disk or CPU time, so they take turns.
 LOCKS = {
     "mutants": ["mutants_*", "drill_planted"],
