@@ -119,6 +119,8 @@ static void a_follower_waits_for_a_slow_backup_in_bounded_memory(void **state)
     (void)state;
     start(2);
     r = nodes.node[nodes_follower(&nodes, nodes_leader(&nodes))].r;
+    /* A shrink waits for a real backup, but would replace the file under this view. */
+    shrink_has_ended(&r->shrink.rule, INT64_MAX / 2, 0);
     assert_int_equal(store_view_open(machine_store(r->machine), &view), HF_OK);
     for (int round = 0; round < ROUNDS; round++) {
         fill_and_purge();
