@@ -13,11 +13,15 @@ nemesis_test(nemesis_gateways full nemesis --gateways --duration 45s --seed 20)
 # With clocks left alone the clients' own clock is a witness, too. The first seeds are those that have found something.
 nemesis_test(nemesis_real_time slow nemesis --no-skew --duration 30s --seed 821)
 nemesis_test(nemesis_real_time_tight_log slow nemesis --no-skew --duration 30s --seed 820)
-nemesis_test(nemesis_slow_disks slow ${SEEDED} 0 $<TARGET_FILE:nemesis> --slow-disks --duration 8m --seed SEED)
 nemesis_test(nemesis_relays slow ${SEEDED} 0 $<TARGET_FILE:nemesis> --relays --duration 5m --seed SEED)
 # An hour of faults. Healing and judging take time too, so each step has ten minutes of it.
+# Slow disks exclude wrong clocks, so half of the steps have each.
 foreach(part RANGE 1 6)
-    nemesis_test(nemesis_hour_${part} slow ${SEEDED} ${part} $<TARGET_FILE:nemesis> --duration 10m --seed SEED)
+    set(disks --full-disks)
+    if(part GREATER 3)
+        list(APPEND disks --slow-disks)
+    endif()
+    nemesis_test(nemesis_hour_${part} slow ${SEEDED} ${part} $<TARGET_FILE:nemesis> ${disks} --duration 10m --seed SEED)
 endforeach()
 
 add_executable(test_judge test_judge.c)

@@ -10,12 +10,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #define TERM_MS TIMELY_MS(30000) /* 10 s are promised */
 #define REFILL_WAIT_MS 6000
 #define HOLD_MS 4000
 #define NOTICE_MS 15000 /* after this long, a check that passes must be true */
 #define SERVICE_MS 30000
+#define DISK_NOTICE_MS 2000 /* A node looks at its disk once a second. */
 
 const char *const fault_texts[FAULTS] = {
 #define X(name, weight, text) text,
@@ -129,6 +131,11 @@ static bool obey_rotten(struct nemesis *n, int node, int status)
     return node == n->rotten && rot_obey(n->c, node, code_of(status), &wiped, words);
 }
 
+static bool ran_out_of_space(const struct nemesis *n, int node, int status)
+{
+    return n->no_space[node] && code_of(status) == 1;
+}
+
 static void term_node(struct nemesis *n, int node)
 {
     int status;
@@ -145,7 +152,8 @@ static void term_node(struct nemesis *n, int node)
         return;
     }
     forget_process(n, node);
-    if (code_of(status) != 0 && !obey_rotten(n, node, status)) {
+    if (code_of(status) != 0 && !ran_out_of_space(n, node, status) &&
+        !obey_rotten(n, node, status)) {
         violation(n->v, "node %d ended with %s %d after SIGTERM", node,
                   WIFEXITED(status) ? "code" : "signal",
                   WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
@@ -260,6 +268,9 @@ bool nemesis_check_alive(struct nemesis *n)
         }
         status = probe_wait(n->c->node[i].pid, 1000);
         forget_process(n, i);
+        if (ran_out_of_space(n, i, status)) {
+            continue;
+        }
         if (obey_rotten(n, i, status)) {
             start_node(n, i);
             continue;
@@ -330,6 +341,23 @@ static void delay_syncs(struct nemesis *n, int node, int ms)
     }
 }
 
+/* Leave less than disk-refuse-bytes and more than disk-stop-bytes, so the node must keep running. */
+static void fill_disk(struct nemesis *n, int node)
+{
+    image_fill(&n->disks[node], (uint64_t)(80 + below(n, 120)) << 20);
+}
+
+static void free_disk(struct nemesis *n, int node)
+{
+    if (n->no_space[node]) {
+        kill_node(n, node); /* It may be about to exit. */
+        n->no_space[node] = false;
+    }
+    if (n->disks != NULL) {
+        (void)unlink(n->disks[node].ballast);
+    }
+}
+
 static void expect_send(struct nemesis *n, const char *when)
 {
     int64_t end_ms = probe_mono_ms() + SERVICE_MS;
@@ -390,6 +418,17 @@ static enum fault draw_fault(struct nemesis *n)
             return (enum fault)i;
         }
     }
+}
+
+/* Without n->disks this draws no random number for them, so that known seeds keep their faults. */
+static enum fault draw_step_fault(struct nemesis *n, bool disks)
+{
+    static const enum fault full[] = {FAULT_FULL_DISK, FAULT_FULL_DISKS, FAULT_NO_SPACE};
+
+    if (n->disks != NULL && below(n, 4) == 0) {
+        return full[below(n, sizeof full / sizeof *full)];
+    }
+    return !disks ? draw_fault(n) : below(n, 3) == 0 ? FAULT_HUNG_DISK : FAULT_SLOW_DISK;
 }
 
 /* Returns whom it befell. */
@@ -487,6 +526,21 @@ static int begin(struct nemesis *n, enum fault fault)
     case FAULT_HUNG_DISK:
         delay_syncs(n, node, INT32_MAX);
         break;
+    case FAULT_FULL_DISK:
+        fill_disk(n, node);
+        probe_pause(DISK_NOTICE_MS);
+        break;
+    case FAULT_FULL_DISKS:
+        for (i = 1; i <= n->c->count; i++) {
+            fill_disk(n, i);
+        }
+        probe_pause(DISK_NOTICE_MS);
+        break;
+    case FAULT_NO_SPACE:
+        n->no_space[node] = true;
+        image_fill(&n->disks[node], 0);
+        probe_pause(DISK_NOTICE_MS);
+        break;
     case FAULT_ANY:
     case FAULTS:
         CHECK(!"no fault of its own");
@@ -506,6 +560,7 @@ static void heal(struct nemesis *n)
         int node = 1 + (first + i) % n->c->count;
 
         delay_syncs(n, node, 0);
+        free_disk(n, node);
         if (runs(n, node) && n->c->node[node].paused) {
             node_resume(n->c, node);
         } else if (!runs(n, node)) {
@@ -557,7 +612,7 @@ bool nemesis_step(struct nemesis *n)
         n->troubled = true;
     }
     for (i = 0; i < count; i++) {
-        faults[i] = !disks ? draw_fault(n) : below(n, 3) == 0 ? FAULT_HUNG_DISK : FAULT_SLOW_DISK;
+        faults[i] = draw_step_fault(n, disks);
         nodes[i] = begin(n, faults[i]);
         /* Mostly short: what is half done when the next thing happens. */
         probe_pause((int)below(n, below(n, 3) == 0 ? HOLD_MS : HOLD_MS / 6));

@@ -10,6 +10,7 @@
 #include "tests/attack/history.h"
 #include "tests/attack/judge.h"
 #include "tests/lib/cluster.h"
+#include "tests/lib/image.h"
 
 /* X(name, weight, text). ANY lasts from the first fault until the cluster is well
  * again, however long it needs for that: outside nothing is wrong. */
@@ -41,6 +42,9 @@
     X(ROT, 5, "bits flipped in a file")                                                \
     X(SLOW_DISK, 0, "slow syncs")                                                      \
     X(HUNG_DISK, 0, "syncs hang")                                                      \
+    X(FULL_DISK, 0, "disk nearly full")                                                \
+    X(FULL_DISKS, 0, "all disks nearly full")                                          \
+    X(NO_SPACE, 0, "no free space")                                                    \
     X(SKEW, 5, "wall clock wrong")
 
 enum fault {
@@ -57,12 +61,14 @@ struct nemesis {
     uint64_t random;
     const char *skew_library; /* NULL = clocks are left alone */
     bool slow_disks;          /* the nodes run under tests/power/slow_sync.c */
+    struct image *disks;      /* by node, to be filled; NULL = no disk is filled */
     int patience_ms;          /* until a cluster without faults must be well */
     int wiped;                /* this node has lost its disk and is no voter yet */
     int rotten;               /* so was what this one has on its disk: it may end */
     bool removed;             /* and was taken out of the membership: add it */
     bool skewed;              /* some clock was wrong */
     bool troubled;            /* FAULT_ANY has begun */
+    bool no_space[CLUSTER_NODES + 1]; /* this node may exit with 1 */
     uint64_t counts[FAULTS];
     uint64_t refills_interrupted;
 };

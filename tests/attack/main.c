@@ -32,6 +32,7 @@
 #define SKEW_LIBRARY   "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 #define FIRST_RESTS_MS 1500
 #define CLOCK_SET_MS   4
+#define DISK_BYTES     (2ll << 30)
 
 #if defined(__SANITIZE_ADDRESS__)
 #define SANITIZED 1
@@ -47,6 +48,7 @@ static struct {
     bool skew;
     bool first;
     bool slow_disks;
+    bool full_disks;
     bool gateways;
     bool relays;
 } options = {.duration_ms = 60000, .nodes = 3, .rate = 400, .skew = true};
@@ -56,6 +58,7 @@ struct attack {
     struct history *h;
     struct verdict *v;
     struct nemesis n;
+    struct image disks[CLUSTER_NODES + 1];
     struct workload *w;
     struct workload_figures sum;
     struct history_sum sums[EVENT_KINDS];
@@ -299,9 +302,9 @@ static void print_summary(const struct attack *a)
     verdict_print(a->v, stdout);
     if (verdict_count(a->v) > 0) {
         printf("again: tests/nemesis --duration %" PRId64 "s --seed %" PRIu64
-               " --nodes %d --rate %d%s%s\n",
+               " --nodes %d --rate %d%s%s%s\n",
                options.duration_ms / 1000, options.seed, options.nodes, options.rate,
-               options.relays ? " --relays" : "",
+               options.relays ? " --relays" : "", options.full_disks ? " --full-disks" : "",
                options.gateways ? " --gateways" : options.slow_disks ? " --slow-disks" : "");
     }
     fflush(stdout);
@@ -328,6 +331,32 @@ static const char *const *log_flags(void)
     return choices[options.seed % 3];
 }
 
+/* Give each node its own file system. */
+static void make_disks(struct attack *a, struct cluster_options *o)
+{
+    static char data[CLUSTER_NODES + 1][4200];
+
+    for (int i = 1; i <= options.nodes; i++) {
+        assert_true(image_make(&a->disks[i], DISK_BYTES));
+        snprintf(data[i], sizeof data[i], "%s/data", a->disks[i].mount);
+        o->data[i] = data[i];
+    }
+}
+
+/* Filled disks test nothing unless the nodes notice them. */
+static void check_disks_were_full(struct attack *a)
+{
+    int noticed = 0;
+
+    for (int i = 1; i <= a->c->count; i++) {
+        noticed += node_log_count(a->c, i, "sends are rejected: ");
+    }
+    printf("nodes began to reject sends %d times\n", noticed);
+    if (noticed == 0 && a->n.counts[FAULT_FULL_DISKS] >= 3) {
+        violation(a->v, "all disks were filled, but no node rejected sends");
+    }
+}
+
 static void run(void **state)
 {
     struct attack *a = *state;
@@ -340,6 +369,9 @@ static void run(void **state)
     bool go_on = true;
 
     wire_expect_frozen_nodes();
+    if (options.full_disks) {
+        make_disks(a, &o);
+    }
     a->c = cluster_prepare(&o);
     if (options.relays) {
         cluster_hide(a->c);
@@ -359,6 +391,7 @@ static void run(void **state)
                             .v = a->v,
                             .random = options.seed,
                             .slow_disks = options.slow_disks,
+                            .disks = options.full_disks ? a->disks : NULL,
                             .skew_library = options.skew && !SANITIZED &&
                                                     access(SKEW_LIBRARY, R_OK) == 0
                                                 ? SKEW_LIBRARY
@@ -387,6 +420,9 @@ static void run(void **state)
 
         a->round++;
         go_on = run_round(a, end_ms - now > ROUND_MS * 3 / 2 ? now + ROUND_MS : end_ms);
+    }
+    if (options.full_disks) {
+        check_disks_were_full(a);
     }
     /* What is on the disks is what they said. */
     if (go_on) {
@@ -421,6 +457,9 @@ static int tear_down(void **state)
         print_summary(a);
     }
     cluster_stop(a->c);
+    for (int i = 1; i <= options.nodes && a->disks[i].mounted; i++) {
+        image_remove(&a->disks[i]);
+    }
     return 0;
 }
 
@@ -466,6 +505,9 @@ static void parse(int argc, char **argv)
         } else if (strcmp(argv[i], "--slow-disks") == 0) {
             options.slow_disks = true;
             options.skew = false;
+            continue;
+        } else if (strcmp(argv[i], "--full-disks") == 0) {
+            options.full_disks = true;
             continue;
         } else if (strcmp(argv[i], "--gateways") == 0) {
             options.gateways = true;
