@@ -57,7 +57,10 @@ void idle(struct actor *a)
 
 int wire_status(int rc)
 {
-    return rc == HF_E_TIMEOUT || rc == HF_E_CLOSED ? HF_E_UNKNOWN_OUTCOME : rc;
+    /* DiskLow says nothing about an earlier attempt: see on_repeat in proto/spec. */
+    return rc == HF_E_TIMEOUT || rc == HF_E_CLOSED || rc == HF_E_DISK_LOW
+               ? HF_E_UNKNOWN_OUTCOME
+               : rc;
 }
 
 void stamp_library(struct event *e, struct actor *a)

@@ -341,10 +341,10 @@ static void delay_syncs(struct nemesis *n, int node, int ms)
     }
 }
 
-/* Leave less than disk-refuse-bytes and more than disk-stop-bytes, so the node must keep running. */
+/* Leave less than disk-refuse-bytes, but most of the node's reserve, so it must keep running. */
 static void fill_disk(struct nemesis *n, int node)
 {
-    image_fill(&n->disks[node], (uint64_t)(80 + below(n, 120)) << 20);
+    image_fill(&n->disks[node], (uint64_t)(170 + below(n, 60)) << 20);
 }
 
 static void free_disk(struct nemesis *n, int node)
