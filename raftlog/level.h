@@ -74,7 +74,7 @@
  *      a cancel with `attempt` is remembered with its result (cancel_attempt.h)
  *      partitions (lease/partition.h): a receive with `partitioned`, `receipt` or `unordered`
  *      the `checker` of a prepared message; a TOPIC_SUBSCRIBE with `replaces` or `copy_from`
- *      `delete_oldest` can displace all messages of a short queue (SHORT_QUEUE in displace.c)
+ *      `delete_oldest` can displace all messages of a short queue (SHORT_QUEUE in steps.h)
  *      a FIRE can leave out what takes space (FIRE_SAVES_SPACE in command.h)
  *      with `fair`, an expired head lets no message of its group overtake a lease (group_room)
  *      stricter attributes hold at once for groups that wait for a review (group_should_close)

@@ -4,11 +4,10 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/suspect.h"
 
-/* So many of the oldest go with one ack when space is short; the rest is a chore. */
-#define DROP_AT_ONCE 4
 /* Where a replay continues: acked i64, id u64. */
 #define CURSOR_BYTES 16u
 /* About what the records of a kept message take beside its body and attributes. */
@@ -80,7 +79,7 @@ void acked_keep(struct machine *m, struct queue *q, uint64_t id, struct slot *sl
     q->acked_bytes += slot->bytes;
     queue_changed(&m->queues, q);
     queue_expect(&m->queues, q, LANE_CHORE, end_of(q, m->now_ms));
-    for (int i = 0; i < DROP_AT_ONCE && over_space(q); i++) {
+    for (uint32_t i = 0; over_space(q) && !STEP_REACHED(ACKED_DROPS, i); i++) {
         (void)acked_drop_oldest(m, q, INT64_MAX);
     }
     if (over_space(q)) {
@@ -216,7 +215,7 @@ bool machine_find_expendable(struct machine *m, uint64_t bytes,
         return false;
     }
     *out = (struct machine_expendable){.queue = slice_of(q->name, q->name_len)};
-    for (uint32_t n = 0; n < LIMIT_FIRE && out->bytes < bytes &&
+    for (uint32_t n = 0; !STEP_REACHED(EXPENDABLE_RECORDS, n) && out->bytes < bytes &&
                          oldest(m, q, acked_ms, id + (n > 0), &acked_ms, &id, &slot);
          n++) {
         out->bytes += slot.bytes + RECORDS_BYTES;
@@ -366,7 +365,7 @@ void apply_replay(struct machine *m, const struct apply *a)
     struct op_error *error = &a->reply->error;
     struct queue *q;
     uint64_t count = 0;
-    uint32_t budget = LIMIT_FIRE;
+    uint32_t budget = STEP(REPLAY_RECORDS);
     int64_t from_ms = op->from.set ? op->from.value : 0;
     uint64_t from_id = 0;
     int64_t to_ms = op->to.set ? op->to.value : INT64_MAX;
@@ -385,7 +384,7 @@ void apply_replay(struct machine *m, const struct apply *a)
         from_ms = bytes_get_i64(op->cursor.data);
         from_id = bytes_get_u64(op->cursor.data + 8);
     }
-    while (budget-- > 0) {
+    while (!STEP_HIT(REPLAY_RECORDS, budget-- == 0)) {
         int64_t acked_ms;
         uint64_t id;
         struct slot slot;

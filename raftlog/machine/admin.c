@@ -10,6 +10,7 @@
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/group_delay.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/labels.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/policy.h"
@@ -85,7 +86,7 @@ static int check_create(struct machine *m, const struct op_queue_create *op,
     if (q != NULL && queue_config_differs(&q->config, config) != QUEUE_ATTRIBUTES) {
         return refuse_different(m, q, config, error);
     }
-    if (q == NULL && m->queues.count >= LIMIT_QUEUES) {
+    if (q == NULL && STEP_REACHED(MOST_QUEUES, m->queues.count)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
                       "the limit of %u queues is reached: delete some", m->queues.count);
     }
@@ -448,7 +449,7 @@ static uint64_t kick_oldest(struct machine *m, struct queue *q, uint32_t count)
     bool more = store_seek(m->store, TREE_PARKED, parked_key(from, q->number, 0, 0),
                            &key, &value);
 
-    while (more && kicked < count && seen < LIMIT_FIRE &&
+    while (more && kicked < count && !STEP_REACHED(KICK_RECORDS, seen) &&
            bytes_get_u32(key.data) == q->number) {
         uint64_t id = bytes_get_u64(key.data + 12);
         struct slot slot;

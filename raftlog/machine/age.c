@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/machine/sweep.h"
 
 struct slice age_key(uint8_t key[AGE_KEY_BYTES], uint32_t queue, int64_t position_ms,
@@ -26,8 +27,9 @@ bool age_is_complete(const struct queue *q)
 
 bool age_needs_search(const struct queue *q, uint64_t rank, uint32_t searched)
 {
-    return age_is_complete(q) ? rank <= LIMIT_PRIORITY
-                              : rank <= UINT32_MAX && searched < LIMIT_RANKS_SEARCHED;
+    return age_is_complete(q)
+               ? rank <= LIMIT_PRIORITY
+               : rank <= UINT32_MAX && !STEP_REACHED(RANKS_SEARCHED, searched);
 }
 
 /* ---- records ---- */

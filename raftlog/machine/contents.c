@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 
@@ -28,7 +29,7 @@ static struct slice count_range(struct counting *c, struct slice prefix,
     while (more && slice_starts_with(key, prefix) && place_slot(c->m, value, &slot)) {
         struct op_priority_count *of = &c->priorities[rank_priority(slot.priority) - 1];
 
-        if (c->left == 0) {
+        if (STEP_HIT(CONTENTS_RECORDS, c->left == 0)) {
             return key;
         }
         c->left--;
@@ -86,7 +87,7 @@ void machine_queue_contents(struct machine *m, const struct op_queue_contents *o
         .m = m,
         .q = queue_find(&m->queues, op->queue),
         .tree = place_tree(op->state),
-        .left = LIMIT_CONTENTS,
+        .left = STEP(CONTENTS_RECORDS),
         .priorities = arena_get(arena, LIMIT_PRIORITY * sizeof *c.priorities),
     };
     uint8_t *cursor = arena_get(arena, STORE_KEY_MAX);

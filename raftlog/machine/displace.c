@@ -8,12 +8,11 @@
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/steps.h"
 
 #define GROUPED 0u /* the line of messages with a group */
 #define RANKED  1u /* the line of the index by age */
-#define LINES   (2u + LIMIT_RANKS_SEARCHED)
-
-#define SHORT_QUEUE 16384 /* up to this `max_messages`, a send may delete all of them */
+#define LINES   (2u + RANKS_SEARCHED)
 
 /* The first entry of a line that was not chosen yet. */
 struct head {
@@ -108,11 +107,11 @@ static uint64_t bytes_to_free(const struct queue *q, uint64_t bytes)
 static uint32_t most_displaced(const struct machine *m, const struct queue *q)
 {
     const int64_t length = q->config.value[QUEUE_max_messages];
-    const bool is_short = length > 0 && length <= SHORT_QUEUE;
+    const bool is_short = length > 0 && length <= STEP(SHORT_QUEUE);
 
     return m->level >= 6 && is_short && q->config.value[QUEUE_on_full] == FULL_DELETES
-               ? SHORT_QUEUE
-               : LIMIT_DISPLACED;
+               ? STEP(SHORT_QUEUE)
+               : STEP(DISPLACED_MESSAGES);
 }
 
 /* False: they are not enough. Entries that a purge has left count against the bound; the
@@ -149,6 +148,9 @@ static bool choose(struct machine *m, struct queue *q, uint64_t bytes, struct ch
             }
         }
     }
+    (void)STEP_HIT(SHORT_QUEUE, most_displaced(m, q) == STEP(SHORT_QUEUE));
+    (void)STEP_HIT(DISPLACED_MESSAGES,
+                   most_displaced(m, q) == STEP(DISPLACED_MESSAGES));
     return false;
 }
 

@@ -10,6 +10,7 @@
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/pause.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 
@@ -107,7 +108,7 @@ static bool scan_next(struct scan *s)
     struct slice key;
     struct slice value;
 
-    while (s->seen < EXPLAIN_SEARCHED &&
+    while (!STEP_REACHED(EXPLAIN_SEARCHED, s->seen) &&
            (s->seen++ == 0
                 ? store_seek(store, s->tree, slice_of(s->prefix, s->prefix_len), &key,
                              &value)
@@ -140,7 +141,7 @@ static uint64_t first_of_group(struct explaining *x, enum message_state state,
     struct scan s;
 
     scan_open(&s, x, state, 0);
-    for (uint32_t read = 0; read < LIMIT_CONTENTS && scan_next(&s);) {
+    for (uint32_t read = 0; !STEP_REACHED(EXPLAIN_READ, read) && scan_next(&s);) {
         if ((s.slot.flags & flags) != flags) {
             continue;
         }
@@ -189,7 +190,7 @@ static void count_ahead(struct explaining *x, uint64_t id, const struct slot *sl
         out->ahead++;
     }
     for (scan_open(&s, x, MESSAGE_READY, GROUPED_BIT);
-         out->ahead < EXPLAIN_SEARCHED && scan_next(&s);) {
+         out->ahead < STEP(EXPLAIN_SEARCHED) && scan_next(&s);) {
         out->ahead += precedes(&s, id, slot);
     }
     /* Groups are delivered in runs or in turns, and some may be held back. */
@@ -413,7 +414,8 @@ static void explain_key(struct explaining *x, struct slice key)
     struct slot slot;
     struct place place;
 
-    for (uint32_t n = 0; n < LIMIT_FIRE && keys_next(x->m, x->q->number, key, &id);
+    for (uint32_t n = 0;
+         !STEP_REACHED(EXPLAIN_PEERS, n) && keys_next(x->m, x->q->number, key, &id);
          n++) {
         if (place_find(x->m, x->q, id, &slot, &place) && x->out->peers++ == 0) {
             first = id;
@@ -438,7 +440,8 @@ static uint64_t first_ready(struct explaining *x)
                               ready_key(from, x->q->number, 0, 0, 0), &key, &value);
 
     for (uint32_t n = 0;
-         more && n < EXPLAIN_SEARCHED && bytes_get_u32(key.data) == x->q->number; n++) {
+         more && n < STEP(EXPLAIN_SEARCHED) && bytes_get_u32(key.data) == x->q->number;
+         n++) {
         if (value.len >= 8 && bytes_get_u64(value.data) == x->q->floor_id) {
             return bytes_get_u64(key.data + 16);
         }
@@ -483,8 +486,8 @@ int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_
     if (x.q == NULL) {
         return refuse_queue(arena, error, op->queue);
     }
-    (void)machine_count_dead_letters(m,
-                                     LIMIT_FIRE); /* the daemon takes further steps */
+    /* The daemon takes the further steps. */
+    (void)STEP_HIT(DEAD_COUNTED, machine_count_dead_letters(m, STEP(DEAD_COUNTED)));
     *out = (struct explanation){.queue = x.q->number,
                                 .leased = x.q->leased,
                                 .period_ms = x.q->config.value[QUEUE_rate_period],

@@ -5,9 +5,7 @@
 #define HF_RAFTLOG_EXPLAIN_H
 
 #include "raftlog/machine/machine.h"
-
-/* Entries that one search visits. */
-#define EXPLAIN_SEARCHED 100000u
+#include "raftlog/machine/steps.h"
 
 /* The words are part of the API: docs/troubleshooting.md lists them. */
 #define EXPLAIN_REASON_MAP(X)                                                          \

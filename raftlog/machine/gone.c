@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/state.h"
+#include "raftlog/machine/steps.h"
 
 #define BUCKET_MS 60000
 #define KIND_BITS 1u
@@ -41,7 +42,7 @@ static void row_write(struct machine *m, struct gone_row *row)
 static struct gone_row *row_get(struct machine *m, uint32_t bucket, uint64_t number)
 {
     uint64_t hash = machine_mix(bucket, number);
-    struct gone_row *row = &m->gone.rows[hash % GONE_CACHE_ROWS];
+    struct gone_row *row = &m->gone.rows[hash % STEP(GONE_CACHE_ROWS)];
     struct slice value;
     uint8_t key[13];
 
@@ -72,7 +73,7 @@ static void mark_dirty(struct machine *m, struct gone_row *row)
         row->dirty = true;
         /* A row can leave and come back dirty within one transaction; then it is
          * listed already, and the list is only a hint of where to look. */
-        if (m->gone.dirty_count < GONE_CACHE_ROWS) {
+        if (m->gone.dirty_count < STEP(GONE_CACHE_ROWS)) {
             m->gone.dirty[m->gone.dirty_count++] = (uint32_t)(row - m->gone.rows);
         }
     }
@@ -215,8 +216,8 @@ const uint8_t *gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCE
 
 void gone_flush(struct machine *m)
 {
-    if (m->gone.dirty_count == GONE_CACHE_ROWS) {
-        for (uint32_t i = 0; i < GONE_CACHE_ROWS; i++) {
+    if (STEP_REACHED(GONE_CACHE_ROWS, m->gone.dirty_count)) {
+        for (uint32_t i = 0; i < STEP(GONE_CACHE_ROWS); i++) {
             if (m->gone.rows[i].dirty) {
                 row_write(m, &m->gone.rows[i]);
             }
@@ -259,7 +260,7 @@ uint32_t gone_sweep(struct machine *m, uint32_t budget)
         if (key.data[4] == KIND_BITS) {
             struct gone_row *row =
                 &m->gone.rows[machine_mix(bucket, bytes_get_u64(key.data + 5)) %
-                              GONE_CACHE_ROWS];
+                              STEP(GONE_CACHE_ROWS)];
 
             if (row->bucket == bucket && row->number == bytes_get_u64(key.data + 5)) {
                 row->used = false;

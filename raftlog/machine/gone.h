@@ -19,11 +19,10 @@
 #define HF_RAFTLOG_GONE_H
 
 #include "proto/op.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/store/store.h"
 
 struct machine;
-
-#define GONE_CACHE_ROWS 512u
 
 #define GONE_KIND_CANCEL        3u
 #define GONE_CANCEL_NAME_BYTES  20u

@@ -4,8 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/schedule/due.h"
-
-#define MESSAGE_ARENA_BYTES (16u << 20)
+#include "raftlog/machine/steps.h"
 
 struct walk {
     struct machine *m;
@@ -98,7 +97,7 @@ void inventory_report(struct machine *m, uint64_t id, const struct slot *slot,
     if (m->on_purged == NULL || place.state == MESSAGE_ACKED) {
         return;
     }
-    arena_init(&arena, MESSAGE_ARENA_BYTES);
+    arena_init(&arena, STEP(MESSAGE_ARENA_BYTES));
     rc = message_read(m->store, id, &arena, &message);
     if (rc == HF_OK) {
         m->on_purged(m->on_purged_ctx, &(struct machine_purged){

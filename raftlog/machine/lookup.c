@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 void lookup_lease(struct machine *m, const struct queue *q, uint64_t id,
@@ -14,7 +15,7 @@ void lookup_lease(struct machine *m, const struct queue *q, uint64_t id,
     bool more = store_seek(m->store, TREE_DUE,
                            due_key(from, q->number, LANE_LEASE, 0, 0), &key, &value);
 
-    for (uint32_t n = 0; more && n < LOOKUP_LEASES; n++) {
+    for (uint32_t n = 0; more && !STEP_REACHED(LOOKUP_LEASES, n); n++) {
         if (key.len != DUE_KEY_BYTES || memcmp(key.data, from, 5) != 0) {
             return;
         }

@@ -3,9 +3,7 @@
 #define HF_RAFTLOG_LOOKUP_H
 
 #include "raftlog/machine/place.h"
-
-/* Leases that are looked at for one whose deadline only its receipt knows. */
-#define LOOKUP_LEASES 16384u
+#include "raftlog/machine/steps.h"
 
 struct lookup {
     struct slot slot;

@@ -21,6 +21,7 @@
 #include "raftlog/machine/push/target.h"
 #include "raftlog/machine/lease/attempt.h"
 #include "raftlog/machine/lease/redrive.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/state.h"
@@ -33,10 +34,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define META_BYTES      160u
-#define ARENA_BYTES     (64u << 20)
-#define DIRTY_QUEUES    32768u /* whose records may wait for the next commit */
-#define FLUSH_QUEUES    2048u  /* whose records one step of the loop writes back */
+#define META_BYTES 160u
 
 static const uint8_t meta_tag = 'm';
 
@@ -284,8 +282,8 @@ int machine_open(const struct machine_config *config, struct machine **out, char
         (void)snprintf(why, size, "out of memory");
         return HF_E_MEMORY_LOW;
     }
-    arena_init(&m->arena, ARENA_BYTES);
-    arena_init(&m->check_arena, ARENA_BYTES);
+    arena_init(&m->arena, STEP(COMMAND_ARENA_BYTES));
+    arena_init(&m->check_arena, STEP(COMMAND_ARENA_BYTES));
     m->quota_bytes = config->quota_bytes;
     m->run_records = config->run_records;
     rc =
@@ -544,8 +542,8 @@ int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice
     if (entry.len != 0) {
         apply_entry(m, entry, outcome, ctx);
     }
-    while (queue_table_dirty(&m->queues) > DIRTY_QUEUES) {
-        queue_table_flush_some(&m->queues, m->store, FLUSH_QUEUES);
+    while (STEP_HIT(DIRTY_QUEUES, queue_table_dirty(&m->queues) > STEP(DIRTY_QUEUES))) {
+        queue_table_flush_some(&m->queues, m->store, STEP(FLUSH_QUEUES));
     }
     if (m->queues.out_of_memory) {
         store_fail(m->store, HF_E_MEMORY_LOW);
@@ -567,13 +565,13 @@ bool machine_prepare_commit(struct machine *m)
     }
     /* Clients change queues again meanwhile: each pass must leave fewer, so that this ends. */
     if (m->queues.flushing.count == 0) {
-        if (m->queues.dirty.count <= FLUSH_QUEUES ||
+        if (!STEP_HIT(FLUSH_QUEUES, m->queues.dirty.count > STEP(FLUSH_QUEUES)) ||
             (m->flush_pass != 0 && m->queues.dirty.count > m->flush_pass / 4 * 3)) {
             return false;
         }
         m->flush_pass = m->queues.dirty.count;
     }
-    queue_table_flush_some(&m->queues, m->store, FLUSH_QUEUES);
+    queue_table_flush_some(&m->queues, m->store, STEP(FLUSH_QUEUES));
     return store_trim(m->store) == HF_OK;
 }
 

@@ -30,6 +30,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lookup.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
@@ -86,7 +87,7 @@ static int may_cancel(struct change *c, const struct lookup *found,
                       "a consumer holds the message, and it is not among the %u "
                       "leases that end first: it cannot be revoked by its id; send "
                       "messages with a key, and revoke by key",
-                      LOOKUP_LEASES);
+                      STEP(LOOKUP_LEASES));
     }
     if (state == MESSAGE_READY && found->slot.first_received_ms != 0) {
         if (c->op->include_returned) {
@@ -341,7 +342,7 @@ static int change_keyed(struct change *c, struct op_modify_reply *out,
         struct op_error one = {0};
         int rc;
 
-        if (seen++ == LIMIT_BATCH) {
+        if (STEP_REACHED(MODIFY_KEYED, seen++)) {
             id--; /* this one is looked at next time */
             bytes_put_u64(at, id);
             out->more = true;
@@ -358,7 +359,7 @@ static int change_keyed(struct change *c, struct op_modify_reply *out,
             *error = one;
         }
     }
-    if (done > 0 || seen > LIMIT_BATCH) { /* those of the next command may be changed */
+    if (done > 0 || seen > STEP(MODIFY_KEYED)) { /* those of the next command may be changed */
         *error = (struct op_error){0};
         return HF_OK;
     }

@@ -4,6 +4,7 @@
  * places go to the queues that an alert is most likely to concern, judged from memory alone. */
 #include "proto/slice_ops.h"
 #include "raftlog/machine/read.h"
+#include "raftlog/machine/steps.h"
 
 #include <sys/param.h>
 
@@ -58,8 +59,8 @@ bool machine_monitored(struct machine *m, int64_t now_ms, struct arena *arena,
     if (out->list.queues == NULL) {
         return false;
     }
-    (void)machine_count_dead_letters(m,
-                                     LIMIT_FIRE); /* the daemon takes further steps */
+    /* The daemon takes the further steps. */
+    (void)STEP_HIT(DEAD_COUNTED, machine_count_dead_letters(m, STEP(DEAD_COUNTED)));
     while (out->list.count < QUEUES_BY_NAME &&
            queue_next_name(m->store, last, name, &len, &number) &&
            queue_find_number(&m->queues, number) != NULL) {

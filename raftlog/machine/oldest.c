@@ -9,11 +9,10 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/steps.h"
 
 #include <stdio.h>
 
-#define OLDEST_PURGED  1024u
-#define OLDEST_QUEUES  4096u
 #define DAY_MS         86400000ll
 #define WARNED_AGAIN   DAY_MS
 #define WARNING_MS_MAX DAY_MS
@@ -27,8 +26,9 @@ static bool first_kept(struct machine *m, const struct queue *q, enum store_tree
     struct slot slot;
     bool more = store_seek(m->store, tree, from, key, &value);
 
-    for (uint32_t seen = 0; more && seen < OLDEST_PURGED && key->len == from.len &&
-                            bytes_get_u32(key->data) == q->number;
+    for (uint32_t seen = 0;
+         more && !STEP_REACHED(OLDEST_PURGED, seen) && key->len == from.len &&
+         bytes_get_u32(key->data) == q->number;
          seen++) {
         if (!place_slot(m, value, &slot)) {
             return false;
@@ -107,9 +107,10 @@ static bool oldest_ranked(struct machine *m, const struct queue *q,
     struct age_entry entry = {0};
     struct slot slot;
 
-    for (uint32_t seen = 0; q->ready > q->grouped && seen < OLDEST_PURGED &&
-                            age_first(m, q, entry.position_ms, entry.id + 1, &entry) &&
-                            age_find_ready(m, q, &entry, &slot);
+    for (uint32_t seen = 0;
+         q->ready > q->grouped && !STEP_REACHED(OLDEST_PURGED, seen) &&
+         age_first(m, q, entry.position_ms, entry.id + 1, &entry) &&
+         age_find_ready(m, q, &entry, &slot);
          seen++) {
         if (!place_is_purged(q, entry.id, &slot)) {
             *position_ms = entry.position_ms;
@@ -126,7 +127,7 @@ static bool oldest_grouped(struct machine *m, const struct queue *q,
     uint64_t id = 0;
     struct slice value;
 
-    for (uint32_t seen = 0; q->grouped != 0 && seen < OLDEST_PURGED &&
+    for (uint32_t seen = 0; q->grouped != 0 && !STEP_REACHED(OLDEST_PURGED, seen) &&
                             due_first(m, q->number, LANE_CHORE, at,
                                       seen != 0 ? id + 1 : 0, &at, &id, &value);
          seen++) {
@@ -184,7 +185,8 @@ static int64_t warning_ms(const struct queue *q)
 bool machine_deletes_soon(struct machine *m, int64_t now_ms,
                           struct machine_deletion *out)
 {
-    for (uint32_t seen = 0; seen < OLDEST_QUEUES && seen < m->queues.count; seen++) {
+    for (uint32_t seen = 0;
+         seen < m->queues.count && !STEP_REACHED(OLDEST_QUEUES, seen); seen++) {
         struct queue *q = m->queues.all[m->warned_queue++ % m->queues.count];
         int64_t until_ms;
 

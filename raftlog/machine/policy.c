@@ -5,6 +5,7 @@
 #include "proto/pack.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/pattern.h"
 #include "raftlog/rules/policy_order.h"
 #include "raftlog/rules/refuse.h"
@@ -12,7 +13,6 @@
 #include <stdlib.h>
 
 #define HEAD_BYTES 6u
-#define STEP_NAMES 256u /* of existing queues that one command looks at */
 
 _Static_assert(2 + LIMIT_PATTERN <= STORE_KEY_MAX, "a pattern is part of a key");
 
@@ -260,7 +260,7 @@ static void change_queues(struct machine *m, const struct op_policy_set *op,
     struct slice stem = pattern_stem(op->pattern);
     struct slice name = op->after;
 
-    for (uint64_t cost = 0; cost < STEP_NAMES; cost++) {
+    for (uint64_t cost = 0; !STEP_REACHED(POLICY_QUEUES, cost); cost++) {
         struct queue *q = next_queue(m, stem, name);
 
         if (q == NULL) {
@@ -301,7 +301,7 @@ int check_policy_set(struct machine *m, const struct op_policy_set *op,
     for (struct op_policy_info p = {0}; next_policy(m, &p);) {
         others += p.override != op->override || !slice_equal(p.pattern, op->pattern);
     }
-    if (others >= LIMIT_POLICIES && !removes(op)) {
+    if (STEP_REACHED(MOST_POLICIES, others) && !removes(op)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "pattern",
                       "the limit of %u policies is reached: remove some", others);
     }

@@ -1,5 +1,5 @@
 /* purge.c: removing a part of a queue: some states, or what was ready before a moment;
- * about LIMIT_FIRE records in one command.
+ * about PURGE_RECORDS records in one command.
  *
  * A walk over the places of a queue, one state after the other, in an order in which
  * messages mostly move: one that becomes ready meanwhile is met there. Each command
@@ -17,6 +17,7 @@
 #include "raftlog/machine/gone.h"
 #include "raftlog/machine/inventory.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define CURSOR_BYTES 41u
@@ -269,7 +270,7 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
                       .q = q,
                       .states = op->states != 0 ? op->states : PURGE_STATES,
                       .before_ms = op->before.set ? op->before.value : INT64_MAX,
-                      .left = LIMIT_FIRE};
+                      .left = STEP(PURGE_RECORDS)};
 
     begin(&p, op->cursor);
     while (p.phase < PHASES) {
@@ -284,7 +285,7 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
     }
     queue_touch(&m->queues, q);
     reply->count = p.removed;
-    reply->more = p.left == 0;
+    reply->more = STEP_HIT(PURGE_RECORDS, p.left == 0);
     if (reply->more) {
         reply->cursor = next_cursor(&p);
     }

@@ -16,6 +16,7 @@
 #include "raftlog/machine/oldest.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/pause.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/unused.h"
@@ -24,9 +25,6 @@
 
 /* One of the moves that a message remembers, in an answer, without its error. */
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + 64u)
-
-#define OVERDUE_COUNT_MAX 16384u /* counting stops there: a listing must stay cheap */
-#define OVERDUE_GLANCE    128u
 
 /* ---- what changed ---- */
 
@@ -197,19 +195,20 @@ static uint64_t count_overdue(struct machine *m, const struct queue *q, int64_t 
     if (q->scheduled == 0 || q->earliest_ms[LANE_SCHEDULED] > now_ms) {
         return 0;
     }
-    count = count_scheduled(m, q, 0, now_ms, OVERDUE_GLANCE);
-    if (count < OVERDUE_GLANCE) {
+    count = count_scheduled(m, q, 0, now_ms, STEP(OVERDUE_GLANCE));
+    if (!STEP_REACHED(OVERDUE_GLANCE, count)) {
         return count;
     }
     /* What a purge has left would be walked through without being counted. */
     if ((q->flags & QUEUE_SWEEPING) == 0) {
-        count = count_scheduled(m, q, now_ms + 1, INT64_MAX, OVERDUE_GLANCE);
+        count = count_scheduled(m, q, now_ms + 1, INT64_MAX, STEP(OVERDUE_GLANCE));
     }
-    if (count == OVERDUE_GLANCE) {
-        return count_scheduled(m, q, 0, now_ms, OVERDUE_COUNT_MAX);
+    if (count == STEP(OVERDUE_GLANCE)) {
+        count = count_scheduled(m, q, 0, now_ms, STEP(OVERDUE_COUNTED));
+    } else {
+        count = q->scheduled - count;
     }
-    count = q->scheduled - count;
-    return count < OVERDUE_COUNT_MAX ? count : OVERDUE_COUNT_MAX;
+    return STEP_REACHED(OVERDUE_COUNTED, count) ? STEP(OVERDUE_COUNTED) : count;
 }
 
 void read_figures(struct machine *m, const struct queue *q, int64_t now_ms,
@@ -300,7 +299,8 @@ static void show_one(struct machine *m, struct slice name, int64_t now_ms,
         (void)refuse_queue(arena, &reply->error, name);
         return;
     }
-    (void)machine_count_dead_letters(m, LIMIT_FIRE); /* the daemon takes further steps */
+    /* The daemon takes the further steps. */
+    (void)STEP_HIT(DEAD_COUNTED, machine_count_dead_letters(m, STEP(DEAD_COUNTED)));
     reply->queue_list.queues = arena_get(arena, sizeof *reply->queue_list.queues);
     if (reply->queue_list.queues == NULL ||
         !describe(m, q, now_ms, arena, reply->queue_list.queues)) {
@@ -340,7 +340,8 @@ static void list_page(struct machine *m, const struct op_queue_list *op, int64_t
                             LIMIT_LIST);
         return;
     }
-    (void)machine_count_dead_letters(m, LIMIT_FIRE); /* the daemon takes further steps */
+    /* The daemon takes the further steps. */
+    (void)STEP_HIT(DEAD_COUNTED, machine_count_dead_letters(m, STEP(DEAD_COUNTED)));
     list->queues = arena_get(arena, limit * sizeof *list->queues);
     if (list->queues == NULL) {
         out_of_memory(reply);
@@ -510,7 +511,7 @@ int read_message(struct machine *m, const struct queue *q, uint64_t id,
 
 bool read_page_is_full(const struct op_receive_reply *page, uint32_t limit, uint64_t bytes)
 {
-    return page->count == limit || bytes > LIMIT_BATCH_BYTES;
+    return page->count == limit || STEP_HIT(RESPONSE_BYTES, bytes > STEP(RESPONSE_BYTES));
 }
 
 bool read_page_takes(struct op_receive_reply *page, uint64_t *bytes)
@@ -523,7 +524,7 @@ bool read_page_takes(struct op_receive_reply *page, uint64_t *bytes)
     for (uint32_t i = 0; i < last->dead_letter_count; i++) {
         *bytes += last->dead_letters[i].last_error.len;
     }
-    if (page->count > 0 && *bytes > LIMIT_BATCH_BYTES) {
+    if (page->count > 0 && STEP_HIT(RESPONSE_BYTES, *bytes > STEP(RESPONSE_BYTES))) {
         return false;
     }
     page->count++;
@@ -621,7 +622,7 @@ static void peek_range(struct machine *m, const struct queue *q,
     while (more && in_range(r, key)) {
         uint64_t id = bytes_get_u64(key.data + r->key_len - 8);
 
-        if (read_page_is_full(page, op->limit, *bytes) || skipped == LIMIT_FIRE) {
+        if (read_page_is_full(page, op->limit, *bytes) || STEP_REACHED(PEEK_SKIPPED, skipped)) {
             page_ends(reply, arena, last, r->key_len);
             return;
         }
@@ -811,7 +812,7 @@ static void get_keyed(struct machine *m, struct queue *q, const struct op_get *o
     uint8_t last[8];
 
     for (uint32_t seen = 0; keys_next(m, q->number, op->key, &id); seen++) {
-        if (read_page_is_full(page, op->limit, bytes) || seen == LIMIT_FIRE) {
+        if (read_page_is_full(page, op->limit, bytes) || STEP_REACHED(GET_KEYED, seen)) {
             page_ends(reply, arena, last, sizeof last);
             return;
         }

@@ -7,6 +7,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/delivery.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
@@ -85,7 +86,7 @@ struct taking {
 
 static bool may_go_on(const struct taking *t)
 {
-    return t->count < t->capacity && !t->full && t->removed < LIMIT_FIRE &&
+    return t->count < t->capacity && !t->full && t->removed < STEP(RECEIVE_REMOVED) &&
            store_status(t->m->store) == HF_OK;
 }
 
@@ -132,14 +133,15 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
     if (!passes(t, claim)) {
         return false;
     }
-    if ((t->count > 0 && t->bytes + claim->slot.bytes > LIMIT_BATCH_BYTES) ||
+    if (STEP_HIT(RECEIVE_BYTES,
+                 t->count > 0 && t->bytes + claim->slot.bytes > STEP(RECEIVE_BYTES)) ||
         (op->partitioned && ((claim->slot.flags & SLOT_GROUPED) == 0 ||
                              !group_room_covers(&t->assigned, key)))) {
         t->full = true;
         return false;
     }
     t->bytes += claim->slot.bytes;
-    t->full = t->bytes >= LIMIT_BATCH_BYTES;
+    t->full = STEP_REACHED(RECEIVE_BYTES, t->bytes);
     if ((claim->slot.flags & SLOT_GROUPED) == 0) {
         group_plain_turn(q);
     }
@@ -390,7 +392,7 @@ static void take(struct taking *t, struct queue *q)
         take_ordered(t, q, limit);
     }
     /* The leader offers an untouched queue only once to a receive that got nothing. */
-    if (t->removed >= LIMIT_FIRE || rate == 0) {
+    if (STEP_REACHED(RECEIVE_REMOVED, t->removed) || rate == 0) {
         queue_touch(&t->m->queues, q);
     }
 }

@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/publish.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define NAME_AT      33u
@@ -57,7 +58,7 @@ static void make_room(struct machine *m)
             oldest = slice_of(memcpy(bytes, key.data, key.len), key.len);
         }
     }
-    if (count >= RECOVERIES_MAX) {
+    if (STEP_REACHED(RECOVERIES_MAX, count)) {
         (void)store_delete(m->store, TREE_META, oldest);
     }
 }

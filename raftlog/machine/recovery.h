@@ -13,9 +13,9 @@
 #define HF_RAFTLOG_RECOVERY_H
 
 #include "proto/slice.h"
+#include "raftlog/machine/steps.h"
 
-#define RECOVERY_TAG   'V'
-#define RECOVERIES_MAX 4096u
+#define RECOVERY_TAG 'V'
 
 bool recovery_is_sound(struct slice key, struct slice value);
 

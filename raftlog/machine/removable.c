@@ -6,6 +6,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lookup.h"
+#include "raftlog/machine/steps.h"
 
 struct reporter {
     struct machine *machine;
@@ -43,7 +44,8 @@ static void report_failed(struct machine *m, struct queue *q,
     if (op->count == 0 &&
         failed_walk_open(&w, m, q, op->cursor, &m->arena, &ignored) == HF_OK) {
         w.filter = failed_filter_of(op->error_id, op->last_error);
-        for (w.budget = LIMIT_FIRE; failed_walk_next(&w, &f); failed_walk_pass(&w)) {
+        for (w.budget = STEP(FAILED_CHANGES); failed_walk_next(&w, &f);
+             failed_walk_pass(&w)) {
             inventory_report(m, f.id, &f.slot, parked);
         }
     }
@@ -55,7 +57,8 @@ static void report_keyed(struct machine *m, struct queue *q, struct op_modify op
     struct op_error ignored;
     struct lookup found;
 
-    for (uint32_t i = 0; i < LIMIT_BATCH && keys_next(m, q->number, op.key, &id); i++) {
+    for (uint32_t i = 0; i < STEP(MODIFY_KEYED) && keys_next(m, q->number, op.key, &id);
+         i++) {
         if (lookup_message(m, q, (struct message_id){0, id}, &m->arena, &found,
                            &ignored) == HF_OK) {
             inventory_report(m, id, &found.slot, found.place);

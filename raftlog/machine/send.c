@@ -6,6 +6,7 @@
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/group_delay.h"
 #include "raftlog/rules/retry.h"
@@ -33,9 +34,9 @@ int check_entries(struct machine *m, const struct op_send *op, struct op_error *
     for (uint32_t i = 0; i < op->count; i++) {
         bodies += op->entries[i].body.len;
     }
-    if (op->count > 1 && bodies > LIMIT_BATCH_BYTES) {
+    if (op->count > 1 && STEP_HIT(SEND_BYTES, bodies > STEP(SEND_BYTES))) {
         return refuse_bounds(&m->arena, error, HF_E_TOO_LARGE, "bodies", 0,
-                             LIMIT_BATCH_BYTES);
+                             STEP(SEND_BYTES));
     }
     return session_check(m, &number, error);
 }

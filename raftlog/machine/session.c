@@ -6,6 +6,7 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define SESSION_BYTES    48u
@@ -14,7 +15,6 @@
 #define SENT_STATE       0x0fu
 #define SENT_REPLACED    0x40u
 #define SENT_BEFORE      0x80u /* a duplicate: it was sent at another time */
-#define CLOSE_RESULTS    32u   /* that a close deletes itself; a chore deletes the rest */
 
 static bool session_load(struct machine *m, struct slice id, struct session *session)
 {
@@ -83,7 +83,7 @@ int check_session_open(struct machine *m, const struct op_session_open *op,
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "session",
                       "a session id must not be all zero: use 16 random bytes");
     }
-    if (m->sessions >= LIMIT_SESSIONS &&
+    if (STEP_REACHED(MOST_SESSIONS, m->sessions) &&
         !store_get(m->store, TREE_SESSION, op->session, &value)) {
         return refuse(&m->arena, error, HF_E_RATE_LIMITED, "session",
                       "the limit of %u producer sessions is reached: close idle "
@@ -201,11 +201,11 @@ int session_begin(struct machine *m, const struct session_number *n,
                 ? "a newer epoch holds this session: another producer opened it"
                 : "this epoch of the session was never opened");
     }
-    if (n->sequence + LIMIT_SESSION_WINDOW <= session->highest) {
+    if (STEP_HIT(SESSION_WINDOW, n->sequence + STEP(SESSION_WINDOW) <= session->highest)) {
         return refuse(&m->arena, error, HF_E_SEQUENCE_TOO_OLD, "sequence",
                       "results are kept only for the last %u sequence numbers of a "
                       "session",
-                      LIMIT_SESSION_WINDOW);
+                      STEP(SESSION_WINDOW));
     }
     if (n->sequence > session->highest ||
         !store_get(m->store, TREE_SENT, sent_key(key, session->number, n->sequence),
@@ -219,7 +219,7 @@ int session_begin(struct machine *m, const struct session_number *n,
 static void window_move(struct machine *m, struct session *session, uint64_t sequence)
 {
     uint64_t low =
-        sequence >= LIMIT_SESSION_WINDOW ? sequence - LIMIT_SESSION_WINDOW : 0;
+        sequence >= STEP(SESSION_WINDOW) ? sequence - STEP(SESSION_WINDOW) : 0;
     struct slice key;
     struct slice value;
     uint8_t from[16];
@@ -248,7 +248,7 @@ bool session_knows(struct machine *m, const struct session_number *n)
 
     return n->session.len == SESSION_ID_BYTES && session_load(m, n->session, &session) &&
            session.epoch == n->epoch && n->sequence <= session.highest &&
-           n->sequence + LIMIT_SESSION_WINDOW > session.highest &&
+           n->sequence + STEP(SESSION_WINDOW) > session.highest &&
            store_get(m->store, TREE_SENT, sent_key(key, session.number, n->sequence),
                      &value);
 }
@@ -388,7 +388,7 @@ int check_session_close(struct machine *m, const struct op_session_close *op,
 void apply_session_close(struct machine *m, const struct apply *a)
 {
     const struct op_session_close *op = &a->request->session_close;
-    uint32_t budget = CLOSE_RESULTS;
+    uint32_t budget = STEP(CLOSE_RESULTS);
     struct session session;
 
     if (check_session_close(m, op, &a->reply->error) != HF_OK ||
@@ -396,7 +396,7 @@ void apply_session_close(struct machine *m, const struct apply *a)
         return;
     }
     session_unfile(m, &session);
-    if (!forget_results(m, session.number, &budget)) {
+    if (STEP_HIT(CLOSE_RESULTS, !forget_results(m, session.number, &budget))) {
         session_file(m, &session, m->now_ms);
     }
     (void)store_delete(m->store, TREE_SESSION, op->session);

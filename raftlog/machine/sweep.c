@@ -7,6 +7,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/steps.h"
 
 /* The walk over a queue: ranges of trees, one after the other. Grouped READY messages
  * stand under the number of the queue with its highest bit set. */
@@ -260,7 +261,7 @@ static void expire_ready(struct machine *m, struct queue *q, uint32_t *budget)
     uint64_t priority = 0;
     uint32_t ranks = 0;
 
-    while (*budget > 0 && priority <= UINT32_MAX && ranks < LIMIT_RANKS_SEARCHED &&
+    while (*budget > 0 && priority <= UINT32_MAX && !STEP_REACHED(RANKS_SEARCHED, ranks) &&
            store_seek(m->store, TREE_READY,
                       ready_key(from, q->number, (uint32_t)priority, 0, 0), &key,
                       &value) &&

@@ -11,6 +11,7 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/modify.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/lease/dead_count.h"
@@ -297,9 +298,9 @@ static int do_item(struct machine *m, const struct op_tx_item *item, uint64_t ra
              : item->kind == TX_CANCEL ? do_cancel(m, item, result, error)
                                        : do_settle(m, item, random, result, error);
 
-    if (rc == HF_OK && undo_bytes(m->store) > LIMIT_TX_BYTES) {
+    if (rc == HF_OK && STEP_HIT(TX_BYTES, undo_bytes(m->store) > STEP(TX_BYTES))) {
         return refuse_bounds(&m->arena, error, HF_E_TOO_LARGE, "items", 0,
-                             LIMIT_TX_BYTES);
+                             STEP(TX_BYTES));
     }
     return rc;
 }

@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/access/user.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 bool machine_find_sign_in(struct machine *m, struct slice user, const uint8_t hash[32],
@@ -74,7 +75,7 @@ static void make_room(struct machine *m, struct slice user)
             memcpy(first, hash.data, sizeof first);
         }
     }
-    if (count >= LIMIT_SIGN_INS_PER_USER || (count > 0 && first_ms <= m->now_ms)) {
+    if (STEP_REACHED(MOST_SIGN_INS, count) || (count > 0 && first_ms <= m->now_ms)) {
         remove_one(m, user, first);
     }
 }

@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/access/sign_in.h"
 #include "raftlog/machine/access/lineage.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define FLAG_DISABLED 1u
@@ -187,9 +188,9 @@ int check_user_set(struct machine *m, const struct op_user_set *op,
 {
     struct user user;
 
-    if (user_count(m) >= LIMIT_USERS && !user_find(m, op->user, &user)) {
+    if (STEP_REACHED(MOST_USERS, user_count(m)) && !user_find(m, op->user, &user)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "user",
-                      "the limit of %u users is reached: remove some", LIMIT_USERS);
+                      "the limit of %u users is reached: remove some", STEP(MOST_USERS));
     }
     return HF_OK;
 }
@@ -248,7 +249,7 @@ int check_token_create(struct machine *m, const struct op_token_create *op,
                    : refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "hash",
                             "another token has this hash: generate a new token");
     }
-    if (user.tokens >= LIMIT_TOKENS_PER_USER &&
+    if (STEP_REACHED(MOST_TOKENS, user.tokens) &&
         !store_get(m->store, TREE_TOKEN, own, &value)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "user",
                       "the user has reached the limit of %u tokens: revoke some",
@@ -292,7 +293,7 @@ int check_grant_set(struct machine *m, const struct op_grant_set *op,
                       "run 'holdfast cluster upgrade'",
                       (op->rights & RIGHT_SCHEDULE) != 0 ? "schedule" : "backup");
     }
-    if (op->rights != 0 && user.grants >= LIMIT_GRANTS_PER_USER &&
+    if (op->rights != 0 && STEP_REACHED(MOST_GRANTS, user.grants) &&
         !store_get(m->store, TREE_GRANT, user_key(key, op->user, op->scope), &value)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "user",
                       "the user has reached the limit of %u grants: revoke some",

@@ -6,6 +6,7 @@
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/steps.h"
 
 #define HEAD_BYTES  10u
 #define ENTRY_BYTES 24u
@@ -31,7 +32,7 @@ static uint32_t bucket_for(struct machine *m, uint32_t bytes)
         m->attempt_bucket = present_bucket(m);
         m->attempt_bytes = 0;
     }
-    if (m->attempt_bytes + bytes > LIMIT_ATTEMPT_BYTES) {
+    if (STEP_HIT(ATTEMPT_BUCKET_BYTES, m->attempt_bytes + bytes > STEP(ATTEMPT_BUCKET_BYTES))) {
         m->attempt_turns++;
         m->attempt_bucket++;
         m->attempt_bytes = 0;

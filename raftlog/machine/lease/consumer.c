@@ -8,6 +8,7 @@
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define CONSUMER_BYTES 68u
@@ -162,7 +163,7 @@ uint64_t consumer_number(struct machine *m, struct slice session,
     if (load(m, session, &c)) {
         return c.number;
     }
-    if (m->consumers >= LIMIT_CONSUMERS) {
+    if (STEP_REACHED(MOST_CONSUMERS, m->consumers)) {
         (void)refuse(&m->arena, error, HF_E_RATE_LIMITED, "session",
                      "the limit of %u consumer sessions is reached: use fewer; each "
                      "expires an hour after its last lease",
@@ -370,7 +371,7 @@ static void walk(struct machine *m, const struct apply *a, struct consumer *c,
     for (uint32_t n = 0; lent_from(m, c->number, c->next_id, c->next_epoch, &h); n++) {
         c->next_id = h.id;
         c->next_epoch = h.epoch;
-        if (n == LIMIT_HEARTBEAT) {
+        if (STEP_REACHED(HEARTBEAT_LEASES, n)) {
             reply->more = true;
             return;
         }
@@ -392,7 +393,7 @@ void apply_heartbeat(struct machine *m, const struct apply *a)
         !load(m, op->session, &c)) {
         return;
     }
-    reply->lost = apply_array(m, LIMIT_HEARTBEAT, sizeof *reply->lost);
+    reply->lost = apply_array(m, STEP(HEARTBEAT_LEASES), sizeof *reply->lost);
     if (reply->lost == NULL) {
         return;
     }

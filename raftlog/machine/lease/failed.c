@@ -5,6 +5,7 @@
 #include "proto/error_text.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 
@@ -228,14 +229,16 @@ struct queue *failed_find_key(struct machine *m, const struct queue *q,
                               struct slice key, uint64_t *id)
 {
     struct queue *holder = dead_letter_queue(m, q);
-    uint32_t budget = LIMIT_CONTENTS;
+    uint32_t budget = STEP(DEAD_KEYED);
 
     for (uint32_t n = 0; holder != NULL && n < LIMIT_DEAD_LETTERS; n++) {
         struct dead_letter letter;
         struct slot slot;
         struct place place;
 
-        for (*id = 0; budget > 0 && keys_next(m, holder->number, key, id); budget--) {
+        for (*id = 0; !STEP_HIT(DEAD_KEYED, budget == 0) &&
+                      keys_next(m, holder->number, key, id);
+             budget--) {
             if (dead_letter_from(m, *id, q, &letter) &&
                 place_find(m, holder, *id, &slot, &place)) {
                 return holder;

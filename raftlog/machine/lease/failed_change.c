@@ -7,6 +7,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/pause.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 /* The two requests have the same fields. */
@@ -139,7 +140,7 @@ static void change_all(struct machine *m, const struct selection *s, change_fn *
         return;
     }
     w.filter = s->filter;
-    w.budget = LIMIT_FIRE;
+    w.budget = STEP(FAILED_CHANGES);
     while (failed_walk_next(&w, &f)) {
         uint32_t parts = f.slot.bytes >> 16; /* of a body that is deleted */
 
@@ -147,6 +148,7 @@ static void change_all(struct machine *m, const struct selection *s, change_fn *
         change_one(m, w.q, &f, change, &reply->failed);
         failed_walk_pass(&w);
     }
+    (void)STEP_HIT(FAILED_CHANGES, w.budget == 0);
     if (!failed_walk_cursor(&w, &m->arena, &reply->failed.cursor)) {
         store_fail(m->store, HF_E_MEMORY_LOW);
     }

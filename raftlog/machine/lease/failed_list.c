@@ -4,6 +4,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/read.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #include <stdlib.h>
@@ -88,7 +89,8 @@ static int count_errors(struct failed_walk *w, uint32_t limit, struct arena *are
         }
         if (buckets[at] == NULL) {
             bytes += f.error.len;
-            if (out->error_count == limit || bytes > LIMIT_BATCH_BYTES) {
+            if (out->error_count == limit ||
+                STEP_HIT(RESPONSE_BYTES, bytes > STEP(RESPONSE_BYTES))) {
                 break;
             }
             buckets[at] = &out->errors[out->error_count++];
@@ -126,9 +128,10 @@ void machine_failed_list(struct machine *m, const struct op_failed_list *op,
         return;
     }
     w.filter = failed_filter_of(op->error_id, op->last_error);
-    w.budget = LIMIT_CONTENTS;
+    w.budget = STEP(FAILED_LISTED);
     rc = op->by_error ? count_errors(&w, op->limit, arena, out)
                       : list_messages(&w, op->limit, arena, out);
+    (void)STEP_HIT(FAILED_LISTED, w.budget == 0);
     if (rc == HF_OK && !failed_walk_cursor(&w, arena, &out->cursor)) {
         rc = HF_E_MEMORY_LOW;
     }

@@ -9,6 +9,7 @@
 #include "raftlog/machine/message.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/steps.h"
 
 /* ---- keys and records ---- */
 
@@ -372,7 +373,7 @@ bool group_review_all(struct machine *m, struct queue *q)
                                        &value) &&
                             bytes_get_u32(key.data) == q->number;
          seen++) {
-        if (seen == LIMIT_FIRE) {
+        if (STEP_REACHED(REVIEW_GROUPS, seen)) {
             return false;
         }
         memcpy(from, key.data, key.len);

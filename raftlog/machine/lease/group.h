@@ -152,7 +152,7 @@ bool group_should_open(struct machine *m, const struct queue *q, const struct gr
 bool group_should_close(struct machine *m, const struct queue *q, const struct group *g);
 /* Open or close again by the present attributes. */
 void group_review(struct machine *m, struct queue *q, struct slice name);
-/* The first LIMIT_FIRE groups of the queue; false: there are more. */
+/* The first REVIEW_GROUPS groups of the queue; false: there are more. */
 bool group_review_all(struct machine *m, struct queue *q);
 
 #endif

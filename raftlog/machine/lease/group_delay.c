@@ -9,6 +9,7 @@
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/steps.h"
 
 void group_delay_configure(struct machine *m, struct queue *q,
                            const struct queue_config *config)
@@ -50,7 +51,7 @@ static int64_t last_due_ms(struct machine *m, const struct queue *q, struct slic
          due_first(m, q->number, LANE_SCHEDULED, at_ms, id, &at_ms, &id, &value) &&
          at_ms <= until_ms;
          seen++, id++) {
-        if (seen == LIMIT_ORDER_SEARCHED) {
+        if (STEP_REACHED(ORDER_SEARCHED, seen)) {
             return until_ms;
         }
         last_ms = is_of_group(m, q, id, value, group) ? at_ms : last_ms;

@@ -8,6 +8,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/retry.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group_rate.h"
@@ -128,7 +129,7 @@ static int64_t policy_delay(struct machine *m, const struct queue *q, uint64_t i
     struct arena arena; /* The command's arena cannot hold all the messages of a batch. */
     int64_t delay_ms;
 
-    arena_init(&arena, 2 * (size_t)LIMIT_FRAME_BYTES);
+    arena_init(&arena, STEP(MESSAGE_ARENA_BYTES));
     if ((slot->flags & SLOT_OWN_RETRY) != 0) {
         struct message message;
         struct op_error ignored = {0};

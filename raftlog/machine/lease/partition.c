@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/steps.h"
 
 #include <stdio.h>
 
@@ -25,7 +26,7 @@ struct group_room partition_assign(struct machine *m, struct queue *q)
          moved++) {
         const uint64_t id = bytes_get_u64(key.data + key.len - 8);
 
-        if (moved == PARTITION_STEP) {
+        if (STEP_REACHED(PARTITION_STEP, moved)) {
             queue_touch(&m->queues, q); /* the leader offers it again */
             return (struct group_room){.position_ms = slot.position_ms, .id = id};
         }

@@ -11,8 +11,7 @@
 #define HF_RAFTLOG_PARTITION_H
 
 #include "raftlog/machine/lease/group.h"
-
-#define PARTITION_STEP 256u /* messages that one receive moves */
+#include "raftlog/machine/steps.h"
 
 /* The name of a partition's group, in `room`. */
 struct slice partition_name(uint16_t partition, uint8_t room[LIMIT_GROUP]);

@@ -4,7 +4,7 @@
  * Each is READY again at once, in its old place and with its old counts; the receipt of
  * its holder is stale. The later messages of its run come back with it.
  *
- * The leases of a queue are in the order of their deadlines. A step looks at LIMIT_FIRE
+ * The leases of a queue are in the order of their deadlines. A step looks at RECLAIM_LEASES
  * of them; its cursor is the deadline i64 and the message u64 where the next one begins.
  * A lease that is extended meanwhile moves ahead of the cursor and is met later. */
 #include "raftlog/machine/apply.h"
@@ -13,6 +13,7 @@
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lookup.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 
@@ -72,7 +73,7 @@ static int take_one(struct machine *m, struct queue *q, struct message_id id,
         return refuse(&m->arena, error, HF_E_IN_FLIGHT, "id",
                       "a consumer holds the message, and it is not among the %u "
                       "leases that end first: specify the consumer instead",
-                      LOOKUP_LEASES);
+                      STEP(LOOKUP_LEASES));
     }
     *count = take(m, q, id.low, &found.slot);
     return HF_OK;
@@ -111,7 +112,8 @@ static void take_all(struct machine *m, struct queue *q, const struct op_reclaim
     struct slot slot;
 
     for (uint32_t seen = 0; next_lease(m, q, &deadline_ms, &id, &slot); seen++) {
-        if (seen >= LIMIT_FIRE || reply->count >= LIMIT_FIRE) {
+        if (STEP_REACHED(RECLAIM_LEASES, seen) ||
+            STEP_REACHED(RECLAIM_LEASES, reply->count)) {
             tell_more(m, deadline_ms, id, reply);
             return;
         }

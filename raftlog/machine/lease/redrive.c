@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/pause.h"
@@ -259,11 +260,11 @@ int check_redrive_start(struct machine *m, const struct op_redrive_start *op,
                       "the messages are already in this queue: specify another target");
     }
     rc = filter_check(&m->arena, op->filter, error);
-    if (rc == HF_OK && count_redrives(m, &ended) >= LIMIT_REDRIVES && ended == 0) {
+    if (rc == HF_OK && STEP_REACHED(MOST_REDRIVES, count_redrives(m, &ended)) && ended == 0) {
         rc = refuse(&m->arena, error, HF_E_RATE_LIMITED, "redrive",
                     "the limit of %u running redrives is reached: cancel some, or "
                     "wait",
-                    LIMIT_REDRIVES);
+                    STEP(MOST_REDRIVES));
     }
     return rc;
 }
@@ -343,7 +344,7 @@ void apply_redrive_start(struct machine *m, const struct apply *a)
     if (check_redrive_start(m, op, &a->reply->error) != HF_OK) {
         return;
     }
-    if (count_redrives(m, &ended) >= LIMIT_REDRIVES) {
+    if (STEP_REACHED(MOST_REDRIVES, count_redrives(m, &ended))) {
         (void)store_delete(m->store, TREE_REDRIVE, redrive_key(key, ended));
     }
     r.number = take_number(m);
@@ -875,9 +876,6 @@ void machine_redrive_list(struct machine *m, const struct op_redrive_list *op,
     }
 }
 
-/* The leader serves nobody else while it looks at this many messages. */
-#define ORIGINS_LOOKED_AT 8192u
-
 /* The ready messages tell where they came from. If there are more, or some that can still
  * become ready, every queue whose dead letters go to the source counts too.
  *
@@ -903,7 +901,7 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
         r.filter_len = (uint16_t)filter.len;
         memcpy(r.filter, filter.data, filter.len);
     }
-    for (; seen < ORIGINS_LOOKED_AT && seek_next(m, &r, q, &next); seen++) {
+    for (; !STEP_REACHED(ORIGINS_SEARCHED, seen) && seek_next(m, &r, q, &next); seen++) {
         const struct queue *to = NULL;
 
         pass(&r, &next);
@@ -915,7 +913,7 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
             return false;
         }
     }
-    if (seen < ORIGINS_LOOKED_AT && q->leased + q->scheduled + q->parked == 0) {
+    if (seen < STEP(ORIGINS_SEARCHED) && q->leased + q->scheduled + q->parked == 0) {
         return true;
     }
     for (uint32_t i = 0; i < m->queues.count; i++) {
@@ -958,7 +956,7 @@ int redrive_verify(struct machine *m, char *why, size_t size)
             return HF_E_CORRUPT;
         }
     }
-    if (store_status(m->store) != HF_OK || count > LIMIT_REDRIVES) {
+    if (store_status(m->store) != HF_OK || count > STEP(MOST_REDRIVES)) {
         (void)snprintf(why, size, "redrives: %u are stored, or one is damaged", count);
         return HF_E_CORRUPT;
     }

@@ -3,6 +3,7 @@
 
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/steps.h"
 
 struct scan {
     struct probe candidates[PROBE_SCAN];
@@ -65,7 +66,8 @@ static void scan_part(struct machine *m, const struct queue *q, const struct spo
     struct spot spot;
     bool more = line_after(m, q, from, &spot);
 
-    while (more && s->steps < PROBE_SCAN && (to == NULL || !is_after(&spot, to))) {
+    while (more && s->steps < STEP(PROBE_SCAN) &&
+           (to == NULL || !is_after(&spot, to))) {
         const struct spot here = spot;
 
         s->steps++;
@@ -87,7 +89,8 @@ static void scan_line(struct machine *m, const struct queue *q, const struct tar
 
     scan_part(m, q, &t->probe, NULL, s);
     scan_part(m, q, NULL, &t->probe, s);
-    if (s->steps == PROBE_SCAN && line_open(&line, m, q, (struct slice){0}, false) &&
+    if (STEP_REACHED(PROBE_SCAN, s->steps) &&
+        line_open(&line, m, q, (struct slice){0}, false) &&
         line_before(&line, NULL, &end)) {
         (void)read_candidate(m, q, &end, &s->last); /* or the last one scanned stays */
     }

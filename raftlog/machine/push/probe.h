@@ -12,8 +12,7 @@
 #define HF_RAFTLOG_PUSH_PROBE_H
 
 #include "raftlog/machine/push/target.h"
-
-#define PROBE_SCAN 1024u
+#include "raftlog/machine/steps.h"
 
 struct probe {
     struct spot spot;

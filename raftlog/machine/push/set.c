@@ -3,6 +3,7 @@
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/policy.h"
 #include "raftlog/machine/push/breaker.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define ROTATION_MS 86400000
@@ -47,10 +48,10 @@ static int prepare(struct machine *m, const struct op_push_set *op, struct chang
         target_settings(&c->target, &c->before);
     } else if (op->rotate && op->attributes.len <= 1) {
         return breaker_refuse_missing(m, error);
-    } else if (target_set_get(m).count >= LIMIT_PUSH_TARGETS) {
+    } else if (STEP_REACHED(MOST_PUSH_TARGETS, target_set_get(m).count)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
                       "the limit of %u push targets is reached: remove some",
-                      LIMIT_PUSH_TARGETS);
+                      STEP(MOST_PUSH_TARGETS));
     } else {
         push_settings_init(&c->before);
     }

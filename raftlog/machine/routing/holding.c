@@ -1,6 +1,7 @@
 /* holding.c: see holding.h. */
 #include "raftlog/machine/routing/holding.h"
 
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/topic.h"
 
@@ -19,7 +20,7 @@ int holding_check(struct machine *m, struct slice topic, uint32_t kind,
     if (!topic_find(m, topic, &found)) {
         return topic_refuse(m, topic, error);
     }
-    if (m->queues.count >= LIMIT_QUEUES) {
+    if (STEP_REACHED(MOST_QUEUES, m->queues.count)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
                       "a topic that holds messages counts as a queue, and there are %u "
                       "queues already: delete some",

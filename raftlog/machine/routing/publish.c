@@ -4,6 +4,7 @@
 
 #include "proto/bytes.h"
 #include "proto/planted.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/routing/match.h"
@@ -13,8 +14,6 @@
 #include "raftlog/machine/lease/group.h"
 
 #include <stdlib.h>
-
-#define BACKLOG_BYTES (16u << 20) /* that one command copies */
 
 /* The work of routing a held message, in scheduled messages that a FIRE makes ready. */
 #define HELD_COST 3u
@@ -266,7 +265,7 @@ uint32_t publish_held(struct machine *m, struct queue *q, const struct audience 
     int found;
     int rc;
 
-    arena_init(&arena, 2u * LIMIT_FRAME_BYTES);
+    arena_init(&arena, STEP(MESSAGE_ARENA_BYTES));
     rc = read_held(m, id, &arena, &e, &sent_ms);
     if (rc != HF_OK) {
         store_fail(m->store, rc);
@@ -328,7 +327,7 @@ static int newest_first(const void *a, const void *b)
     return ((const struct backlog_item *)a)->id < ((const struct backlog_item *)b)->id ? 1 : -1;
 }
 
-/* Returns their number, at most LIMIT_COPIES. */
+/* Returns their number, at most BACKLOG_MESSAGES. */
 static uint32_t list_ready(struct machine *m, const struct queue *q, struct backlog_item *items)
 {
     uint32_t count = 0, seen = 0;
@@ -339,7 +338,7 @@ static uint32_t list_ready(struct machine *m, const struct queue *q, struct back
         struct slot slot;
 
         for (bool more = store_seek_within(m->store, TREE_READY, key, &key, &value);
-             more && seen++ < LIMIT_COPIES && place_slot(m, value, &slot);
+             more && !STEP_REACHED(BACKLOG_MESSAGES, seen++) && place_slot(m, value, &slot);
              more = store_next_within(m->store, TREE_READY, &key, &value)) {
             const uint64_t id = bytes_get_u64(key.data + key.len - 8);
 
@@ -353,7 +352,7 @@ static uint32_t list_ready(struct machine *m, const struct queue *q, struct back
 
 void publish_backlog(struct machine *m, const struct queue *from, struct queue *to)
 {
-    struct backlog_item *items = apply_array(m, LIMIT_COPIES, sizeof *items);
+    struct backlog_item *items = apply_array(m, STEP(BACKLOG_MESSAGES), sizeof *items);
     uint32_t count, left = 0;
 
     if (items == NULL) {
@@ -361,8 +360,11 @@ void publish_backlog(struct machine *m, const struct queue *from, struct queue *
     }
     count = list_ready(m, from, items);
     qsort(items, count, sizeof *items, newest_first);
-    for (uint64_t bytes = 0; left < count && bytes + items[left].bytes <= BACKLOG_BYTES; left++) {
+    for (uint64_t bytes = 0; left < count; left++) {
         bytes += items[left].bytes;
+        if (STEP_HIT(BACKLOG_BYTES, bytes > STEP(BACKLOG_BYTES))) {
+            break;
+        }
     }
     while (left-- > 0 && store_status(m->store) == HF_OK) {
         struct op_send_result result = {0};
@@ -371,7 +373,7 @@ void publish_backlog(struct machine *m, const struct queue *from, struct queue *
         int64_t sent_ms;
         int rc;
 
-        arena_init(&arena, 2u * LIMIT_FRAME_BYTES);
+        arena_init(&arena, STEP(MESSAGE_ARENA_BYTES));
         rc = read_held(m, items[left].id, &arena, &e, &sent_ms);
         if (rc == HF_OK) {
             e.has_rank = e.ttl.set = false; /* a copy follows the settings of its queue */

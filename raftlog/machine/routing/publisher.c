@@ -1,6 +1,7 @@
 /* publisher.c: see publisher.h. */
 #include "raftlog/machine/routing/publisher.h"
 
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/tags.h"
@@ -106,7 +107,7 @@ bool publisher_find_check(struct machine *m, const struct queue *q,
 {
     struct spot *spot = &search->spot;
 
-    for (; search->skipped < LIMIT_CONTENTS; search->skipped++) {
+    for (; !STEP_REACHED(CHECKS_SKIPPED, search->skipped); search->skipped++) {
         struct spot last = *spot;
 
         if (search->user.data != NULL) {

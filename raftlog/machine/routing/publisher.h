@@ -34,7 +34,7 @@ struct publisher_search {
     struct slice user; /* from publisher_limit */
     const struct op_topic_check *check;
     struct spot spot;
-    uint32_t skipped; /* At LIMIT_CONTENTS, the search ends. */
+    uint32_t skipped; /* At CHECKS_SKIPPED, the search ends. */
 };
 
 /* Advance to the next check that passes the request's `filter` and `checker`. */

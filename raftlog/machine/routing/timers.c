@@ -3,6 +3,7 @@
 
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/modify.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/machine/schedule/due.h"
@@ -80,7 +81,7 @@ void apply_topic_modify(struct machine *m, const struct apply *a)
     const struct op_topic_modify *op = &a->request->topic_modify;
     struct op_modify change = op_as_modify(op);
     struct op_modify_reply *reply = &a->reply->modify;
-    uint32_t budget = LIMIT_FIRE;
+    uint32_t budget = STEP(TIMERS_AT_ONCE);
     struct queue *q;
 
     if (check_topic_modify(m, op, &a->reply->error) != HF_OK) {
@@ -91,6 +92,7 @@ void apply_topic_modify(struct machine *m, const struct apply *a)
     if (modify_do(m, q, &change, a->command->actor, reply, &a->reply->error) == HF_OK &&
         reply->state == MESSAGE_SCHEDULED && reply->due_ms <= m->now_ms) {
         timers_fire(m, q, &budget);
+        (void)STEP_HIT(TIMERS_AT_ONCE, budget == 0);
     }
 }
 

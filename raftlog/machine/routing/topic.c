@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/access/user.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/publish.h"
@@ -286,7 +287,7 @@ int check_topic_create(struct machine *m, const struct op_topic_create *op,
     struct topic topic;
     uint32_t topics = count_topics(m);
 
-    if (topics >= LIMIT_TOPICS && !topic_find(m, op->topic, &topic)) {
+    if (STEP_REACHED(MOST_TOPICS, topics) && !topic_find(m, op->topic, &topic)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
                       "the limit of %u topics is reached: delete some", topics);
     }
@@ -396,15 +397,15 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
                   &value)) {
         return rc;
     }
-    if (topic.subscriptions >= LIMIT_SUBSCRIPTIONS) {
+    if (STEP_REACHED(MOST_SUBSCRIPTIONS, topic.subscriptions)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
                       "the topic has reached the limit of %u subscriptions",
                       topic.subscriptions);
     }
-    if (topic_count_of_queue(m, q->number) >= LIMIT_SUBSCRIPTIONS) {
+    if (STEP_REACHED(MOST_SUBSCRIPTIONS, topic_count_of_queue(m, q->number))) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
                       "the queue has reached the limit of %u subscriptions",
-                      LIMIT_SUBSCRIPTIONS);
+                      STEP(MOST_SUBSCRIPTIONS));
     }
     return HF_OK;
 }

@@ -22,6 +22,7 @@
 #include "raftlog/machine/lease/stranded.h"
 #include "raftlog/machine/routing/timers.h"
 #include "raftlog/machine/session.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/machine/sweep.h"
 #include "raftlog/machine/lease/group_rate.h"
 
@@ -236,5 +237,6 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
             fire_queue(m, q, saves_space, &budget);
         }
     }
+    (void)STEP_HIT(FIRE_RECORDS, budget == 0);
     return limit - budget;
 }

@@ -5,6 +5,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/state.h"
+#include "raftlog/machine/steps.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,7 +46,7 @@ static struct plan_row *row_get(struct machine *m, const struct queue *q,
     uint32_t number = (uint32_t)(due_ms / unit_ms(unit));
     uint64_t hash = machine_mix(machine_mix(q->number, q->floor_id),
                                 (uint64_t)number << 1 | (unsigned)unit);
-    struct plan_row *row = &m->plan.rows[hash % PLAN_CACHE_ROWS];
+    struct plan_row *row = &m->plan.rows[hash % STEP(PLAN_CACHE_ROWS)];
 
     if (row->queue == q->number && row->number == number && row->unit == unit &&
         row->floor_id == q->floor_id) {
@@ -65,7 +66,7 @@ static void mark_dirty(struct machine *m, struct plan_row *row)
 {
     /* A row that leaves and comes back within one transaction is listed twice: that
      * writes it once. */
-    if (!row->dirty && m->plan.dirty_count < PLAN_CACHE_ROWS) {
+    if (!row->dirty && m->plan.dirty_count < STEP(PLAN_CACHE_ROWS)) {
         m->plan.dirty[m->plan.dirty_count++] = (uint32_t)(row - m->plan.rows);
     }
     row->dirty = true;
@@ -73,7 +74,7 @@ static void mark_dirty(struct machine *m, struct plan_row *row)
 
 void plan_flush(struct machine *m)
 {
-    bool all = m->plan.dirty_count == PLAN_CACHE_ROWS;
+    bool all = STEP_REACHED(PLAN_CACHE_ROWS, m->plan.dirty_count);
     uint32_t count = m->plan.dirty_count;
 
     for (uint32_t i = 0; i < count; i++) {

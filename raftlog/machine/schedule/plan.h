@@ -14,6 +14,7 @@
 #define HF_RAFTLOG_PLAN_H
 
 #include "raftlog/store/store.h"
+#include "raftlog/machine/steps.h"
 
 struct machine;
 struct queue;
@@ -22,7 +23,6 @@ enum plan_unit { PLAN_MINUTE = 0, PLAN_DAY = 1, PLAN_UNITS = 2 };
 
 #define PLAN_MINUTE_MS  60000ll
 #define PLAN_DAY_MS     86400000ll
-#define PLAN_CACHE_ROWS 1024u
 
 struct plan_row {
     uint32_t queue; /* 0 = empty */

@@ -4,6 +4,7 @@
 #include "proto/pack.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/calendar.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/pause.h"
@@ -14,8 +15,6 @@
 
 #define RECUR_BYTES     64u
 #define RECUR_KEY_BYTES (4u + LIMIT_KEY)
-/* Missed firings of a calendar that are counted one by one. */
-#define COUNT_MISSED 1000u
 
 struct recur {
     uint32_t queue;
@@ -239,7 +238,7 @@ static uint64_t pace_skip(const struct pace *p, int64_t to_ms, int64_t *due_ms)
     }
     while (*due_ms != 0 && *due_ms < to_ms) {
         count++;
-        *due_ms = pace_next(p, count < COUNT_MISSED ? *due_ms : to_ms - 1);
+        *due_ms = pace_next(p, STEP_REACHED(RECUR_COUNTED, count) ? to_ms - 1 : *due_ms);
     }
     return count;
 }
@@ -406,9 +405,9 @@ void apply_recur_set(struct machine *m, const struct apply *a)
         out->due_ms = old.due_ms;
         return;
     }
-    if (!out->existed && m->recurs >= LIMIT_RECURRING) {
+    if (!out->existed && STEP_REACHED(MOST_RECURRING, m->recurs)) {
         (void)refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "key",
-                     "the limit of %u rules is reached: remove some", LIMIT_RECURRING);
+                     "the limit of %u rules is reached: remove some", STEP(MOST_RECURRING));
         return;
     }
     memcpy(r.key, op->key.data, op->key.len);
@@ -531,7 +530,7 @@ static uint32_t step(struct machine *m, struct queue *q, struct recur *r,
     uint32_t cost = 1;
 
     if (missed && (op->catch_up == CATCH_UP_SKIP || op->catch_up == CATCH_UP_ONE ||
-                   r->made_up >= RECUR_MAKE_UP_MAX)) {
+                   STEP_REACHED(RECUR_MAKE_UP_MAX, r->made_up))) {
         uint64_t passed = pace_skip(pace, on_time_ms, &r->due_ms);
 
         r->skipped += passed;
@@ -807,7 +806,7 @@ void machine_recur_list(struct machine *m, const struct op_recur_list *op,
         const size_t used_before = arena->used_bytes;
         struct recur r;
 
-        if (page->count == op->limit || bytes >= LIMIT_BATCH_BYTES) {
+        if (page->count == op->limit || STEP_REACHED(RESPONSE_BYTES, bytes)) {
             page->more = true;
             return;
         }

@@ -27,11 +27,10 @@
 #define HF_RAFTLOG_RECUR_H
 
 #include "raftlog/machine/state.h"
+#include "raftlog/machine/steps.h"
 
 /* A firing that is later than this is missed, and catch_up says what becomes of it. */
 #define RECUR_ON_TIME_MS 60000
-/* Firings that are made up for at most, one after the other (CATCH_UP_ALL). */
-#define RECUR_MAKE_UP_MAX 1000u
 /* What a rule may take with its template. */
 #define RECUR_RULE_BYTES 65536u
 

@@ -6,14 +6,9 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/schedule/plan.h"
+#include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/state.h"
-
-/* Records that one answer looks at: at the first bound it ends with the last whole
- * bucket and says that there is more. A bucket beyond the second is not counted, so
- * that no request stops the node for long. */
-#define COUNT_PAGE 65536u
-#define COUNT_MAX  262144u
 
 /* After every due time there can be, and far from the end of the numbers. */
 #define NEVER_MS (1ll << 53)
@@ -33,7 +28,7 @@ static int refuse_many(struct arena *arena, struct op_error *error,
         arena, error, HF_E_TOO_LARGE, op->bucket_ms != 0 ? "bucket" : "to",
         "more than %u records would have to be scanned for %s: request a shorter "
         "span, or whole minutes, which are counted in advance",
-        COUNT_MAX, op->bucket_ms != 0 ? "one bucket" : "this span");
+        STEP(SCHEDULE_RECORDS), op->bucket_ms != 0 ? "one bucket" : "this span");
 }
 
 /* One by one: less than a minute. */
@@ -105,12 +100,13 @@ static bool next_due(struct counting *c, int64_t from_ms, int64_t *due_ms)
                      &value);
 }
 
-/* The first bucket may cost COUNT_MAX, all together COUNT_PAGE. */
+/* The first bucket may cost SCHEDULE_RECORDS, and is refused beyond that. All buckets together
+ * may cost SCHEDULE_PAGE; then the response ends at a bucket and says that there is more. */
 static void end_first(struct counting *c)
 {
-    uint32_t used = COUNT_MAX - c->budget;
+    uint32_t used = STEP(SCHEDULE_RECORDS) - c->budget;
 
-    c->budget = used < COUNT_PAGE ? COUNT_PAGE - used : 0;
+    c->budget = used < STEP(SCHEDULE_PAGE) ? STEP(SCHEDULE_PAGE) - used : 0;
 }
 
 static void count_buckets(struct counting *c, int64_t from_ms, int64_t to_ms,
@@ -134,11 +130,11 @@ static void count_buckets(struct counting *c, int64_t from_ms, int64_t to_ms,
         /* From the beginning of the bucket: nothing is due before at_ms, and a whole
          * bucket is cheaper. */
         count = count_span(c, start > from_ms ? start : from_ms, end);
-        if (c->budget == 0 && out->bucket_count > 0) {
+        if (STEP_HIT(SCHEDULE_PAGE, c->budget == 0 && out->bucket_count > 0)) {
             out->more = true; /* the next answer begins with this bucket */
             return;
         }
-        if (c->budget == 0) {
+        if (STEP_HIT(SCHEDULE_RECORDS, c->budget == 0)) {
             (void)refuse_many(arena, error, c->op);
             return;
         }
@@ -158,7 +154,7 @@ static void count_total(struct counting *c, int64_t from_ms, int64_t to_ms,
                         struct arena *arena, struct op_error *error)
 {
     c->out->total = count_span(c, from_ms, to_ms);
-    if (c->budget == 0) {
+    if (STEP_HIT(SCHEDULE_RECORDS, c->budget == 0)) {
         (void)refuse_many(arena, error, c->op);
     }
 }
@@ -167,7 +163,7 @@ void machine_schedule_count(struct machine *m, const struct op_schedule_count *o
                             struct arena *arena, struct op_reply *reply)
 {
     struct counting c = {
-        .m = m, .op = op, .out = &reply->schedule_count, .budget = COUNT_MAX};
+        .m = m, .op = op, .out = &reply->schedule_count, .budget = STEP(SCHEDULE_RECORDS)};
     int64_t from_ms = op->from.set ? op->from.value : 0;
     int64_t to_ms = op->to.set ? op->to.value : NEVER_MS;
 
