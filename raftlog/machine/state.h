@@ -102,6 +102,9 @@ struct machine {
     struct op_buffer scratch; /* packed attributes of an answer */
 };
 
+/* Tell the store whether the cluster's level allows sorted runs. */
+void machine_allow_runs(struct machine *m);
+
 /* Queue 0 holds no messages: its deadlines are chores of the whole machine. */
 static inline void machine_expect_chore(struct machine *m, int64_t *earliest_ms,
                                         int64_t due_ms)
