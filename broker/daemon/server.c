@@ -660,7 +660,7 @@ static void server_queues(void *ctx, const struct op_stats *op, struct arena *ar
         return;
     }
     machine_stats(m, op, raftlog_now_ms(s->log), arena, reply);
-    reply->stamp.index = machine_applied(m);
+    reply->stamp.index = machine_stamp(m).index;
 }
 
 /* Up to SERVER_METRIC_TOPICS topics. Those with parked messages push others out: an alert

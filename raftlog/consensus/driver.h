@@ -34,8 +34,10 @@ enum driver_role { DRIVER_FOLLOWER, DRIVER_CANDIDATE, DRIVER_LEADER };
 struct driver_callbacks {
     /* A frame for a peer; takes `frame` (malloc'd). May drop it: raft resends. */
     void (*send)(void *ctx, uint64_t raft_id, uint8_t *frame, size_t len);
-    /* Apply a committed entry. `data` is empty for barriers and membership changes. */
-    void (*apply)(void *ctx, uint64_t index, uint64_t term, struct slice data);
+    /* Apply a committed entry. `data` is empty for barriers and membership changes. Returns
+     * false if only a part was applied: the entry is then passed again, after `enough` and
+     * `admits` were asked. */
+    bool (*apply)(void *ctx, uint64_t index, uint64_t term, struct slice data);
     /* Is an entry as its leader sealed it? Asked before it is written, so that memory
      * which changed a bit damages no log. NULL: always. */
     bool (*sealed)(void *ctx, struct slice data);

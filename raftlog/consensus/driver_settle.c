@@ -127,7 +127,10 @@ static void apply_one(struct driver *d, uint64_t index, struct slice payload)
     uint64_t term = wal_term(d->journal.wal, index);
 
     d->applied = index;
-    d->config.callbacks->apply(d->config.ctx, index, term, payload);
+    if (!d->config.callbacks->apply(d->config.ctx, index, term, payload)) {
+        d->applied = index - 1;
+        return;
+    }
     pending_applied(&d->pending, index, term);
     if (change && !d->failed) {
         journal_change(&d->journal, index, &m);

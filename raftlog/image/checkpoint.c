@@ -27,8 +27,8 @@ int machine_checkpoint_begin(struct machine *m, struct checkpoint **out)
     if (c == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    c->index = m->applied;
-    c->term = m->term;
+    c->index = machine_applied(m);
+    c->term = machine_applied_term(m);
     rc = store_pin(m->store, &c->pin);
     if (rc != HF_OK) {
         free(c);

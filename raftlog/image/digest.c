@@ -15,7 +15,7 @@ struct digest {
 int machine_digest_begin(struct machine *m, struct digest **out)
 {
     struct digest *d;
-    int rc = machine_commit(m);
+    int rc = machine_is_in_entry(m) ? HF_E_CONFLICT : machine_commit(m);
 
     if (rc != HF_OK) {
         return rc;

@@ -37,7 +37,7 @@ struct export
 int machine_export_begin(struct machine *m, struct export **out)
 {
     struct export *e;
-    int rc = machine_commit(m);
+    int rc = machine_is_in_entry(m) ? HF_E_CONFLICT : machine_commit(m);
 
     if (rc != HF_OK) {
         return rc;

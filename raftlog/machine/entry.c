@@ -1,5 +1,13 @@
 /* entry.c: apply a log entry: decode each command, pass it to its function, and report its
- * outcome. */
+ * outcome.
+ *
+ * An entry is applied in steps (cost.h), and nearly always in one. A step ends between two
+ * commands, where the state is as consistent as between two entries. Nodes end their steps at
+ * different commands, and no result depends on that.
+ *
+ * A node that is short of disk space can take a checkpoint between two steps, so that it can use
+ * the pages again which the earlier commands have freed. The checkpoint records how many commands
+ * are applied, and after a start the entry continues with the next one. */
 #include "proto/check.h"
 #include "proto/planted.h"
 #include "raftlog/level.h"
@@ -17,7 +25,7 @@ static void stop_at_command(struct machine *m)
 }
 
 static void apply_fire_command(struct machine *m, const struct command *c,
-                               struct op_reply *reply)
+                               struct op_reply *reply, struct cost *worst)
 {
     uint32_t capacity = c->body.len / 4 + 1;
     uint32_t *queues = apply_array(m, capacity, sizeof *queues);
@@ -31,6 +39,7 @@ static void apply_fire_command(struct machine *m, const struct command *c,
         stop_at_command(m);
         return;
     }
+    *worst = worst_case_of_fire(limit, count);
     reply->count.count = apply_fire(m, limit, queues, count);
 }
 
@@ -89,8 +98,9 @@ static bool apply_request(struct machine *m, const struct apply *a)
     }
 }
 
+/* Sets `worst` to the worst case of the command, unless the store fails. */
 static void apply_command(struct machine *m, const struct command *c,
-                          struct op_reply *reply, bool wanted)
+                          struct op_reply *reply, bool wanted, struct cost *worst)
 {
     struct op_request request;
     struct apply a = {
@@ -99,12 +109,14 @@ static void apply_command(struct machine *m, const struct command *c,
 
     switch (c->type) {
     case COMMAND_FIRE:
-        apply_fire_command(m, c, reply);
+        apply_fire_command(m, c, reply, worst);
         return;
     case COMMAND_GRACE:
+        *worst = worst_case_of_setting();
         apply_grace_command(m, c);
         return;
     case COMMAND_LEVEL:
+        *worst = worst_case_of_setting();
         apply_level_command(m, c);
         return;
     default:
@@ -126,6 +138,7 @@ static void apply_command(struct machine *m, const struct command *c,
         return;
     }
     request.op = reply->op;
+    *worst = worst_case_of_request(&request, c->body.len);
     if (!apply_request(m, &a)) {
         store_fail(m->store, HF_E_VERSION_UNSUPPORTED);
     } else if (reply->error.status == HF_E_MEMORY_LOW) {
@@ -133,14 +146,65 @@ static void apply_command(struct machine *m, const struct command *c,
     }
 }
 
-static void apply_entry(struct machine *m, struct slice entry,
-                        machine_outcome_fn outcome, void *ctx)
+/* Apply the next command of the entry, report its outcome, and return the size of its cost. */
+static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
+                           machine_outcome_fn outcome, void *ctx)
+{
+    const uint32_t number = m->commands_begun++;
+    struct cost_meter meter;
+    struct command command;
+    struct op_reply reply;
+    struct cost worst = {0};
+    struct cost cost;
+    int rc = entry_next(reader, &command);
+
+    if (rc != HF_OK) {
+        store_fail(m->store, rc);
+        return 0;
+    }
+    memset(&reply, 0, sizeof reply);
+    cost_begin(m, &meter);
+    apply_command(m, &command, &reply, outcome != NULL, &worst);
+    if (store_status(m->store) != HF_OK) {
+        return 0;
+    }
+    cost = cost_end(m, &meter, command.type, worst);
+    m->chain = machine_mix(m->chain,
+                           ((uint64_t)reply.op << 32) ^ (uint64_t)-reply.error.status);
+    if (outcome != NULL) {
+        reply.stamp.term = m->term;
+        reply.stamp.index = m->applied;
+        reply.stamp.cluster_ms = m->now_ms;
+        outcome(ctx, number, &reply);
+    }
+    arena_reset(&m->arena);
+    return cost_size(&cost);
+}
+
+/* Open the entry at the first command that is not applied yet. */
+static int open_rest(const struct machine *m, struct slice entry,
+                     struct entry_reader *reader)
+{
+    int rc = entry_open(entry, reader);
+
+    if (rc == HF_OK && m->commands_begun >= reader->count) {
+        return HF_E_CORRUPT;
+    }
+    for (uint32_t i = 0; i < m->commands_begun && rc == HF_OK; i++) {
+        struct command applied;
+
+        rc = entry_next(reader, &applied);
+    }
+    return rc;
+}
+
+static void apply_commands(struct machine *m, struct slice entry,
+                           machine_outcome_fn outcome, void *ctx)
 {
     struct entry_reader reader;
     struct prefetch prefetch;
-    struct op_reply reply;
-    uint32_t number = 0;
-    int rc = entry_open(entry, &reader);
+    uint64_t size = 0;
+    int rc = open_rest(m, entry, &reader);
 
     if (rc != HF_OK) {
         store_fail(m->store, rc);
@@ -153,49 +217,42 @@ static void apply_entry(struct machine *m, struct slice entry,
         m->now_ms += planted_wall_ms() % 2;
     }
     prefetch_begin(&prefetch, &m->queues, &reader);
-    while (reader.count > 0) {
-        struct command command;
-
+    while (reader.count > 0 && size < m->step_size && store_status(m->store) == HF_OK) {
         prefetch_step(&prefetch, &m->queues);
-        memset(&reply, 0, sizeof reply);
-        rc = entry_next(&reader, &command);
-        if (rc != HF_OK) {
-            store_fail(m->store, rc);
-            return;
-        }
-        apply_command(m, &command, &reply, outcome != NULL);
-        if (store_status(m->store) != HF_OK) {
-            return;
-        }
-        m->chain = machine_mix(m->chain, ((uint64_t)reply.op << 32) ^
-                                             (uint64_t)-reply.error.status);
-        if (outcome != NULL) {
-            reply.stamp.term = m->term;
-            reply.stamp.index = m->applied;
-            reply.stamp.cluster_ms = m->now_ms;
-            outcome(ctx, number, &reply);
-        }
-        number++;
-        arena_reset(&m->arena);
+        size += apply_next(m, &reader, outcome, ctx);
     }
+    m->between_steps = reader.count > 0 && store_status(m->store) == HF_OK;
 }
 
-int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice entry,
-                  machine_outcome_fn outcome, void *ctx)
+static void begin_entry(struct machine *m, uint64_t index, uint64_t term)
+{
+    m->applied = index;
+    m->term_before = m->term;
+    m->term = term;
+    m->commands_begun = 0;
+    m->allowance_used = 0;
+    m->chain = machine_mix(m->chain, index);
+}
+
+int machine_apply_step(struct machine *m, uint64_t index, uint64_t term,
+                       struct slice entry, machine_outcome_fn outcome, void *ctx)
 {
     if (store_status(m->store) != HF_OK) {
         return store_status(m->store);
     }
-    if (index <= m->applied && !PLANTED(apply_again)) {
+    if (index <= machine_applied(m) && !PLANTED(apply_again)) {
         return HF_OK;
     }
-    CHECK(index == m->applied + 1 || PLANTED(apply_again));
-    m->applied = index;
-    m->term = term;
+    CHECK(index == machine_applied(m) + 1 || PLANTED(apply_again));
+    if (m->between_steps) {
+        store_expect(m->store, term == m->term && entry.len != 0);
+        m->between_steps = false;
+    } else {
+        begin_entry(m, index, term);
+    }
     m->dirty = true;
-    m->chain = machine_mix(m->chain, index);
     if (entry.len != 0) {
-        apply_entry(m, entry, outcome, ctx);
+        apply_commands(m, entry, outcome, ctx);
     }
     while (STEP_HIT(DIRTY_QUEUES, queue_table_dirty(&m->queues) > STEP(DIRTY_QUEUES))) {
         queue_table_flush_some(&m->queues, m->store, STEP(FLUSH_QUEUES));
@@ -204,4 +261,30 @@ int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice
         store_fail(m->store, HF_E_MEMORY_LOW);
     }
     return store_trim(m->store);
+}
+
+int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice entry,
+                  machine_outcome_fn outcome, void *ctx)
+{
+    int rc;
+
+    do {
+        rc = machine_apply_step(m, index, term, entry, outcome, ctx);
+    } while (rc == HF_OK && machine_applied(m) < index);
+    return rc;
+}
+
+bool machine_is_in_entry(const struct machine *m)
+{
+    return m->between_steps;
+}
+
+void machine_abandon_entry(struct machine *m)
+{
+    if (m->between_steps) {
+        m->applied--;
+        m->term = m->term_before;
+        m->between_steps = false;
+        m->dirty = true;
+    }
 }

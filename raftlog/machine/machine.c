@@ -30,6 +30,8 @@
 #include <unistd.h>
 
 #define META_BYTES      160u
+#define META_IN_ENTRY_BYTES 176u
+#define META_IN_ENTRY   0x8000u /* A bit beside the level: see state.h. */
 
 static const uint8_t meta_tag = 'm';
 
@@ -37,13 +39,14 @@ static const uint8_t meta_tag = 'm';
 
 static void meta_store(struct machine *m)
 {
-    uint8_t at[META_BYTES] = {0};
+    uint8_t at[META_IN_ENTRY_BYTES] = {0};
+    const uint32_t level = m->level > 1 ? m->level : 0;
 
     bytes_put_u32(at, STATE_VERSION);
-    bytes_put_u16(at + 4, (uint16_t)(m->level > 1 ? m->level : 0));
+    bytes_put_u16(at + 4, (uint16_t)(m->between_steps ? level | META_IN_ENTRY : level));
     bytes_put_u16(at + 6, m->shard);
-    bytes_put_u64(at + 8, m->applied);
-    bytes_put_u64(at + 16, m->term);
+    bytes_put_u64(at + 8, machine_applied(m));
+    bytes_put_u64(at + 16, machine_applied_term(m));
     bytes_put_i64(at + 24, m->now_ms);
     bytes_put_u64(at + 32, m->next_id);
     bytes_put_u32(at + 40, m->next_queue);
@@ -64,7 +67,11 @@ static void meta_store(struct machine *m)
     bytes_put_u32(at + 140, m->attempt_bucket);
     bytes_put_u64(at + 144, m->attempt_bytes);
     bytes_put_i64(at + 152, m->cancel_attempts_since_ms);
-    store_put(m->store, TREE_META, slice_of(&meta_tag, 1), slice_of(at, sizeof at));
+    bytes_put_u64(at + 160, m->term);
+    bytes_put_u32(at + 168, m->commands_begun);
+    bytes_put_u32(at + 172, m->allowance_used);
+    store_put(m->store, TREE_META, slice_of(&meta_tag, 1),
+              slice_of(at, m->between_steps ? META_IN_ENTRY_BYTES : META_BYTES));
 }
 
 /* HF_E_VERSION_UNSUPPORTED: of a later version. HF_E_UNSUPPORTED: of one that is too old.
@@ -81,14 +88,16 @@ static int meta_load(struct machine *m)
     }
     at = value.data;
     version = bytes_get_u32(at);
-    m->level = bytes_get_u16(at + 4) > 1 ? bytes_get_u16(at + 4) : 1;
+    m->between_steps = (bytes_get_u16(at + 4) & META_IN_ENTRY) != 0;
+    m->level = bytes_get_u16(at + 4) & ~META_IN_ENTRY;
+    m->level = m->level > 1 ? m->level : 1;
     if (version > STATE_VERSION || m->level > LEVEL_HIGHEST) {
         return HF_E_VERSION_UNSUPPORTED;
     }
     if (version < STATE_VERSION_FIRST || m->level < LEVEL_LOWEST) {
         return HF_E_UNSUPPORTED;
     }
-    if (value.len != META_BYTES) {
+    if (value.len != (m->between_steps ? META_IN_ENTRY_BYTES : META_BYTES)) {
         return HF_E_CORRUPT;
     }
     m->shard = bytes_get_u16(at + 6);
@@ -114,6 +123,13 @@ static int meta_load(struct machine *m)
     m->attempt_bucket = bytes_get_u32(at + 140);
     m->attempt_bytes = bytes_get_u64(at + 144);
     m->cancel_attempts_since_ms = bytes_get_i64(at + 152);
+    if (m->between_steps) {
+        m->applied++;
+        m->term_before = m->term;
+        m->term = bytes_get_u64(at + 160);
+        m->commands_begun = bytes_get_u32(at + 168);
+        m->allowance_used = bytes_get_u32(at + 172);
+    }
     return HF_OK;
 }
 
@@ -240,13 +256,13 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
             config->dir, status_text(rc));
         return rc;
     }
-    if (m->applied != index || m->term != term) {
+    if (machine_applied(m) != index || machine_applied_term(m) != term) {
         (void)snprintf(why, size,
                        "state in %s: the checkpoint is at entry %llu, but the file "
                        "is at %llu: remove the data directory; the node will resync "
                        "from the others",
                        config->dir, (unsigned long long)index,
-                       (unsigned long long)m->applied);
+                       (unsigned long long)machine_applied(m));
         return HF_E_CORRUPT;
     }
     if (m->shard != config->shard) {
@@ -295,8 +311,11 @@ int machine_open(const struct machine_config *config, struct machine **out, char
     }
     store_watch(m->store, config->failed, config->ctx);
     machine_allow_runs(m);
-    m->durable = m->applied;
-    m->users_changed = m->applied;
+    m->cost_exceeded = config->cost_exceeded;
+    m->cost_exceeded_ctx = config->ctx;
+    m->step_size = config->step_size != 0 ? config->step_size : COST_STEP_SIZE;
+    m->durable = machine_applied(m);
+    m->users_changed = machine_position(m);
     *out = m;
     return HF_OK;
 }
@@ -324,12 +343,17 @@ void machine_close(struct machine *m)
 
 uint64_t machine_applied(const struct machine *m)
 {
-    return m->applied;
+    return m->between_steps ? m->applied - 1 : m->applied;
 }
 
 uint64_t machine_applied_term(const struct machine *m)
 {
-    return m->term;
+    return m->between_steps ? m->term_before : m->term;
+}
+
+struct op_stamp machine_stamp(const struct machine *m)
+{
+    return (struct op_stamp){.term = m->term, .index = m->applied};
 }
 
 int64_t machine_cluster_ms(const struct machine *m)

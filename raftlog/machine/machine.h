@@ -38,11 +38,15 @@ struct machine_config {
     uint64_t map_bytes;   /* LMDB map; 0 = 1 TiB. Never resized */
     uint64_t quota_bytes; /* used pages above it: machine_store_full; 0 = no quota */
     uint32_t run_records; /* for store_set_runs; 0 = STORE_RUN_RECORDS */
+    uint32_t step_size;   /* the cost_size at which a step ends; 0 = COST_STEP_SIZE */
     uint16_t shard;       /* goes into message ids; 0 today */
     /* The store has failed: called once, from within the function that met it, between
      * machine_open and machine_close. The owner ends the process; if it returns, no
      * answer of this machine may be used any more. May be NULL. */
     void (*failed)(void *ctx, int status);
+    /* A command has cost more than its worst case (cost.h), which is a bug. Its result is right,
+     * and the machine goes on. `text` is borrowed. May be NULL. */
+    void (*cost_exceeded)(void *ctx, const char *text);
     void *ctx;
 };
 
@@ -54,8 +58,11 @@ int machine_open(const struct machine_config *config, struct machine **out, char
 /* Commits what is applied and closes. Accepts NULL. */
 void machine_close(struct machine *m);
 
-uint64_t machine_applied(const struct machine *m); /* index of the last applied entry */
+/* The index and term of the last entry that is applied whole. */
+uint64_t machine_applied(const struct machine *m);
 uint64_t machine_applied_term(const struct machine *m);
+/* The latest entry whose effects a read can see. The cluster time is left 0. */
+struct op_stamp machine_stamp(const struct machine *m);
 int64_t machine_cluster_ms(const struct machine *m); /* the largest stamp applied */
 uint32_t machine_level(const struct machine *m);     /* of the cluster: level.h */
 /* No queue was ever made. */
@@ -76,6 +83,15 @@ typedef void (*machine_outcome_fn)(void *ctx, uint32_t command,
  * HF_E_VERSION_UNSUPPORTED. outcome may be NULL (followers). */
 int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice entry,
                   machine_outcome_fn outcome, void *ctx);
+/* The same, but a costly entry stops between two of its commands (cost.h). Then
+ * machine_is_in_entry is true, and the next call must pass the same entry again. */
+int machine_apply_step(struct machine *m, uint64_t index, uint64_t term,
+                       struct slice entry, machine_outcome_fn outcome, void *ctx);
+/* Only a part of the entry after machine_applied is applied. Reads and checkpoints work as usual.
+ * An export or a digest returns HF_E_CONFLICT, because no other node need ever have this state. */
+bool machine_is_in_entry(const struct machine *m);
+/* For a rescue whose log lacks that entry: keep what was applied of it, and give up the rest. */
+void machine_abandon_entry(struct machine *m);
 
 bool machine_dirty(
     const struct machine *m); /* something applied since the last commit */
@@ -308,8 +324,8 @@ struct machine_token {
     bool disabled; /* the user is */
 };
 
-/* Index of the last change of users, tokens or grants, or a later one: what was read of
- * them holds until this changes. */
+/* A number that changes with each change of users, tokens or grants: what was read of them holds
+ * until then. */
 uint64_t machine_users_changed(const struct machine *m);
 bool machine_find_user(struct machine *m, struct slice name, struct machine_user *out);
 struct machine_sign_in {

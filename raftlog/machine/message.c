@@ -549,6 +549,7 @@ static int read_verified(struct store *s, uint64_t id, struct arena *arena,
             return rc;
         }
     }
+    store_count_read(s, m->payload.len);
     return message_checksum_holds(slice_of(value.data, HEADER_BYTES), m->payload)
                ? HF_OK
                : HF_E_CORRUPT;

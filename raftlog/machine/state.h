@@ -20,6 +20,10 @@
  *   124  u32 consumer sessions    128  i64 earliest chore of one (lower bound)
  *   136  u32 buckets of attempts begun early   140  u32 the present one   144  u64 its bytes
  *   152  i64 from level 6 on: since when the attempts of all cancels are recorded; 0 = always
+ * A checkpoint between two steps of an entry (entry.c) has META_IN_ENTRY in its level, so that
+ * releases before 0.6.0 refuse it. Its index and term are those of the entry before, and it adds:
+ *   160  u64 term of the unfinished entry   168  u32 commands of it that are applied
+ *   172  u32 units of its allowance that are used
  * `meta`, key 'T': topic.h; key 'R': redrive.h; key 'U': user.h; keys 'P...': policy.h
  * `meta`, key 'H': push/target.h
  * `meta`, key 'S', queue u32: where the sweep of that queue goes on (sweep.c). */
@@ -27,6 +31,7 @@
 #define HF_RAFTLOG_STATE_H
 
 #include "raftlog/rules/where_cache.h"
+#include "raftlog/machine/cost.h"
 #include "raftlog/machine/gone.h"
 #include "raftlog/machine/lease/attempt_index.h"
 #include "raftlog/machine/machine.h"
@@ -52,8 +57,13 @@ struct machine {
         check_arena; /* stands in while checking: an outcome may be in use meanwhile */
 
     uint32_t level; /* of the cluster; decisions depend on it, never on the program */
+    /* The index and term of the last entry that is applied, at least in part. */
     uint64_t applied;
     uint64_t term;
+    uint64_t term_before;     /* The term of the entry before that one. */
+    uint32_t commands_begun;  /* Of that entry. */
+    bool between_steps;       /* That entry has further commands, and none is running. */
+    uint32_t allowance_used;  /* By that entry: see allowance.h. */
     /* Cluster time: the largest stamp applied; the time of the present command. */
     int64_t now_ms;
     uint64_t next_id;
@@ -85,13 +95,17 @@ struct machine {
     uint32_t warned_queue; /* memory only: where oldest.c looks next */
     uint32_t consumers;
     int64_t consumer_due_ms;
-    uint64_t users_changed; /* memory only: index of the last change of users or rights */
+    uint64_t users_changed; /* memory only: machine_position of the last change of users or rights */
     uint16_t shard;
 
     machine_lease_fn on_lease; /* memory only; may be NULL */
     void *on_lease_ctx;
     machine_purged_fn on_purged; /* memory only; may be NULL */
     void *on_purged_ctx;
+    void (*cost_exceeded)(void *ctx, const char *text); /* memory only; may be NULL */
+    void *cost_exceeded_ctx;
+    struct cost cost_total; /* memory only */
+    uint64_t step_size;     /* memory only: see machine_config */
     bool chores_touched; /* the leader should look at queue 0 */
     size_t flush_pass; /* memory only: queues in the last pass of machine_prepare_commit */
     bool dirty;
@@ -104,6 +118,12 @@ struct machine {
 
 /* Tell the store whether the cluster's level allows sorted runs. */
 void machine_allow_runs(struct machine *m);
+
+/* A number that grows with each command, also within an entry. */
+static inline uint64_t machine_position(const struct machine *m)
+{
+    return m->applied * (LIMIT_ENTRY_COMMANDS + 1) + m->commands_begun;
+}
 
 /* Queue 0 holds no messages: its deadlines are chores of the whole machine. */
 static inline void machine_expect_chore(struct machine *m, int64_t *earliest_ms,

@@ -68,6 +68,8 @@
     X(RECUR_MAKE_UP_MAX, 1000, 1, "missed firings that a rule makes up for in a row")  \
     X(RECUR_COUNTED, 1000, 1,                                                          \
       "missed firings of a calendar that are counted one by one")                      \
+    /* The work of one entry. */                                                       \
+    X(ALLOWANCE_UNITS, 2048, 1, "work that an entry does on behalf of stored data")    \
     /* The work of one read. */                                                        \
     X(PEEK_SKIPPED, LIMIT_FIRE, 1, "entries that a peek skips")                        \
     X(GET_KEYED, LIMIT_FIRE, 1, "messages with one key that a get visits")             \

@@ -219,6 +219,7 @@ static void go_back(struct machine *m, const struct before *b)
     m->check_arena = now.check_arena;
     m->scratch = now.scratch;
     m->chores_touched = now.chores_touched;
+    m->allowance_used = now.allowance_used; /* The work was done, although in vain. */
     if (m->dead_changes != now.dead_changes) {
         dead_count_restart(m); /* the source of a dead letter may not be among the copies */
     }

@@ -84,9 +84,9 @@ static bool node_on_sealed(void *ctx, struct slice data)
     return entry_open(data, &ignored) != HF_E_CORRUPT;
 }
 
-static void node_on_apply(void *ctx, uint64_t index, uint64_t term, struct slice data)
+static bool node_on_apply(void *ctx, uint64_t index, uint64_t term, struct slice data)
 {
-    applier_apply(ctx, index, term, data);
+    return applier_apply(ctx, index, term, data);
 }
 
 static bool node_on_enough(void *ctx)

@@ -260,6 +260,9 @@ struct raftlog {
     int64_t checkpoint_due_ms;
     uint64_t checkpoint_hurry_bytes; /* of the log */
     bool apply_stalled;              /* A committed entry waits for free pages. */
+    bool entry_end_awaited;          /* The entry after the unfinished one waits for a tick. */
+    int64_t before_entry_ms;         /* Cluster time before the last entry began. */
+    int64_t cost_warn_ms;            /* The earliest time of the next warning about a cost. */
     int64_t stall_warn_ms;           /* The earliest time of the next warning about that. */
 
     /* compare.c */
@@ -400,14 +403,19 @@ void stop_tick(struct raftlog *r, int64_t now);
 
 /* For the state in `dir`, which is borrowed. */
 struct machine_config applier_machine_config(struct raftlog *r, const char *dir);
-void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slice data);
-/* False: the next entry must wait until freed pages can be reused. applier_tick resumes. */
+/* Apply one step of an entry. False: the entry has further steps. */
+bool applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slice data);
+/* False: the next step must wait until freed pages can be reused, or until a digest, an export or
+ * a checkpoint has begun. applier_tick resumes. */
 bool applier_admits(struct raftlog *r);
 /* Begin a checkpoint when one is due. */
 void applier_tick(struct raftlog *r);
 /* A digest or an export first writes the whole write buffer, which can stall the loop. Call this
  * at each tick before: it writes one step, and returns false once little is left. */
 bool applier_flush(struct raftlog *r);
+/* As applier_flush, but it also returns true while only a part of an entry is applied. The next
+ * entry then waits for the tick, so that the caller finds the state between two entries. */
+bool applier_prepare_view(struct raftlog *r);
 /* A checkpoint would have something to make durable. */
 bool applier_has_changes(const struct raftlog *r);
 /* A checkpoint is under way. */

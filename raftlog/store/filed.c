@@ -182,5 +182,15 @@ uint64_t store_filed_seeks_total(const struct store *s)
 
 uint64_t store_writes_total(const struct store *s)
 {
-    return s->writes_total;
+    return s->work.writes;
+}
+
+struct store_work store_work(const struct store *s)
+{
+    return s->work;
+}
+
+void store_count_read(struct store *s, uint64_t bytes)
+{
+    s->work.read_bytes += bytes;
 }

@@ -343,8 +343,11 @@ static enum where find_to_change(struct store *s, enum store_tree tree,
     struct slice value = {NULL, 0};
     enum where where = find(s, tree, key, &value);
 
-    if (s->undo.on && s->status == HF_OK && !undo_note(&s->undo, tree, key, value)) {
-        store_fail(s, HF_E_MEMORY_LOW);
+    if (s->undo.on && s->status == HF_OK) {
+        s->work.undo_bytes += key.len + value.len;
+        if (!undo_note(&s->undo, tree, key, value)) {
+            store_fail(s, HF_E_MEMORY_LOW);
+        }
     }
     return where;
 }
@@ -352,6 +355,7 @@ static enum where find_to_change(struct store *s, enum store_tree tree,
 bool store_get(struct store *s, enum store_tree tree, struct slice key,
                struct slice *value)
 {
+    s->work.reads++;
     return find(s, tree, key, value) != NOWHERE;
 }
 
@@ -382,7 +386,8 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
     }
     CHECK(key.len > 0);
     CHECK(key.len <= STORE_KEY_MAX);
-    s->writes_total++;
+    s->work.writes++;
+    s->work.written_bytes += key.len + value.len;
     if (tree_has_counts(tree) && where != NOWHERE) { /* the value replaces all parts */
         key_keep(&kept, key);
         key = key_of(&kept);
@@ -425,7 +430,8 @@ static void put_unchecked(struct store *s, enum store_tree tree, struct slice ke
 {
     CHECK(key.len > 0);
     CHECK(key.len <= STORE_KEY_MAX);
-    s->writes_total++;
+    s->work.writes++;
+    s->work.written_bytes += key.len + value.len;
     store_runs(s, tree)->new_records++;
     if (!(replace || write_buffer_has_room(s)) ||
         put_young(s, &s->trees[tree].young, key, value, replace) == NULL) {
@@ -463,7 +469,7 @@ void store_add(struct store *s, enum store_tree tree, struct slice key, int64_t 
 
         store_expect(s, count >= 0 && count >= -amount);
         if (count == -amount && s->status == HF_OK) {
-            s->writes_total++;
+            s->work.writes++;
             drop_found(s, tree, key, where); /* R2 */
             return;
         }
@@ -483,7 +489,7 @@ bool store_delete(struct store *s, enum store_tree tree, struct slice key)
     if (where == NOWHERE || s->status != HF_OK) {
         return false;
     }
-    s->writes_total++;
+    s->work.writes++;
     drop_found(s, tree, key, where);
     return s->status == HF_OK;
 }
@@ -540,6 +546,7 @@ static bool move_cursor(struct store *s, enum store_tree tree, struct slice from
     if (s->status != HF_OK) {
         return false;
     }
+    s->work.reads++;
     r = young_seek(&t->young, from, &exact);
     if (exact && (move & MOVE_BEHIND) != 0) {
         r = young_next(&t->young);

@@ -271,7 +271,7 @@ void store_close(struct store *s)
     store_pin_drop(s->pin);
     mdb_env_close(s->env);
     if ((s->status == HF_E_VERSION_UNSUPPORTED || s->status == HF_E_UNSUPPORTED) &&
-        s->writes_total == 0) {
+        s->work.writes == 0) {
         (void)roots_restore(s->dir, s->found); /* see store_open */
     }
     for (int i = 0; i < STORE_TREES; i++) {

@@ -222,6 +222,19 @@ int store_commit_filed(struct store *s);
  * page cache (page_cache.h). Returns the store's status. */
 int store_evict(struct store *s);
 
+/* What the store's callers have asked of it since the open. */
+struct store_work {
+    uint64_t reads;         /* Lookups of a key, and moves of a cursor. */
+    uint64_t writes;        /* Records that were put or deleted. */
+    uint64_t read_bytes;    /* The sum of store_count_read. */
+    uint64_t written_bytes; /* Of the keys and values that were put. */
+    uint64_t undo_bytes;    /* Of the notes of undo.h. */
+};
+
+struct store_work store_work(const struct store *s);
+/* A lookup only lends a value. A caller that goes through all bytes of a large one counts them. */
+void store_count_read(struct store *s, uint64_t bytes);
+
 /* Records put or deleted since the open; and those puts and deletes that LMDB had to do. */
 uint64_t store_writes_total(const struct store *s);
 uint64_t store_filed_writes_total(const struct store *s);

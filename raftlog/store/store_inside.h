@@ -89,7 +89,7 @@ struct store {
     void (*failed)(void *ctx, int status); /* may be NULL */
     void *failed_ctx;
     uint64_t map_bytes;
-    uint64_t writes_total;
+    struct store_work work;
     uint64_t filed_writes_total;
     uint64_t filed_seeks_total;
     uint64_t txn_writes;          /* records that txn has put or deleted */

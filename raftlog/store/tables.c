@@ -216,7 +216,7 @@ int tables_add_missing(struct store *s)
         }
         if (rc == 0) {
             rc = make_tree(txn, (unsigned)i, &s->dbi[i]);
-            s->writes_total++;
+            s->work.writes++;
         }
     }
     if (txn == NULL) {

@@ -234,6 +234,13 @@ struct trial {
     int status; /* the store failed: a node would have ended */
 };
 
+static void note_cost(void *ctx, const char *text)
+{
+    (void)ctx;
+    fprintf(stderr, "%s\n", text);
+    abort();
+}
+
 static void note_failure(void *ctx, int status)
 {
     struct trial *t = ctx;
@@ -531,7 +538,12 @@ static void try_state(const char *dir)
 {
     struct trial t = {.status = HF_OK};
     const struct machine_config config = {
-        .dir = dir, .map_bytes = MAP_BYTES, .failed = note_failure, .ctx = &t};
+        .dir = dir,
+        .map_bytes = MAP_BYTES,
+        .failed = note_failure,
+        .cost_exceeded = note_cost,
+        .ctx = &t,
+    };
     char why[512] = "";
     int rc = machine_open(&config, &t.machine, why, sizeof why);
 

@@ -66,6 +66,13 @@ static void open_machine(struct rig *r)
     r->term = r->term == 0 ? 1 : r->term;
 }
 
+void rig_cost_exceeded(void *ctx, const char *text)
+{
+    (void)ctx;
+    fprintf(stderr, "rig: %s\n", text);
+    abort();
+}
+
 void rig_open_sized(struct rig *r, uint64_t map_bytes)
 {
     memset(r, 0, sizeof *r);
@@ -74,6 +81,7 @@ void rig_open_sized(struct rig *r, uint64_t map_bytes)
     r->config.dir = r->state;
     r->config.map_bytes = map_bytes;
     r->config.run_records = RIG_RUN_RECORDS;
+    r->config.cost_exceeded = rig_cost_exceeded;
     r->now_ms = RIG_START_MS;
     r->random = 0x1234567;
     r->actor = "tester";

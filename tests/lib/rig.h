@@ -36,6 +36,9 @@ struct rig {
 
 #define RIG_START_MS 1700000000000ll
 
+/* For machine_config: ends the program when a command costs more than its worst case. */
+void rig_cost_exceeded(void *ctx, const char *text);
+
 void rig_open(struct rig *r);
 void rig_open_sized(struct rig *r, uint64_t map_bytes);
 void rig_done(struct rig *r);

@@ -101,7 +101,8 @@ static struct sim_machine *lmdb_open(const struct sim_state *durable)
 {
     struct sim_machine *m = calloc(1, sizeof *m);
     struct machine_config config = {.map_bytes = LMDB_MAP_BYTES,
-                                    .run_records = RIG_RUN_RECORDS};
+                                    .run_records = RIG_RUN_RECORDS,
+                                    .cost_exceeded = rig_cost_exceeded};
     char why[WHY_BYTES];
 
     CHECK(m != NULL);

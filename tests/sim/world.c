@@ -220,7 +220,7 @@ static void on_send(void *ctx, uint64_t to, uint8_t *frame, size_t len)
 
 /* ---- the driver's other callbacks ---- */
 
-static void on_apply(void *ctx, uint64_t index, uint64_t term, struct slice data)
+static bool on_apply(void *ctx, uint64_t index, uint64_t term, struct slice data)
 {
     struct node *n = ctx;
     const struct sim_machine_ops *ops = n->world->options.machine;
@@ -230,6 +230,7 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, struct slice data
     checker_apply(n->world->checker, n->number, before, index, term, data,
                   ops->digest(n->machine));
     n->world->figures->applied++;
+    return true;
 }
 
 /* Now and then, so that applying lags behind what may be applied. */

@@ -214,6 +214,9 @@ static void on_note(void *ctx, enum raftlog_level level, const char *text)
 
     (void)level;
     mechanism_note(text);
+    if (strstr(text, "cost more than its worst case") != NULL) {
+        hosts.options.broke(p->number, text);
+    }
     if (hosts.options.verbose) {
         printf("%8" PRId64 " node %u %s\n", clockwork_now() - CLOCKWORK_BEGIN_MS,
                p->number, text);

@@ -32,12 +32,9 @@ void request_settle(struct request *r, int status)
 static struct op_stamp dispatch_stamp(struct dispatch *d)
 {
     struct machine *m = raftlog_machine(d->log);
-    struct op_stamp stamp = {.cluster_ms = raftlog_now_ms(d->log)};
+    struct op_stamp stamp = m != NULL ? machine_stamp(m) : (struct op_stamp){0};
 
-    if (m != NULL) {
-        stamp.term = machine_applied_term(m);
-        stamp.index = machine_applied(m);
-    }
+    stamp.cluster_ms = raftlog_now_ms(d->log);
     return stamp;
 }
 

@@ -52,7 +52,7 @@ static void remove_one(struct machine *m, struct slice user, const uint8_t *hash
 
     (void)store_delete(m->store, TREE_SIGN_IN, /* a repeat finds none */
                        user_key(key, user, slice_of(hash, USER_HASH_BYTES)));
-    m->users_changed = m->applied;
+    m->users_changed = machine_position(m);
 }
 
 /* Remove the sign-in that expires first, if it has expired or the user is at the limit. */

@@ -57,7 +57,7 @@ static void user_store(struct machine *m, struct slice name, const struct user *
     memcpy(at + 72, u->server_key, USER_HASH_BYTES);
     memcpy(at + USER_RECORD_BYTES, u->salt, u->salt_len);
     store_put(m->store, TREE_USER, name, slice_of(at, USER_RECORD_BYTES + u->salt_len));
-    m->users_changed = m->applied;
+    m->users_changed = machine_position(m);
 }
 
 bool user_find(struct machine *m, struct slice name, struct user *out)
@@ -380,7 +380,7 @@ void apply_user_remove(struct machine *m, const struct apply *a)
     }
     store_delete(m->store, TREE_USER, name);
     user_count_add(m, -1);
-    m->users_changed = m->applied;
+    m->users_changed = machine_position(m);
 }
 
 void apply_token_create(struct machine *m, const struct apply *a)

@@ -8,12 +8,14 @@
 
 #include "proto/check.h"
 #include "proto/later_version.h"
+#include "raftlog/machine/cost.h"
 #include "raftlog/node/apply/checkpoint_rule.h"
 #include "raftlog/store/store.h"
 
 #include <stdio.h>
 
 #define STALL_WARN_MS 60000
+#define COST_WARN_MS  60000
 
 static const char *applier_remedy(int rc)
 {
@@ -49,31 +51,73 @@ static void applier_on_failed(void *ctx, int status)
     }
 }
 
+static void applier_on_cost_exceeded(void *ctx, const char *text)
+{
+    struct raftlog *r = ctx;
+
+    if (node_mono(r) >= r->cost_warn_ms) {
+        r->cost_warn_ms = node_mono(r) + COST_WARN_MS;
+        node_note(r, RAFTLOG_WARN, "%s; nothing is lost, but please report this as a bug",
+                  text);
+    }
+}
+
 struct machine_config applier_machine_config(struct raftlog *r, const char *dir)
 {
     return (struct machine_config){
         .dir = dir,
         .map_bytes = r->config.map_bytes,
         .quota_bytes = r->config.quota_bytes,
+        .step_size = SCALED(COST_STEP_SIZE),
         .failed = applier_on_failed,
+        .cost_exceeded = applier_on_cost_exceeded,
         .ctx = r,
     };
 }
 
-void applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slice data)
+bool applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slice data)
 {
     struct propose_batch *batch = propose_find(&r->propose, index, term);
-    int64_t before_ms = machine_cluster_ms(r->machine);
+    bool finished;
 
-    if (r->failed || r->contradicts ||
-        machine_apply(r->machine, index, term, data,
-                      batch == NULL ? NULL : propose_outcome, batch) != HF_OK) {
-        return; /* applier_on_failed has told */
+    if (!machine_is_in_entry(r->machine)) {
+        r->before_entry_ms = machine_cluster_ms(r->machine);
     }
+    if (r->failed || r->contradicts ||
+        machine_apply_step(r->machine, index, term, data,
+                           batch == NULL ? NULL : propose_outcome, batch) != HF_OK) {
+        return true; /* applier_on_failed has told */
+    }
+    finished = machine_applied(r->machine) >= index;
     cluster_time_seen(&r->time, machine_cluster_ms(r->machine));
     r->due.applied = true;
-    compare_applied(r, before_ms);
-    space_applied(r, data.len);
+    if (!machine_is_in_entry(r->machine)) {
+        compare_applied(r, r->before_entry_ms);
+    }
+    space_applied(r, finished ? data.len : 0);
+    return finished;
+}
+
+/* ---- between two entries ---- */
+
+/* Under load, one entry may follow the other so closely that no tick falls between them. */
+static bool awaits_entry_end(struct raftlog *r)
+{
+    if (!machine_is_in_entry(r->machine)) {
+        return false;
+    }
+    r->entry_end_awaited = true;
+    return true;
+}
+
+static bool is_held_for_tick(const struct raftlog *r)
+{
+    return r->entry_end_awaited && !machine_is_in_entry(r->machine);
+}
+
+bool applier_prepare_view(struct raftlog *r)
+{
+    return applier_flush(r) || awaits_entry_end(r);
 }
 
 /* ---- write stalls ---- */
@@ -96,7 +140,7 @@ bool applier_admits(struct raftlog *r)
                   r->space.verdict.map_is_limit ? "map is nearly full: raise map-bytes"
                                                 : "disk is nearly full");
     }
-    return !r->apply_stalled;
+    return !r->apply_stalled && !is_held_for_tick(r);
 }
 
 static void stall_tick(struct raftlog *r)
@@ -270,22 +314,26 @@ static uint64_t hurry_bytes(const struct raftlog *r)
     return usual + (now > usual ? now : usual);
 }
 
-void applier_tick(struct raftlog *r)
+/* A checkpoint in the middle of an entry cannot be opened by a release before 0.6.0, to which a
+ * cluster below level 7 may return. So it is taken only if something else waits for it. */
+static bool may_split_entry(const struct raftlog *r)
+{
+    return r->apply_stalled || r->shrink.phase == SHRINK_EXCHANGED;
+}
+
+static void checkpoint_tick(struct raftlog *r)
 {
     int64_t now = node_mono(r);
     int rc;
 
-    stall_tick(r);
-    hurry_when_awaited(r);
-    if (r->driver == NULL || r->failed) {
-        return;
-    }
-    size_buffer(r);
     if (r->checkpoint != NULL || !checkpoint_is_due(r, now) || checkpoint_waits(r, now)) {
         return;
     }
     if (machine_prepare_commit(r->machine)) {
         return; /* clients are served between its steps */
+    }
+    if (!may_split_entry(r) && awaits_entry_end(r)) {
+        return;
     }
     r->checkpoint_ms = now;
     r->checkpoint_due = false;
@@ -303,12 +351,29 @@ void applier_tick(struct raftlog *r)
                         checkpoint_after) == 0);
 }
 
+void applier_tick(struct raftlog *r)
+{
+    stall_tick(r);
+    hurry_when_awaited(r);
+    if (r->driver == NULL || r->failed) {
+        return;
+    }
+    size_buffer(r);
+    checkpoint_tick(r);
+    /* Digests and exports have had their tick before this one. */
+    if (is_held_for_tick(r) && !r->failed) {
+        r->entry_end_awaited = false;
+        driver_go_on(r->driver);
+    }
+}
+
 void applier_final_checkpoint(struct raftlog *r)
 {
     struct checkpoint *c;
     int rc;
 
-    if (r->failed || machine_applied(r->machine) <= machine_durable(r->machine)) {
+    if (r->failed || machine_is_in_entry(r->machine) ||
+        machine_applied(r->machine) <= machine_durable(r->machine)) {
         return;
     }
     rc = machine_checkpoint_begin(r->machine, &c);

@@ -162,7 +162,7 @@ int raftlog_digest(struct raftlog *r,
     }
     r->compare.done = done;
     r->compare.ctx = ctx;
-    r->compare.waits = applier_flush(r);
+    r->compare.waits = applier_prepare_view(r);
     return r->compare.waits ? HF_OK : digest_begin(r);
 }
 
@@ -192,7 +192,7 @@ void compare_tick(struct raftlog *r)
         return;
     }
     rc = digest_admit(r);
-    if (rc == HF_OK && applier_flush(r)) {
+    if (rc == HF_OK && applier_prepare_view(r)) {
         return;
     }
     r->compare.waits = false;

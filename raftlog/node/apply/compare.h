@@ -10,7 +10,7 @@ struct compare {
     uint64_t index, value; /* of the newest digest; index 0 = none yet */
 
     /* The digest that is being computed. */
-    bool waits; /* for applier_flush */
+    bool waits; /* for applier_prepare_view */
     struct digest *digest;
     uv_work_t work;
     int status;

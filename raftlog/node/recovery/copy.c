@@ -1,6 +1,6 @@
 /* copy.c: a backup on its way out of a node; see raftlog.h.
  *
- *   FLUSHING (applier_flush) -> EXPORTING -> READY -> CLOSED, and freed when its owner has ended it
+ *   FLUSHING (applier_prepare_view) -> EXPORTING -> READY -> CLOSED, and freed when its owner has ended it
  *
  * At most one job is on a worker; while it runs nothing is freed. The file has no name:
  * whatever happens to the node, its room comes back. It is given up when nobody looks
@@ -193,7 +193,7 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
         rc = errno == ENOSPC || errno == EDQUOT ? HF_E_DISK_LOW : HF_E_IO;
         goto fail_copy;
     }
-    c->flushing = applier_flush(r);
+    c->flushing = applier_prepare_view(r);
     rc = c->flushing ? HF_OK : export_begin(c);
     if (rc != HF_OK) {
         goto fail_file;
@@ -315,7 +315,7 @@ static void flush_step(struct raftlog_copy *c)
     int rc = c->status;
 
     if (!c->closing) {
-        if (applier_flush(c->node)) {
+        if (applier_prepare_view(c->node)) {
             return;
         }
         rc = export_begin(c);

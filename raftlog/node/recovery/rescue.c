@@ -341,8 +341,10 @@ static int apply_log(struct rescue *r)
 
 static int seal_state(struct rescue *r)
 {
-    int rc = machine_checkpoint_now(r->machine);
+    int rc;
 
+    machine_abandon_entry(r->machine);
+    rc = machine_checkpoint_now(r->machine);
     if (rc != HF_OK) {
         return refuse(r, rc, "the new state cannot be written: check the disk");
     }

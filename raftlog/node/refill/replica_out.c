@@ -268,7 +268,7 @@ static void serve_request(struct raftlog *r)
     struct replica_out *out = &r->replica.out;
     bool wanted = may_send(r) && !is_receiving(r, out->requested);
 
-    if (wanted && applier_flush(r)) {
+    if (wanted && applier_prepare_view(r)) {
         return;
     }
     if (wanted) {
@@ -316,7 +316,7 @@ static void serve_queue(struct raftlog *r)
     bool sends =
         node_leads(r) && may_send(r) && !is_served(r, raft_id) && !delegate(r, raft_id);
 
-    if (sends && applier_flush(r)) {
+    if (sends && applier_prepare_view(r)) {
         return;
     }
     out->count--;

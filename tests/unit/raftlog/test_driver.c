@@ -87,7 +87,7 @@ static void on_send(void *ctx, uint64_t to, uint8_t *data, size_t len)
     n->rig->frames_end = &f->next;
 }
 
-static void on_apply(void *ctx, uint64_t index, uint64_t term, struct slice data)
+static bool on_apply(void *ctx, uint64_t index, uint64_t term, struct slice data)
 {
     struct node *n = ctx;
 
@@ -99,6 +99,7 @@ static void on_apply(void *ctx, uint64_t index, uint64_t term, struct slice data
     }
     assert_true(index < APPLIED_MAX);
     n->hash_at[index] = n->hash;
+    return true;
 }
 
 static bool on_enough(void *ctx)
