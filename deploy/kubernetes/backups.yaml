@@ -1,4 +1,4 @@
-# Generated from the chart by deploy/kubernetes/generate (3866017860). See README.md.
+# Generated from the chart by deploy/kubernetes/generate (2138933131). See README.md.
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim

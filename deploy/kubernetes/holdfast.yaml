@@ -1,4 +1,4 @@
-# Generated from the chart by deploy/kubernetes/generate (1667615867). See README.md.
+# Generated from the chart by deploy/kubernetes/generate (4286042280). See README.md.
 ---
 # Port 7402 needs no login, and shows the names and sizes of all queues. Kubernetes always lets its probes through.
 apiVersion: networking.k8s.io/v1
@@ -89,7 +89,7 @@ spec:
           labelSelector: {matchLabels: {app: holdfast}}
       initContainers:
         - name: maintenance
-          image: holdfast:0.5.0
+          image: holdfast:0.6.0
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -116,7 +116,7 @@ spec:
             - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
       containers:
         - name: holdfastd
-          image: holdfast:0.5.0
+          image: holdfast:0.6.0
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -201,7 +201,7 @@ spec:
           labelSelector: {matchLabels: {app: holdfast-gateway}}
       initContainers:
         - name: login # Only this container has the root token.
-          image: holdfast:0.5.0
+          image: holdfast:0.6.0
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -236,7 +236,7 @@ spec:
           workingDir: /run/holdfast
       containers:
         - name: gateway
-          image: holdfast:0.5.0
+          image: holdfast:0.6.0
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -303,7 +303,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: admin
-          image: holdfast:0.5.0
+          image: holdfast:0.6.0
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -325,7 +325,7 @@ spec:
               while sleep 1h; do [ ! -d /srv/archive ] || holdfast archive verify /srv/archive; sleep 23h; done &
               wait
         - name: archiver
-          image: holdfast:0.5.0
+          image: holdfast:0.6.0
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -379,7 +379,7 @@ spec:
           restartPolicy: OnFailure
           containers:
             - name: backup
-              image: holdfast:0.5.0
+              image: holdfast:0.6.0
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
               env:
                 - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

@@ -450,13 +450,15 @@ equal()
 await equal
 hf cluster backup backup | sed -n 's/.*digest \([0-9a-f]*\)$/\1/p' >digest
 date +%s >"time"
+# If node 3 leads, the others must not elect a successor, whose entries would change the state.
+kill -STOP "${node[1]}"
 end 3 -KILL
+end 1 -KILL
 cp -r n3 killed
 rm -r killed/CURRENT killed/state-*
 cp -r young/* killed/
 end 2 -TERM
 cp -r n2 ended
-end 1 -TERM
 
 # What a node shows that stands alone: nobody leads, so nothing changes.
 HOLDFAST_CLUSTER=$(address 2 0)
