@@ -79,12 +79,13 @@
  *      with `fair`, an expired head lets no message of its group overtake a lease (group_room)
  *      stricter attributes hold at once for groups that wait for a review (group_should_close)
  *      an idle producer session ends with the first FIRE that removes any of its results
+ *   7  release 0.6.0:
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H
 
 /* That this program knows. A release keeps at least the last two. */
 #define LEVEL_LOWEST  1u
-#define LEVEL_HIGHEST 6u
+#define LEVEL_HIGHEST 7u
 
 #endif

@@ -13,7 +13,7 @@ shift 2
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-episodes=12 commands=3000
+episodes=24 commands=3000
 
 mkdir "$work/tree"
 git ls-files -co --exclude-standard -z | while IFS= read -r -d '' file; do
@@ -49,6 +49,16 @@ test_notices()
     return 1
 }
 
+# draw SEED VERSION LEVEL: this tree's episodes skip the levels between 1 and the last two, so the release draws half
+# of the logs. It can fail to draw one, through a fault that was fixed later.
+draw()
+{
+    local arguments=(draw "$1" "$commands" "$3" "$work/log$1-$2")
+    if (($1 <= episodes / 2)) || ! "$build/released/$2/replay" "${arguments[@]}"; then
+        "$work/build/replay" "${arguments[@]}"
+    fi
+}
+
 fails_unchanged() { echo "levels: with nothing changed there fails: $by" >&2; exit 1; }
 
 # A build type of its own has no debug information, which would take most of the time to link.
@@ -59,7 +69,7 @@ make_tests replay
 while read -r version _ level; do
     HOLDFAST_RELEASE=$version tests/upgrade/released.sh "$build" "$cc" --targets=replay </dev/null
     for ((seed = 1; seed <= episodes; seed++)); do
-        "$work/build/replay" draw $seed $commands "$level" "$work/log$seed-$version"
+        draw $seed "$version" "$level"
         "$build/released/$version/replay" apply "$work/log$seed-$version" >"$work/then$seed-$version"
     done
     ! replay_notices "$version" || fails_unchanged
