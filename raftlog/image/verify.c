@@ -1090,6 +1090,10 @@ int machine_verify(struct machine *m, char *why, size_t size)
     if (rc == HF_OK) {
         rc = redrive_verify(m, why, size);
     }
+    if (rc == HF_OK && !policy_table_counts_hold(&m->policies, m->store)) {
+        (void)snprintf(why, size, "a policy's count of queues is wrong");
+        rc = HF_E_CORRUPT;
+    }
     if (rc == HF_OK) {
         rc = oldest_verify(m, why, size);
     }

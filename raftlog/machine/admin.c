@@ -129,6 +129,7 @@ void apply_queue_create(struct machine *m, const struct apply *a)
         store_fail(m->store, HF_E_MEMORY_LOW);
         return;
     }
+    policy_table_count_queue(&m->policies, op->queue, 1);
     if (policy_covers(m, op->queue)) {
         q->flags |= QUEUE_OF_POLICY;
         queue_changed(&m->queues, q);
@@ -354,6 +355,9 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
     target_forget(m, q);
     if (q->dead_away + q->dead_held > 0) {
         dead_count_restart(m);
+    }
+    if (!queue_is_holding(q)) {
+        policy_table_count_queue(&m->policies, slice_of(q->name, q->name_len), -1);
     }
     queue_unname(&m->queues, m->store, q);
     topic_forget_queue(m, q->number);

@@ -231,6 +231,9 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
         rc = queue_table_load(&m->queues, m->store);
     }
     if (rc == HF_OK) {
+        rc = policy_table_load(&m->policies, m->store);
+    }
+    if (rc == HF_OK) {
         rc = pause_load(m);
     }
     if (rc == HF_OK) {
@@ -332,6 +335,7 @@ void machine_close(struct machine *m)
         store_close(m->store);
     }
     queue_table_done(&m->queues);
+    policy_table_done(&m->policies);
     attempt_index_done(&m->attempts[0]);
     attempt_index_done(&m->attempts[1]);
     where_cache_done(&m->wheres);

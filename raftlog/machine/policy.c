@@ -1,7 +1,6 @@
 /* policy.c: see policy.h. */
 #include "raftlog/machine/policy.h"
 
-#include "proto/bytes.h"
 #include "proto/pack.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/lease/dead_letter.h"
@@ -10,60 +9,29 @@
 #include "raftlog/rules/policy_order.h"
 #include "raftlog/rules/refuse.h"
 
-#include <stdlib.h>
+/* Applying this many policies to a queue takes about as long as changing it. */
+#define POLICIES_PER_VISIT 4U
 
-#define HEAD_BYTES 6u
-
-_Static_assert(2 + LIMIT_PATTERN <= STORE_KEY_MAX, "a pattern is part of a key");
-
-/* The weakest first. They borrow from the store, until the next write. */
+/* The weakest first. They borrow from the table, until a policy changes. */
 struct policies {
-    struct op_policy_info items[LIMIT_POLICIES];
+    const struct policy *items[LIMIT_POLICIES];
     uint32_t count;
 };
 
-bool policy_is_sound(struct slice key, struct slice value)
+static bool applies(const struct policy *p, struct slice name)
 {
-    return value.len > HEAD_BYTES && value.data[0] == 1 && key.len > 2 &&
-           key.data[1] <= 1 && pattern_is_valid(slice_of(key.data + 2, key.len - 2));
-}
-
-/* The first policy when `p` is zeroed, else the next one. Borrows from the store. */
-static bool next_policy(struct machine *m, struct op_policy_info *p)
-{
-    const uint8_t tag = POLICY_TAG;
-    struct slice key;
-    struct slice value;
-    bool more = p->pattern.data == NULL
-                    ? store_seek(m->store, TREE_META, slice_of(&tag, 1), &key, &value)
-                    : store_next(m->store, TREE_META, &key, &value);
-
-    if (!more || key.data[0] != tag) {
-        return false;
-    }
-    if (!policy_is_sound(key, value)) {
-        store_fail(m->store, HF_E_CORRUPT);
-        return false;
-    }
-    p->override = key.data[1] != 0;
-    p->pattern = slice_of(key.data + 2, key.len - 2);
-    p->priority = value.data[5];
-    p->queues_max = bytes_get_u32(value.data + 1);
-    p->attributes = slice_of(value.data + HEAD_BYTES, value.len - HEAD_BYTES);
-    return true;
+    return pattern_run(&p->automaton, name) && !policy_spares(p->info.attributes, name);
 }
 
 /* The policies for a queue; all, when `name` is absent. */
-static void gather(struct machine *m, struct slice name, struct policies *out)
+static void gather(const struct machine *m, struct slice name, struct policies *out)
 {
     out->count = 0;
-    for (struct op_policy_info p = {0};
-         out->count < LIMIT_POLICIES && next_policy(m, &p);) {
-        if (name.data == NULL || policy_is_for(p.pattern, p.attributes, name)) {
-            out->items[out->count++] = p;
+    for (uint32_t i = 0; i < m->policies.count; i++) {
+        if (name.data == NULL || applies(m->policies.items[i], name)) {
+            out->items[out->count++] = m->policies.items[i];
         }
     }
-    qsort(out->items, out->count, sizeof out->items[0], policy_by_strength);
 }
 
 /* The first name of a queue that is not less than `from`. */
@@ -86,26 +54,6 @@ bool policy_covers(struct machine *m, struct slice name)
     return found.count > 0;
 }
 
-/* WEAK: a pattern that begins with a wildcard reads every name, once the cluster has more
- * queues than its limit. That takes milliseconds, and only when a queue is made. */
-static bool is_full(struct machine *m, const struct op_policy_info *p)
-{
-    struct slice stem = pattern_stem(p->pattern);
-    struct slice name;
-    struct slice value;
-    uint32_t count = 0;
-    bool more = p->queues_max > 0 && p->queues_max <= m->queues.count &&
-                seek_name(m, stem, &name);
-
-    while (more && slice_starts_with(name, stem)) {
-        if (pattern_fits(p->pattern, name) && ++count == p->queues_max) {
-            return true;
-        }
-        more = store_next(m->store, TREE_QNAME, &name, &value);
-    }
-    return false;
-}
-
 /* A deleted dead-letter queue must not keep programs from making queues: their messages are
  * parked. But below level 4 expired ones would be deleted. */
 static bool goes_without_dead_letters(struct machine *m,
@@ -125,9 +73,9 @@ static int lay(struct machine *m, const struct policies *found, bool override,
 
     queue_config_defaults(&unset, m->level);
     for (uint32_t i = 0; i < found->count; i++) {
-        if (found->items[i].override == override &&
-            queue_config_parse(found->items[i].attributes, &unset, &m->arena, config,
-                               error) != HF_OK) {
+        if (found->items[i]->info.override == override &&
+            queue_config_parse(found->items[i]->info.attributes, &unset, &m->arena,
+                               config, error) != HF_OK) {
             return error->status;
         }
     }
@@ -146,9 +94,9 @@ int policy_admit(struct machine *m, struct slice name, struct queue_config *conf
 
     gather(m, name, &found);
     for (uint32_t i = 0; i < found.count; i++) {
-        const struct op_policy_info *p = &found.items[i];
+        const struct op_policy_info *p = &found.items[i]->info;
 
-        if (is_full(m, p)) {
+        if (p->queues_max > 0 && found.items[i]->queues >= p->queues_max) {
             return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
                           "the policy for %.*s allows %u queues: delete some",
                           (int)p->pattern.len, (const char *)p->pattern.data,
@@ -174,8 +122,9 @@ void policy_keep_overridden(struct machine *m, const struct queue *q,
 
     gather(m, slice_of(q->name, q->name_len), &found);
     for (uint32_t i = 0; i < found.count; i++) {
-        if (found.items[i].override) {
-            queue_config_copy_named(found.items[i].attributes, &q->config, config);
+        if (found.items[i]->info.override) {
+            queue_config_copy_named(found.items[i]->info.attributes, &q->config,
+                                    config);
         }
     }
 }
@@ -270,6 +219,7 @@ static void change_queues(struct machine *m, const struct op_policy_set *op,
         if (policy_is_for(op->pattern, op->attributes, name)) {
             change_queue(m, op, q, reply);
             cost += q->groups / 8; /* they may have been reviewed */
+            cost += m->level >= 7 ? m->policies.count / POLICIES_PER_VISIT : 0;
         }
     }
     reply->after = name;
@@ -290,16 +240,15 @@ int check_policy_set(struct machine *m, const struct op_policy_set *op,
                      struct op_error *error)
 {
     struct queue_config config;
-    uint32_t others = 0;
+    const uint32_t others =
+        m->policies.count -
+        (policy_table_find(&m->policies, op->pattern, op->override) != NULL);
 
     if (!pattern_is_valid(op->pattern)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "pattern",
                       "a pattern can contain the characters of queue names, * ? and "
                       "[a-z]; a comma separates patterns and ! excludes one, as in "
                       "mail/*,!*-dead");
-    }
-    for (struct op_policy_info p = {0}; next_policy(m, &p);) {
-        others += p.override != op->override || !slice_equal(p.pattern, op->pattern);
     }
     if (STEP_REACHED(MOST_POLICIES, others) && !removes(op)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "pattern",
@@ -321,29 +270,20 @@ int check_policy_set(struct machine *m, const struct op_policy_set *op,
 void apply_policy_set(struct machine *m, const struct apply *a)
 {
     const struct op_policy_set *op = &a->request->policy_set;
-    uint8_t room[2 + LIMIT_PATTERN] = {POLICY_TAG, op->override};
-    struct slice key = slice_of(room, 2 + op->pattern.len);
-    uint8_t *value;
+    const struct op_policy_info info = {.pattern = op->pattern,
+                                        .attributes = op->attributes,
+                                        .queues_max = op->queues_max,
+                                        .priority = op->priority,
+                                        .override = op->override};
 
     if (check_policy_set(m, op, &a->reply->error) != HF_OK) {
         return;
     }
-    memcpy(room + 2, op->pattern.data, op->pattern.len);
     if (removes(op)) {
-        (void)store_delete(m->store, TREE_META, key); /* a repeat finds none */
+        policy_table_remove(&m->policies, m->store, op->pattern, op->override);
         return;
     }
-    value = arena_get(&m->arena, HEAD_BYTES + op->attributes.len);
-    if (value == NULL) {
-        store_fail(m->store, HF_E_MEMORY_LOW);
-        return;
-    }
-    value[0] = 1;
-    bytes_put_u32(value + 1, op->queues_max);
-    value[5] = (uint8_t)op->priority;
-    memcpy(value + HEAD_BYTES, op->attributes.data, op->attributes.len);
-    store_put(m->store, TREE_META, key,
-              slice_of(value, HEAD_BYTES + op->attributes.len));
+    policy_table_put(&m->policies, m->store, &info);
     if (op->existing || op->override) {
         change_queues(m, op, &a->reply->policy_set);
     }
@@ -360,7 +300,7 @@ void machine_policy_list(struct machine *m, const struct op_policy_list *op,
     list->policies = arena_get(arena, LIMIT_POLICIES * sizeof *list->policies);
     fits = list->policies != NULL;
     while (fits && list->count < found.count) {
-        const struct op_policy_info p = found.items[list->count];
+        const struct op_policy_info p = found.items[list->count]->info;
         struct op_policy_info *own = &list->policies[list->count++];
 
         *own = p;

@@ -5,16 +5,12 @@
  *     0  u8 version = 1    1  u32 limit of queues (0 = none)    5  u8 priority
  *     6  the attributes, a msgpack map as it was logged, to the end
  *
- * Only making and changing a queue reads them: the queue stores every attribute itself. */
+ * Only making and changing a queue reads them: the queue stores every attribute itself.
+ * They are read from their copy in memory (policy_table.h). */
 #ifndef HF_RAFTLOG_POLICY_H
 #define HF_RAFTLOG_POLICY_H
 
 #include "raftlog/machine/apply.h"
-
-#define POLICY_TAG 'P'
-
-/* Of a record whose key begins with POLICY_TAG. */
-bool policy_is_sound(struct slice key, struct slice value);
 
 /* Is there a policy for a queue of this name? */
 bool policy_covers(struct machine *m, struct slice name);

@@ -37,6 +37,7 @@
 #include "raftlog/machine/machine.h"
 #include "raftlog/machine/message.h"
 #include "raftlog/machine/schedule/plan.h"
+#include "raftlog/machine/policy_table.h"
 #include "raftlog/machine/queue.h"
 #include "raftlog/store/store.h"
 
@@ -49,6 +50,7 @@
 struct machine {
     struct store *store;
     struct queue_table queues;
+    struct policy_table policies;
     struct gone_cache gone;
     struct plan_cache plan;
     struct where_cache wheres; /* of subscriptions */

@@ -1,6 +1,8 @@
 /* pattern.c: see pattern.h. */
 #include "raftlog/rules/pattern.h"
 
+#include "proto/check.h"
+
 static bool is_of_name(uint8_t c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
@@ -136,4 +138,63 @@ struct slice pattern_stem(struct slice pattern)
         stem.len = p.excludes ? stem.len : same;
     }
     return stem;
+}
+
+static void set_place(uint64_t places[PATTERN_WORDS], uint32_t place, bool value)
+{
+    places[place / 64] |= (uint64_t)value << place % 64;
+}
+
+void pattern_compile(struct slice pattern, struct pattern_automaton *a)
+{
+    uint32_t place = 0;
+
+    CHECK(pattern.len <= LIMIT_PATTERN);
+    memset(a, 0, sizeof *a);
+    for (struct part p = {0}; next_part(pattern, &p); place++) {
+        set_place(a->beginnings, place, true);
+        for (uint32_t at = 0, end = 0; at < p.text.len; at = end) {
+            if (p.text.data[at] == '*') {
+                set_place(a->starred, place, true);
+                end = at + 1;
+                continue;
+            }
+            place++;
+            for (uint8_t c = 0; c < PATTERN_BYTES; c++) {
+                bool fits;
+
+                end = element(p.text, at, c, &fits);
+                set_place(a->reached_by[c], place, fits);
+            }
+            CHECK(end != 0);
+        }
+        set_place(p.excludes ? a->excluding_ends : a->including_ends, place, true);
+    }
+}
+
+bool pattern_run(const struct pattern_automaton *a, struct slice name)
+{
+    uint64_t places[PATTERN_WORDS];
+    uint64_t included = 0;
+    uint64_t excluded = 0;
+
+    memcpy(places, a->beginnings, sizeof places);
+    for (uint32_t i = 0; i < name.len; i++) {
+        /* Only a ? matches a zero, and so it is for the higher bytes. */
+        const uint64_t *reached =
+            a->reached_by[name.data[i] < PATTERN_BYTES ? name.data[i] : 0];
+        uint64_t carry = 0;
+
+        for (uint32_t w = 0; w < PATTERN_WORDS; w++) {
+            const uint64_t before = places[w];
+
+            places[w] = ((before << 1 | carry) & reached[w]) | (before & a->starred[w]);
+            carry = before >> 63;
+        }
+    }
+    for (uint32_t w = 0; w < PATTERN_WORDS; w++) {
+        included |= places[w] & a->including_ends[w];
+        excluded |= places[w] & a->excluding_ends[w];
+    }
+    return included != 0 && excluded == 0;
 }

@@ -9,6 +9,7 @@
 #ifndef HF_RAFTLOG_PATTERN_H
 #define HF_RAFTLOG_PATTERN_H
 
+#include "proto/limits.h"
 #include "proto/slice.h"
 
 bool pattern_is_valid(struct slice pattern);
@@ -16,5 +17,26 @@ bool pattern_is_valid(struct slice pattern);
 bool pattern_fits(struct slice pattern, struct slice name);
 /* Every name that fits begins with this; it may be empty. Borrows from the pattern. */
 struct slice pattern_stem(struct slice pattern);
+
+/* A pattern that is matched against many names. Compiling takes about as long as the slowest
+ * pattern_fits, and then each byte of a name takes one step.
+ *
+ * Each bit is a place in the pattern: the beginning of a part, or the end of an element that
+ * stands for one byte. A match tracks all places that the name so far can lead to. */
+#define PATTERN_WORDS (LIMIT_PATTERN / 64 + 1)
+#define PATTERN_BYTES 128 /* No element names a byte above these. */
+
+struct pattern_automaton {
+    uint64_t reached_by[PATTERN_BYTES][PATTERN_WORDS]; /* From the place before. */
+    uint64_t starred[PATTERN_WORDS];                   /* Any byte keeps these. */
+    uint64_t beginnings[PATTERN_WORDS];
+    uint64_t including_ends[PATTERN_WORDS];
+    uint64_t excluding_ends[PATTERN_WORDS];
+};
+
+/* The pattern is valid, and has at most LIMIT_PATTERN bytes. */
+void pattern_compile(struct slice pattern, struct pattern_automaton *a);
+/* Gives the same result as pattern_fits. */
+bool pattern_run(const struct pattern_automaton *a, struct slice name);
 
 #endif

@@ -19,8 +19,7 @@ int policy_by_strength(const void *left, const void *right)
                : memcmp(a->pattern.data, b->pattern.data, a->pattern.len);
 }
 
-/* The limits of a policy would delete the dead letters that it means to keep. */
-static bool is_its_dead_letter_queue(struct slice attributes, struct slice name)
+bool policy_spares(struct slice attributes, struct slice name)
 {
     struct pack_scalar value;
     struct pack_reader r;
@@ -41,5 +40,5 @@ static bool is_its_dead_letter_queue(struct slice attributes, struct slice name)
 
 bool policy_is_for(struct slice pattern, struct slice attributes, struct slice name)
 {
-    return pattern_fits(pattern, name) && !is_its_dead_letter_queue(attributes, name);
+    return pattern_fits(pattern, name) && !policy_spares(attributes, name);
 }

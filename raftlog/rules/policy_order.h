@@ -8,6 +8,10 @@
  * order, so every qsort gives the same result. */
 int policy_by_strength(const void *left, const void *right);
 
+/* Is this the dead-letter queue that the attributes name? The policy does not apply to it, because
+ * its limits would delete the dead letters that it means to keep. */
+bool policy_spares(struct slice attributes, struct slice name);
+
 /* Does the policy with this pattern and these attributes apply to the queue? Both have been
  * checked. */
 bool policy_is_for(struct slice pattern, struct slice attributes, struct slice name);

@@ -192,16 +192,65 @@ static void short_patterns_match_as_in_a_shell(void **state)
     static const char *const pieces[] = {"a", "b", "-", "*", "?", "[a-b]", "[a-]"};
     char pattern[64];
     char name[64];
+    struct pattern_automaton automaton;
 
     (void)state;
     for (unsigned p = 1; p <= 2800; p++) {
         assert_true(pattern_is_valid(nth(p, pieces, 7, pattern)));
+        pattern_compile(slice_text(pattern), &automaton);
         for (unsigned n = 1; n <= 363; n++) {
             bool fits = pattern_fits(slice_text(pattern), nth(n, pieces, 3, name));
 
             assert_int_equal(fits, fnmatch(pattern, name, 0) == 0);
+            assert_int_equal(fits, pattern_run(&automaton, slice_text(name)));
         }
     }
+}
+
+/* The padding moves the other parts across each border between two words of the automaton. */
+static void a_compiled_pattern_of_several_parts_matches_alike(void **state)
+{
+    static const char *const pieces[] = {"a", "b", "\xff"};
+    static const char parts[] = ",a*b?,!*[a-b]ba,b";
+    struct pattern_automaton automaton;
+    char pattern[LIMIT_PATTERN + 1];
+    char name[64];
+
+    (void)state;
+    for (size_t padding = 1; padding + sizeof parts <= sizeof pattern; padding++) {
+        strcpy((char *)memset(pattern, '?', padding) + padding, parts);
+        pattern_compile(slice_text(pattern), &automaton);
+        for (unsigned n = 1; n <= 363; n++) {
+            const struct slice text = nth(n, pieces, 3, name);
+
+            assert_int_equal(pattern_run(&automaton, text),
+                             pattern_fits(slice_text(pattern), text));
+        }
+    }
+}
+
+static void a_limit_follows_deletions_and_restarts(void **state)
+{
+    const struct op_request delete = {.op = OP_QUEUE_DELETE,
+                                      .queue_delete.queue = slice_text("a1")};
+    struct rig *r = *state;
+
+    rig_level(r, 2);
+    rig_create(r, "a1");
+    rig_create(r, "b1");
+    set(r, "a", rig_attribute(r, "lease", 2000), 0);
+    rig_create(r, "a2");
+    set(r, "a", NOTHING, 3);
+    assert_int_equal(rig_create(r, "a3"), HF_OK);
+    assert_int_equal(rig_create(r, "a4"), HF_E_INVALID_ARGUMENT);
+    set(r, "a", NOTHING, 4);
+    assert_int_equal(rig_create(r, "a4"), HF_OK);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    assert_int_equal(rig_create(r, "a5"), HF_E_INVALID_ARGUMENT);
+    assert_int_equal(rig_apply(r, &delete)->error.status, HF_OK);
+    assert_int_equal(rig_create(r, "a5"), HF_OK);
+    assert_int_equal(rig_create(r, "a6"), HF_E_INVALID_ARGUMENT);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
@@ -217,6 +266,8 @@ int main(void)
         TEST(a_policy_spares_its_dead_letter_queue_and_makes_no_ring),
         TEST(a_policy_that_cannot_work_is_refused),
         TEST(short_patterns_match_as_in_a_shell),
+        TEST(a_compiled_pattern_of_several_parts_matches_alike),
+        TEST(a_limit_follows_deletions_and_restarts),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
