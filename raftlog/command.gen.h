@@ -6,15 +6,15 @@
 
 #define COMMAND_MAP(X) \
     X(QUEUE_CREATE, queue_create, 1, may_create(&request->queue_create)) \
-    X(QUEUE_SET, queue_set, 1, false) \
-    X(QUEUE_DELETE, queue_delete, 1, false) \
+    X(QUEUE_SET, queue_set, 256, false) \
+    X(QUEUE_DELETE, queue_delete, 64, false) \
     X(QUEUE_PURGE, queue_purge, LIMIT_FIRE, false) \
     X(PAUSE, pause, 1, false) \
     X(SESSION_OPEN, session_open, 1, true) \
     X(SEND, send, request->send.count, true) \
     X(RECEIVE, receive, request->receive.max, false) \
     X(SETTLE, settle, request->settle.count, false) \
-    X(KICK, kick, request->kick.count, false) \
+    X(KICK, kick, LIMIT_FIRE, false) \
     X(MODIFY, modify, LIMIT_BATCH, false) \
     X(TX, tx, request->tx.count, tx_sends(&request->tx)) \
     X(HEARTBEAT, heartbeat, LIMIT_BATCH, false) \
@@ -23,21 +23,21 @@
     X(RECLAIM, reclaim, LIMIT_FIRE, false) \
     X(NOOP, noop, 1, true) \
     X(TOPIC_CREATE, topic_create, 1, true) \
-    X(TOPIC_DELETE, topic_delete, 1, false) \
-    X(TOPIC_SUBSCRIBE, topic_subscribe, 1, copies_messages(&request->topic_subscribe)) \
+    X(TOPIC_DELETE, topic_delete, 128, false) \
+    X(TOPIC_SUBSCRIBE, topic_subscribe, 32, copies_messages(&request->topic_subscribe)) \
     X(TOPIC_UNSUBSCRIBE, topic_unsubscribe, 1, false) \
-    X(REDRIVE_START, redrive_start, 1, true) \
+    X(REDRIVE_START, redrive_start, 8, true) \
     X(REDRIVE_CONTROL, redrive_control, 1, false) \
     X(TOPIC_LABEL, topic_label, 1, true) \
-    X(RECUR_SET, recur_set, 1, true) \
+    X(RECUR_SET, recur_set, 8, true) \
     X(RECUR_REMOVE, recur_remove, 1, false) \
-    X(POLICY_SET, policy_set, 1, true) \
+    X(POLICY_SET, policy_set, LIMIT_FIRE, true) \
     X(SESSION_CLOSE, session_close, 34, false) \
     X(RECEIVE_CANCEL, receive_cancel, LIMIT_BATCH, false) \
-    X(USER_SET, user_set, 1, true) \
-    X(USER_REMOVE, user_remove, 1, false) \
-    X(TOKEN_CREATE, token_create, 1, true) \
-    X(TOKEN_REVOKE, token_revoke, 1, false) \
+    X(USER_SET, user_set, 8, true) \
+    X(USER_REMOVE, user_remove, 128, false) \
+    X(TOKEN_CREATE, token_create, 32, true) \
+    X(TOKEN_REVOKE, token_revoke, 32, false) \
     X(GRANT_SET, grant_set, 1, true) \
     X(USER_LIMIT, user_limit, 1, false) \
     X(SIGN_IN_SET, sign_in_set, 1, false) \

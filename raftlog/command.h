@@ -63,7 +63,8 @@ struct command {
  *   records     as in struct command
  *   needs_room  it is refused while the disk is low */
 
-/* `records` and `needs_room` of a request that is logged; else 1 and false. */
+/* `records` and `needs_room` of a request that is logged; else 1 and false. A leader weighs a
+ * request by machine_records, which adds what depends on the state. */
 uint32_t command_records(const struct op_request *request);
 bool command_needs_room(const struct op_request *request);
 
@@ -76,6 +77,22 @@ struct entry_builder {
     struct op_buffer buffer;
     uint32_t count;
 };
+
+/* What a command adds to the length of an entry. */
+static inline size_t command_bytes(const struct command *c)
+{
+    return 4u + COMMAND_HEADER_BYTES + c->actor.len + c->body.len;
+}
+
+/* Does a command of this length and weight fit into an entry whose commands weigh `entry_records`?
+ * One that exceeds LIMIT_ENTRY_BYTES or LIMIT_ENTRY_RECORDS gets an entry of its own. */
+static inline bool entry_has_room(const struct entry_builder *b, uint32_t entry_records,
+                                  size_t bytes, uint32_t records)
+{
+    return b->count == 0 ||
+           (b->count < LIMIT_ENTRY_COMMANDS && b->buffer.len + bytes <= LIMIT_ENTRY_BYTES &&
+            entry_records + records <= LIMIT_ENTRY_RECORDS);
+}
 
 /* Append one command. HF_E_MEMORY_LOW, and nothing changed. The caller keeps entries within the limits. */
 int entry_add(struct entry_builder *b, const struct command *c);

@@ -168,8 +168,6 @@ uint64_t machine_take_unrouted(struct machine *m);
 void machine_each_holding(struct machine *m,
                           void (*each)(void *ctx, const struct op_topic_info *topic),
                           void *ctx);
-/* The number of queues that subscribe to a topic; 0 if there is no such topic. */
-uint32_t machine_topic_subscriptions(struct machine *m, struct slice name);
 /* Was a receive with this attempt id applied lately? Then a repeat has to go through
  * the log even when nothing is ready: it is given the same messages again. */
 bool machine_knows_attempt(struct machine *m, const struct op_receive *op);
@@ -275,6 +273,12 @@ void machine_topic_list(struct machine *m, const struct op_topic_list *op,
  * has its own result. */
 int machine_check(struct machine *m, const struct op_request *request,
                   struct op_error *error);
+
+/* The weight of a request for `records` of struct command (weight.c). */
+uint32_t machine_records(struct machine *m, const struct op_request *request);
+/* What a receive, or `check` if it is not NULL, weighs for one queue beyond its `max`. */
+uint32_t machine_search_records(struct machine *m, uint32_t queue, struct slice filter,
+                                const struct op_topic_check *check);
 
 /* ---- push targets ---- */
 

@@ -212,12 +212,7 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
     command = request->op == OP_MODIFY ? command_for_consumer(d, s, OP_MODIFY, fields,
                                                               request->modify.consumer)
                                        : command_of(d, s, request->op, fields);
-    command.records = command_records(request);
-    if (request->op == OP_PUBLISH || request->op == OP_TOPIC_DECIDE) {
-        /* Each message: an original and its copies. */
-        command.records *= 1 + machine_topic_subscriptions(raftlog_machine(d->log),
-                                                           access_target(request));
-    }
+    command.records = machine_records(raftlog_machine(d->log), request);
     if (PLANTED(ack_before_commit) && request->op == OP_SETTLE &&
         request->settle.kind == SETTLE_ACK) {
         answer_early(d, r, &request->settle);

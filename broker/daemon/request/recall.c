@@ -60,7 +60,7 @@ static int propose_cancels(struct dispatch *d, struct request *r,
         return HF_E_MEMORY_LOW;
     }
     command = command_of(d, r->session, tx->op, fields);
-    command.records = command_records(tx);
+    command.records = machine_records(raftlog_machine(d->log), tx);
     return raftlog_propose(d->log, &command, done, r);
 }
 

@@ -201,6 +201,8 @@ void receive_on_offer(void *ctx, struct waiter *w, uint32_t max)
                                        r->consumer);
         command.records = max;
         for (uint32_t i = 0; i < w->want_count; i++) {
+            command.records += machine_search_records(
+                raftlog_machine(d->log), w->wants[i].queue, r->filter, &r->check);
             command.order_bits |= UINT64_C(1) << w->wants[i].queue % 64;
         }
         rc = raftlog_propose(d->log, &command, receive_on_claimed, r);

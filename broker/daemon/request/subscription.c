@@ -446,7 +446,7 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
     if (rc == HF_OK) {
         command = command_for_consumer(d, sub->request.session, OP_RECEIVE, fields,
                                        sub->wanted.consumer);
-        command.records = request.receive.max;
+        command.records = machine_records(raftlog_machine(d->log), &request);
         rc = raftlog_propose(d->log, &command, on_claimed, sub);
     }
     if (rc != HF_OK) {

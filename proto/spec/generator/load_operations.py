@@ -53,13 +53,15 @@ def with_level(entry: Entry, request: Record, level: int) -> Record:
 
 def load_log(entry: Entry, records: Records, request: Record) -> Log:
     value = entry.raw("records")
+    if value is None:
+        entry.fail("'records' is missing: give the most messages that one request can change, or work of that size")
     touched: Number | Member
     if isinstance(value, str) and value.islower():
         touched = entry.look_up("request field", value, members_of(request))
         if touched.type != "maps" and touched.bits != 32:
             entry.fail("the field in 'records' must be a list of maps or a uint of 32 bits")
     else:
-        touched = records.limits.number(entry, 1 if value is None else value)
+        touched = records.limits.number(entry, value)
     needs_space = entry.raw("needs_space")
     if check := entry.text("check"):
         entry.one_of("check", check, ("queue_exists",))

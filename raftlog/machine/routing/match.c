@@ -3,6 +3,9 @@
 
 #include "proto/tag_filter.h"
 
+/* Compiling and running so much of an expression takes about as long as making a copy. */
+#define WHERE_BYTES_PER_RECORD 1024U
+
 void match_init(struct match *match, const struct op_send_entry *entry)
 {
     match->entry = entry;
@@ -44,4 +47,10 @@ bool match_wants(struct match *match, const struct topic_subscription *sub)
         read_message(match);
     }
     return where_evaluate(sub->compiled, &match->message) == WHERE_TRUE;
+}
+
+uint32_t match_records(const struct topic_subscription *sub)
+{
+    /* Even a short expression can search LIMIT_WHERE_SEARCHED bytes. */
+    return sub->where.data == NULL ? 1 : 2 + sub->where.len / WHERE_BYTES_PER_RECORD;
 }

@@ -16,4 +16,8 @@ struct match {
 void match_init(struct match *match, const struct op_send_entry *entry);
 bool match_wants(struct match *match, const struct topic_subscription *sub);
 
+/* The most that a subscription adds to the routing of a message, in the unit of a FIRE's budget:
+ * 1 for its copy, and more for compiling and running its expression. */
+uint32_t match_records(const struct topic_subscription *sub);
+
 #endif

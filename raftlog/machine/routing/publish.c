@@ -57,13 +57,6 @@ int check_publish(struct machine *m, const struct op_publish *op,
     return check_entries(m, &send, error);
 }
 
-uint32_t machine_topic_subscriptions(struct machine *m, struct slice name)
-{
-    struct topic topic;
-
-    return topic_find(m, name, &topic) ? topic.subscriptions : 0;
-}
-
 /* Where one entry goes. */
 struct target {
     struct queue *queue;

@@ -194,6 +194,23 @@ int topic_subscriptions(struct machine *m, struct slice name, struct arena *aren
     return HF_OK;
 }
 
+uint32_t topic_sum_subscriptions(struct machine *m, struct slice name,
+                                 uint32_t (*each)(const struct topic_subscription *sub))
+{
+    uint8_t from[SUB_KEY_MAX];
+    struct topic_subscription sub;
+    struct slice key;
+    struct slice value;
+    uint32_t sum = 0;
+
+    for (bool more = store_seek(m->store, TREE_TOPICSUB, sub_key(from, name, 0), &key, &value);
+         more && is_sub_of(key, name) && topic_subscription_decode(value, &sub) == HF_OK;
+         more = store_next(m->store, TREE_TOPICSUB, &key, &value)) {
+        sum += each(&sub);
+    }
+    return sum;
+}
+
 uint32_t topic_count_of_queue(struct machine *m, uint32_t queue)
 {
     uint8_t from[SUB_KEY_MAX];

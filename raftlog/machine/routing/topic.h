@@ -57,6 +57,10 @@ int topic_refuse(struct machine *m, struct slice name, struct op_error *error);
 int topic_subscriptions(struct machine *m, struct slice name, struct arena *arena,
                         struct topic_subscription *out, uint32_t *count);
 
+/* The sum of `each` over them. It gets only their filters, which are not compiled. */
+uint32_t topic_sum_subscriptions(struct machine *m, struct slice name,
+                                 uint32_t (*each)(const struct topic_subscription *sub));
+
 /* Absent if it has none; borrowed from the store. */
 struct slice topic_subscription_labels(struct machine *m, uint32_t queue,
                                        struct slice topic);

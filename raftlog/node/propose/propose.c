@@ -88,24 +88,14 @@ static void batch_give(struct propose *p, struct propose_batch *b)
     p->spare_count++;
 }
 
-static size_t command_bytes(const struct command *c)
-{
-    return 4u + COMMAND_HEADER_BYTES + c->actor.len + c->body.len;
-}
-
 static uint32_t command_weight(const struct command *c)
 {
     return c->records > 0 ? c->records : 1;
 }
 
-/* Does the command fit into the open batch? A larger one than LIMIT_ENTRY_BYTES or
- * LIMIT_ENTRY_RECORDS gets a batch of its own. */
 static bool batch_has_room(const struct propose_batch *b, const struct command *c)
 {
-    return b->count < LIMIT_ENTRY_COMMANDS &&
-           (b->count == 0 ||
-            (b->entry.buffer.len + command_bytes(c) <= LIMIT_ENTRY_BYTES &&
-             b->records + command_weight(c) <= LIMIT_ENTRY_RECORDS));
+    return entry_has_room(&b->entry, b->records, command_bytes(c), command_weight(c));
 }
 
 int propose_add(struct propose *p, const struct command *command, raftlog_done_fn done,

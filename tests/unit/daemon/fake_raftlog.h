@@ -476,11 +476,21 @@ int machine_check(struct machine *m, const struct op_request *request,
     return fake.check_status;
 }
 
-uint32_t machine_topic_subscriptions(struct machine *m, struct slice name)
+uint32_t machine_records(struct machine *m, const struct op_request *request)
 {
     (void)m;
-    (void)name;
-    return fake.topic_subscriptions;
+    return command_records(request) *
+           (request->op == OP_PUBLISH ? 1 + fake.topic_subscriptions : 1);
+}
+
+uint32_t machine_search_records(struct machine *m, uint32_t queue, struct slice filter,
+                                const struct op_topic_check *check)
+{
+    (void)m;
+    (void)queue;
+    (void)filter;
+    (void)check;
+    return 0;
 }
 
 /* No topic holds messages here: see tests/cluster/held.py. */

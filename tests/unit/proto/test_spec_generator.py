@@ -27,6 +27,7 @@ PROBE = """
 number = 126
 kind = "logged"
 level = 99
+records = 1
 permission = "manage"
 target = "queue"
 repeatable = true
@@ -62,6 +63,7 @@ WRONG_OPERATIONS = [
     ("[PROBE]", "[probe]", "probe: the name must have the form of QUEUE_CREATE"),
     ('"logged"', '"loged"', "PROBE: unknown kind 'loged'"),
     ('"logged"', '"read"', "PROBE: unknown or misplaced key 'level'"),
+    ("records = 1", "", "PROBE: 'records' is missing"),
     ("level = 99", "", "PROBE: 'level' is missing"),
     ('permission = "manage"', "", "PROBE: 'permission' is missing"),
     ('"manage"', '"admin"', "PROBE: unknown permission 'admin'"),
