@@ -75,6 +75,20 @@ bool command_needs_room(const struct op_request *request)
     }
 }
 
+const char *command_name(uint8_t type)
+{
+    switch (type) {
+    case COMMAND_FIRE:
+        return "FIRE";
+    case COMMAND_GRACE:
+        return "GRACE";
+    case COMMAND_LEVEL:
+        return "LEVEL";
+    default:
+        return op_name(type);
+    }
+}
+
 int entry_add(struct entry_builder *b, const struct command *c)
 {
     size_t len = COMMAND_HEADER_BYTES + (size_t)c->actor.len + c->body.len;

@@ -68,6 +68,9 @@ struct command {
 uint32_t command_records(const struct op_request *request);
 bool command_needs_room(const struct op_request *request);
 
+/* The name of an operation, or FIRE, GRACE or LEVEL. NULL for an unknown type. */
+const char *command_name(uint8_t type);
+
 /* The queue of a send, receive or settle, which the encoder writes first. It is only a hint, so
  * the number of that field is not checked. */
 bool command_peek_queue(const struct command *c, struct slice *name);

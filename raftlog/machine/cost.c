@@ -13,20 +13,6 @@ void cost_begin(const struct machine *m, struct cost_meter *meter)
     meter->is_bounded = m->level >= 7;
 }
 
-static const char *command_name(uint8_t type)
-{
-    switch (type) {
-    case COMMAND_FIRE:
-        return "FIRE";
-    case COMMAND_GRACE:
-        return "GRACE";
-    case COMMAND_LEVEL:
-        return "LEVEL";
-    default:
-        return op_name(type);
-    }
-}
-
 static bool exceeds(const struct cost *cost, const struct cost *worst)
 {
     return cost->reads > worst->reads || cost->writes > worst->writes ||
