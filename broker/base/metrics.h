@@ -157,6 +157,10 @@ struct metrics {
       "Connections that wait for their turn at the log")                               \
     X(share_window, "log_window",                                                      \
       "Limit on uncommitted work of busy connections, in messages")             \
+    X(turn_postponed, "loop_postponed_total",                                          \
+      "Times that work for clients had to wait for a later event loop iteration")      \
+    X(turn_waiting, "loop_waiting",                                                    \
+      "Connections and tasks that wait for time in the event loop")                    \
     X(queues_omitted, "omitted_queues", "Queues that have no metrics of their own")    \
     X(queues_omitted_waiting, "omitted_queues_with_backlog",                           \
       "Omitted queues that have ready messages or dead letters")                       \

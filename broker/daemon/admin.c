@@ -30,6 +30,10 @@ struct visitor {
     TAILQ_ENTRY(visitor) next;
     int fd;
     bool evicted; /* not in the list any more */
+    struct admin *admin;
+    struct MHD_Connection *connection; /* suspended while `turn` waits */
+    struct turn_waiter turn;
+    bool has_turn; /* it has waited, and is answered next */
 };
 
 struct admin {
@@ -44,6 +48,7 @@ struct admin {
     /* On the loop; calls == NULL before. */
     const struct admin_calls *calls;
     void *ctx;
+    struct turn *turn;
     uv_poll_t poll;
     uv_timer_t timer;
     unsigned closing; /* handles not closed yet */
@@ -306,6 +311,26 @@ static enum MHD_Result admin_send(struct MHD_Connection *connection, struct answ
     return result;
 }
 
+static void admin_run(struct admin *a);
+
+static void visitor_on_turn(struct turn_waiter *w)
+{
+    struct visitor *v = TURN_OWNER(w, struct visitor, turn);
+
+    v->has_turn = true;
+    MHD_resume_connection(v->connection);
+    admin_run(v->admin);
+}
+
+/* The daemon cannot close a connection while it is suspended. */
+static void visitor_end_wait(struct admin *a, struct visitor *v)
+{
+    if (turn_waits(&v->turn)) {
+        turn_cancel(a->turn, &v->turn);
+        MHD_resume_connection(v->connection);
+    }
+}
+
 static void visitor_leave(struct admin *a, struct visitor *v)
 {
     if (!v->evicted) {
@@ -323,6 +348,7 @@ static void visitor_enter(struct admin *a, struct visitor *v)
         first = TAILQ_FIRST(&a->visitors);
         visitor_leave(a, first);
         first->evicted = true;
+        visitor_end_wait(a, first);
         (void)shutdown(first->fd, SHUT_RDWR); /* the daemon closes it */
     }
 }
@@ -340,25 +366,23 @@ static void admin_on_visitor(void *ctx, struct MHD_Connection *connection, void 
         return;
     }
     v = calloc(1, sizeof *v);
-    if (v != NULL) { /* else its silence ends it */
+    if (v != NULL) { /* else its first request or its silence ends it */
         v->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)
                     ->connect_fd;
+        v->admin = ctx;
+        v->connection = connection;
+        v->turn.go_on = visitor_on_turn;
         visitor_enter(ctx, v);
     }
     *visitor = v;
 }
 
-/* It has asked: others have waited longer now. */
-static void visitor_asked(struct admin *a, struct MHD_Connection *connection)
+static struct visitor *visitor_of(struct MHD_Connection *connection)
 {
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
-    struct visitor *v = info != NULL ? info->socket_context : NULL;
 
-    if (v != NULL && !v->evicted) {
-        visitor_leave(a, v);
-        visitor_enter(a, v);
-    }
+    return info != NULL ? info->socket_context : NULL;
 }
 
 static enum MHD_Result admin_on_request(void *ctx, struct MHD_Connection *connection,
@@ -367,6 +391,8 @@ static enum MHD_Result admin_on_request(void *ctx, struct MHD_Connection *connec
                                         size_t *data_bytes, void **state)
 {
     static int seen;
+    struct admin *admin = ctx;
+    struct visitor *v = visitor_of(connection);
     struct answer a = {0};
 
     (void)version;
@@ -379,13 +405,28 @@ static enum MHD_Result admin_on_request(void *ctx, struct MHD_Connection *connec
         *data_bytes = 0; /* a body is thrown away */
         return MHD_YES;
     }
-    visitor_asked(ctx, connection);
+    if (v == NULL || v->evicted) {
+        return MHD_NO; /* closes the connection */
+    }
+    visitor_leave(admin, v); /* it has asked: others have waited longer now */
+    visitor_enter(admin, v);
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 &&
         strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         answer_text(&a, MHD_HTTP_METHOD_NOT_ALLOWED,
                     "only GET and HEAD are supported");
+    } else if (admin->calls == NULL || strcmp(url, "/healthz") == 0 ||
+               strcmp(url, "/readyz") == 0) {
+        answer_path(admin, connection, url, &a);
+    } else if (v->has_turn || turn_take(admin->turn, TURN_READS, &v->turn)) {
+        const enum turn_lane previous = turn_switch(admin->turn, TURN_READS);
+
+        v->has_turn = false;
+        answer_path(admin, connection, url, &a);
+        turn_count(admin->turn, TURN_COSTLY);
+        (void)turn_switch(admin->turn, previous);
     } else {
-        answer_path(ctx, connection, url, &a);
+        MHD_suspend_connection(connection); /* this function is called again afterwards */
+        return MHD_YES;
     }
     return admin_send(connection, &a);
 }
@@ -456,8 +497,9 @@ static int admin_start_daemon(struct admin *a, const char *address, char *why,
         return HF_E_IO;
     }
     a->daemon = MHD_start_daemon(
-        MHD_USE_EPOLL | MHD_USE_ERROR_LOG | MHD_USE_NO_LISTEN_SOCKET, 0, NULL, NULL,
-        admin_on_request, a, MHD_OPTION_EXTERNAL_LOGGER, admin_on_error, NULL,
+        MHD_USE_EPOLL | MHD_USE_ERROR_LOG | MHD_USE_NO_LISTEN_SOCKET |
+            MHD_ALLOW_SUSPEND_RESUME,
+        0, NULL, NULL, admin_on_request, a, MHD_OPTION_EXTERNAL_LOGGER, admin_on_error, NULL,
         MHD_OPTION_CONNECTION_LIMIT,
         2 * ADMIN_CONNECTIONS, /* with those that are on their way out */
         MHD_OPTION_CONNECTION_TIMEOUT, ADMIN_TIMEOUT_S, MHD_OPTION_NOTIFY_CONNECTION,
@@ -549,8 +591,8 @@ static void admin_on_poll(uv_poll_t *poll_handle, int status, int events)
     admin_run(poll_handle->data);
 }
 
-int admin_attach(struct admin *a, uv_loop_t *loop, const struct admin_calls *calls,
-                 void *ctx)
+int admin_attach(struct admin *a, uv_loop_t *loop, struct turn *turn,
+                 const struct admin_calls *calls, void *ctx)
 {
     admin_join(a);
     if (uv_poll_init(loop, &a->poll, a->epoll_fd) != 0) {
@@ -560,6 +602,7 @@ int admin_attach(struct admin *a, uv_loop_t *loop, const struct admin_calls *cal
     a->poll.data = a;
     a->timer.data = a;
     a->ctx = ctx;
+    a->turn = turn;
     a->calls = calls;
     CHECK(uv_poll_start(&a->poll, UV_READABLE, admin_on_poll) == 0);
     admin_run(a);
@@ -584,6 +627,9 @@ void admin_close(struct admin *a)
     if (a->calls == NULL) {
         admin_free(a);
         return;
+    }
+    for (struct visitor *v = TAILQ_FIRST(&a->visitors); v != NULL; v = TAILQ_NEXT(v, next)) {
+        visitor_end_wait(a, v);
     }
     a->closing = 2;
     uv_close((uv_handle_t *)&a->poll, admin_on_closed);

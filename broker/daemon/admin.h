@@ -10,11 +10,14 @@
  *
  * libmicrohttpd without threads of its own: its epoll descriptor is watched by the
  * loop. Only while the state is being loaded, when the loop does not turn yet, a thread
- * answers (healthz 200, everything else 503). */
+ * answers (healthz 200, everything else 503).
+ *
+ * Requests take turns with the reads of clients (turn.h), except for the two health checks. */
 #ifndef HF_BROKER_DAEMON_ADMIN_H
 #define HF_BROKER_DAEMON_ADMIN_H
 
 #include "broker/base/metrics.h"
+#include "broker/base/turn.h"
 #include "raftlog/raftlog.h"
 
 struct admin;
@@ -35,9 +38,9 @@ struct admin_calls {
  * HF_E_MEMORY_LOW: `why` says what failed. */
 int admin_open(const char *address, struct admin **out, char *why, size_t size);
 
-/* From now on answer from the loop. */
-int admin_attach(struct admin *a, uv_loop_t *loop, const struct admin_calls *calls,
-                 void *ctx);
+/* From now on answer from the loop. `turn` is borrowed until admin_close. */
+int admin_attach(struct admin *a, uv_loop_t *loop, struct turn *turn,
+                 const struct admin_calls *calls, void *ctx);
 
 /* The memory goes when the loop has turned (or at once when it was never attached).
  * Accepts NULL. */

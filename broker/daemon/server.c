@@ -222,6 +222,7 @@ static void server_stop(struct server *s)
     s->stopping = true;
     service_manager_tell("STOPPING=1");
     log_line(LOG_INFO, "server", "stopping connections=%u", s->conns.count);
+    conn_set_stop_accepting(&s->conns);
     for (unsigned i = 0; i < s->listener_count; i++) {
         uv_close((uv_handle_t *)&s->listeners[i], NULL);
     }
@@ -641,6 +642,8 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .overdue_ms = leader_overdue_ms(s->leader),
         .share_waiting = dispatch_share(s->dispatch)->waiting,
         .share_window = dispatch_share(s->dispatch)->window,
+        .turn_postponed = (int64_t)dispatch_turn(s->dispatch)->postponed,
+        .turn_waiting = dispatch_turn(s->dispatch)->waiting,
         .buffer_bytes = (int64_t)conn_set_bytes(&s->conns),
         .archived_s = dispatch_archived_ms(s->dispatch) / 1000,
         .certificate_expires_s = certificates_expire(&s->certificates),
@@ -972,7 +975,8 @@ static int server_start(struct server *s)
     dispatch_attach(s->dispatch, s->log, s->leader);
     conn_set_relay(&s->conns, s->log);
     if (s->admin != NULL &&
-        admin_attach(s->admin, &s->loop, &server_admin_calls, s) != HF_OK) {
+        admin_attach(s->admin, &s->loop, dispatch_turn(s->dispatch), &server_admin_calls,
+                     s) != HF_OK) {
         server_fail("starting HTTP", "cannot poll its file descriptor",
                     "set http-listen = off");
         return HF_E_IO;

@@ -282,6 +282,7 @@ void host_term(unsigned host)
     }
     p->stopping = true;
     loop_enter(p->loop);
+    conn_set_stop_accepting(&p->conns);
     uv_close((uv_handle_t *)&p->listener, NULL);
     dispatch_stop(p->dispatch);
     raftlog_stop(p->log);

@@ -29,6 +29,7 @@ struct handle {
     unsigned port;
     int pipe; /* -1: it is not one */
     uv_connection_cb on_connection;
+    bool offered; /* a connection waits for uv_accept; no other is offered meanwhile */
     uv_connect_t *connect;
     uv_connect_cb on_connect;
     uv_alloc_cb on_room;

@@ -64,8 +64,13 @@ int uv_listen(uv_stream_t *stream, int backlog, uv_connection_cb run)
 int uv_accept(uv_stream_t *listener, uv_stream_t *client)
 {
     struct handle *h = handle_of(client);
+    struct handle *from = handle_of(listener);
 
-    h->end = net_accept(handle_of(listener)->end, on_notify, h);
+    h->end = net_accept(from->end, on_notify, h);
+    from->offered = false;
+    if (net_readable(from->end)) {
+        on_notify(from);
+    }
     return h->end != NULL ? 0 : UV_EAGAIN;
 }
 
@@ -233,7 +238,8 @@ static void flush_stream(struct handle *h)
 
 static void accept_stream(struct handle *h)
 {
-    while (!h->closing && net_readable(h->end)) {
+    while (!h->closing && !h->offered && net_readable(h->end)) {
+        h->offered = true;
         h->on_connection((uv_stream_t *)h->uv, 0);
     }
 }

@@ -20,6 +20,8 @@
 #define LEADER_STEP_MS      1000 /* by more than this cluster time steps, or not at all */
 
 static void leader_on_timer(uv_timer_t *timer);
+static void leader_on_queue_turn(struct turn_waiter *w);
+static void leader_on_timeouts_turn(struct turn_waiter *w);
 
 int leader_open(uv_loop_t *loop, struct metrics *metrics,
                 const struct leader_callbacks *callbacks, void *ctx,
@@ -55,6 +57,12 @@ int leader_open(uv_loop_t *loop, struct metrics *metrics,
     CHECK(uv_timer_init(loop, &l->timer) == 0);
     *out = l;
     return HF_OK;
+}
+
+void leader_attach(struct leader *l, struct turn *turn)
+{
+    l->turn = turn;
+    l->timeouts_turn.go_on = leader_on_timeouts_turn;
 }
 
 /* ---- the table of queues ---- */
@@ -114,6 +122,8 @@ struct leader_queue *leader_get(struct leader *l, uint32_t number)
     if (l->queue_count >= l->table_size) {
         leader_grow(l);
     }
+    q->leader = l;
+    q->turn.go_on = leader_on_queue_turn;
     q->number = number;
     q->next_due_ms = INT64_MAX;
     bucket = leader_bucket(l, number);
@@ -132,6 +142,7 @@ static void leader_drop(struct leader *l, struct leader_queue *q)
     }
     *at = q->hash_next;
     l->queue_count--;
+    turn_cancel(l->turn, &q->turn);
     wheel_disarm(&l->due, &q->due);
     wheel_disarm(&l->looks, &q->look);
     wheel_disarm(&l->rate_wakes, &q->rate_wake);
@@ -238,7 +249,7 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
         }
     }
     if (seen->ready > 0 && (touched || seen->ready != q->ready)) {
-        q->line.version++;
+        leader_note_change(q);
     }
     q->ready = q->deleted || seen->deleted ? 0 : seen->ready;
     q->next_due_ms = seen->next_due_ms;
@@ -259,7 +270,7 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     q->deleted = q->deleted || seen->deleted; /* numbers are never used again */
     q->only_sweeps = q->deleted || seen->purged;
     if (q->deleted) {
-        leader_dismiss(l, q, HF_E_QUEUE_NOT_FOUND);
+        leader_serve(l, q);
     }
     leader_look_later(l, q);
 }
@@ -284,6 +295,7 @@ static void leader_load(struct leader *l)
  * forget it. */
 static void leader_look(struct leader *l)
 {
+    const enum turn_lane previous = turn_switch(l->turn, TURN_WAKEUPS);
     struct leader_queue *list = l->pending;
 
     l->pending = NULL;
@@ -293,7 +305,7 @@ static void leader_look(struct leader *l)
         list = q->pending_next;
         q->pending = false;
         if (q->deleted && q->next_due_ms == INT64_MAX && !q->firing &&
-            q->claimed == 0) {
+            q->claimed == 0 && q->line.count + q->aside.count == 0) {
             leader_drop(l, q);
             continue;
         }
@@ -301,6 +313,44 @@ static void leader_look(struct leader *l)
         leader_serve(l, q);
     }
     leader_end_last_looks(l);
+    (void)turn_switch(l->turn, previous);
+}
+
+/* The look that follows ends last looks, and forgets a deleted queue. */
+static void leader_on_queue_turn(struct turn_waiter *w)
+{
+    struct leader_queue *q = TURN_OWNER(w, struct leader_queue, turn);
+
+    leader_serve(q->leader, q);
+    if (q->deleted || q->leader->last_look.count > 0) {
+        leader_look_later(q->leader, q);
+        leader_set_timer(q->leader);
+    }
+}
+
+static void leader_end_waits(struct leader *l, int64_t now_ms)
+{
+    enum turn_lane previous;
+    struct wheel_item *item;
+
+    if (wheel_next_ms(&l->timeouts) > now_ms) {
+        return;
+    }
+    previous = turn_switch(l->turn, TURN_WAKEUPS);
+    while (turn_take(l->turn, TURN_WAKEUPS, &l->timeouts_turn) &&
+           (item = wheel_pop(&l->timeouts, now_ms)) != NULL) {
+        (void)leader_time_over(l, OWNER(item, struct waiter, timeout));
+        turn_count(l->turn, 0);
+    }
+    (void)turn_switch(l->turn, previous);
+}
+
+static void leader_on_timeouts_turn(struct turn_waiter *w)
+{
+    struct leader *l = TURN_OWNER(w, struct leader, timeouts_turn);
+
+    leader_end_waits(l, raftlog_now_ms(l->log));
+    leader_set_timer(l);
 }
 
 static void leader_follow(struct leader *l)
@@ -360,9 +410,7 @@ static void leader_on_timer(uv_timer_t *timer)
     leader_follow(l);
     now_ms = raftlog_now_ms(l->log);
     l->wake_ms = l->wake_ms > now_ms ? l->wake_ms : 0;
-    while ((item = wheel_pop(&l->timeouts, now_ms)) != NULL) {
-        (void)leader_time_over(l, OWNER(item, struct waiter, timeout));
-    }
+    leader_end_waits(l, now_ms);
     leader_delete_unused(l, now_ms);
     leader_fire_due(l, now_ms);
     leader_set_timer(l);
@@ -444,9 +492,11 @@ void leader_end(struct leader *l)
     l->log = NULL;
     l->generation++;
     uv_timer_stop(&l->timer);
+    turn_cancel(l->turn, &l->timeouts_turn);
     for (size_t i = 0; i < l->table_size; i++) {
         for (q = l->table[i]; q != NULL; q = q->hash_next) {
-            leader_dismiss(l, q, HF_E_NOT_LEADER);
+            while (leader_dismiss(l, q, HF_E_NOT_LEADER)) {
+            }
         }
     }
     CHECK(l->last_look.count == 0);

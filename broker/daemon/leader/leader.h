@@ -22,6 +22,7 @@
 #define HF_BROKER_DAEMON_LEADER_LEADER_H
 
 #include "broker/base/metrics.h"
+#include "broker/base/turn.h"
 #include "broker/daemon/leader/random.h"
 #include "broker/daemon/leader/waiter.h"
 #include "raftlog/raftlog.h"
@@ -43,6 +44,9 @@ struct leader_callbacks {
 int leader_open(uv_loop_t *loop, struct metrics *metrics,
                 const struct leader_callbacks *callbacks, void *ctx,
                 struct leader **out);
+/* Before the first term. Waiting receives are served in the time that `turn` allows, which is
+ * borrowed until leader_close. */
+void leader_attach(struct leader *l, struct turn *turn);
 /* Closes its timer; the memory goes when the loop has turned. Accepts NULL. */
 void leader_close(struct leader *l);
 

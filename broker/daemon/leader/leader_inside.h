@@ -15,6 +15,7 @@
     ((type *)(void *)((char *)(item)-offsetof(type, member)))
 
 struct leader_queue {
+    struct leader *leader;
     uint32_t number;
     bool deleted;
     bool only_sweeps; /* deleted, or purged and still empty */
@@ -41,6 +42,9 @@ struct leader_queue {
     int64_t fired_ms; /* when it was put into a FIRE last */
     struct waiter_line line;
     struct waiter_line aside; /* they want nothing now */
+    struct turn_waiter turn;  /* PASSES in leader_wake_receives.c */
+    uint32_t pass_left;       /* offers that a pass may still make; 0 = none was cut short */
+    bool changed;             /* during that pass: line.version rises after it */
     struct wheel_item due;
     bool asked;              /* for messages, since leader_unused.c looked last */
     uint64_t use_mark;       /* machine_use, at that look */
@@ -65,6 +69,8 @@ struct leader {
     uv_timer_t timer;
     struct raftlog *log; /* NULL between terms */
     struct metrics *metrics;
+    struct turn *turn;
+    struct turn_waiter timeouts_turn;
     const struct leader_callbacks *callbacks;
     void *ctx;
     struct random random;
@@ -120,12 +126,15 @@ int leader_propose_request(struct leader *l, const struct op_request *request,
 /* ---- leader_wake_receives.c ---- */
 
 void leader_update_allowance(struct leader_queue *q, const struct machine_queue *seen);
-/* Offer the ready messages of the queue to its line. */
+/* Something may have become ready that those in its line have not looked at. */
+void leader_note_change(struct leader_queue *q);
+/* Offer the ready messages of the queue to its line, or dismiss the line if it is deleted. What
+ * finds no time in this turn of the loop follows in later ones. */
 void leader_serve(struct leader *l, struct leader_queue *q);
 bool leader_time_over(struct leader *l, struct waiter *w);
 void leader_end_last_looks(struct leader *l);
-/* End every wait for the queue with this status. */
-void leader_dismiss(struct leader *l, struct leader_queue *q, int status);
+/* End the first wait for the queue with this status. False: there is none. */
+bool leader_dismiss(struct leader *l, struct leader_queue *q, int status);
 
 /* ---- leader_fire.c ---- */
 

@@ -6,6 +6,10 @@
  * its lines, and in one more (last_look), until it is served or nothing is ready that it
  * has not looked at. That is soon: it stands before all who come later.
  *
+ * PASSES. A pass through a long line can take several turns of the loop (turn.h). Filters that
+ * match nothing are tried again after each change of the queue. If that restarted the pass, a
+ * busy queue would never reach the end of its line, so changes count only when it is over.
+ *
  * SINGLE_ACTIVE_CONSUMER. The state machine gives nothing of such a queue to others while its
  * active consumer has a lease; between its leases it is offered what comes as long as it is
  * here: in line, or aside. Else the next in line may take over. One claim at a time: it
@@ -200,27 +204,93 @@ static void leader_offer(struct leader *l, struct leader_queue *q, struct waiter
     l->callbacks->offer(l->ctx, w, share);
 }
 
+void leader_note_change(struct leader_queue *q)
+{
+    if (q->pass_left > 0) {
+        q->changed = true;
+    } else {
+        q->line.version++;
+    }
+}
+
+/* True: the queue has changed during the pass, so another one is due. */
+static bool leader_end_pass(struct leader_queue *q)
+{
+    const bool changed = q->changed;
+
+    q->pass_left = 0;
+    q->changed = false;
+    q->line.version += changed;
+    return changed;
+}
+
+/* Who is offered messages next, and how many; NULL: nobody, for now. */
+static struct waiter *leader_next(struct leader *l, struct leader_queue *q, uint32_t *share)
+{
+    uint64_t free_count;
+
+    if (q->line.count == 0 || q->ready <= q->claimed || leader_awaits_acks(l, q)) {
+        return NULL;
+    }
+    free_count = leader_free(l, q);
+    if (free_count == 0) {
+        /* If that time never comes, the end of a claim serves the line. */
+        wheel_arm(&l->rate_wakes, &q->rate_wake,
+                  bucket_allows_ms(q->bucket, q->rate, q->claimed + 1));
+        leader_set_timer(l);
+        return NULL;
+    }
+    return q->single ? leader_next_single(q, free_count, share)
+                     : waiter_next(&q->line, free_count, share);
+}
+
+/* The offer to a newcomer is part of its request, which has had its turn. */
+static void leader_offer_all(struct leader *l, struct leader_queue *q)
+{
+    for (;;) {
+        uint32_t share;
+        struct waiter *w = leader_next(l, q, &share);
+        size_t step_bytes;
+
+        if (w == NULL) {
+            if (leader_end_pass(q)) {
+                continue;
+            }
+            return;
+        }
+        if (w != l->newcomer) {
+            (void)turn_switch(l->turn, TURN_WAKEUPS); /* leader_serve switches back */
+            if (!turn_take(l->turn, TURN_WAKEUPS, &q->turn)) {
+                q->pass_left = q->pass_left > 0 ? q->pass_left : q->line.count;
+                return;
+            }
+        }
+        step_bytes = w->filters ? TURN_COSTLY : 0;
+        leader_offer(l, q, w, share);
+        turn_count(l->turn, step_bytes);
+        if (q->pass_left > 0 && --q->pass_left == 0) {
+            (void)leader_end_pass(q);
+        }
+    }
+}
+
 void leader_serve(struct leader *l, struct leader_queue *q)
 {
-    while (q->line.count > 0 && q->ready > q->claimed && !leader_awaits_acks(l, q)) {
-        uint64_t free_count = leader_free(l, q);
-        struct waiter *w;
-        uint32_t share;
+    const enum turn_lane previous = l->turn->current;
 
-        if (free_count == 0) {
-            /* If that time never comes, the end of a claim serves the line. */
-            wheel_arm(&l->rate_wakes, &q->rate_wake,
-                      bucket_allows_ms(q->bucket, q->rate, q->claimed + 1));
-            leader_set_timer(l);
-            return;
-        }
-        w = q->single ? leader_next_single(q, free_count, &share)
-                      : waiter_next(&q->line, free_count, &share);
-        if (w == NULL) {
-            return;
-        }
-        leader_offer(l, q, w, share);
+    if (turn_waits(&q->turn)) {
+        return;
     }
+    while (q->deleted && q->line.count + q->aside.count > 0) {
+        (void)turn_switch(l->turn, TURN_WAKEUPS);
+        if (!turn_take(l->turn, TURN_WAKEUPS, &q->turn)) {
+            break;
+        }
+        (void)leader_dismiss(l, q, HF_E_QUEUE_NOT_FOUND);
+        turn_count(l->turn, 0);
+    }
+    leader_offer_all(l, q);
+    (void)turn_switch(l->turn, previous);
 }
 
 void leader_expect(struct leader *l, uint32_t queue, uint32_t count)
@@ -249,7 +319,8 @@ static bool leader_may_find(const struct leader *l, const struct waiter *w)
         const struct leader_queue *q;
 
         if (place->line == &l->last_look ||
-            place->seen_version == place->line->version) {
+            (place->seen_version == place->line->version &&
+             !OWNER(place->line, struct leader_queue, line)->changed)) {
             continue;
         }
         q = OWNER(place->line, struct leader_queue, line);
@@ -304,21 +375,19 @@ void leader_end_last_looks(struct leader *l)
     }
 }
 
-static void leader_dismiss_line(struct leader *l, struct waiter_line *line, int status)
+bool leader_dismiss(struct leader *l, struct leader_queue *q, int status)
 {
-    while (line->first != NULL) {
-        struct waiter *w = line->first->waiter;
+    const struct waiter_place *place = q->line.first != NULL ? q->line.first : q->aside.first;
+    struct waiter *w;
 
-        waiter_leave(w);
-        wheel_disarm(&l->timeouts, &w->timeout);
-        l->callbacks->gone(l->ctx, w, status);
+    if (place == NULL) {
+        return false;
     }
-}
-
-void leader_dismiss(struct leader *l, struct leader_queue *q, int status)
-{
-    leader_dismiss_line(l, &q->line, status);
-    leader_dismiss_line(l, &q->aside, status);
+    w = place->waiter;
+    waiter_leave(w);
+    wheel_disarm(&l->timeouts, &w->timeout);
+    l->callbacks->gone(l->ctx, w, status);
+    return true;
 }
 
 /* Join the lines of all its queues; one that returns only those that are still there.

@@ -21,12 +21,19 @@
 /* Ciphertext of one read. */
 #define CONN_CIPHER_BYTES (64u << 10)
 
+/* What a read of a socket is assumed to cost, and one that may need a signature. */
+#define CONN_READ_NS      25000u
+#define CONN_HANDSHAKE_NS 250000u
+
 #define CONN_KEEPIDLE_S  10
 #define CONN_KEEPINTVL_S 5
 #define CONN_KEEPCNT     4
 
 static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf);
 static void conn_on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf);
+static void conn_set_accept(struct turn_waiter *w);
+static void conn_set_serve(struct turn_waiter *w);
+static void conn_set_sweep_on(struct turn_waiter *w);
 
 void conn_set_init(struct conn_set *set, uv_loop_t *loop, struct dispatch *dispatch,
                    struct metrics *metrics, uint32_t max)
@@ -38,7 +45,11 @@ void conn_set_init(struct conn_set *set, uv_loop_t *loop, struct dispatch *dispa
     set->max = max;
     set->hello_ms = CONN_HELLO_MS;
     set->stall_ms = CONN_STALL_MS;
-    set->handshakes_max = CONN_HANDSHAKES;
+    set->turn = dispatch_turn(dispatch);
+    set->turn->lane_ns = TURN_LANE_NS;
+    set->accept_turn.go_on = conn_set_accept;
+    set->share_turn.go_on = conn_set_serve;
+    set->sweep_turn.go_on = conn_set_sweep_on;
 }
 
 static void conn_on_closed(uv_handle_t *handle)
@@ -50,6 +61,7 @@ static void conn_on_closed(uv_handle_t *handle)
     frame_reader_done(&c->reader);
     op_buffer_done(&c->out);
     op_buffer_done(&c->sending);
+    op_buffer_done(&c->chain);
     free(c);
     set->count--;
     if (set->count == 0 && set->empty != NULL) {
@@ -73,6 +85,10 @@ void conn_close(struct conn *c, const char *why)
     tunnel_close(c->tunnel);
     c->tunnel = NULL;
     conn_unmark(c);
+    turn_cancel(set->turn, &c->turn);
+    if (set->sweeping == c) {
+        set->sweeping = c->next;
+    }
     if (c->prev != NULL) {
         c->prev->next = c->next;
     } else {
@@ -139,8 +155,8 @@ static void conn_finish_state(struct conn *c)
 static bool conn_throttled(const struct conn *c)
 {
     return c->session.in_flight >= LIMIT_REQUESTS_IN_FLIGHT || c->session.in_doubt > 0 ||
-           share_waits(&c->session.account) || conn_unsent(c) > LIMIT_OUT_SOFT_BYTES ||
-           c->tunnel_full;
+           share_waits(&c->session.account) || turn_waits(&c->turn) ||
+           conn_unsent(c) > LIMIT_OUT_SOFT_BYTES || c->tunnel_full;
 }
 
 /* Count its read buffer if it is large; shrink it first if memory is short. */
@@ -218,17 +234,21 @@ static void conn_on_end(void *ctx)
     conn_drain(c);
 }
 
-/* Handle the whole frames that are there, as far as back-pressure lets. */
+/* Handle the whole frames that are there, as far as back-pressure and the turn let. */
 static void conn_take_frames(struct conn *c)
 {
-    uint64_t now_ns = uv_hrtime();
+    struct turn *turn = c->set->turn;
 
     while (c->state == CONN_OPEN && c->kind != CONN_RELAYING && !conn_throttled(c)) {
         struct slice message;
         uint32_t len = frame_reader_peek(&c->reader, &message);
+        const bool whole = len > 0 && message.len == len;
+        const enum op_code op = whole ? op_of_request(message) : 0;
+        const enum turn_lane lane = dispatch_lane(op);
         int rc;
 
-        if (len > 0 && !dispatch_admits(c->set->dispatch, &c->session, len, message)) {
+        if ((whole && !turn_take(turn, lane, &c->turn)) ||
+            (len > 0 && !dispatch_admits(c->set->dispatch, &c->session, len, message))) {
             return;
         }
         rc = frame_reader_next(&c->reader, &message);
@@ -243,7 +263,9 @@ static void conn_take_frames(struct conn *c)
         if (message.data == NULL) {
             return;
         }
-        rc = dispatch_request(c->set->dispatch, &c->session, message, now_ns);
+        (void)turn_switch(turn, lane); /* conn_process switches back */
+        rc = dispatch_request(c->set->dispatch, &c->session, message, turn->now_ns);
+        turn_count(turn, dispatch_step_bytes(op, len));
         if (rc == HF_E_VERSION_UNSUPPORTED) {
             conn_refuse_stream(c, "no protocol version in common");
             return;
@@ -265,7 +287,10 @@ static void conn_take_frames(struct conn *c)
 
 void conn_process(struct conn *c)
 {
+    const enum turn_lane previous = c->set->turn->current;
+
     conn_take_frames(c);
+    (void)turn_switch(c->set->turn, previous);
     if (c->state == CONN_OPEN && c->kind == CONN_RELAYING) {
         conn_relay_forward(c);
     }
@@ -298,10 +323,6 @@ static void conn_resume(struct conn *c)
     if (c->state != CONN_OPEN || !c->paused || conn_throttled(c)) {
         return;
     }
-    if (conn_shakes_hands(c) && c->set->handshakes++ >= c->set->handshakes_max) {
-        conn_mark(c); /* not in the next turn either */
-        return;
-    }
     c->paused = false;
     c->set->again = true;
     conn_process(c); /* frames that had been read already */
@@ -320,6 +341,22 @@ static void conn_resume(struct conn *c)
         return;
     }
     c->reading = true;
+}
+
+/* libuv reads a socket only when it polls, so that read is paid for now. */
+static void conn_on_turn(struct turn_waiter *w)
+{
+    struct conn *c = TURN_OWNER(w, struct conn, turn);
+
+    if (c->read_refused) {
+        c->read_refused = false;
+        c->read_prepaid = true;
+        turn_prepay(c->set->turn, conn_shakes_hands(c) ? CONN_HANDSHAKE_NS : CONN_READ_NS);
+    }
+    if (c->unverified && c->state == CONN_OPEN) {
+        conn_relay_verify(c);
+    }
+    conn_resume(c);
 }
 
 /* TLS is over, or never came about. */
@@ -346,7 +383,6 @@ static void conn_on_cipher(struct conn *c, const uint8_t *data, size_t len)
 {
     int rc;
 
-    c->set->handshakes += conn_shakes_hands(c);
     tls_feed(c->tls, data, len);
     rc = tls_read_frames(c->tls, &c->reader);
     if (rc == HF_E_MEMORY_LOW) {
@@ -367,6 +403,12 @@ static void conn_on_cipher(struct conn *c, const uint8_t *data, size_t len)
     }
 }
 
+static enum turn_lane conn_read_lane(const struct conn *c)
+{
+    return conn_shakes_hands(c) ? TURN_CONNECTIONS : TURN_REQUESTS;
+}
+
+/* libuv calls conn_on_read next, which stops the clock. */
 static void conn_on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     static _Thread_local char cipher[CONN_CIPHER_BYTES];
@@ -380,10 +422,13 @@ static void conn_on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
         *buf = uv_buf_init(waste, sizeof waste);
         return;
     }
-    if (conn_shakes_hands(c) && c->set->handshakes >= c->set->handshakes_max) {
+    if (!c->read_prepaid && !turn_has_time(c->set->turn, conn_read_lane(c))) {
+        c->read_refused = true;
         *buf = uv_buf_init(NULL, 0); /* libuv reads nothing and says UV_ENOBUFS */
         return;
     }
+    c->read_prepaid = false;
+    (void)turn_switch(c->set->turn, conn_read_lane(c));
     if (c->tls != NULL) {
         *buf = uv_buf_init(cipher, conn_read_bytes(c, sizeof cipher));
         return;
@@ -402,16 +447,14 @@ void conn_count_read(struct conn *c, size_t bytes)
     c->read_ms = uv_now(c->set->loop);
 }
 
-static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+static void conn_take_bytes(struct conn *c, ssize_t n, const uv_buf_t *buf)
 {
-    struct conn *c = stream->data;
-
     if (n == 0 || c->state == CONN_CLOSED) {
         return;
     }
-    if (n == UV_ENOBUFS && conn_shakes_hands(c)) {
+    if (n == UV_ENOBUFS && c->read_refused) {
+        (void)turn_take(c->set->turn, conn_read_lane(c), &c->turn); /* it has no time */
         conn_pause(c);
-        conn_mark(c); /* its turn comes */
         return;
     }
     if (n == UV_EOF && c->state == CONN_OPEN &&
@@ -435,6 +478,14 @@ static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     frame_reader_commit(&c->reader, (size_t)n);
     conn_process(c);
     conn_throttle(c);
+}
+
+static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+    struct conn *c = stream->data;
+
+    conn_take_bytes(c, n, buf);
+    (void)turn_switch(c->set->turn, TURN_NO_LANE);
 }
 
 /* ---- accept ---- */
@@ -521,6 +572,7 @@ struct conn *conn_new(struct conn_set *set)
     }
     c->set = set;
     c->tcp.data = c;
+    c->turn.go_on = conn_on_turn;
     c->since_ms = uv_now(set->loop);
     c->read_ms = c->since_ms;
     frame_reader_init(&c->reader, CONN_HELLO_BYTES);
@@ -532,18 +584,12 @@ struct conn *conn_new(struct conn_set *set)
     return c;
 }
 
-void conn_accept(struct conn_set *set, uv_stream_t *listener)
+static void conn_begin(struct conn *c, uv_stream_t *listener)
 {
-    struct conn *c = conn_new(set);
+    struct conn_set *set = c->set;
     struct sockaddr_storage address = {0};
     int len = sizeof address;
 
-    if (c == NULL) {
-        log_line(LOG_WARN, "conn", "cannot accept a connection yet: out of memory");
-        set->listener =
-            listener; /* libuv offers nothing more before this one is accepted */
-        return;
-    }
     if (uv_accept(listener, (uv_stream_t *)&c->tcp) != 0) {
         conn_close(c, "accept failed");
         return;
@@ -567,6 +613,40 @@ void conn_accept(struct conn_set *set, uv_stream_t *listener)
         return;
     }
     c->reading = true;
+}
+
+/* libuv offers nothing more from a listener until its connection is accepted. */
+static void conn_set_accept(struct turn_waiter *w)
+{
+    struct conn_set *set = TURN_OWNER(w, struct conn_set, accept_turn);
+    enum turn_lane previous;
+
+    if (set->listener_count == 0 || !turn_take(set->turn, TURN_CONNECTIONS, w)) {
+        return;
+    }
+    previous = turn_switch(set->turn, TURN_CONNECTIONS);
+    while (set->listener_count > 0) {
+        struct conn *c = conn_new(set);
+
+        if (c == NULL) { /* the next sweep tries again */
+            log_line(LOG_WARN, "conn", "cannot accept a connection yet: out of memory");
+            break;
+        }
+        conn_begin(c, set->listeners[--set->listener_count]);
+    }
+    (void)turn_switch(set->turn, previous);
+}
+
+void conn_accept(struct conn_set *set, uv_stream_t *listener)
+{
+    CHECK(set->listener_count < NAMES_ADDRESSES_MAX);
+    set->listeners[set->listener_count++] = listener;
+    conn_set_accept(&set->accept_turn);
+}
+
+void conn_set_stop_accepting(struct conn_set *set)
+{
+    set->listener_count = 0;
 }
 
 /* ---- all of them ---- */
@@ -596,39 +676,70 @@ static void conn_flush(struct conn *c)
     conn_throttle(c);
 }
 
-/* Let the connections go on whose turn has come. */
-static void conn_set_serve(struct conn_set *set)
+/* Let the connections go on whose turn at the log has come. They use the share's place in the
+ * line of the loop: if each needed its own, it might never have both turns at once. */
+static void conn_set_serve(struct turn_waiter *w)
 {
+    struct conn_set *set = TURN_OWNER(w, struct conn_set, share_turn);
     struct share_account *account;
 
-    while ((account = share_next(dispatch_share(set->dispatch))) != NULL) {
+    while (turn_take(set->turn, TURN_REQUESTS, w) &&
+           (account = share_next(dispatch_share(set->dispatch))) != NULL) {
         conn_resume((struct conn *)(void *)((char *)account -
                                             offsetof(struct conn, session.account)));
+        turn_count(set->turn, 0);
     }
 }
 
-bool conn_set_flush(struct conn_set *set)
+/* Returns how many keep their answers back. Those that find no time come first in the next
+ * turn. */
+static uint32_t conn_set_write(struct conn_set *set)
 {
+    const enum turn_lane previous = turn_switch(set->turn, TURN_RESPONSES);
     uint32_t count = set->dirty_count; /* what is marked meanwhile has its turn after
                                           the next poll */
     uint32_t paused = 0;
 
-    set->again = dispatch_go_on(set->dispatch);
-    set->handshakes = 0; /* first of those that may go on, then of those that do */
     while (set->dirty != NULL && count-- > 0) {
         struct conn *c = set->dirty;
+        const size_t bytes = c->counted;
 
+        if (!turn_has_time(set->turn, TURN_RESPONSES)) {
+            set->turn->postponed++;
+            break;
+        }
         conn_unmark(c);
         if (dispatch_session_pauses(set->dispatch, &c->session)) {
             conn_mark(c);
             paused++;
         } else {
             conn_flush(c);
+            turn_count(set->turn, bytes);
         }
     }
-    set->handshakes = 0;
-    conn_set_serve(set);
-    return set->again || set->dirty_count > paused;
+    (void)turn_switch(set->turn, previous);
+    return paused;
+}
+
+bool conn_set_flush(struct conn_set *set)
+{
+    uint32_t paused = 0;
+    bool more;
+
+    set->again = set->turn->waiting > 0; /* they may propose commands */
+    more = dispatch_go_on(set->dispatch);
+    if (set->dirty != NULL) {
+        paused = conn_set_write(set);
+    }
+    if (dispatch_share(set->dispatch)->waiting > 0) {
+        const enum turn_lane previous = turn_switch(set->turn, TURN_REQUESTS);
+
+        conn_set_serve(&set->share_turn);
+        (void)turn_switch(set->turn, previous);
+    } else {
+        (void)share_next(dispatch_share(set->dispatch)); /* it ends the last one's turn */
+    }
+    return more || set->again || set->turn->waiting > 0 || set->dirty_count > paused;
 }
 
 static void conn_sweep(struct conn *c, uint64_t now_ms)
@@ -681,22 +792,28 @@ static void conn_sweep(struct conn *c, uint64_t now_ms)
     }
 }
 
+/* After a change of users, the sweep checks the permissions of every waiting receive. */
+static void conn_set_sweep_on(struct turn_waiter *w)
+{
+    struct conn_set *set = TURN_OWNER(w, struct conn_set, sweep_turn);
+    const enum turn_lane previous = turn_switch(set->turn, TURN_CONNECTIONS);
+
+    while (set->sweeping != NULL && turn_take(set->turn, TURN_CONNECTIONS, w)) {
+        struct conn *c = set->sweeping;
+
+        set->sweeping = c->next;
+        conn_sweep(c, uv_now(set->loop));
+        turn_count(set->turn, c->session.waiting > 1 ? TURN_COSTLY : 0);
+    }
+    (void)turn_switch(set->turn, previous);
+}
+
 void conn_set_sweep(struct conn_set *set)
 {
-    uint64_t now_ms = uv_now(set->loop);
-    struct conn *c = set->first;
-    uv_stream_t *listener = set->listener;
-
-    if (listener != NULL) {
-        set->listener = NULL;
-        conn_accept(set, listener);
-    }
-
-    while (c != NULL) {
-        struct conn *next = c->next;
-
-        conn_sweep(c, now_ms);
-        c = next;
+    conn_set_accept(&set->accept_turn);
+    if (set->sweeping == NULL) {
+        set->sweeping = set->first;
+        conn_set_sweep_on(&set->sweep_turn);
     }
 }
 

@@ -2,7 +2,8 @@
  *
  * Reading stops while LIMIT_REQUESTS_IN_FLIGHT requests wait for their answers, or more
  * than LIMIT_OUT_SOFT_BYTES of answers are not sent; it goes on when that is over. It also
- * stops while the connection waits for its turn (share.h).
+ * stops while the connection waits for its turn at the log (share.h), or for time in the
+ * event loop (turn.h). Its requests are handled in the order in which they came.
  *
  * While large read buffers take more than CONN_READERS_BYTES together, a connection gives
  * its own back after each use, and reads little beyond the frame that the share allows it.
@@ -22,9 +23,9 @@
  *
  * With TLS the handshake counts against that time, and bytes against the bounds of
  * tls.h; certificates that are not accepted end it with an alert, plain text with an
- * answer in plain text. Ciphertext counts as unsent answers do. CONN_HANDSHAKES of them go
- * on in one turn of the loop, the others wait: when a leader is lost, all of its clients come
- * at once, and the heartbeats of the next one must get through.
+ * answer in plain text. Ciphertext counts as unsent answers do. Handshakes take turns as
+ * requests do: when a leader is lost, all of its clients come at once, and the heartbeats of
+ * the next one must get through.
  *
  * It ends after bytes that are not the protocol: one answer, flushed, then the end of
  * the stream; what still comes in is thrown away for at most CONN_LINGER_MS, so that
@@ -40,6 +41,7 @@
 
 #include "broker/daemon/request/dispatch.h"
 #include "proto/frame.h"
+#include "proto/names.h"
 #include "proto/tls.h"
 
 #define CONN_HELLO_MS    10000
@@ -48,7 +50,6 @@
 #define CONN_VANISHED_MS 30000
 #define CONN_TRIM_MS     5000  /* memory of a quiet connection is given back after */
 #define CONN_HELLO_BYTES 4096u /* longest frame before hello and login */
-#define CONN_HANDSHAKES  16u   /* each may cost a signature: 0.3 ms with RSA */
 #define CONN_READERS_BYTES (12u << 20)
 
 struct conn;
@@ -57,6 +58,7 @@ struct conn;
 struct conn_set {
     uv_loop_t *loop;
     struct dispatch *dispatch;
+    struct turn *turn;
     struct raftlog *log; /* see conn_set_relay */
     struct metrics *metrics;
     struct tls_context *tls; /* of connections to come; set and exchanged by the owner,
@@ -67,8 +69,6 @@ struct conn_set {
     uint32_t dirty_count;
     uint64_t hello_ms; /* CONN_HELLO_MS; tests are less patient */
     uint64_t stall_ms; /* CONN_STALL_MS */
-    uint32_t handshakes_max; /* CONN_HANDSHAKES */
-    uint32_t handshakes;     /* that went on in this turn */
     uint32_t count;
     uint32_t max;
     uint64_t unsent;     /* bytes of answers that clients have not taken, of all */
@@ -76,12 +76,16 @@ struct conn_set {
     uint64_t readers;    /* bytes of the large read buffers, of all */
     bool again; /* a flush handled requests: the loop must turn once more without
                    sleeping */
-    uv_stream_t
-        *listener; /* a connection waits there that found no memory; NULL = none */
+    /* At each of these, a connection waits that found no time or no memory. */
+    uv_stream_t *listeners[NAMES_ADDRESSES_MAX];
+    uint32_t listener_count;
+    struct conn *sweeping; /* the next one that the sweep looks at; NULL = it is over */
+    struct turn_waiter accept_turn, share_turn, sweep_turn;
     void (*empty)(void *ctx); /* after conn_set_finish: the last one is gone */
     void *ctx;
 };
 
+/* From now on the dispatch's turns are limited, so call conn_set_flush in each. */
 void conn_set_init(struct conn_set *set, uv_loop_t *loop, struct dispatch *dispatch,
                    struct metrics *metrics, uint32_t max);
 
@@ -91,8 +95,10 @@ void conn_set_relay(struct conn_set *set, struct raftlog *log);
 /* Accept what waits on the listener. Above set->max the connection is closed at once.
  */
 void conn_accept(struct conn_set *set, uv_stream_t *listener);
+/* Call this before the listeners are closed. */
+void conn_set_stop_accepting(struct conn_set *set);
 
-/* Send what was answered in this turn, and go on reading where it had been stopped.
+/* Begin a turn: go on where work had been stopped, and send what was answered.
  * True: there is more to do, the loop must not sleep. */
 bool conn_set_flush(struct conn_set *set);
 

@@ -31,6 +31,9 @@ struct conn {
     bool writing;    /* libuv writes `sending` */
     bool broken;     /* a write failed: the next flush closes */
     bool told_end;   /* TLS has ended our side */
+    bool read_refused; /* its socket is readable, but the turn had no time left */
+    bool read_prepaid; /* it has waited for that read, which is not refused again */
+    struct turn_waiter turn;
     struct tls *tls; /* NULL: plain text */
     struct frame_reader reader;
     struct op_buffer out;
@@ -50,6 +53,8 @@ struct conn {
     size_t unscreened; /* CONN_RELAYING: bytes of the hello still to forward */
     bool input_ended;  /* CONN_RELAYED: the client has closed its side */
     char tls_version[16], tls_cipher[48]; /* CONN_RELAYED */
+    struct op_buffer chain; /* CONN_RELAYED: the client's certificates, until verified */
+    bool unverified;        /* CONN_RELAYED: that is still to be done */
     struct dispatch_session session;
 };
 
@@ -74,6 +79,8 @@ void conn_close(struct conn *c, const char *why);
 /* `hello` is the message that was last taken from the reader. */
 bool conn_relay_begin(void *ctx, struct slice hello);
 void conn_relay_forward(struct conn *c);
+/* CONN_RELAYED: check the client's certificates, now or in its turn. */
+void conn_relay_verify(struct conn *c);
 /* CONN_RELAYED: all requests so far are taken. */
 void conn_relay_read_more(struct conn *c);
 

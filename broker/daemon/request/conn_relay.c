@@ -138,11 +138,32 @@ static void on_opened(void *ctx, struct tunnel *t, struct slice greeting)
     }
     if (c->session.tls_version == NULL) {
         reject(c, "the leader requires TLS, which the relaying node does not use");
-    } else if (!tls_context_admits(c->set->tls,
-                                   slice_of(in.data + in.at, in.len - in.at))) {
+        return;
+    }
+    op_buffer_append(&c->chain, in.data + in.at, in.len - in.at);
+    c->unverified = true;
+    conn_relay_verify(c);
+    conn_throttle(c);
+}
+
+void conn_relay_verify(struct conn *c)
+{
+    struct turn *turn = c->set->turn;
+    enum turn_lane previous;
+
+    if (!turn_take(turn, TURN_CONNECTIONS, &c->turn)) {
+        return;
+    }
+    previous = turn_switch(turn, TURN_CONNECTIONS);
+    if (c->chain.failed) {
+        conn_close(c, "out of memory");
+    } else if (!tls_context_admits(c->set->tls, slice_of(c->chain.data, c->chain.len))) {
         reject(c,
                "the leader requires a client certificate that its tls-ca has signed");
     }
+    c->unverified = false;
+    op_buffer_done(&c->chain);
+    (void)turn_switch(turn, previous);
 }
 
 void conn_relay_read_more(struct conn *c)

@@ -48,6 +48,8 @@ static int64_t monotonic_us(void)
     return (int64_t)(uv_hrtime() / 1000) + 1;
 }
 
+static void check_watches(struct turn_waiter *w);
+
 int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
                   struct dispatch **out)
 {
@@ -68,7 +70,10 @@ int dispatch_open(const struct dispatch_config *config, struct metrics *metrics,
     d->config = *config;
     d->metrics = metrics;
     d->in_doubt_end = &d->in_doubt;
+    d->cold_reads_end = &d->cold_reads;
+    d->watches_turn.go_on = check_watches;
     share_init(&d->share, monotonic_us);
+    turn_init(&d->turn, uv_hrtime);
     arena_init(&d->arena, DISPATCH_ARENA_BYTES);
     *out = d;
     return HF_OK;
@@ -91,6 +96,7 @@ void dispatch_attach(struct dispatch *d, struct raftlog *log, struct leader *lea
 {
     d->log = log;
     d->leader = leader;
+    leader_attach(leader, &d->turn);
 }
 
 void dispatch_stop(struct dispatch *d)
@@ -128,6 +134,76 @@ bool dispatch_admits(struct dispatch *d, struct dispatch_session *s, uint32_t fr
     }
     share_wait(&d->share, &s->account, frame_bytes);
     return false;
+}
+
+/* ---- turns of the loop ---- */
+
+struct turn *dispatch_turn(struct dispatch *d)
+{
+    return &d->turn;
+}
+
+enum turn_lane dispatch_lane(enum op_code op)
+{
+    switch (op) {
+    case OP_QUEUE_HISTORY:
+    case OP_QUEUE_SEARCH:
+    case OP_CONNECTION_LIST:
+        return TURN_READS;
+    default:
+        return op_is_read(op) ? TURN_READS : TURN_REQUESTS;
+    }
+}
+
+/* An operation is costly unless it is listed here. The filter of a receive is counted where the
+ * leader offers it messages. */
+size_t dispatch_step_bytes(enum op_code op, size_t bytes)
+{
+    switch (op) {
+    case OP_SEND:
+    case OP_RECEIVE:
+    case OP_SETTLE:
+    case OP_CREDIT:
+    case OP_PING:
+        return bytes;
+    default:
+        return TURN_COSTLY;
+    }
+}
+
+static void check_watches(struct turn_waiter *w)
+{
+    struct dispatch *d = TURN_OWNER(w, struct dispatch, watches_turn);
+
+    while (d->watches.to_check != NULL && dispatch_leads(d) &&
+           turn_take(&d->turn, TURN_WAKEUPS, w)) {
+        turn_count(&d->turn, lease_watches_check(&d->watches, raftlog_machine(d->log)));
+    }
+}
+
+/* Would more reads delay the applying of the log, or pile up responses? */
+static bool has_backlog(struct dispatch *d)
+{
+    struct raftlog_status status;
+
+    raftlog_status(d->log, &status);
+    return status.applied < status.commit || !turn_has_time(&d->turn, TURN_RESPONSES);
+}
+
+bool dispatch_go_on(struct dispatch *d)
+{
+    /* The loop also turns when the log could not be opened. */
+    bool again = d->log != NULL && !d->stopping && raftlog_may_show(d->log) &&
+                 machine_count_dead_letters(raftlog_machine(d->log), LIMIT_FIRE);
+
+    turn_begin(&d->turn, !turn_has_time(&d->turn, TURN_READS) && has_backlog(d));
+    handover_go_on(d);
+    again = read_go_on(d) || again;
+    if (d->watches.to_check != NULL && !turn_waits(&d->watches_turn)) {
+        turn_wait(&d->turn, TURN_WAKEUPS, &d->watches_turn);
+    }
+    turn_serve(&d->turn);
+    return again || d->turn.waiting > 0;
 }
 
 /* ---- what any node answers ---- */

@@ -26,6 +26,7 @@
 #include "broker/base/metrics.h"
 #include "broker/daemon/request/quota.h"
 #include "broker/daemon/request/share.h"
+#include "broker/base/turn.h"
 #include "broker/base/usage.h"
 #include "raftlog/raftlog.h"
 
@@ -152,15 +153,22 @@ struct share *dispatch_share(struct dispatch *d);
 bool dispatch_admits(struct dispatch *d, struct dispatch_session *s, uint32_t frame_bytes,
                      struct slice arrived);
 
+/* The time that the event loop has for clients. */
+struct turn *dispatch_turn(struct dispatch *d);
+/* The lane in which a request takes its turn. */
+enum turn_lane dispatch_lane(enum op_code op);
+/* What a request of this size counts for in turn_count. */
+size_t dispatch_step_bytes(enum op_code op, size_t bytes);
+
 /* One whole message, read at start_ns (uv_hrtime). HF_OK, or HF_E_PROTOCOL,
  * HF_E_VERSION_UNSUPPORTED, HF_E_AUTH_FAILED: answered as well as could be, and the
  * connection cannot go on. */
 int dispatch_request(struct dispatch *d, struct dispatch_session *s,
                      struct slice message, uint64_t start_ns);
 
-/* Once in each turn of the loop: answer the reads that waited until a majority of nodes
- * had confirmed this leader, and take a step of counting dead letters. True: there is more to
- * do, the loop must not sleep. */
+/* Begin a turn of the loop: serve those who wait for one (turn.h), among them the reads that
+ * waited for the disk or for a majority, and take a step of counting dead letters. True: there
+ * is more to do, the loop must not sleep. */
 bool dispatch_go_on(struct dispatch *d);
 
 /* What came is not the protocol: one answer that says so, under request id 0. */

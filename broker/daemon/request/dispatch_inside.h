@@ -26,6 +26,7 @@ struct request {
     int64_t doubt_ms; /* since when, by raftlog_clock_ms */
     uint64_t after_term; /* of a NODE_STATUS */
     bool in_doubt; /* it waits for a majority, or for the next leader (handover.c) */
+    struct turn_waiter turn; /* of a read that has waited, and is now to be answered */
     enum op_code op;
     struct share_ticket ticket; /* while its command is in the log */
     uint8_t (*settled)[RECEIPT_BYTES]; /* OP_TX: receipts that it ends; NULL = none */
@@ -73,15 +74,19 @@ struct dispatch {
     char *audit; /* of the request at hand, until somebody answers or keeps it */
     bool stopping;
     struct share share;
+    struct turn turn;
     uint64_t in_flight;
     uint64_t backups; /* begun; the number of the last one */
     int64_t archived_ms; /* An archive has reported that it is complete up to this time. */
     struct request *in_doubt; /* reads until a majority has confirmed this leader, in order */
     struct request **in_doubt_end;
     struct request *cold_reads; /* reads that wait for the disk; they count as in doubt */
+    struct request **cold_reads_end;
+    uint32_t cold_read_count;
     struct request *moving; /* refusals that wait for the next leader; handover.c */
     struct request *seeking; /* questions who it is; handover.c */
     struct lease_watches watches;
+    struct turn_waiter watches_turn;
     struct inspect inspect;
 };
 
@@ -188,6 +193,9 @@ void read_answer(struct dispatch *d, struct dispatch_session *s,
                  const struct op_request *request, struct slice fields, uint64_t start_ns);
 /* Answer this one (a receive: with nothing) when this node is sure that it leads. */
 void read_hold(struct request *r);
+/* Once in each turn of the loop: put the reads in line whose wait is over. True: some were not
+ * looked at. */
+bool read_go_on(struct dispatch *d);
 /* No session is open any more. */
 void read_forget(struct dispatch *d);
 

@@ -150,13 +150,14 @@ static bool keep_if_leased(struct watched_lease *l, struct machine *m)
     return true;
 }
 
-/* Check suspects until there is none left, or one report is full. */
-static void check_some(struct lease_watch *w, struct machine *m)
+size_t lease_watches_check(struct lease_watches *all, struct machine *m)
 {
+    struct lease_watch *w = all->to_check;
     uint8_t ended[LIMIT_BATCH * RECEIPT_BYTES];
+    size_t checked = 0;
     uint32_t len = 0;
 
-    while (w->suspects != NULL && len < sizeof ended) {
+    for (; w->suspects != NULL && checked < sizeof ended; checked += RECEIPT_BYTES) {
         struct watched_lease *l = w->suspects;
 
         DL_DELETE(w->suspects, l);
@@ -172,11 +173,5 @@ static void check_some(struct lease_watch *w, struct machine *m)
     if (len > 0) {
         w->ended(w->ctx, slice_of(ended, len));
     }
-}
-
-void lease_watches_check(struct lease_watches *all, struct machine *m)
-{
-    while (all->to_check != NULL) {
-        check_some(all->to_check, m);
-    }
+    return checked;
 }

@@ -44,7 +44,9 @@ void lease_watch_close(struct lease_watch *w);
  * others. HF_E_MEMORY_LOW: only some were added. */
 int lease_watch_add(struct lease_watch *w, struct slice receipts);
 
-/* Report the leases that have ended. Never call it while a command is being applied. */
-void lease_watches_check(struct lease_watches *all, struct machine *m);
+/* Look up some suspects of the first watch in `to_check`, and report the leases that have ended.
+ * Returns the bytes of the receipts that it looked up. Never call it while a command is being
+ * applied. */
+size_t lease_watches_check(struct lease_watches *all, struct machine *m);
 
 #endif

@@ -38,9 +38,6 @@ static void read_state(struct dispatch *d, struct dispatch_session *s,
 
 /* ---- until it is sure who leads ---- */
 
-/* So many are answered in one turn of the loop. */
-#define HELD_PER_TURN 64u
-
 /* A read that waits, with its fields. */
 struct held_read {
     struct request request;
@@ -58,6 +55,14 @@ void read_hold(struct request *r)
     r->next_in_doubt = NULL;
     *d->in_doubt_end = r;
     d->in_doubt_end = &r->next_in_doubt;
+}
+
+static void add_cold_read(struct dispatch *d, struct request *r)
+{
+    r->next_in_doubt = NULL;
+    *d->cold_reads_end = r;
+    d->cold_reads_end = &r->next_in_doubt;
+    d->cold_read_count++;
 }
 
 /* Encoded anew: what else the client sent along need not be kept. `wait` is NULL unless
@@ -87,8 +92,7 @@ static void hold_read(struct dispatch *d, struct dispatch_session *s,
     }
     held->wait = *wait;
     held->request.in_doubt = true;
-    held->request.next_in_doubt = d->cold_reads;
-    d->cold_reads = &held->request;
+    add_cold_read(d, &held->request);
 }
 
 void read_answer(struct dispatch *d, struct dispatch_session *s,
@@ -117,9 +121,16 @@ static struct request *take_held(struct dispatch *d)
     if (d->in_doubt == NULL) {
         d->in_doubt_end = &d->in_doubt;
     }
-    r->in_doubt = false;
-    if (r->session != NULL && !op_polls(r->op)) {
-        r->session->in_doubt--;
+    return r;
+}
+
+static struct request *take_cold_read(struct dispatch *d)
+{
+    struct request *r = d->cold_reads;
+
+    d->cold_reads = r->next_in_doubt;
+    if (--d->cold_read_count == 0) {
+        d->cold_reads_end = &d->cold_reads;
     }
     return r;
 }
@@ -149,65 +160,108 @@ static void answer_held(struct dispatch *d, struct request *r)
     request_answer(r, &reply);
 }
 
-/* A read whose records are in memory goes on like a new one. */
-static void release_cold_reads(struct dispatch *d)
+static void end_doubt(struct request *r)
 {
-    for (struct request **at = &d->cold_reads; *at != NULL;) {
-        struct request *r = *at;
+    r->in_doubt = false;
+    if (r->session != NULL && !op_polls(r->op)) {
+        r->session->in_doubt--;
+    }
+}
+
+/* The read may be stale, or a majority has confirmed this leader since it came. So any later
+ * state will do. */
+static void on_turn(struct turn_waiter *w)
+{
+    struct request *r = TURN_OWNER(w, struct request, turn);
+    struct dispatch *d = r->dispatch;
+
+    end_doubt(r);
+    if (r->session != NULL &&
+        (dispatch_leads(d) || !dispatch_is_for_leader(d, r->session, r->op))) {
+        answer_held(d, r);
+    } else {
+        request_refuse(r, HF_E_NOT_LEADER);
+    }
+}
+
+static void wait_for_turn(struct dispatch *d, struct request *r)
+{
+    r->turn = (struct turn_waiter){.go_on = on_turn};
+    turn_wait(&d->turn, op_polls(r->op) ? TURN_WAKEUPS : TURN_READS, &r->turn);
+}
+
+/* A read whose records are in memory goes on like a new one. Finding that out may cost as much
+ * as the read. Returns how many were not looked at; they come first in the next turn. */
+static uint32_t release_cold_reads(struct dispatch *d)
+{
+    const enum turn_lane previous = turn_switch(&d->turn, TURN_READS);
+    uint32_t left = d->cold_read_count;
+
+    for (; left > 0 && turn_has_time(&d->turn, TURN_READS); left--) {
+        struct request *r = take_cold_read(d);
         struct held_read *held = (struct held_read *)(void *)r;
         const bool wanted = !d->stopping && r->session != NULL;
 
         if (wanted && raftlog_read_waits(d->log, r->op, slice_of(held->fields, held->fields_len),
                                          &held->wait)) {
-            at = &r->next_in_doubt;
-            continue;
-        }
-        *at = r->next_in_doubt;
-        if (wanted && !dispatch_is_for_leader(d, r->session, r->op)) {
-            r->in_doubt = false;
-            r->session->in_doubt--;
-            answer_held(d, r);
+            add_cold_read(d, r);
+        } else if (wanted && !dispatch_is_for_leader(d, r->session, r->op)) {
+            wait_for_turn(d, r);
         } else {
             read_hold(r);
         }
+        turn_count(&d->turn, TURN_COSTLY);
     }
+    (void)turn_switch(&d->turn, previous);
+    return left;
 }
 
-bool dispatch_go_on(struct dispatch *d)
+bool read_go_on(struct dispatch *d)
 {
-    /* The loop also turns when the log could not be opened. */
-    bool counting = d->log != NULL && !d->stopping && raftlog_may_show(d->log) &&
-                    machine_count_dead_letters(raftlog_machine(d->log), LIMIT_FIRE);
+    const bool again = d->cold_reads != NULL && release_cold_reads(d) > 0;
 
-    handover_go_on(d);
-    release_cold_reads(d);
-    if (d->watches.to_check != NULL && dispatch_leads(d)) {
-        lease_watches_check(&d->watches, raftlog_machine(d->log));
-    }
-    for (uint32_t i = 0; d->in_doubt != NULL && i < HELD_PER_TURN; i++) {
-        bool leads = dispatch_leads(d);
+    while (d->in_doubt != NULL) {
+        if (!dispatch_leads(d)) {
+            struct request *r = take_held(d);
 
-        if (leads && !raftlog_may_read(d->log, d->in_doubt->doubt_ms)) {
-            return counting;
-        }
-        if (leads && d->in_doubt->session != NULL) {
-            answer_held(d, take_held(d));
+            end_doubt(r);
+            request_refuse(r, HF_E_NOT_LEADER);
+        } else if (raftlog_may_read(d->log, d->in_doubt->doubt_ms)) {
+            wait_for_turn(d, take_held(d));
         } else {
-            request_refuse(take_held(d), HF_E_NOT_LEADER);
+            break;
         }
     }
-    return d->in_doubt != NULL || counting;
+    return again;
+}
+
+static void forget(struct request *r)
+{
+    request_unlink(r);
+    audit_end(r->audit, HF_E_CLOSED);
+    free(r);
+}
+
+static void forget_lane(struct dispatch *d, enum turn_lane lane)
+{
+    struct turn_waiter *w;
+
+    while ((w = TAILQ_FIRST(&d->turn.lanes[lane].line)) != NULL) {
+        turn_cancel(&d->turn, w);
+        if (w->go_on == on_turn) {
+            forget(TURN_OWNER(w, struct request, turn));
+        }
+    }
 }
 
 void read_forget(struct dispatch *d)
 {
-    *d->in_doubt_end = d->cold_reads;
-    d->cold_reads = NULL;
-    while (d->in_doubt != NULL) {
-        struct request *r = take_held(d);
-
-        request_unlink(r);
-        audit_end(r->audit, HF_E_CLOSED);
-        free(r);
+    while (d->cold_reads != NULL) {
+        forget(take_cold_read(d));
     }
+    while (d->in_doubt != NULL) {
+        forget(take_held(d));
+    }
+    forget_lane(d, TURN_READS);
+    forget_lane(d, TURN_WAKEUPS);
 }

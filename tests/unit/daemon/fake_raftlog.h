@@ -47,6 +47,7 @@ struct fake_command {
 static struct {
     bool serving;
     bool may_read;
+    bool reads_are_cold;
     bool hands_over;
     bool disk_critical;
     bool disk_low;
@@ -184,7 +185,7 @@ bool raftlog_read_waits(struct raftlog *r, enum op_code op, struct slice fields,
     (void)op;
     (void)fields;
     (void)wait;
-    return false;
+    return fake.reads_are_cold;
 }
 
 bool raftlog_may_read(const struct raftlog *r, int64_t since_ms)

@@ -12,6 +12,8 @@
 
 static struct admin *admin;
 static uv_loop_t loop;
+static struct turn turn;
+static unsigned scrapes;
 static uint16_t port;
 static bool attached;
 static bool is_ready;
@@ -30,6 +32,7 @@ static bool on_ready(void *ctx, char *why, size_t size)
 static void on_metrics(void *ctx, struct op_buffer *out)
 {
     (void)ctx;
+    scrapes++;
     op_buffer_append(out, "holdfast_up 1\n", 14);
 }
 
@@ -107,7 +110,8 @@ static int teardown(void **state)
 
 static void attach(void)
 {
-    assert_int_equal(admin_attach(admin, &loop, &calls, NULL), HF_OK);
+    turn_init(&turn, uv_hrtime);
+    assert_int_equal(admin_attach(admin, &loop, &turn, &calls, NULL), HF_OK);
     attached = true;
 }
 
@@ -297,6 +301,38 @@ static void port_that_is_taken_is_an_error(void **state)
     assert_null(second);
 }
 
+/* The node stops while the last of them still wait. */
+static void scrapes_take_turns_and_health_checks_do_not(void **state)
+{
+    enum { SCRAPERS = 10 };
+    static const char request[] = "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n";
+    struct sockaddr_in a = {.sin_family = AF_INET, .sin_port = htons(port)};
+    int fds[SCRAPERS];
+
+    (void)state;
+    attach();
+    turn.lane_ns = 1; /* one step in a turn */
+    scrapes = 0;
+    a.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    for (int i = 0; i < SCRAPERS; i++) {
+        fds[i] = socket(AF_INET, SOCK_STREAM, 0);
+        assert_int_equal(connect(fds[i], (struct sockaddr *)&a, sizeof a), 0);
+        assert_int_equal(send(fds[i], request, strlen(request), 0), strlen(request));
+    }
+    while (scrapes + turn.waiting < SCRAPERS) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    assert_non_null(strstr(ask("GET", "/healthz"), "alive"));
+    for (unsigned turns = 1; turns < SCRAPERS - 2; turns++) {
+        assert_int_equal(scrapes, turns);
+        turn_begin(&turn, false);
+        turn_serve(&turn);
+    }
+    for (int i = 0; i < SCRAPERS; i++) {
+        close(fds[i]);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -310,6 +346,7 @@ int main(void)
         TEST(a_follower_says_who_is_reachable),
         TEST(queues_come_in_pages),
         TEST(half_a_request_keeps_nobody_out),
+        TEST(scrapes_take_turns_and_health_checks_do_not),
         TEST(port_that_is_taken_is_an_error),
     };
 

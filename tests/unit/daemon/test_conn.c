@@ -17,6 +17,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+/* A lane with so little time takes one costly step in a turn, however fast the machine is. */
+#define ONE_STEP_NS 1U
+
 static uv_loop_t loop;
 static uv_tcp_t listener;
 static struct metrics metrics;
@@ -79,6 +82,7 @@ static int setup_with(bool auth)
     dispatch_attach(dispatch, NULL, leader);
     leader_begin(leader, (struct raftlog *)&fake, 0);
     conn_set_init(&set, &loop, dispatch, &metrics, 4);
+    set.turn->lane_ns = TURN_ENDLESS; /* else a busy machine changes what a turn does */
     set.tls = server_tls;
     assert_int_equal(uv_tcp_init(&loop, &listener), 0);
     assert_int_equal(uv_tcp_bind(&listener, (struct sockaddr *)&address, 0), 0);
@@ -904,7 +908,7 @@ static void handshakes_share_the_turns_of_the_loop(void **state)
     int answered = 0;
 
     (void)state;
-    set.handshakes_max = 1;
+    set.turn->lane_ns = ONE_STEP_NS;
     for (int i = 0; i < PEERS; i++) {
         p[i] = peer_connect();
         p[i]->tls = tls_open(client_tls, TLS_CONNECT, NULL);
@@ -1185,6 +1189,97 @@ static void a_full_tunnel_pauses_reading(void **state)
     peer_close(p);
 }
 
+/* ---- turns of the loop ---- */
+
+static uint64_t peeks_answered(void)
+{
+    return metrics.requests[OP_PEEK].count;
+}
+
+static void pipelined_reads_take_turns_and_stay_in_order(void **state)
+{
+    struct peer *readers[2] = {greeted(), greeted()};
+    struct peer *sender = greeted();
+    struct op_buffer b = {0};
+
+    (void)state;
+    set.turn->lane_ns = ONE_STEP_NS;
+    for (uint64_t id = 2; id <= 101; id++) {
+        frame_peek(&b, 1, id);
+    }
+    peer_write(readers[0], b.data, b.len);
+    peer_write(readers[1], b.data, b.len);
+    b.len = 0;
+    frame_send(&b, 2);
+    peer_write(sender, b.data, b.len);
+    while (fake.count == 0) {
+        turn();
+    }
+    apply();
+    peer_await_answers(sender, 2);
+    assert_in_range(peeks_answered(), 1, 50);
+    while (readers[0]->answers + readers[1]->answers < 202) {
+        const uint64_t before = peeks_answered();
+
+        turn();
+        assert_in_range(peeks_answered(), before, before + 1);
+        for (int i = 0; i < 2; i++) {
+            peer_read(readers[i]);
+            assert_int_equal(readers[i]->last_id, readers[i]->answers);
+            assert_true(readers[i]->answers < 101 || peeks_answered() > 150);
+        }
+    }
+    op_buffer_done(&b);
+    peer_close(readers[0]);
+    peer_close(readers[1]);
+    peer_close(sender);
+}
+
+static void rejected_commands_take_turns(void **state)
+{
+    struct op_request purge = {.op = OP_QUEUE_PURGE, .queue_purge.queue = slice_text("a")};
+    struct peer *p = greeted();
+    struct op_buffer b = {0};
+
+    (void)state;
+    set.turn->lane_ns = ONE_STEP_NS;
+    fake.check_status = HF_E_TOO_LARGE;
+    for (uint64_t id = 2; id <= 51; id++) {
+        frame_request(&b, &purge, id);
+    }
+    peer_write(p, b.data, b.len);
+    while (p->answers < 51) {
+        const uint64_t before = metrics.requests[OP_QUEUE_PURGE].count;
+
+        assert_true(before < 10 || p->answers > 1);
+        turn();
+        assert_in_range(metrics.requests[OP_QUEUE_PURGE].count, before, before + 1);
+        peer_read(p);
+    }
+    assert_int_equal(p->last_status, HF_E_TOO_LARGE);
+    op_buffer_done(&b);
+    peer_close(p);
+}
+
+static void a_peer_may_go_while_it_waits_for_a_turn(void **state)
+{
+    struct peer *p = greeted();
+    struct op_buffer b = {0};
+
+    (void)state;
+    set.turn->lane_ns = ONE_STEP_NS;
+    for (uint64_t id = 2; id <= 101; id++) {
+        frame_peek(&b, 1, id);
+    }
+    peer_write(p, b.data, b.len);
+    peer_close(p);
+    while (set.count > 0) {
+        turn();
+    }
+    assert_int_equal(set.turn->waiting, 0);
+    op_buffer_done(&b);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -1215,6 +1310,9 @@ int main(void)
         TEST(answers_of_all_connections_are_bounded),
         TEST(a_token_does_not_enter_a_plain_tunnel),
         TEST(a_full_tunnel_pauses_reading),
+        TEST(pipelined_reads_take_turns_and_stay_in_order),
+        TEST(rejected_commands_take_turns),
+        TEST(a_peer_may_go_while_it_waits_for_a_turn),
         TEST(finish_flushes_and_closes),
         TEST(finish_without_connections_is_done_at_once),
     };

@@ -233,11 +233,122 @@ static void held_reads_are_answered_in_portions(void **state)
         ask(&clients[0], &stats, 10 + i);
     }
     fake.may_read = true;
-    assert_true(dispatch_go_on(dispatch));
-    assert_in_range(clients[0].answers, 1, 100);
-    while (dispatch_go_on(dispatch)) {
+    dispatch_turn(dispatch)->lane_ns = 1; /* one step in a turn */
+    for (uint32_t answers = 1; answers <= 200; answers++) {
+        assert_int_equal(dispatch_go_on(dispatch), answers < 200);
+        assert_int_equal(clients[0].answers, answers);
     }
-    assert_int_equal(clients[0].answers, 200);
+}
+
+static void reads_that_were_preloaded_are_answered_in_portions(void **state)
+{
+    struct op_request stats = {.op = OP_STATS, .stats = {.limit = 10}};
+
+    (void)state;
+    fake.reads_are_cold = true;
+    for (uint64_t i = 0; i < 200; i++) {
+        clients[i % 2].session.stale_reads = i % 2 == 1;
+        ask(&clients[i % 2], &stats, 10 + i);
+    }
+    assert_false(dispatch_go_on(dispatch));
+    fake.reads_are_cold = false;
+    dispatch_turn(dispatch)->lane_ns = 1;
+    for (uint32_t turns = 1; dispatch_go_on(dispatch); turns++) {
+        assert_true(clients[0].answers + clients[1].answers <= turns);
+    }
+    assert_int_equal(clients[0].answers + clients[1].answers, 200);
+}
+
+static void reads_that_wait_for_a_turn_are_refused_after_a_step_down(void **state)
+{
+    struct op_request stats = {.op = OP_STATS, .stats = {.limit = 10}};
+
+    (void)state;
+    fake.may_read = false;
+    ask(&clients[0], &stats, 1);
+    ask(&clients[1], &stats, 2);
+    fake.may_read = true;
+    dispatch_turn(dispatch)->lane_ns = 1;
+    assert_true(dispatch_go_on(dispatch));
+    fake.serving = false;
+    assert_false(dispatch_go_on(dispatch));
+    assert_int_equal(clients[0].status, HF_OK);
+    assert_int_equal(clients[1].status, HF_E_NO_LEADER);
+}
+
+#define CROWD 200U
+
+static void wait_in_a_crowd(struct slice filter)
+{
+    struct slice queue = slice_text("a");
+    struct op_request r = {.op = OP_RECEIVE};
+
+    r.receive = (struct op_receive){
+        .queues = &queue, .queue_count = 1, .max = 1, .wait_ms = 10000, .filter = filter};
+    for (uint32_t i = 0; i < CROWD; i++) {
+        ask(&clients[0], &r, 10 + i);
+    }
+    dispatch_turn(dispatch)->lane_ns = 1;
+}
+
+/* Turn the loop until the crowd is answered. A turn takes eight cheap steps at most. */
+static void assert_crowd_leaves_in_portions(void)
+{
+    for (uint32_t turns = 1; clients[0].answers < CROWD; turns++) {
+        assert_true(clients[0].answers <= 8 * turns && turns <= CROWD);
+        (void)dispatch_go_on(dispatch);
+        settle();
+    }
+}
+
+static void waiting_receives_are_served_in_portions(void **state)
+{
+    (void)state;
+    wait_in_a_crowd((struct slice){0});
+    send_messages(&clients[1], "a", CROWD, 2);
+    settle();
+    assert_crowd_leaves_in_portions();
+    assert_int_equal(metrics.messages_delivered, CROWD);
+}
+
+static void waiting_receives_time_out_in_portions(void **state)
+{
+    (void)state;
+    wait_in_a_crowd((struct slice){0});
+    fake.now_ms += 20000;
+    leader_applied(leader);
+    while (dispatch_turn(dispatch)->waiting == 0 && clients[0].answers == 0) {
+        uv_run(&loop, UV_RUN_ONCE);
+    }
+    assert_crowd_leaves_in_portions();
+    assert_int_equal(metrics.receives_empty, CROWD);
+}
+
+static void receives_of_a_deleted_queue_end_in_portions(void **state)
+{
+    (void)state;
+    wait_in_a_crowd((struct slice){0});
+    fake.queues[0].deleted = fake.queues[0].touched = true;
+    leader_applied(leader);
+    assert_crowd_leaves_in_portions();
+    assert_int_equal(clients[0].status, HF_E_QUEUE_NOT_FOUND);
+}
+
+/* Each send makes the filters worth another try. */
+static void filters_that_match_nothing_starve_nobody_behind_them(void **state)
+{
+    uint32_t turns = 0;
+
+    (void)state;
+    fake.filters_match_nothing = true;
+    wait_in_a_crowd(slice_text("tag"));
+    receive(&clients[2], "a", 1, 10000, 5);
+    for (; clients[2].answers == 0 && turns <= 2 * CROWD; turns++) {
+        send_messages(&clients[1], "a", 1, 2);
+        settle();
+        (void)dispatch_go_on(dispatch);
+    }
+    assert_in_range(turns, CROWD / 2, 2 * CROWD);
 }
 
 /* ---- commands ---- */
@@ -1185,6 +1296,12 @@ int main(void)
         TEST(reads_without_a_majority_are_refused),
         TEST(held_reads_may_lose_their_session),
         TEST(held_reads_are_answered_in_portions),
+        TEST(reads_that_were_preloaded_are_answered_in_portions),
+        TEST(reads_that_wait_for_a_turn_are_refused_after_a_step_down),
+        TEST(waiting_receives_are_served_in_portions),
+        TEST(waiting_receives_time_out_in_portions),
+        TEST(receives_of_a_deleted_queue_end_in_portions),
+        TEST(filters_that_match_nothing_starve_nobody_behind_them),
         TEST(a_publish_weighs_as_much_as_its_copies),
         TEST(send_is_answered_when_applied),
         TEST(what_the_machine_refuses_is_not_proposed),

@@ -249,6 +249,7 @@ static int setup(void **state)
     dispatch_attach(dispatch, NULL, leader);
     leader_begin(leader, (struct raftlog *)&fake, 0);
     conn_set_init(&set, &loop, dispatch, &metrics, 100);
+    set.turn->lane_ns = TURN_ENDLESS; /* the same allocations in every run */
     assert_int_equal(uv_tcp_init(&loop, &listener), 0);
     assert_int_equal(uv_tcp_bind(&listener, (struct sockaddr *)&address, 0), 0);
     assert_int_equal(uv_listen((uv_stream_t *)&listener, 16, on_connection), 0);
