@@ -48,6 +48,8 @@
     X(run_unfiltered, "behind the head of a group a filter lets everything through")   \
     X(publish_short, "a publish misses the last of several subscriptions")             \
     X(tx_kept, "a transaction that is refused keeps what it did until then")           \
+    X(tx_copies_bodies, "a transaction copies the bodies that it removes")             \
+    X(commit_rewrites_body, "the commit of a prepared message writes its body again")  \
     X(ack_before_commit, "acks are answered when they are proposed")                   \
     X(attempt_forgotten, "a receive that is asked again takes other messages")         \
     X(counter_kept, "a message that leaves SCHEDULED stays counted there")             \

@@ -80,6 +80,11 @@
  *      stricter attributes hold at once for groups that wait for a review (group_should_close)
  *      an idle producer session ends with the first FIRE that removes any of its results
  *   7  release 0.6.0:
+ *      an entry has an allowance for the work that stored data causes (allowance.h), and FIREs do
+ *      the rest (deferred.h): deleting large bodies, displacing messages, and returning runs
+ *      a receive stops removing expired messages, and moving messages into partitions, when the
+ *      allowance is spent
+ *      the first expired lease of a run is searched among its first RUN_SEARCHED leases
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

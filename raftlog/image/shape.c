@@ -8,6 +8,7 @@
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/deferred.h"
 #include "raftlog/machine/message.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
@@ -78,6 +79,7 @@ static const struct {
     [TREE_PUSH] = {1, LIMIT_QUEUE_NAME, TARGET_HEAD_BYTES, TARGET_BYTES_MAX},
     [TREE_RETRYING] = {RETRYING_KEY_BYTES, RETRYING_KEY_BYTES, 8, 8},
     [TREE_CHECKS] = {4 + 1 + 1 + 20, 4 + 1 + LIMIT_USER + 20, 1, 1},
+    [TREE_DEFERRED] = {1, ANY, 1, ANY},
     [TREE_AGE] = {AGE_KEY_BYTES, AGE_KEY_BYTES, 4, 4},
     [TREE_SIGN_IN] = {1 + 1 + USER_HASH_BYTES, LIMIT_USER + 1 + USER_HASH_BYTES,
                       SIGN_IN_RECORD_BYTES, SIGN_IN_RECORD_BYTES},
@@ -171,6 +173,8 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         return queue_is_hot_length(value.len);
     case TREE_GROUP_RATE:
         return group_rate_is_sound(key, value);
+    case TREE_DEFERRED:
+        return deferred_is_sound(key, value);
     case TREE_AGE:
     case TREE_RETRYING:
         return is_time(key.data + 4);

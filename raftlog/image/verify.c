@@ -10,6 +10,8 @@
 #include "raftlog/machine/oldest.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/removal.h"
+#include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/push/target.h"
 #include "raftlog/machine/schedule/recur.h"
 #include "raftlog/machine/lease/redrive.h"
@@ -164,6 +166,11 @@ static int see_message(void *ctx, struct slice key, struct slice value)
     }
     if (id >= v->m->next_id) {
         return wrong(v, "message %llu is not below the next id",
+                     (unsigned long long)id);
+    }
+    if (message.cut && message.original == 0 &&
+        removal_covers_part(v->m, id, message_parts(&message) - 1)) {
+        return wrong(v, "a part of message %llu is about to be deleted",
                      (unsigned long long)id);
     }
     seen->id = id;
@@ -423,7 +430,8 @@ static int see_blob(void *ctx, struct slice key, struct slice value)
     const struct seen *seen = find_seen(v, bytes_get_u64(key.data));
 
     (void)value;
-    return seen->id != 0 && seen->cut
+    return (seen->id != 0 && seen->cut) ||
+                   removal_covers_part(v->m, bytes_get_u64(key.data), bytes_get_u16(key.data + 8))
                ? HF_OK
                : wrong(v, "a part of message %llu is left over",
                        (unsigned long long)bytes_get_u64(key.data));
@@ -589,6 +597,10 @@ static int see_group(void *ctx, struct slice key, struct slice value)
                    ? HF_OK
                    : wrong(v, "a group of queue %u is left over",
                            bytes_get_u32(key.data));
+    }
+    if (g.returning && !run_return_is_recorded(v->m, key)) {
+        return wrong(v, "a group of queue %u waits for a run that does not return",
+                     q->number);
     }
     t->group_count++;
     t->heads += g.open;

@@ -6,9 +6,13 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/allowance.h"
+#include "raftlog/machine/deferred.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/steps.h"
+
+#include <sys/param.h>
 
 #define GROUPED 0u /* the line of messages with a group */
 #define RANKED  1u /* the line of the index by age */
@@ -25,6 +29,21 @@ struct choice {
     uint64_t ids[SHORT_QUEUE];
     uint32_t count;
     uint64_t bytes;
+    uint32_t seen; /* The entries that were examined, purged ones included. */
+};
+
+/* Why a search for the oldest messages has ended. */
+enum search_end {
+    FOUND_ENOUGH,
+    FOUND_ALL, /* The queue has no further ready message. */
+    AT_LIMIT,  /* It has examined as many as it may. */
+    OUT_OF_ALLOWANCE
+};
+
+/* What a queue still has to displace for sends that it has accepted. */
+struct debt {
+    uint64_t bytes;
+    uint64_t messages;
 };
 
 /* The next entry without a group, of this rank or a later one. */
@@ -114,16 +133,17 @@ static uint32_t most_displaced(const struct machine *m, const struct queue *q)
                : STEP(DISPLACED_MESSAGES);
 }
 
-/* False: they are not enough. Entries that a purge has left count against the bound; the
- * sweep removes them within moments. */
-static bool choose(struct machine *m, struct queue *q, uint64_t bytes, struct choice *c)
+/* Choose the oldest messages, at least one, until they have `bytes`. Entries that a purge has left
+ * count against `most`; the sweep removes them within moments. */
+static enum search_end search(struct machine *m, struct queue *q, uint64_t bytes,
+                              uint32_t most, bool takes_allowance, struct choice *c)
 {
     struct head heads[LINES];
     uint32_t lines = find_heads(m, q, heads);
 
     c->count = 0;
     c->bytes = 0;
-    for (uint32_t seen = 0; seen < most_displaced(m, q); seen++) {
+    for (c->seen = 0; c->seen < most;) {
         uint32_t oldest = 0;
         struct place place;
         struct slot slot;
@@ -132,13 +152,17 @@ static bool choose(struct machine *m, struct queue *q, uint64_t bytes, struct ch
             oldest = is_older(&heads[line], &heads[oldest]) ? line : oldest;
         }
         if (heads[oldest].id == 0) {
-            return false;
+            return FOUND_ALL;
         }
+        if (takes_allowance && c->seen > 0 && !allowance_take(m, 1)) {
+            return OUT_OF_ALLOWANCE;
+        }
+        c->seen++;
         if (place_find(m, q, heads[oldest].id, &slot, &place)) {
             c->ids[c->count++] = heads[oldest].id;
             c->bytes += slot.bytes;
-            if (c->bytes >= bytes_to_free(q, bytes)) {
-                return true;
+            if (c->bytes >= bytes) {
+                return FOUND_ENOUGH;
             }
         }
         /* A message in RANKED may also head a later line. */
@@ -148,60 +172,216 @@ static bool choose(struct machine *m, struct queue *q, uint64_t bytes, struct ch
             }
         }
     }
-    (void)STEP_HIT(SHORT_QUEUE, most_displaced(m, q) == STEP(SHORT_QUEUE));
-    (void)STEP_HIT(DISPLACED_MESSAGES,
-                   most_displaced(m, q) == STEP(DISPLACED_MESSAGES));
-    return false;
+    return AT_LIMIT;
 }
 
-static bool takes(const struct queue *to, const struct choice *c)
+/* Choose the messages that make room for a send of so many bytes. */
+static enum search_end choose(struct machine *m, struct queue *q, uint64_t bytes,
+                              struct choice *c)
 {
-    uint64_t most = (uint64_t)to->config.value[QUEUE_max_messages];
+    const uint32_t most = most_displaced(m, q);
+    const enum search_end end = search(m, q, bytes_to_free(q, bytes), most, true, c);
 
+    (void)STEP_HIT(SHORT_QUEUE, end == AT_LIMIT && most == STEP(SHORT_QUEUE));
+    (void)STEP_HIT(DISPLACED_MESSAGES,
+                   end == AT_LIMIT && most == STEP(DISPLACED_MESSAGES));
+    return end;
+}
+
+/* By how much the queue is above its limits. */
+static struct debt excess_of(const struct queue *q)
+{
+    const uint64_t most_bytes = (uint64_t)q->config.value[QUEUE_max_bytes];
+    const uint64_t most_messages = (uint64_t)q->config.value[QUEUE_max_messages];
+    struct debt excess = {0};
+
+    if (most_bytes != 0 && q->bytes > most_bytes) {
+        excess.bytes = q->bytes - most_bytes;
+    }
+    if (most_messages != 0 && queue_messages(q) > most_messages) {
+        excess.messages = queue_messages(q) - most_messages;
+    }
+    return excess;
+}
+
+static bool is_paid(struct debt debt)
+{
+    return debt.bytes == 0 && debt.messages == 0;
+}
+
+static bool has_destination(struct machine *m, const struct queue *q,
+                            const struct choice *c)
+{
+    const struct queue *to;
+    uint64_t most;
+
+    if (q->config.value[QUEUE_on_full] == FULL_DELETES) {
+        return true;
+    }
+    to = dead_letter_queue(m, q);
+    if (to == NULL) {
+        return false;
+    }
+    most = (uint64_t)to->config.value[QUEUE_max_messages];
     return !queue_is_full(to, c->bytes) &&
            (most == 0 || queue_messages(to) + c->count <= most);
 }
 
 bool displace_is_possible(struct machine *m, struct queue *q, uint64_t bytes)
 {
-    const struct queue *to;
     struct choice c;
 
-    if (q->config.value[QUEUE_on_full] == FULL_REFUSES || !choose(m, q, bytes, &c)) {
+    if (q->config.value[QUEUE_on_full] == FULL_REFUSES) {
         return false;
     }
-    to = dead_letter_queue(m, q);
-    return q->config.value[QUEUE_on_full] == FULL_DELETES ||
-           (to != NULL && takes(to, &c));
+    switch (choose(m, q, bytes, &c)) {
+    case FOUND_ENOUGH:
+        return has_destination(m, q, &c);
+    case OUT_OF_ALLOWANCE:
+        return q->ready > 0 && has_destination(m, q, &c) &&
+               ((q->flags & QUEUE_OVERFULL) == 0 || is_paid(excess_of(q)));
+    default:
+        return false;
+    }
 }
 
-void displace_oldest(struct machine *m, struct queue *q, uint64_t bytes)
+static void displace_chosen(struct machine *m, struct queue *q, const struct choice *c)
 {
-    bool deletes = q->config.value[QUEUE_on_full] == FULL_DELETES;
     struct queue *to = dead_letter_queue(m, q);
     struct place place;
     struct slot slot;
-    struct choice c;
 
-    /* Dead letters of the same publish may have filled a queue after its check. */
-    if ((!deletes && to == NULL) || !choose(m, q, bytes, &c)) {
-        return;
-    }
-    for (uint32_t i = 0; i < c.count; i++) {
-        if (!place_find(m, q, c.ids[i], &slot, &place) ||
+    for (uint32_t i = 0; i < c->count; i++) {
+        if (!place_find(m, q, c->ids[i], &slot, &place) ||
             place.state != MESSAGE_READY) {
             store_fail(m->store, HF_E_CORRUPT);
             return;
         }
         place_drop(m, q, MESSAGE_READY);
         q->displaced++;
-        if (deletes) {
-            gone_put(m, c.ids[i], GONE_PURGED);
-            (void)place_forget(m, q, c.ids[i], &slot); /* the send bounds the cost */
+        if (q->config.value[QUEUE_on_full] == FULL_DELETES) {
+            gone_put(m, c->ids[i], GONE_PURGED);
+            (void)place_forget(m, q, c->ids[i], &slot); /* the search bounds the cost */
         } else {
             q->dead_lettered++;
-            dead_letter_put(m, q, to, c.ids[i], &slot, DEAD_DISPLACED);
+            dead_letter_put(m, q, to, c->ids[i], &slot, DEAD_DISPLACED);
         }
-        m->chain = machine_mix(m->chain, c.ids[i]);
+        m->chain = machine_mix(m->chain, c->ids[i]);
     }
+}
+
+/* ---- what is left for later ---- */
+
+static struct slice debt_key(uint8_t key[DISPLACE_KEY_BYTES], uint32_t queue)
+{
+    key[0] = DEFERRED_DISPLACE;
+    bytes_put_u32(key + 1, queue);
+    return slice_of(key, DISPLACE_KEY_BYTES);
+}
+
+static struct debt debt_decode(struct slice value)
+{
+    return (struct debt){bytes_get_u64(value.data), bytes_get_u64(value.data + 8)};
+}
+
+static void debt_store(struct machine *m, uint32_t queue, struct debt debt)
+{
+    uint8_t key[DISPLACE_KEY_BYTES];
+    uint8_t value[DISPLACE_VALUE_BYTES];
+
+    if (is_paid(debt)) {
+        (void)store_delete(m->store, TREE_DEFERRED, debt_key(key, queue));
+        return;
+    }
+    bytes_put_u64(value, debt.bytes);
+    bytes_put_u64(value + 8, debt.messages);
+    deferred_put(m, debt_key(key, queue), slice_of(value, sizeof value));
+}
+
+static void debt_add(struct machine *m, uint32_t queue, struct debt debt)
+{
+    uint8_t key[DISPLACE_KEY_BYTES];
+    struct slice value;
+
+    if (store_get(m->store, TREE_DEFERRED, debt_key(key, queue), &value) &&
+        value.len == DISPLACE_VALUE_BYTES) {
+        debt.bytes += debt_decode(value).bytes;
+        debt.messages += debt_decode(value).messages;
+    }
+    debt_store(m, queue, debt);
+}
+
+static struct debt debt_after(struct debt debt, const struct choice *c)
+{
+    return (struct debt){.bytes = debt.bytes - MIN(debt.bytes, c->bytes),
+                         .messages = debt.messages - MIN(debt.messages, c->count)};
+}
+
+void displace_oldest(struct machine *m, struct queue *q, uint64_t bytes)
+{
+    const struct debt needed = {.bytes = bytes_to_free(q, bytes), .messages = 1};
+    enum search_end end;
+    struct choice c;
+
+    /* Dead letters of the same publish may have filled a queue after its check. */
+    if (q->config.value[QUEUE_on_full] != FULL_DELETES &&
+        dead_letter_queue(m, q) == NULL) {
+        return;
+    }
+    if ((q->flags & QUEUE_OVERFULL) != 0 && is_paid(excess_of(q))) {
+        q->flags &= ~QUEUE_OVERFULL;
+        queue_changed(&m->queues, q);
+    }
+    end = choose(m, q, bytes, &c);
+    if (end == FOUND_ENOUGH || end == OUT_OF_ALLOWANCE) {
+        displace_chosen(m, q, &c);
+    }
+    if (end == OUT_OF_ALLOWANCE) {
+        debt_add(m, q->number, debt_after(needed, &c));
+    }
+}
+
+/* Displace some of what the queue owes, and return the rest. Consumers may have made room meanwhile,
+ * and the queue's attributes may have changed. */
+static struct debt pay(struct machine *m, struct queue *q, struct debt debt,
+                       uint32_t most, uint32_t *seen)
+{
+    const struct debt excess = excess_of(q);
+    struct choice c;
+
+    debt.bytes = MIN(debt.bytes, excess.bytes);
+    debt.messages = MIN(debt.messages, excess.messages);
+    if (is_paid(debt) || q->config.value[QUEUE_on_full] == FULL_REFUSES) {
+        return (struct debt){0};
+    }
+    (void)search(m, q, debt.bytes, most, false, &c);
+    *seen = c.seen;
+    if (c.count == 0 || !has_destination(m, q, &c)) {
+        q->flags |= QUEUE_OVERFULL;
+        queue_changed(&m->queues, q);
+        return (struct debt){0};
+    }
+    displace_chosen(m, q, &c);
+    return debt_after(debt, &c);
+}
+
+uint32_t displace_step(struct machine *m, uint32_t most)
+{
+    struct debt left = {0};
+    struct slice key;
+    struct slice value;
+    uint32_t seen = 0;
+    uint32_t number;
+    struct queue *q;
+
+    if (!deferred_first(m, DEFERRED_DISPLACE, &key, &value)) {
+        return 0;
+    }
+    number = bytes_get_u32(key.data + 1);
+    q = queue_find_number(&m->queues, number);
+    if (q != NULL) {
+        left = pay(m, q, debt_decode(value), most, &seen);
+    }
+    debt_store(m, number, left);
+    return MAX(seen, 1);
 }

@@ -2,16 +2,35 @@
  *
  * A send displaces only as much as it needs itself, so a queue whose limit was lowered
  * loses no backlog at once. Nothing is displaced for a send that is then refused: ask
- * displace_is_possible first. */
+ * displace_is_possible first.
+ *
+ * One large message can displace thousands of small ones, and one command can hold thousands of
+ * messages. From level 7 on, each message that is examined after the first takes a unit of the
+ * entry's allowance. When that is spent, the send is accepted without knowing whether there are
+ * enough ready messages. It displaces those that it has found, and FIREs displace the rest
+ * (deferred.h). The queue exceeds its limit until then.
+ *
+ * If a FIRE finds nothing more to displace, the queue stays above its limit and is marked
+ * QUEUE_OVERFULL. Until it is back within the limit, it accepts a send only if the search for room
+ * was complete. So senders cannot repeat this to exceed the limit further.
+ *
+ * The record in `deferred`, key: DEFERRED_DISPLACE, queue u32. Value: u64 bytes and u64 messages
+ * that are still to be displaced. */
 #ifndef HF_RAFTLOG_DISPLACE_H
 #define HF_RAFTLOG_DISPLACE_H
 
 #include "raftlog/machine/state.h"
 
-/* Can this full queue make room for a message of so many bytes? Changes nothing. */
+#define DISPLACE_KEY_BYTES   5u
+#define DISPLACE_VALUE_BYTES 16u
+
+/* Can this full queue make room for a message of so many bytes? It changes nothing in the queue. */
 bool displace_is_possible(struct machine *m, struct queue *q, uint64_t bytes);
 /* Make that room. The limits of the dead-letter queue are not looked at again: the copies
  * of one publish, all checked before the first is made, may take it beyond them. */
 void displace_oldest(struct machine *m, struct queue *q, uint64_t bytes);
+
+/* For deferred_fire: go on with one queue, and examine up to `most` messages. */
+uint32_t displace_step(struct machine *m, uint32_t most);
 
 #endif

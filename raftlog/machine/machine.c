@@ -10,6 +10,7 @@
 #include "raftlog/level.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/deferred.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/pause.h"
@@ -244,6 +245,7 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
     }
     if (rc == HF_OK) {
         redrive_load(m);
+        deferred_review(m);
         rc = store_status(m->store);
     }
     if (rc == HF_E_VERSION_UNSUPPORTED || rc == HF_E_UNSUPPORTED) {

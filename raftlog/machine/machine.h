@@ -277,8 +277,8 @@ int machine_check(struct machine *m, const struct op_request *request,
 /* The weight of a request for `records` of struct command (weight.c). */
 uint32_t machine_records(struct machine *m, const struct op_request *request);
 /* What a receive, or `check` if it is not NULL, weighs for one queue beyond its `max`. */
-uint32_t machine_search_records(struct machine *m, uint32_t queue, struct slice filter,
-                                const struct op_topic_check *check);
+uint32_t machine_search_records(struct machine *m, uint32_t queue, uint32_t max,
+                                struct slice filter, const struct op_topic_check *check);
 
 /* ---- push targets ---- */
 

@@ -6,8 +6,9 @@
 #include "proto/bytes.h"
 #include "proto/error_text.h"
 #include "raftlog/machine/message_checksum.h"
+#include "raftlog/machine/removal.h"
 
-#define HEADER_BYTES 48u
+#define HEADER_BYTES MESSAGE_HEADER_BYTES
 #define CUT_ABOVE    65536u
 #define PART_BYTES   4072u
 #define MESSAGE_CUT      1u
@@ -220,6 +221,7 @@ struct cutter {
     struct store *store;
     uint64_t id;
     bool fresh;
+    bool is_stored; /* The parts are there already, and only their checksum is needed. */
     uint32_t part;
     uint8_t *at;   /* in the current part */
     uint32_t room; /* left in it */
@@ -230,7 +232,7 @@ struct cutter {
 static void cutter_write(struct cutter *c, const uint8_t *data, uint32_t len)
 {
     c->crc = crc32c(c->crc, data, len);
-    while (len > 0 && store_status(c->store) == HF_OK) {
+    while (!c->is_stored && len > 0 && store_status(c->store) == HF_OK) {
         uint32_t n;
 
         if (c->room == 0) {
@@ -255,13 +257,24 @@ static void cutter_write(struct cutter *c, const uint8_t *data, uint32_t len)
     }
 }
 
+enum put { PUT_NEW, PUT_AGAIN, PUT_AGAIN_OVER_PARTS, PUT_HELD };
+
+static bool is_fresh(enum put how)
+{
+    return how == PUT_NEW || how == PUT_HELD;
+}
+
 /* The parts go first, so that the checksum is known when the header is written. */
-static uint32_t put_parts(struct store *s, uint64_t id, bool fresh,
+static uint32_t put_parts(struct store *s, uint64_t id, enum put how,
                           const struct slice field[FIELDS],
                           const struct op_send_entry *e, uint32_t total, uint32_t crc)
 {
-    struct cutter c = {
-        .store = s, .id = id, .fresh = fresh, .left = total, .crc = crc};
+    struct cutter c = {.store = s,
+                       .id = id,
+                       .fresh = is_fresh(how),
+                       .is_stored = how == PUT_AGAIN_OVER_PARTS,
+                       .left = total,
+                       .crc = crc};
 
     for (int i = 1; i < FIELDS; i++) {
         uint8_t head[5];
@@ -278,8 +291,6 @@ static uint32_t put_parts(struct store *s, uint64_t id, bool fresh,
     return c.crc;
 }
 
-enum put { PUT_NEW, PUT_AGAIN, PUT_HELD };
-
 static uint8_t flags_of(enum put how, const struct op_send_entry *e)
 {
     if (how == PUT_HELD) {
@@ -292,7 +303,7 @@ static bool put_record(struct store *s, uint64_t id, enum put how, uint32_t queu
                        int64_t sent_ms, int64_t position_ms, uint32_t priority,
                        uint64_t published, const struct op_send_entry *e)
 {
-    const bool fresh = how != PUT_AGAIN;
+    const bool fresh = is_fresh(how);
     struct slice field[FIELDS];
     uint8_t header[HEADER_BYTES] = {0};
     uint8_t ttl[8];
@@ -322,7 +333,7 @@ static bool put_record(struct store *s, uint64_t id, enum put how, uint32_t queu
     bytes_put_u32(header + 44, published != 0 ? (uint32_t)(id - published) : 0);
     crc = message_checksum_begin(slice_of(header, HEADER_BYTES));
     if (cut) {
-        crc = put_parts(s, id, fresh, field, e, payload, crc);
+        crc = put_parts(s, id, how, field, e, payload, crc);
     }
 
     at = store_put_space(s, TREE_MSG, id_key(key, id),
@@ -385,9 +396,16 @@ void message_put_original(struct store *s, uint64_t id, int64_t sent_ms,
 }
 
 void message_put_original_again(struct store *s, uint64_t id, int64_t sent_ms,
-                                uint32_t references, const struct op_send_entry *e)
+                                uint32_t references, const struct op_send_entry *e,
+                                bool has_parts)
 {
-    put_original(s, id, PUT_AGAIN, sent_ms, references, e);
+    put_original(s, id, has_parts ? PUT_AGAIN_OVER_PARTS : PUT_AGAIN, sent_ms, references,
+                 e);
+}
+
+bool message_has_parts_of(const struct message *stored, const struct op_send_entry *e)
+{
+    return stored->cut && stored->fields_bytes == message_fields_bytes(e);
 }
 
 void message_put_copy(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
@@ -461,12 +479,18 @@ static bool header_decode(struct slice value, struct message *m)
                   : m->payload.len == (uint64_t)m->body_bytes + m->fields_bytes;
 }
 
+static bool get_record(struct store *s, uint64_t id, struct slice *value)
+{
+    uint8_t key[8];
+
+    return !removal_hides(s, id) && store_get(s, TREE_MSG, id_key(key, id), value);
+}
+
 bool message_peek(struct store *s, uint64_t id, struct message *m)
 {
     struct slice value;
-    uint8_t key[8];
 
-    if (!store_get(s, TREE_MSG, id_key(key, id), &value)) {
+    if (!get_record(s, id, &value)) {
         return false;
     }
     if (!header_decode(value, m)) {
@@ -534,10 +558,9 @@ static int read_verified(struct store *s, uint64_t id, struct arena *arena,
                          struct message *m)
 {
     struct slice value;
-    uint8_t key[8];
     int rc;
 
-    if (!store_get(s, TREE_MSG, id_key(key, id), &value)) {
+    if (!get_record(s, id, &value)) {
         return store_status(s) != HF_OK ? store_status(s) : HF_E_MESSAGE_NOT_FOUND;
     }
     if (!header_decode(value, m)) {
@@ -641,33 +664,38 @@ int message_field(struct store *s, uint64_t id, enum message_field kind, uint8_t
     return HF_OK;
 }
 
-uint32_t message_delete(struct store *s, uint64_t id, bool cut)
+uint32_t message_parts(const struct message *m)
 {
-    uint8_t key[10];
-    uint32_t gone = 0;
-    struct slice k;
-    struct slice value;
-    bool more;
+    const uint64_t bytes = (uint64_t)m->fields_bytes + m->body_bytes;
 
-    if (!store_delete(s, TREE_MSG, id_key(key, id))) {
-        return 0;
-    }
-    gone = 1;
-    if (!cut) {
-        return gone;
-    }
-    more = store_seek(s, TREE_BLOB, part_key(key, id, 0), &k, &value);
-    while (more && k.len == 10 && bytes_get_u64(k.data) == id) {
-        store_drop(s, TREE_BLOB);
-        gone++;
-        more = store_next(s, TREE_BLOB, &k, &value);
-    }
-    return gone;
+    return m->cut ? (uint32_t)((bytes + PART_BYTES - 1) / PART_BYTES) : 0;
 }
 
-uint32_t message_delete_copy(struct store *s, uint64_t id)
+bool message_delete_record(struct store *s, uint64_t id)
 {
-    struct message original;
+    uint8_t key[8];
+
+    return store_delete(s, TREE_MSG, id_key(key, id));
+}
+
+uint32_t message_delete_parts(struct store *s, uint64_t id, uint32_t first, uint32_t most)
+{
+    uint8_t from[10];
+    uint32_t deleted = 0;
+    struct slice key;
+    struct slice value;
+    bool more = store_seek(s, TREE_BLOB, part_key(from, id, first), &key, &value);
+
+    while (more && deleted < most && key.len == 10 && bytes_get_u64(key.data) == id) {
+        store_drop(s, TREE_BLOB);
+        deleted++;
+        more = store_next(s, TREE_BLOB, &key, &value);
+    }
+    return deleted;
+}
+
+bool message_delete_copy(struct store *s, uint64_t id, uint64_t *unused_id)
+{
     struct message copy;
     struct slice value;
     uint8_t key[8];
@@ -675,21 +703,21 @@ uint32_t message_delete_copy(struct store *s, uint64_t id)
     uint32_t references;
 
     if (!message_peek(s, id, &copy)) {
-        return 0;
+        return false;
     }
-    if (copy.original == 0 || !message_peek(s, copy.original, &original) ||
+    if (copy.original == 0 ||
         !store_get(s, TREE_SHARED, id_key(key, copy.original), &value) ||
         value.len != 4 || bytes_get_u32(value.data) == 0) {
         store_fail(s, HF_E_CORRUPT);
-        return 0;
+        return false;
     }
     references = bytes_get_u32(value.data) - 1;
     if (references != 0) {
         bytes_put_u32(count, references);
         store_put(s, TREE_SHARED, id_key(key, copy.original), slice_of(count, 4));
-        return store_delete(s, TREE_MSG, id_key(key, id));
+    } else {
+        store_delete(s, TREE_SHARED, id_key(key, copy.original));
     }
-    store_delete(s, TREE_SHARED, id_key(key, copy.original));
-    return store_delete(s, TREE_MSG, id_key(key, id)) +
-           message_delete(s, copy.original, original.cut);
+    *unused_id = references == 0 ? copy.original : 0;
+    return message_delete_record(s, id);
 }

@@ -49,6 +49,8 @@
 #include "proto/op.h"
 #include "raftlog/store/store.h"
 
+#define MESSAGE_HEADER_BYTES 48u
+
 enum message_field {
     FIELD_ATTRIBUTES = 1,
     FIELD_TAG = 2,
@@ -165,9 +167,13 @@ bool message_put_published(struct store *s, uint64_t id, uint32_t queue, int64_t
 /* As message_put, for a holding queue (routing/holding.h). */
 bool message_put_held(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                       int64_t position_ms, uint32_t priority, const struct op_send_entry *e);
-/* As message_put_original, for an id whose record was deleted. */
+/* As message_put_original, for an id whose record was deleted. With `has_parts`, its parts were
+ * not deleted and are those of `e`, so only the record is written. */
 void message_put_original_again(struct store *s, uint64_t id, int64_t sent_ms,
-                                uint32_t references, const struct op_send_entry *e);
+                                uint32_t references, const struct op_send_entry *e,
+                                bool has_parts);
+/* `e` has the body of `stored` and some of its fields. Would it be written as the same parts? */
+bool message_has_parts_of(const struct message *stored, const struct op_send_entry *e);
 /* What several messages share: written once, in no queue. */
 void message_put_original(struct store *s, uint64_t id, int64_t sent_ms,
                           uint32_t references, const struct op_send_entry *e);
@@ -185,9 +191,17 @@ int message_read(struct store *s, uint64_t id, struct arena *arena, struct messa
  * it is longer than `capacity`, or damaged. Unverified. */
 int message_field(struct store *s, uint64_t id, enum message_field kind, uint8_t *copy,
                   uint32_t capacity, struct slice *out);
-/* Returns how many records went (1 + parts), 0 when it was not there. */
-uint32_t message_delete(struct store *s, uint64_t id, bool cut);
-/* The same for a copy; with the last one the original goes too. */
-uint32_t message_delete_copy(struct store *s, uint64_t id);
+
+/* The steps of which removal.h makes the removal of a message. */
+
+/* The number of its parts; 0 if it is not cut. */
+uint32_t message_parts(const struct message *m);
+/* False: it was not there. */
+bool message_delete_record(struct store *s, uint64_t id);
+/* Delete up to `most` parts, from the number `first` on. Returns how many there were. */
+uint32_t message_delete_parts(struct store *s, uint64_t id, uint32_t first, uint32_t most);
+/* Delete a copy and its reference. `unused_id` becomes the id of its original if that has no other
+ * copy, and otherwise 0. False: the copy was not there, or the store has failed. */
+bool message_delete_copy(struct store *s, uint64_t id, uint64_t *unused_id);
 
 #endif

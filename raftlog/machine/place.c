@@ -15,6 +15,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/once.h"
+#include "raftlog/machine/removal.h"
 #include "raftlog/machine/lease/retrying.h"
 #include "raftlog/machine/routing/publisher.h"
 
@@ -265,9 +266,7 @@ static uint32_t remove_records(struct machine *m, struct queue *q, uint64_t id,
     if ((slot->flags & SLOT_KEYED) != 0) {
         keys_forget(m, q->number, id);
     }
-    records = (slot->flags & SLOT_COPY) != 0
-                  ? message_delete_copy(m->store, id)
-                  : message_delete(m->store, id, (slot->flags & SLOT_CUT) != 0);
+    records = removal_remove(m, id, slot->flags);
     if ((slot->flags & SLOT_MOVED) != 0) {
         (void)store_delete(m->store, TREE_MOVED,
                            moved_key(key, id)); /* I5: it is there */
@@ -292,6 +291,15 @@ uint32_t place_forget(struct machine *m, struct queue *q, uint64_t id,
     q->bytes -= slot->bytes;
     queue_changed(&m->queues, q);
     return remove_records(m, q, id, slot);
+}
+
+void place_forget_but_parts(struct machine *m, struct queue *q, uint64_t id,
+                            const struct slot *slot)
+{
+    struct slot without_parts = *slot;
+
+    without_parts.flags &= (uint16_t)~SLOT_CUT;
+    (void)place_forget(m, q, id, &without_parts);
 }
 
 uint32_t place_sweep(struct machine *m, struct queue *q, uint64_t id,

@@ -82,7 +82,11 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state);
 uint32_t place_forget(struct machine *m, struct queue *q, uint64_t id,
                       const struct slot *slot);
 
-/* The same for a message below the floor of its queue, which no counter knows any
+/* The same, but its parts stay for a record that is written under its id. Not in a transaction. */
+void place_forget_but_parts(struct machine *m, struct queue *q, uint64_t id,
+                            const struct slot *slot);
+
+/* As place_forget, for a message below the floor of its queue, which no counter knows any
  * more. */
 uint32_t place_sweep(struct machine *m, struct queue *q, uint64_t id,
                      const struct slot *slot);

@@ -58,6 +58,7 @@ enum lane {
 #define QUEUE_SWEEPING 2u /* records below the floor id may be left */
 #define QUEUE_OF_POLICY 4u /* it was made under a policy (policy.h) */
 #define QUEUE_UNPARKING 0x100u /* lease/stranded.h */
+#define QUEUE_OVERFULL  0x400u /* displace.h, from level 7 on */
 #define QUEUE_AGE_INDEXED 8u /* its index by age is complete, or a sweep completes it (age.h) */
 #define QUEUE_TIMERS   0x10000u /* it holds the timers of a topic (routing/holding.h) */
 #define QUEUE_PREPARED 0x20000u /* it holds the prepared messages of a topic */

@@ -1,5 +1,6 @@
 /* receive.c: the receive command: take the first ready messages of a queue and lease
  * them. */
+#include "raftlog/machine/allowance.h"
 #include "raftlog/machine/apply.h"
 #include "proto/planted.h"
 #include "raftlog/machine/lease/active.h"
@@ -80,14 +81,21 @@ struct taking {
     uint32_t count;
     uint64_t bytes;   /* of bodies and attributes */
     uint32_t removed; /* expired and purged ones met on the way */
+    bool cut_short;   /* The entry's allowance does not cover a further removal. */
     bool full;        /* the bytes of one answer, or `assigned`, are reached */
     struct group_room assigned; /* with `partitioned`: from partition_assign */
 };
 
 static bool may_go_on(const struct taking *t)
 {
-    return t->count < t->capacity && !t->full && t->removed < STEP(RECEIVE_REMOVED) &&
-           store_status(t->m->store) == HF_OK;
+    return t->count < t->capacity && !t->full && !t->cut_short &&
+           t->removed < STEP(RECEIVE_REMOVED) && store_status(t->m->store) == HF_OK;
+}
+
+static void count_removed(struct taking *t, uint32_t records)
+{
+    t->removed += records;
+    t->cut_short = !allowance_take(t->m, 1);
 }
 
 /* The line holds what passes the filter, but of a group only the head. */
@@ -122,12 +130,12 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
     }
     if (place_is_purged(q, claim->id, &claim->slot)) {
         store_drop(t->m->store, TREE_READY);
-        t->removed += place_sweep(t->m, q, claim->id, &claim->slot);
+        count_removed(t, place_sweep(t->m, q, claim->id, &claim->slot));
         return true;
     }
     if (place_is_expired(t->m, q, &claim->slot)) {
         place_drop(t->m, q, MESSAGE_READY);
-        t->removed += place_expire(t->m, q, claim->id, &claim->slot);
+        count_removed(t, place_expire(t->m, q, claim->id, &claim->slot));
         return true;
     }
     if (!passes(t, claim)) {
@@ -262,7 +270,7 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     }
     if (!g.known || !g.open || g.head_id != head->id) {
         line_drop(line, head);
-        t->removed++;
+        count_removed(t, 1);
         return;
     }
     should_close = group_should_close(t->m, q, &g);
@@ -281,7 +289,7 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
         } else {
             store_fail(t->m->store, HF_E_CORRUPT); /* its head does not lead to it */
         }
-        t->removed++;
+        count_removed(t, 1);
     }
     line_moved(line, name);
 }
@@ -355,7 +363,7 @@ static void take_partition(struct taking *t, struct queue *q, uint64_t limit)
     const struct slice receipt = t->a->request->receive.receipt;
     struct group g;
 
-    t->assigned = partition_assign(t->m, q);
+    t->assigned = partition_assign(t->m, q, t->capacity);
     if (receipt.data == NULL) {
         take_ordered(t, q, limit);
     } else if (partition_find_run(t->m, q, receipt, &g)) {
@@ -392,7 +400,7 @@ static void take(struct taking *t, struct queue *q)
         take_ordered(t, q, limit);
     }
     /* The leader offers an untouched queue only once to a receive that got nothing. */
-    if (STEP_REACHED(RECEIVE_REMOVED, t->removed) || rate == 0) {
+    if (STEP_REACHED(RECEIVE_REMOVED, t->removed) || t->cut_short || rate == 0) {
         queue_touch(&t->m->queues, q);
     }
 }

@@ -6,6 +6,8 @@
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/removal.h"
+#include "raftlog/store/undo.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/group_delay.h"
@@ -208,11 +210,15 @@ static bool write_message(struct machine *m, const struct queue *q,
         return message_put_held(m->store, once->id, q->number, once->sent_ms, due_ms,
                                 priority, e);
     }
-    return once->kind == ONCE_REPLACE
-               ? message_put_again(m->store, once->id, q->number, once->sent_ms, due_ms,
-                                   priority, e)
-               : message_put(m->store, once->id, q->number, once->sent_ms, due_ms,
-                             priority, e);
+    if (once->kind == ONCE_REPLACE) {
+        const uint64_t undo_before = undo_bytes(m->store);
+        const bool cut = message_put_again(m->store, once->id, q->number, once->sent_ms,
+                                           due_ms, priority, e);
+
+        removal_note_rewrite(m, once->id, undo_before);
+        return cut;
+    }
+    return message_put(m->store, once->id, q->number, once->sent_ms, due_ms, priority, e);
 }
 
 static void answer(struct machine *m, const struct once *once,

@@ -86,6 +86,7 @@ struct machine {
     int64_t recur_due_ms;
     uint64_t next_recur;
     uint32_t recurs;
+    bool has_deferred;      /* memory only: false if the tree of deferred.h is empty */
     int64_t redrive_due_ms; /* memory only: reckoned anew at a start */
     /* Memory only, for the operator: messages that were parked since this process began
      * because their dead-letter queue did not take them, and the last such queue. */

@@ -54,6 +54,7 @@
     X(ORDER_SEARCHED, LIMIT_ORDER_SEARCHED, 1,                                         \
       "messages that a send with `in_order` visits")                                   \
     X(LOOKUP_LEASES, 16384, 1, "leases that are searched for a message's id")          \
+    X(RUN_SEARCHED, 4096, 1, "leases of a run that are searched for the first expiry") \
     X(HEARTBEAT_LEASES, LIMIT_HEARTBEAT, 1, "leases that a heartbeat visits")          \
     X(CHECKS_SKIPPED, LIMIT_CONTENTS, 1, "prepared messages that a TOPIC_CHECK skips") \
     X(PROBE_SCAN, 1024, 1, "candidates for the probe of a push target")                \

@@ -2,7 +2,8 @@
  *
  * The items are done one after the other by what does them alone, each seeing what the
  * ones before it did; the first that is refused takes all of them back: the store by
- * its notes (undo.h), and what mirrors it in memory by a copy made before.
+ * its notes (undo.h), and what mirrors it in memory by a copy made before. Large bodies are
+ * deleted only when all items have succeeded (removal.h), so a refusal copies none.
  *
  * What is remembered of a numbered one (session.h), per item, 42 bytes: u8 flags
  * (TX_...), u8 state before << 4 | state, u64 and u64 id, i64 due, i64 next visible,
@@ -11,6 +12,7 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/modify.h"
+#include "raftlog/machine/removal.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/session.h"
@@ -327,6 +329,8 @@ static int do_items(struct machine *m, const struct op_tx *op, uint64_t random,
     if (rc != HF_OK) {
         go_back(m, before);
         m->chain = machine_mix(m->chain, (uint64_t)error->item);
+    } else {
+        removal_finish(m);
     }
     return rc;
 }

@@ -16,6 +16,8 @@
 #define COMPARED_PER_RECORD 16U
 /* A receive searches up to 32 lines for each tag of its filter, and a tag takes 3 bytes or more. */
 #define FILTER_BYTES_PER_RECORD 16U
+/* So many bytes of a body can be read and written again in that time. */
+#define BODY_BYTES_PER_RECORD 16384U
 
 static uint32_t at_most(uint64_t value, uint32_t most)
 {
@@ -67,15 +69,33 @@ static uint32_t tx_records(const struct op_tx *op)
     return records;
 }
 
-uint32_t machine_search_records(struct machine *m, uint32_t queue, struct slice filter,
-                                const struct op_topic_check *check)
+/* Of the bodies of up to `count` messages that one command reads, by the queue's average. */
+static uint32_t body_records(const struct queue *q, uint32_t count)
+{
+    uint64_t average;
+
+    if (q == NULL || queue_messages(q) == 0) {
+        return 0;
+    }
+    average = q->bytes / queue_messages(q);
+    if (average > RECEIVE_BYTES) {
+        return (uint32_t)(average / BODY_BYTES_PER_RECORD);
+    }
+    return at_most(average * count, RECEIVE_BYTES) / BODY_BYTES_PER_RECORD;
+}
+
+uint32_t machine_search_records(struct machine *m, uint32_t queue, uint32_t max,
+                                struct slice filter, const struct op_topic_check *check)
 {
     const bool compares =
         check != NULL && (check->checker.data != NULL || check->user.data != NULL);
-    const struct queue *q = compares ? queue_find_number(&m->queues, queue) : NULL;
+    const struct queue *q = queue_find_number(&m->queues, queue);
+    uint32_t records = filter.len / FILTER_BYTES_PER_RECORD + body_records(q, max);
 
-    return filter.len / FILTER_BYTES_PER_RECORD +
-           (q != NULL ? at_most(q->ready, CHECKS_SKIPPED) / COMPARED_PER_RECORD : 0);
+    if (compares && q != NULL) {
+        records += at_most(q->ready, CHECKS_SKIPPED) / COMPARED_PER_RECORD;
+    }
+    return records;
 }
 
 static uint32_t receive_records(struct machine *m, const struct op_receive *op)
@@ -85,8 +105,9 @@ static uint32_t receive_records(struct machine *m, const struct op_receive *op)
     for (uint32_t i = 0; i < op->queue_count; i++) {
         const struct queue *q = queue_find(&m->queues, op->queues[i]);
 
-        records +=
-            q != NULL ? machine_search_records(m, q->number, op->filter, NULL) : 0;
+        records += q != NULL
+                       ? machine_search_records(m, q->number, op->max, op->filter, NULL)
+                       : 0;
     }
     return records;
 }
@@ -96,7 +117,14 @@ static uint32_t check_records(struct machine *m, const struct op_topic_check *op
     const struct queue *q = queue_find_holding(&m->queues, op->topic, QUEUE_PREPARED);
 
     return op->max +
-           (q != NULL ? machine_search_records(m, q->number, op->filter, op) : 0);
+           (q != NULL ? machine_search_records(m, q->number, op->max, op->filter, op)
+                      : 0);
+}
+
+static uint32_t decide_records(struct machine *m, const struct op_topic_decide *op)
+{
+    return routing_records(m, op->topic) +
+           body_records(queue_find_holding(&m->queues, op->topic, QUEUE_PREPARED), 1);
 }
 
 /* The first request of an undo searches the records of all others. */
@@ -129,7 +157,7 @@ uint32_t machine_records(struct machine *m, const struct op_request *request)
     case OP_TOPIC_PREPARE:
         return routing_records(m, request->topic_prepare.topic);
     case OP_TOPIC_DECIDE:
-        return routing_records(m, request->topic_decide.topic);
+        return decide_records(m, &request->topic_decide);
     case OP_TOPIC_CHECK:
         return check_records(m, &request->topic_check);
     case OP_RECOVER:

@@ -98,6 +98,7 @@
     X(PUSH, push, 1, false)                                                            \
     X(RETRYING, retrying, 20, false)                                                   \
     X(CHECKS, checks, 5, false)                                                        \
+    X(DEFERRED, deferred, 1, false)                                                    \
     STORE_TREE_MAP_MORE(X)
 
 enum store_tree {

@@ -26,7 +26,9 @@ bool undo_note(struct undo *u, enum store_tree tree, struct slice key,
     }
     bytes_put_u32(head, HEAD_BYTES + key.len + value.len);
     op_buffer_append(&u->notes, head, 4);
-    u->bytes += tree != TREE_GONE && tree != TREE_PLAN ? value.len : 0;
+    if (tree != TREE_GONE && tree != TREE_PLAN && tree != TREE_DEFERRED) {
+        u->bytes += value.len;
+    }
     return !u->notes.failed;
 }
 
@@ -42,6 +44,7 @@ void undo_begin(struct store *s)
     CHECK(!u->on);
     u->on = true;
     u->bytes = 0;
+    u->has_marks = false;
     u->notes.len = 0;
 }
 

@@ -14,13 +14,15 @@
 struct undo {
     bool on;
     uint64_t bytes;
+    bool has_marks; /* Large values were only marked as removed: machine/removal.h. */
     struct op_buffer notes;
 };
 
 void undo_begin(struct store *s);
 void undo_end(struct store *s, bool keep);
 /* Bytes of former values noted so far, without those of TREE_GONE and TREE_PLAN: these
- * depend on what a node happens to have in memory. */
+ * depend on what a node happens to have in memory. Nor do those of TREE_DEFERRED count, which
+ * are no data of a user. */
 uint64_t undo_bytes(struct store *s);
 
 /* For the store. value.data NULL: nothing was there. False: out of memory. */

@@ -10,6 +10,7 @@
 #include "proto/check.h"
 #include "proto/bytes.h"
 #include "raftlog/command.h"
+#include "raftlog/machine/deferred.h"
 #include "raftlog/store/store.h"
 #include "tests/fuzz/stream_input.h"
 #include "tests/lib/op_random.h"
@@ -290,6 +291,21 @@ static void make_group_rate(struct state_seeds *seeds)
     rig_done(&r);
 }
 
+/* Only a large state has deferred work, so this record is written directly. */
+static void make_deferred(struct state_seeds *seeds)
+{
+    const uint8_t key[] = {DEFERRED_PARTS, 0, 0, 0, 0, 0, 0, 0, 1};
+    const uint8_t first_part[2] = {0};
+    struct rig r;
+
+    rig_open(&r);
+    rig_level(&r, 7);
+    store_put(machine_store(r.machine), TREE_DEFERRED, slice_of(key, sizeof key),
+              slice_of(first_part, sizeof first_part));
+    look_at_state(&r, seeds);
+    rig_done(&r);
+}
+
 /* The payload of the message in `from` becomes its only part. The target sets the
  * checksum right. */
 static void cut_message(const struct op_buffer *from, struct op_buffer *out)
@@ -348,6 +364,7 @@ static bool make_states(const char *dir)
     make_sign_in(&seeds);
     make_push_target(&seeds);
     make_group_rate(&seeds);
+    make_deferred(&seeds);
     seeds.best[TREE_BLOB].len = 0;
     cut_message(&seeds.best[TREE_MSG], &seeds.best[TREE_BLOB]);
     for (int tree = 0; tree < STORE_TREES; tree++) {

@@ -41,7 +41,7 @@ NEED_IDLE_MACHINE = """cluster_delays* cluster_hot cluster_schedules* celery_res
 LOCKS = {
     "mutants": ["mutants_*", "drill_planted"],
     "machines": "kubernetes_* docker_* systemd_* packages* manual_* wheels* arm_* image archive outside".split(),
-    "disk": ["cluster_full_disks*", "cluster_transfer", "cold_backlog*", "shrink_long"],
+    "disk": ["cluster_full_disks*", "*_costly_*", "cluster_transfer", "cold_backlog*", "shrink_long"],
     "nemesis": ["nemesis_hour_*", "nemesis_relays", "upgrade_nemesis_long_*", "upgrade_released_clients_*"],
     "rocketmq": ["remoting_compare_*", "remoting_spring"],
 }

@@ -106,6 +106,15 @@ foreach(release ${releases})
                  "${build}/released/${version}/nemesis;--seed;21;--duration;10m" slow ${either})
 endforeach()
 
+# Valid requests stop all nodes of this release, and stop them again at each start.
+set(version 0.5.0)
+set(level 6)
+if(TARGET cluster_costly_entries)
+    foreach(case one_transaction commits commits_with_dedup_ids)
+        release_test(upgrade_costly_${case} holdfastd "$<TARGET_FILE:cluster_costly_entries>;${case};upgrade" slow)
+    endforeach()
+endif()
+
 # This release stops when a queue is purged on full disks.
 set(version 0.4.0)
 set(level 5)

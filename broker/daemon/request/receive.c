@@ -199,10 +199,11 @@ void receive_on_offer(void *ctx, struct waiter *w, uint32_t max)
     if (rc == HF_OK) {
         command = command_for_consumer(d, r->request.session, r->request.op, fields,
                                        r->consumer);
-        command.records = max;
+        /* A repeat looks at every message of the first attempt, whatever its own `max` is. */
+        command.records = r->repeat ? LIMIT_BATCH : max;
         for (uint32_t i = 0; i < w->want_count; i++) {
             command.records += machine_search_records(
-                raftlog_machine(d->log), w->wants[i].queue, r->filter, &r->check);
+                raftlog_machine(d->log), w->wants[i].queue, max, r->filter, &r->check);
             command.order_bits |= UINT64_C(1) << w->wants[i].queue % 64;
         }
         rc = raftlog_propose(d->log, &command, receive_on_claimed, r);

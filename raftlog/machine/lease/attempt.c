@@ -6,6 +6,7 @@
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/steps.h"
 
 #define HEAD_BYTES  10u
@@ -141,7 +142,8 @@ static bool still_held(struct machine *m, const uint8_t *at, struct claim *claim
         return false;
     }
     lease_locate(m, claim->queue, &receipt, &hold);
-    if (hold.kind != HOLD_CURRENT || hold.place.state != MESSAGE_LEASED) {
+    if (hold.kind != HOLD_CURRENT || hold.place.state != MESSAGE_LEASED ||
+        run_return_is_due(m, claim->queue, receipt.message, &hold.slot)) {
         return false;
     }
     claim->id = receipt.message;

@@ -11,6 +11,10 @@
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/steps.h"
 
+/* Bits of byte 3 of a group record. */
+#define MARK_INDEPENDENT 1
+#define MARK_RETURNING   2
+
 /* ---- keys and records ---- */
 
 struct slice grouped_key(uint8_t key[GROUPED_KEY_BYTES], uint32_t queue, uint64_t group,
@@ -38,11 +42,6 @@ static struct slice held_key(uint8_t key[HELD_KEY_BYTES], uint32_t queue, uint64
     return slice_of(key, HELD_KEY_BYTES);
 }
 
-static struct slice key_of(const struct group *g)
-{
-    return slice_of(g->key, g->key_len);
-}
-
 bool group_decode(const struct queue *q, struct slice value, struct group *out)
 {
     const uint8_t *at = value.data;
@@ -55,7 +54,8 @@ bool group_decode(const struct queue *q, struct slice value, struct group *out)
     out->open = at[1] != 0;
     out->in_turn = at[1] == 2;
     out->head_tagged = at[2] != 0;
-    out->independent = at[3] != 0;
+    out->independent = (at[3] & MARK_INDEPENDENT) != 0;
+    out->returning = (at[3] & MARK_RETURNING) != 0;
     out->ready = bytes_get_u32(at + 4);
     out->leased = bytes_get_u32(at + 8);
     out->waiting = bytes_get_u32(at + 12);
@@ -76,7 +76,7 @@ void group_load(struct machine *m, const struct queue *q, struct slice name,
     bytes_put_u32(g->key, q->number);
     memcpy(g->key + 4, name.data, name.len);
     g->key_len = 4 + name.len;
-    if (store_get(m->store, TREE_GROUP, key_of(g), &value)) {
+    if (store_get(m->store, TREE_GROUP, group_key(g), &value)) {
         (void)group_decode(q, value, g);
     }
 }
@@ -98,9 +98,7 @@ bool group_name_of(struct machine *m, uint64_t id, uint8_t copy[LIMIT_GROUP],
     return true;
 }
 
-/* The group of a message, by its record. */
-static bool load_of(struct machine *m, const struct queue *q, uint64_t id,
-                    struct group *g)
+bool group_load_of(struct machine *m, const struct queue *q, uint64_t id, struct group *g)
 {
     uint8_t copy[LIMIT_GROUP];
     struct slice name;
@@ -124,8 +122,9 @@ static void number_it(struct machine *m, struct queue *q, struct group *g)
 static void write_record(struct machine *m, const struct queue *q, const struct group *g)
 {
     uint8_t at[GROUP_RECORD_BYTES] = {1, (uint8_t)(g->open + (g->open && g->in_turn)),
-                                      g->open && g->head_tagged, g->independent};
+                                      g->open && g->head_tagged};
 
+    at[3] = (g->independent ? MARK_INDEPENDENT : 0) | (g->returning ? MARK_RETURNING : 0);
     bytes_put_u32(at + 4, g->ready);
     bytes_put_u32(at + 8, g->leased);
     bytes_put_u32(at + 12, g->waiting);
@@ -135,7 +134,7 @@ static void write_record(struct machine *m, const struct queue *q, const struct 
     bytes_put_u64(at + 32, q->floor_id);
     bytes_put_i64(at + 40, g->head_at);
     bytes_put_u64(at + 48, g->head_id);
-    store_put(m->store, TREE_GROUP, key_of(g), slice_of(at, sizeof at));
+    store_put(m->store, TREE_GROUP, group_key(g), slice_of(at, sizeof at));
 }
 
 /* ---- open and closed ---- */
@@ -145,10 +144,9 @@ bool group_is_blocked(const struct queue *q, const struct group *g)
     return g->parked > 0 && q->config.value[QUEUE_on_group_dead] != GROUP_CONTINUES;
 }
 
-/* The next message of the group that is leased, behind (*position_ms, after). */
-static bool next_held(struct machine *m, const struct queue *q, const struct group *g,
-                      int64_t *position_ms, uint64_t after, uint64_t *id,
-                      int64_t *deadline_ms)
+bool group_next_held(struct machine *m, const struct queue *q, const struct group *g,
+                     int64_t *position_ms, uint64_t after, uint64_t *id,
+                     int64_t *deadline_ms)
 {
     uint8_t from[HELD_KEY_BYTES];
     struct slice key;
@@ -204,13 +202,14 @@ static bool leases_allow(struct machine *m, const struct queue *q, const struct 
 
     return (int64_t)g->leased < most || PLANTED(group_two_at_once) ||
            (g->independent && most == 1 &&
-            next_held(m, q, g, &held_ms, 0, &held, &deadline_ms) &&
+            group_next_held(m, q, g, &held_ms, 0, &held, &deadline_ms) &&
             precedes(position_ms, id, held_ms, held));
 }
 
 static bool is_waiting(const struct queue *q, const struct group *g)
 {
-    return (g->waiting != 0 && !PLANTED(group_overtaken)) || group_is_blocked(q, g);
+    return (g->waiting != 0 && !PLANTED(group_overtaken)) || g->returning ||
+           group_is_blocked(q, g);
 }
 
 static bool waits_for_rate(struct machine *m, const struct queue *q, const struct group *g)
@@ -265,9 +264,7 @@ static void place_head(struct machine *m, struct queue *q, const struct group *g
     q->heads++;
 }
 
-/* Bring the head up to date, then write the record, or remove an empty one. `to_the_end`:
- * an independent group that stays open does not keep its place. */
-static void update(struct machine *m, struct queue *q, struct group *g, bool to_the_end)
+void group_update(struct machine *m, struct queue *q, struct group *g, bool to_the_end)
 {
     bool fair = q->config.value[QUEUE_fair] != FAIR_NONE;
     struct group now = *g;
@@ -299,7 +296,7 @@ static void update(struct machine *m, struct queue *q, struct group *g, bool to_
     }
     *g = now;
     if (g->ready + g->leased + g->waiting + g->parked == 0) {
-        (void)store_delete(m->store, TREE_GROUP, key_of(g));
+        (void)store_delete(m->store, TREE_GROUP, group_key(g));
         q->groups--;
     } else {
         write_record(m, q, g);
@@ -309,7 +306,7 @@ static void update(struct machine *m, struct queue *q, struct group *g, bool to_
 
 static void settle(struct machine *m, struct queue *q, struct group *g)
 {
-    update(m, q, g, false);
+    group_update(m, q, g, false);
 }
 
 void group_plain_turn(struct queue *q)
@@ -335,7 +332,7 @@ void group_served(struct machine *m, struct queue *q, struct slice name)
         write_record(m, q, &g);
         queue_changed(&m->queues, q);
     } else if (g.independent) {
-        update(m, q, &g, true);
+        group_update(m, q, &g, true);
     }
 }
 
@@ -396,7 +393,7 @@ struct group_room group_room(struct machine *m, const struct queue *q,
     if (most != 1) {
         room.count = (uint32_t)(most - (int64_t)g->leased);
     } else if (g->independent && (!fair || m->level >= 6) &&
-               next_held(m, q, g, &held_ms, 0, &room.id, &deadline_ms)) {
+               group_next_held(m, q, g, &held_ms, 0, &room.id, &deadline_ms)) {
         /* Even a run of one message needs this end, because the head may have expired. */
         room.position_ms = held_ms;
         /* An ordinary receiver would expect its run to return as a whole. */
@@ -418,7 +415,7 @@ bool group_allows(struct machine *m, const struct queue *q, uint64_t id)
 {
     struct group g;
 
-    if (!load_of(m, q, id, &g) || (m->level >= 6 && group_should_close(m, q, &g))) {
+    if (!group_load_of(m, q, id, &g) || (m->level >= 6 && group_should_close(m, q, &g))) {
         return false;
     }
     return (g.open ||
@@ -434,7 +431,7 @@ bool group_admits(struct machine *m, const struct queue *q, uint64_t id,
     struct group head;
     struct group g;
 
-    if (!load_of(m, q, id, &g)) {
+    if (!group_load_of(m, q, id, &g)) {
         return false;
     }
     g.waiting -= retry;
@@ -457,7 +454,7 @@ bool group_find_ready(struct machine *m, const struct queue *q, uint64_t id,
 {
     struct group g;
 
-    if (!load_of(m, q, id, &g) || !g.known) {
+    if (!group_load_of(m, q, id, &g) || !g.known) {
         return false;
     }
     (void)grouped_key(key, q->number, g.number, position_ms, id);
@@ -472,7 +469,7 @@ void group_enter(struct machine *m, struct queue *q, uint64_t id, const struct s
     struct group g;
 
     if ((place.state == MESSAGE_SCHEDULED && (slot->flags & SLOT_RETRY) == 0) ||
-        !load_of(m, q, id, &g)) {
+        !group_load_of(m, q, id, &g)) {
         return;
     }
     number_it(m, q, &g);
@@ -534,7 +531,7 @@ void group_leave(struct machine *m, struct queue *q, enum message_state state,
     struct group g;
     uint32_t *count;
 
-    if ((state == MESSAGE_SCHEDULED && !x->retry) || !load_of(m, q, x->id, &g)) {
+    if ((state == MESSAGE_SCHEDULED && !x->retry) || !group_load_of(m, q, x->id, &g)) {
         return;
     }
     switch (state) {
@@ -570,56 +567,7 @@ bool group_run_ends_with(struct machine *m, const struct queue *q, const struct 
     uint64_t later;
 
     return q->config.value[QUEUE_max_inflight_per_group] == 1 && !is_waiting(q, g) &&
-           !next_held(m, q, g, &position_ms, id, &later, &deadline_ms);
-}
-
-void group_return_run(struct machine *m, struct queue *q, uint64_t id,
-                      const struct slot *slot, bool undelivered)
-{
-    const struct place ready = {.state = MESSAGE_READY};
-    uint64_t other;
-    int64_t deadline_ms;
-    struct group g;
-
-    if (!load_of(m, q, id, &g)) {
-        return;
-    }
-    /* The record was made anew if this is the group's only message. */
-    if (g.independent || (slot->flags & SLOT_INDEPENDENT) != 0) {
-        g.independent = true;
-        update(m, q, &g, true);
-        return;
-    }
-    while (q->config.value[QUEUE_max_inflight_per_group] == 1) {
-        int64_t position_ms = slot->position_ms;
-        struct slice value;
-        struct slot later;
-
-        if (!g.known || !next_held(m, q, &g, &position_ms, id, &other, &deadline_ms)) {
-            return;
-        }
-        if (!due_find(m, q->number, LANE_LEASE, deadline_ms, other, &value) ||
-            !place_slot(m, value, &later)) {
-            store_fail(m->store, HF_E_CORRUPT);
-            return;
-        }
-        place_drop(m, q, MESSAGE_LEASED);
-        if (undelivered) {
-            lease_take_back(m, q, other, &later);
-        } else {
-            later.deliveries -= later.deliveries > 0;
-        }
-        later.failures += PLANTED(run_counted);
-        later.flags &= (uint16_t)~SLOT_LAPSED;
-        if (place_is_expired(m, q, &later)) {
-            (void)place_expire(m, q, other, &later);
-        } else {
-            place_put(m, q, other, &later, ready);
-        }
-        if (store_status(m->store) != HF_OK) {
-            return;
-        }
-    }
+           !group_next_held(m, q, g, &position_ms, id, &later, &deadline_ms);
 }
 
 uint32_t group_first_lapsed(struct machine *m, const struct queue *q, uint64_t *id,
@@ -632,15 +580,18 @@ uint32_t group_first_lapsed(struct machine *m, const struct queue *q, uint64_t *
     int64_t other_ms;
     struct group g;
 
-    if (q->config.value[QUEUE_max_inflight_per_group] != 1 || !load_of(m, q, *id, &g)) {
+    if (q->config.value[QUEUE_max_inflight_per_group] != 1 || !group_load_of(m, q, *id, &g)) {
         return 0;
     }
     while (g.known &&
-           next_held(m, q, &g, &position_ms, after, &other, &other_ms)) {
+           group_next_held(m, q, &g, &position_ms, after, &other, &other_ms)) {
         seen++;
         if (other_ms <= m->now_ms) {
             *id = other;
             *deadline_ms = other_ms;
+            break;
+        }
+        if (m->level >= 7 && STEP_REACHED(RUN_SEARCHED, seen)) {
             break;
         }
         after = other;

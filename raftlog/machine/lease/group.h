@@ -17,7 +17,8 @@
  *
  * group record:
  *     0  u8 version = 1    1  u8 1 = open, 2 = open and `at` is its turn
- *     2  u8 1 = its head has a tag (tags.h)    3  u8 1 = independent (level 4)
+ *     2  u8 1 = its head has a tag (tags.h)    3  u8 1 = independent (level 4),
+ *        2 = the rest of a run is returning (run_return.h, level 7)
  *     4  u32 ready   8  u32 leased   12  u32 waiting for a retry   16  u32 parked
  *    20  u32 priority of its head    24  u64 number    32  u64 floor
  *    40  i64 at, of its head    48  u64 id of its head
@@ -25,7 +26,7 @@
  * A group is open, and has a head, when it has a READY message and nothing holds it
  * back: no message of it waits for a retry; fewer leases are out than
  * max_inflight_per_group; with on_group_dead=block none of it is parked; it does not wait
- * for its rate limit (group_rate.h).
+ * for its rate limit (group_rate.h), or for the rest of a run to return.
  *
  * A group is `independent` from a receive with that field until another kind of receive
  * finds it without leases. Then the end of one lease leaves the others alone. So the group
@@ -58,12 +59,24 @@ struct group {
     bool in_turn; /* head_at is its turn */
     bool head_tagged;
     bool independent;
+    bool returning;
     uint32_t ready, leased, waiting, parked;
     uint64_t number;
     uint32_t head_priority;
     int64_t head_at;
     uint64_t head_id;
 };
+
+/* The key of its record, and its name. Both borrow from `g`. */
+static inline struct slice group_key(const struct group *g)
+{
+    return slice_of(g->key, g->key_len);
+}
+
+static inline struct slice group_name(const struct group *g)
+{
+    return slice_of(g->key + 4, g->key_len - 4);
+}
 
 /* What a message leaves behind in its group; filled before its entry is dropped. */
 struct group_exit {
@@ -77,6 +90,15 @@ bool group_decode(const struct queue *q, struct slice value, struct group *out);
 /* By name; a group that is not there is empty and has no number. */
 void group_load(struct machine *m, const struct queue *q, struct slice name,
                 struct group *g);
+/* Load the group of a message, which its record names. False: the store has failed. */
+bool group_load_of(struct machine *m, const struct queue *q, uint64_t id, struct group *g);
+/* Bring the head up to date, then write the record, or remove an empty one. `to_the_end`:
+ * an independent group that stays open does not keep its place. */
+void group_update(struct machine *m, struct queue *q, struct group *g, bool to_the_end);
+/* The next message of the group that is leased, behind (*position_ms, after). */
+bool group_next_held(struct machine *m, const struct queue *q, const struct group *g,
+                     int64_t *position_ms, uint64_t after, uint64_t *id,
+                     int64_t *deadline_ms);
 /* The name of a grouped message's group, in `copy` or in the store. False: the store failed. */
 bool group_name_of(struct machine *m, uint64_t id, uint8_t copy[LIMIT_GROUP],
                    struct slice *name);
@@ -98,14 +120,8 @@ bool group_exit_begin(struct machine *m, const struct queue *q, enum message_sta
 void group_leave(struct machine *m, struct queue *q, enum message_state state,
                  const struct group_exit *x);
 
-/* The attempt of one message of a run has ended and it is not gone: the later ones of
- * the run go back with it, uncounted. `undelivered`: they did not arrive either. In an
- * independent group they stay, and the group goes behind the waiting ones. */
-void group_return_run(struct machine *m, struct queue *q, uint64_t id,
-                      const struct slot *slot, bool undelivered);
-
 /* A lease of a run has ended: which one ends first, *id or an earlier one of its group that
- * is over, too. Returns how many were looked at. */
+ * is over, too. From level 7 on, only the first RUN_SEARCHED are looked at. Returns how many were. */
 uint32_t group_first_lapsed(struct machine *m, const struct queue *q, uint64_t *id,
                             int64_t *deadline_ms);
 

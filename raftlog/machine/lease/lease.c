@@ -8,12 +8,16 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/steps.h"
 #include "raftlog/rules/retry.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
+#include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lease/suspect.h"
+
+/* The longest form in msgpack of a message's own retry policy: a map in which each pair has the
+ * longest name and a list of steps. */
+#define RETRY_BYTES_MAX (5u + LIMIT_RETRY_SETTINGS * (5u + 10u + 5u + LIMIT_RETRY_STEPS * 9u))
 
 static void locate_gone(struct machine *m, struct queue *q, uint64_t id,
                         struct hold *hold)
@@ -126,32 +130,25 @@ static int64_t policy_delay(struct machine *m, const struct queue *q, uint64_t i
                             const struct slot *slot, uint64_t random)
 {
     struct queue_config config = q->config;
-    struct arena arena; /* The command's arena cannot hold all the messages of a batch. */
-    int64_t delay_ms;
 
-    arena_init(&arena, STEP(MESSAGE_ARENA_BYTES));
     if ((slot->flags & SLOT_OWN_RETRY) != 0) {
-        struct message message;
+        uint8_t copy[RETRY_BYTES_MAX];
         struct op_error ignored = {0};
-        const int rc = message_read(m->store, id, &arena, &message);
+        struct slice policy;
 
-        if (rc != HF_OK) {
-            store_fail(m->store, rc == HF_E_MEMORY_LOW ? rc : HF_E_CORRUPT);
-            arena_done(&arena);
+        if (message_field(m->store, id, FIELD_RETRY, copy, sizeof copy, &policy) != HF_OK) {
+            store_fail(m->store, HF_E_CORRUPT);
             return 0;
         }
-        (void)retry_parse(
-            message.field[FIELD_RETRY], &m->arena, &config,
-            &ignored); /* was checked when it was sent; else the queue's holds */
+        /* It was checked when it was sent; else the queue's holds. */
+        (void)retry_parse(policy, &m->arena, &config, &ignored);
     }
     if (m->level >= 2 &&
         config.value[QUEUE_retry_max] < config.value[QUEUE_retry_initial]) {
         /* It bounds the growth: a queue whose first wait is ten minutes has it. */
         config.value[QUEUE_retry_max] = config.value[QUEUE_retry_initial];
     }
-    delay_ms = retry_delay_ms(&config, slot->failures, random, id);
-    arena_done(&arena);
-    return delay_ms;
+    return retry_delay_ms(&config, slot->failures, random, id);
 }
 
 int64_t lease_backoff_ms(struct machine *m, const struct queue *q, uint64_t id,
@@ -301,7 +298,7 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
     }
     place_put(m, q, id, slot, place);
     if ((slot->flags & SLOT_GROUPED) != 0 && place.state != MESSAGE_PARKED) {
-        group_return_run(m, q, id, slot, end == LEASE_UNDELIVERED);
+        run_return_after(m, q, id, slot, end == LEASE_UNDELIVERED);
     }
     return place;
 }

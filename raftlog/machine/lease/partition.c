@@ -2,6 +2,7 @@
 #include "raftlog/machine/lease/partition.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/allowance.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/steps.h"
 
@@ -13,7 +14,7 @@ struct slice partition_name(uint16_t partition, uint8_t room[LIMIT_GROUP])
                     (size_t)snprintf((char *)room, LIMIT_GROUP, "queue-%u", partition));
 }
 
-struct group_room partition_assign(struct machine *m, struct queue *q)
+struct group_room partition_assign(struct machine *m, struct queue *q, uint32_t wanted)
 {
     uint8_t from[READY_KEY_BYTES];
     const struct slice first = ready_key(from, q->number, 0, 0, 0);
@@ -26,7 +27,8 @@ struct group_room partition_assign(struct machine *m, struct queue *q)
          moved++) {
         const uint64_t id = bytes_get_u64(key.data + key.len - 8);
 
-        if (STEP_REACHED(PARTITION_STEP, moved)) {
+        if (STEP_REACHED(PARTITION_STEP, moved) ||
+            (moved >= wanted && !allowance_take(m, 1))) {
             queue_touch(&m->queues, q); /* the leader offers it again */
             return (struct group_room){.position_ms = slot.position_ms, .id = id};
         }

@@ -17,8 +17,9 @@
 struct slice partition_name(uint16_t partition, uint8_t room[LIMIT_GROUP]);
 
 /* Move the first ready messages without a group into their groups. Returns the position up to
- * which the groups are complete: that of the first message that is left. */
-struct group_room partition_assign(struct machine *m, struct queue *q);
+ * which the groups are complete: that of the first message that is left. `wanted` is the number of
+ * messages that the receive asks for. Moving more takes from the entry's allowance. */
+struct group_room partition_assign(struct machine *m, struct queue *q, uint32_t wanted);
 
 /* Load the group whose run ends with this delivery. False: there is none, or it must wait. */
 bool partition_find_run(struct machine *m, struct queue *q, struct slice receipt,

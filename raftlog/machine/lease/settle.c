@@ -34,6 +34,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/rules/refuse.h"
@@ -456,6 +457,14 @@ static bool settle_dead_letter(struct settling *s, const struct receipt *receipt
     return true;
 }
 
+static void locate(struct settling *s, const struct receipt *receipt, struct hold *h)
+{
+    lease_locate(s->m, s->q, receipt, h);
+    if (h->kind == HOLD_STALE && takes_any_delivery(s) && adopt(s, receipt, h)) {
+        h->kind = HOLD_CURRENT;
+    }
+}
+
 static void settle_one(struct settling *s, const struct op_settle_entry *e,
                        struct op_settle_result *r)
 {
@@ -467,9 +476,10 @@ static void settle_one(struct settling *s, const struct op_settle_entry *e,
         !read_receipt(s->m, s->q, e->receipt, &receipt, r)) {
         return;
     }
-    lease_locate(s->m, s->q, &receipt, &h);
-    if (h.kind == HOLD_STALE && takes_any_delivery(s) && adopt(s, &receipt, &h)) {
-        h.kind = HOLD_CURRENT;
+    locate(s, &receipt, &h);
+    if (h.kind == HOLD_CURRENT && h.place.state == MESSAGE_LEASED &&
+        run_return_if_due(s->m, s->q, receipt.message, &h.slot)) {
+        locate(s, &receipt, &h);
     }
     switch (h.kind) {
     case HOLD_CURRENT:

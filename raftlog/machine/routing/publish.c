@@ -11,6 +11,7 @@
 #include "raftlog/machine/routing/notice.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/once.h"
+#include "raftlog/machine/removal.h"
 #include "raftlog/machine/lease/group.h"
 
 #include <stdlib.h>
@@ -247,6 +248,26 @@ static int read_held(struct machine *m, uint64_t id, struct arena *arena,
     return own != NULL ? HF_OK : HF_E_MEMORY_LOW;
 }
 
+/* Make a held message the original of its copies. Its parts stay in place unless it loses a field,
+ * such as its dedup id, which moves the rest of the payload. */
+static void make_original(struct machine *m, struct queue *q, uint64_t id,
+                          const struct slot *slot, uint32_t copies, int64_t sent_ms,
+                          const struct op_send_entry *e)
+{
+    struct message held;
+    const bool keeps_parts = message_peek(m->store, id, &held) &&
+                             message_has_parts_of(&held, e) &&
+                             !PLANTED(commit_rewrites_body);
+
+    if (keeps_parts) {
+        place_forget_but_parts(m, q, id, slot);
+    } else {
+        (void)place_forget(m, q, id, slot);
+    }
+    message_put_original_again(m->store, id, sent_ms, copies, e, keeps_parts);
+    removal_note_rewrite(m, id, 0);
+}
+
 uint32_t publish_held(struct machine *m, struct queue *q, const struct audience *audience,
                       struct topic *topic, uint64_t id, const struct slot *slot,
                       uint32_t *cost)
@@ -270,9 +291,10 @@ uint32_t publish_held(struct machine *m, struct queue *q, const struct audience 
     e.delay.set = (q->flags & QUEUE_TIMERS) != 0;
     found = route(m, audience->subs, audience->count, &e, targets, NULL);
     (void)complete_notices(&e, targets, found);
-    (void)place_forget(m, q, id, slot); /* counted below, by its bytes */
     if (found > 0) {
-        message_put_original_again(m->store, id, sent_ms, (uint32_t)found, &e);
+        make_original(m, q, id, slot, (uint32_t)found, sent_ms, &e);
+    } else {
+        (void)place_forget(m, q, id, slot); /* counted below, by its bytes */
     }
     for (int i = 0; i < found; i++) {
         *cost += COPY_COST + send_held_copy(m, targets[i].queue, &e, sent_ms, id,

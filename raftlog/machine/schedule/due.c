@@ -115,7 +115,7 @@ int64_t due_next_chore_ms(const struct machine *m)
 
 int64_t due_next_saving_chore_ms(const struct machine *m)
 {
-    int64_t next = consumer_next_ms(m);
+    int64_t next = MIN(consumer_next_ms(m), m->has_deferred ? m->now_ms : INT64_MAX);
 
     next = m->session_due_ms < next ? m->session_due_ms : next;
     next = m->attempt_due_ms < next ? m->attempt_due_ms : next;

@@ -7,6 +7,8 @@
  * other commands in. */
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/deferred.h"
+#include "raftlog/machine/lease/run_return.h"
 #include "proto/planted.h"
 #include "raftlog/machine/lease/attempt.h"
 #include "proto/bytes.h"
@@ -92,6 +94,10 @@ static void fire_leases(struct machine *m, struct queue *q, uint32_t *budget)
         }
         if ((slot.flags & SLOT_GROUPED) != 0 && !first_of_run(m, q, &id, &slot, budget)) {
             return;
+        }
+        if (run_return_if_due(m, q, id, &slot)) {
+            spend(budget, 1);
+            continue;
         }
         place = lease_lapse(m, q, id, &slot);
         again = again && place.state != MESSAGE_SCHEDULED;
@@ -210,6 +216,7 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
                     uint32_t count)
 {
     uint32_t budget = limit;
+    uint32_t deferred = 0;
 
     for (uint32_t i = 0; i < count; i++) {
         const uint32_t number = m->level >= 6 ? queues[i] & ~FIRE_SAVES_SPACE : queues[i];
@@ -217,6 +224,9 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
         struct queue *q;
 
         if (number == 0) {
+            if (deferred == 0) {
+                deferred = deferred_fire(m, limit);
+            }
             spend(&budget, gone_sweep(m, budget));
             spend(&budget, attempt_sweep(m, budget));
             spend(&budget, session_sweep(m, budget));
@@ -238,5 +248,5 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
         }
     }
     (void)STEP_HIT(FIRE_RECORDS, budget == 0);
-    return limit - budget;
+    return limit - budget + deferred;
 }

@@ -64,8 +64,10 @@ static void round_trip(struct bench *b, uint64_t id, uint32_t len)
     assert_int_equal(m.sent_ms, 1000);
     assert_int_equal(m.position_ms, 2000);
     assert_int_equal(m.cut, cut);
-    parts = message_delete(b->store, id, cut);
-    assert_int_equal(parts, cut ? 1 + (len + 4071) / 4072 : 1);
+    parts = message_parts(&m);
+    assert_int_equal(parts, cut ? (len + 4071) / 4072 : 0);
+    assert_true(message_delete_record(b->store, id));
+    assert_int_equal(message_delete_parts(b->store, id, 0, UINT32_MAX), parts);
     assert_int_equal(message_read(b->store, id, &b->arena, &m), HF_E_MESSAGE_NOT_FOUND);
     assert_int_equal(store_status(b->store), HF_OK);
 }

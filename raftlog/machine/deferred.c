@@ -1,0 +1,82 @@
+/* deferred.c: see deferred.h. */
+#include "raftlog/machine/deferred.h"
+
+#include "raftlog/machine/displace.h"
+#include "raftlog/machine/lease/run_return.h"
+#include "raftlog/machine/removal.h"
+
+void deferred_put(struct machine *m, struct slice key, struct slice value)
+{
+    store_put(m->store, TREE_DEFERRED, key, value);
+    if (!m->has_deferred) {
+        m->has_deferred = true;
+        m->chores_touched = true;
+    }
+}
+
+bool deferred_first(struct machine *m, enum deferred_kind kind, struct slice *key,
+                    struct slice *value)
+{
+    const uint8_t from = (uint8_t)kind;
+
+    if (!store_seek(m->store, TREE_DEFERRED, slice_of(&from, 1), key, value) ||
+        key->data[0] != kind) {
+        return false;
+    }
+    store_expect(m->store, kind == DEFERRED_RECORD || deferred_is_sound(*key, *value));
+    return store_status(m->store) == HF_OK;
+}
+
+void deferred_review(struct machine *m)
+{
+    const uint8_t from = DEFERRED_RUN;
+    struct slice key;
+    struct slice value;
+
+    m->has_deferred =
+        store_seek(m->store, TREE_DEFERRED, slice_of(&from, 1), &key, &value);
+}
+
+uint32_t deferred_fire(struct machine *m, uint32_t limit)
+{
+    /* Each works on the first record of its kind, and returns the units that it took: at least
+     * one, or none if there is no such record. */
+    static uint32_t (*const steps[DEFERRED_FIRED_KINDS])(struct machine *, uint32_t) = {
+        run_return_step, displace_step, removal_step};
+    uint32_t done = 0;
+
+    if (!m->has_deferred) {
+        return 0;
+    }
+    for (uint32_t kind = 0; kind < DEFERRED_FIRED_KINDS; kind++) {
+        uint32_t used = 0;
+
+        while (used < limit) {
+            const uint32_t units = steps[kind](m, limit - used);
+
+            if (units == 0) {
+                break;
+            }
+            used += units;
+        }
+        done += used;
+    }
+    deferred_review(m);
+    return done;
+}
+
+bool deferred_is_sound(struct slice key, struct slice value)
+{
+    switch (key.data[0]) {
+    case DEFERRED_RUN:
+        return key.len > RUN_RETURN_KEY_HEAD_BYTES &&
+               key.len <= RUN_RETURN_KEY_HEAD_BYTES + LIMIT_GROUP &&
+               value.len == RUN_RETURN_VALUE_BYTES;
+    case DEFERRED_DISPLACE:
+        return key.len == DISPLACE_KEY_BYTES && value.len == DISPLACE_VALUE_BYTES;
+    case DEFERRED_PARTS:
+        return key.len == REMOVAL_KEY_BYTES && value.len == REMOVAL_VALUE_BYTES;
+    default:
+        return false; /* A DEFERRED_RECORD never outlives its transaction. */
+    }
+}
