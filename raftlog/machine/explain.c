@@ -193,6 +193,7 @@ static void count_ahead(struct explaining *x, uint64_t id, const struct slot *sl
          out->ahead < STEP(EXPLAIN_SEARCHED) && scan_next(&s);) {
         out->ahead += precedes(&s, id, slot);
     }
+    out->ahead_is_capped = out->ahead >= STEP(EXPLAIN_SEARCHED);
     /* Groups are delivered in runs or in turns, and some may be held back. */
     out->ahead_is_rough =
         out->ahead > 0 &&

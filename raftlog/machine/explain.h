@@ -5,7 +5,6 @@
 #define HF_RAFTLOG_EXPLAIN_H
 
 #include "raftlog/machine/machine.h"
-#include "raftlog/machine/steps.h"
 
 /* The words are part of the API: docs/troubleshooting.md lists them. */
 #define EXPLAIN_REASON_MAP(X)                                                          \
@@ -67,6 +66,7 @@ struct explanation {
     int64_t limit;
     int64_t period_ms; /* of a rate limit */
     uint64_t ahead;
+    bool ahead_is_capped; /* counting has stopped there */
     bool ahead_is_rough; /* the queue does not deliver strictly in order */
     int64_t until_ms;    /* of a pause or a rate limit */
     struct slice pause_reason;

@@ -200,9 +200,9 @@ static void say_ahead(struct words *w)
         return;
     }
     say(w, ", with %s%" PRIu64 " message%s ahead of it",
-        e->ahead >= EXPLAIN_SEARCHED ? "at least "
-        : e->ahead_is_rough          ? "about "
-                                     : "",
+        e->ahead_is_capped  ? "at least "
+        : e->ahead_is_rough ? "about "
+                            : "",
         e->ahead, plural(e->ahead));
 }
 
