@@ -56,6 +56,16 @@
     X(dead_letter_dropped, "given up with no dead-letter queue there: deleted")        \
     X(ttl_under_lease,                                                                 \
       "a time to live that runs out takes the message from its holder")                \
+    X(open_group_unreviewed,                                                           \
+      "a receive takes a group that waits for its review for damage")                  \
+    X(group_rate_unreviewed,                                                           \
+      "a receive takes a group over a lowered rate for damage")                        \
+    X(retry_keeps_bodies,                                                              \
+      "messages that are read for their retry policy stay in memory")                  \
+    X(queue_numbers_unbounded,                                                         \
+      "queue numbers grow into the flag bit")                                          \
+    X(counters_wrap,                                                                   \
+      "32-bit counters return to 0 at their end")                                      \
     X(late_report_sets_back,                                                           \
       "a leader's report that was long on its way is the time now")                    \
     X(own_clock_followed, "a leader draws cluster time to its own wall clock")          \

@@ -85,6 +85,8 @@
  *      a receive stops removing expired messages, and moving messages into partitions, when the
  *      allowance is spent
  *      the first expired lease of a run is searched among its first RUN_SEARCHED leases
+ *      after 2^31 queues, the numbers of deleted queues are used again (numbering.h)
+ *      the 32-bit counters of a message, and the generation of `group_rate`, never return to 0 (counter.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

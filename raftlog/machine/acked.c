@@ -2,6 +2,7 @@
 #include "raftlog/machine/acked.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/counter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/steps.h"
@@ -258,8 +259,8 @@ static void come_back(struct machine *m, struct queue *q, uint64_t id, struct sl
     slot->deliveries = 0;
     slot->failures = 0;
     suspect_clear(slot);
-    slot->epoch++;
-    slot->version++;
+    counter_renew(m, &slot->epoch);
+    counter_renew(m, &slot->version);
     q->bytes += slot->bytes;
     if ((slot->flags & SLOT_KEYED) != 0) {
         keys_move(m, q->number, q->number, id);

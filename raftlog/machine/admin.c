@@ -6,6 +6,7 @@
 #include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/stranded.h"
+#include "raftlog/machine/numbering.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/lease/group.h"
@@ -90,6 +91,9 @@ static int check_create(struct machine *m, const struct op_queue_create *op,
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
                       "the limit of %u queues is reached: delete some", m->queues.count);
     }
+    if (q == NULL && numbering_check(m, error) != HF_OK) {
+        return error->status;
+    }
     return q == NULL ? dead_letter_check(m, op->queue, config, error) : HF_OK;
 }
 
@@ -123,7 +127,7 @@ void apply_queue_create(struct machine *m, const struct apply *a)
         a->reply->queue_create.existed = true;
         return;
     }
-    q = queue_add(&m->queues, m->store, m->next_queue, op->queue, &config,
+    q = queue_add(&m->queues, m->store, numbering_take(m), op->queue, &config,
                   a->command->random);
     if (q == NULL) {
         store_fail(m->store, HF_E_MEMORY_LOW);
@@ -139,7 +143,6 @@ void apply_queue_create(struct machine *m, const struct apply *a)
         q->flags |= QUEUE_AGE_INDEXED;
         queue_changed(&m->queues, q);
     }
-    m->next_queue++;
     m->chain = machine_mix(m->chain, q->number);
 }
 
@@ -369,7 +372,7 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
         sweep_expect(m, q);
     }
     if ((q->flags & QUEUE_SWEEPING) == 0 && !once_any(m, q)) {
-        queue_remove(&m->queues, m->store, q);
+        numbering_release(m, q);
     }
     return count;
 }

@@ -9,6 +9,7 @@
  *     kind 2: number = id; value: u8 reason (enum gone_reason), u32 epoch of the
  *             ack, number of the queue it moved to (GONE_DEAD_LETTERED), mark of a
  *             decision (routing/prepared.c), or 0
+ *             With the top bit set, the id is the number of a swept queue (numbering.h).
  *     kind 3: the result of a cancel, with a longer key (cancel_attempt.h)
  * Buckets are in time order: forgetting is a bounded delete at the low end. A record
  * is forgotten when LIMIT_ACK_MEMORY_MS have passed since the end of its minute.

@@ -23,6 +23,7 @@
 
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/counter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/cancel_attempt.h"
 #include "raftlog/machine/delivery.h"
@@ -219,7 +220,7 @@ static bool move(struct change *c, uint64_t id, struct lookup *found)
     struct place place = {.state = MESSAGE_READY};
 
     place_drop(c->m, c->q, found->place.state);
-    slot->version++;
+    counter_renew(c->m, &slot->version);
     if (c->op->kind == MODIFY_SET_PRIORITY) {
         slot->priority = c->op->priority;
         place = found->place;

@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/counter.h"
 #include "raftlog/machine/oldest.h"
 #include "raftlog/machine/acked.h"
 #include "proto/planted.h"
@@ -568,7 +569,7 @@ void place_set_aside(struct machine *m, struct queue *q, uint64_t id, struct slo
     place_unexpire(m, q, id, slot);
     slot->flags &= (uint16_t) ~(SLOT_RETRY | SLOT_LAPSED | SLOT_REPEATED);
     slot->position_ms = m->now_ms;
-    slot->version++; /* its place cannot be derived any more */
+    counter_renew(m, &slot->version); /* its place cannot be derived any more */
     place_put(m, q, id, slot, parked);
 }
 

@@ -284,7 +284,7 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
          * level: releases up to 0.4.0 stop here, so they have no other result. */
         if (should_close) {
             group_review(t->m, q, name);
-        } else if (group_rate_room(t->m, q, name) == 0) {
+        } else if (group_rate_room(t->m, q, name) == 0 && !PLANTED(group_rate_unreviewed)) {
             group_rate_review(t->m, q, name);
         } else {
             store_fail(t->m->store, HF_E_CORRUPT); /* its head does not lead to it */

@@ -1,5 +1,6 @@
 /* send.c: the send command: check each entry, number it, write it, place it. */
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/counter.h"
 #include "raftlog/machine/displace.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
@@ -198,8 +199,10 @@ static void make_room(struct machine *m, struct queue *q, struct once *once,
     *slot = once->slot;
     slot->flags = 0;
     slot->expires_ms = 0;
-    slot->epoch += slot->epoch != 0;
-    slot->version++;
+    if (slot->epoch != 0) {
+        counter_renew(m, &slot->epoch);
+    }
+    counter_renew(m, &slot->version);
 }
 
 static bool write_message(struct machine *m, const struct queue *q,

@@ -7,7 +7,7 @@
  *        here: it refuses another one than 0 with a sentence, and changes nothing
  *     6  u16 shard
  *     8  u64 applied index   16  u64 term   24  i64 cluster time
- *    32  u64 next message id    40  u32 next queue number    44  u32 producer sessions
+ *    32  u64 next message id    40  u32 queues created + 1   44  u32 producer sessions
  *    48  i64 grace: no lease ends by itself before it
  *    56  u64 chain: a hash over every outcome so far, so that a divergence shows in the
  *        next digest

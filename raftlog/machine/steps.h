@@ -5,7 +5,7 @@
  * counts how often each one is reached. It fails if one never is. In the product, each limit is a
  * constant and nothing is counted.
  *
- * To add a limit, add a row and use it in a .c file:
+ * To add a limit, add a row and use it:
  *
  *     STEP(NAME)                  its value
  *     STEP_REACHED(NAME, used)    whether `used` has reached it; a test counts each time it has
@@ -49,7 +49,7 @@
     X(DISPLACED_MESSAGES, LIMIT_DISPLACED, 1, "messages that make room for one send")  \
     X(SHORT_QUEUE, 16384, 1,                                                           \
       "up to this `max_messages`, a send may delete all messages")                     \
-    X(RANKS_SEARCHED, LIMIT_RANKS_SEARCHED, 1,                                         \
+    X(RANKS_SEARCHED, LIMIT_RANKS_SEARCHED, LIMIT_PRIORITY + 1,                        \
       "ranks searched without the index by age")                                       \
     X(ORDER_SEARCHED, LIMIT_ORDER_SEARCHED, 1,                                         \
       "messages that a send with `in_order` visits")                                   \
@@ -99,6 +99,7 @@
     X(PLAN_CACHE_ROWS, 1024, 1, "cached counts of scheduled messages")                 \
     /* How many there can be. */                                                       \
     X(MOST_QUEUES, LIMIT_QUEUES, 4, "queues")                                          \
+    X(REUSED_NUMBERS, INT32_MAX, 4, "numbers among which a queue gets a free one")     \
     X(MOST_TOPICS, LIMIT_TOPICS, 1, "topics")                                          \
     X(MOST_SUBSCRIPTIONS, LIMIT_SUBSCRIPTIONS, 1,                                      \
       "subscriptions of a topic, and of a queue")                                      \

@@ -375,7 +375,7 @@ static void walk(struct machine *m, const struct apply *a, struct consumer *c,
             reply->more = true;
             return;
         }
-        c->next_epoch++; /* epochs end long before the last number */
+        c->next_epoch++; /* no epoch exceeds COUNTER_LAST */
         visit(m, a, c, &h, repeat, reply);
     }
     c->next_id = 0;

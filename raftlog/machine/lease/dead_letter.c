@@ -3,6 +3,8 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/counter.h"
+#include "raftlog/machine/numbering.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/place.h"
@@ -219,6 +221,9 @@ uint32_t dead_letter_list(struct machine *m, uint64_t id,
             store_fail(m->store, HF_E_CORRUPT);
             return 0;
         }
+        if (numbering_find(m, out[count].queue, out[count].at_ms) == NULL) {
+            out[count].queue = 0; /* Its queue is gone, and another may have the number. */
+        }
         count++;
     }
     return count;
@@ -344,7 +349,7 @@ void dead_letter_bring(struct machine *m, struct queue *q, struct queue *to,
 {
     CHECK(q != to);
     CHECK(!queue_is_full(to, slot->bytes));
-    slot->epoch++; /* receipts from before are of another life */
+    counter_renew(m, &slot->epoch); /* receipts from before are of another life */
     if (m->level >= 4) {
         slot->redriven_ms = m->now_ms;
     }
@@ -406,7 +411,7 @@ void dead_letter_carry(struct machine *m, struct queue *q, struct queue *to,
     CHECK(q != to);
     CHECK(!queue_is_full(to, slot->bytes));
     leave(m, q, to, id, slot);
-    slot->epoch++;
+    counter_renew(m, &slot->epoch);
     slot->arrival = m->next_id++;
     slot->flags &= (uint16_t) ~(SLOT_LAPSED | SLOT_REPEATED);
     if (slot->expires_ms != 0) {

@@ -4,6 +4,7 @@
  * Either leaves its place and enters the next within one command, so it is never lost or
  * doubled. */
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/pause.h"
@@ -59,8 +60,9 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
     const int64_t position_ms = retry_position_ms(m, q, f);
 
     if (f->holder == q) {
-        f->slot.version +=
-            position_ms != f->slot.position_ms; /* so `moved` tells its place */
+        if (position_ms != f->slot.position_ms) {
+            counter_renew(m, &f->slot.version); /* so `moved` tells its place */
+        }
         f->slot.position_ms = position_ms;
         return admin_unpark(m, q, f->id, &f->slot) != 0 ? NULL : "it has expired";
     }

@@ -235,7 +235,8 @@ bool group_should_open(struct machine *m, const struct queue *q, const struct gr
 
 bool group_should_close(struct machine *m, const struct queue *q, const struct group *g)
 {
-    return (q->flags & QUEUE_SWEEPING) != 0 && g->open && !order_allows(m, q, g);
+    return (q->flags & QUEUE_SWEEPING) != 0 && g->open && !order_allows(m, q, g) &&
+           !PLANTED(open_group_unreviewed);
 }
 
 static void remove_head(struct machine *m, struct queue *q, const struct group *g)

@@ -2,6 +2,7 @@
 #include "raftlog/machine/lease/group_rate.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/group.h"
 
 #include <stdio.h>
@@ -90,16 +91,33 @@ static struct record load(struct machine *m, const struct queue *q, struct slice
     return (struct record){.due_ms = 0};
 }
 
+/* Find the queue's first timer of this generation or a higher one. */
+static bool seek_timer(struct machine *m, const struct queue *q, uint32_t generation,
+                       struct slice *key, struct slice *value)
+{
+    uint8_t from[9] = {[4] = KIND_TIMER};
+
+    bytes_put_u32(from, q->number);
+    bytes_put_u32(from + 5, generation);
+    return store_seek(m->store, TREE_GROUP_RATE, slice_of(from, sizeof from), key,
+                      value) &&
+           memcmp(key->data, from, 5) == 0;
+}
+
+/* Once the counter has passed its end, the timers of old generations can sort last. */
+static bool may_have_wrapped(const struct queue *q)
+{
+    return q->rate.group_generation >= COUNTER_UPPER_HALF;
+}
+
 /* When the queue's first timer is due, with its key; 0: there is none. */
 static int64_t first_timer(struct machine *m, const struct queue *q, struct slice *key)
 {
-    uint8_t from[5] = {[4] = KIND_TIMER};
     struct slice value;
 
-    bytes_put_u32(from, q->number);
-    if (!store_seek(m->store, TREE_GROUP_RATE, slice_of(from, sizeof from), key,
-                    &value) ||
-        memcmp(key->data, from, sizeof from) != 0) {
+    if (!(may_have_wrapped(q) &&
+          seek_timer(m, q, q->rate.group_generation + 1, key, &value)) &&
+        !seek_timer(m, q, 0, key, &value)) {
         return 0;
     }
     if (!group_rate_is_sound(*key, value)) {
@@ -227,7 +245,7 @@ void group_rate_configure(struct machine *m, struct queue *q,
 
     if (q->rate.group_due_ms != 0 &&
         (was.step_ns != rule.step_ns || was.depth_ns != rule.depth_ns)) {
-        q->rate.group_generation++;
+        counter_renew(m, &q->rate.group_generation);
         expect_first_timer(m, q);
     }
 }
@@ -243,7 +261,7 @@ void group_rate_review(struct machine *m, struct queue *q, struct slice name)
 bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget)
 {
     if ((q->flags & QUEUE_DELETED) != 0 && q->rate.group_due_ms != 0) {
-        q->rate.group_generation++;
+        counter_renew(m, &q->rate.group_generation);
         expect_first_timer(m, q);
     }
     while (q->rate.group_due_ms != 0 && q->rate.group_due_ms <= m->now_ms) {
@@ -296,7 +314,8 @@ static int check_record(void *ctx, struct slice key, struct slice value)
     c->buckets++;
     c->waiting +=
         r.waits ? machine_mix(1, c->queue) : 0; /* one sum checks every queue */
-    return q != NULL && r.generation <= q->rate.group_generation &&
+    return q != NULL &&
+                   (r.generation <= q->rate.group_generation || may_have_wrapped(q)) &&
                    (r.waits || r.generation != q->rate.group_generation ||
                     bucket_room(r.bucket, rule_of(&q->config), c->m->now_ms) > 0) &&
                    store_get(c->m->store, TREE_GROUP_RATE,

@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/error_text.h"
 #include "proto/planted.h"
+#include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
@@ -102,8 +103,8 @@ int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot
 
     CHECK(lease_ms >= 0);
     place.due_ms = m->now_ms + (lease_ms < longest ? lease_ms : longest);
-    slot->epoch++;
-    slot->deliveries++;
+    counter_renew(m, &slot->epoch);
+    counter_add(m, &slot->deliveries);
     if (slot->first_received_ms == 0) {
         slot->first_received_ms = m->now_ms;
     }
@@ -136,6 +137,10 @@ static int64_t policy_delay(struct machine *m, const struct queue *q, uint64_t i
         struct op_error ignored = {0};
         struct slice policy;
 
+        if (PLANTED(retry_keeps_bodies)) {
+            store_expect(m->store,
+                         message_read(m->store, id, &m->arena, &(struct message){0}) == HF_OK);
+        }
         if (message_field(m->store, id, FIELD_RETRY, copy, sizeof copy, &policy) != HF_OK) {
             store_fail(m->store, HF_E_CORRUPT);
             return 0;
@@ -209,13 +214,15 @@ static void count_end(struct machine *m, struct queue *q, uint64_t id, struct sl
     q->stalled |= end == LEASE_LAPSED || end == LEASE_RECLAIMED;
     switch (end) {
     case LEASE_FAILED:
-        slot->failures++;
+        counter_add(m, &slot->failures);
         q->failed++;
         slot_set_error(slot, reason);
         break;
     case LEASE_LAPSED:
-        slot->failures += !slot->excused;
-        q->failed += !slot->excused;
+        if (!slot->excused) {
+            counter_add(m, &slot->failures);
+            q->failed++;
+        }
         slot->flags |= SLOT_LAPSED;
         slot_set_error(slot, slice_text("lease_expired"));
         break;

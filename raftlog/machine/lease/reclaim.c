@@ -10,6 +10,7 @@
 #include "raftlog/machine/apply.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lookup.h"
@@ -45,7 +46,7 @@ static uint64_t take(struct machine *m, struct queue *q, uint64_t id, struct slo
         slot->flags &= (uint16_t)~SLOT_HELD;
         consumer_let_go(m, id);
     }
-    slot->epoch++; /* no receipt has this one */
+    counter_renew(m, &slot->epoch); /* no receipt has this one */
     (void)lease_end(m, q, id, slot, LEASE_RECLAIMED, 0, no_reason, 0);
     m->chain = machine_mix(m->chain, id);
     return leased - q->leased;

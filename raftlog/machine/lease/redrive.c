@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/numbering.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/filter.h"
@@ -463,7 +464,7 @@ static struct queue *target_of(struct machine *m, struct redrive *r, uint64_t id
     struct queue *to;
 
     if (r->has_target) {
-        return queue_find_number(&m->queues, r->target);
+        return numbering_find(m, r->target, r->started_ms);
     }
     count = dead_letter_list(m, id, letters);
     if (count == 0) {
@@ -676,7 +677,7 @@ static void pass(struct redrive *r, const struct next *next)
  * take none now. */
 static bool step_rule(struct machine *m, struct redrive *r, struct queue *q)
 {
-    struct queue *to = queue_find_number(&m->queues, r->target);
+    struct queue *to = numbering_find(m, r->target, r->started_ms);
     uint8_t key[LIMIT_KEY];
     uint8_t len = 0;
     int rc;
@@ -749,8 +750,8 @@ static bool step(struct machine *m, struct redrive *r, struct queue *q, uint32_t
 /* Returns what was spent. */
 static uint32_t walk(struct machine *m, struct redrive *r, uint32_t budget)
 {
-    struct queue *q = queue_find_number(&m->queues, r->source);
-    struct queue *to = r->has_target ? queue_find_number(&m->queues, r->target) : NULL;
+    struct queue *q = numbering_find(m, r->source, r->started_ms);
+    struct queue *to = r->has_target ? numbering_find(m, r->target, r->started_ms) : NULL;
     uint32_t spent = 1;
     uint32_t cost = 0;
     bool end = false;
@@ -820,7 +821,7 @@ bool redrive_next_step(struct machine *m, int64_t now_ms, struct redrive_step *s
         if (m->redrive_due_ms > now_ms || !redrive_next(m, r.number, &r)) {
             return false;
         }
-        q = queue_find_number(&m->queues, r.source);
+        q = numbering_find(m, r.source, r.started_ms);
     }
     *step = (struct redrive_step){r.number, r.target, LIMIT_FIRE, r.filter_len != 0, {0}};
     if (is_paced(&r) && !step->filtered) {

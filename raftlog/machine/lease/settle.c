@@ -30,6 +30,7 @@
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/group.h"
@@ -205,7 +206,7 @@ static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_m
     consumer_settled(s->m, id, &h->slot);
     if (e->has_rank && e->rank != h->slot.priority) {
         h->slot.priority = (uint32_t)e->rank;
-        h->slot.version++; /* so `moved` tells its place */
+        counter_renew(s->m, &h->slot.version); /* so `moved` tells its place */
     }
     if (s->op->backoff && (s->op->kind == SETTLE_FAIL ||
                            (s->op->kind == SETTLE_RELEASE && !e->delay.set))) {

@@ -1,6 +1,7 @@
 /* holding.c: see holding.h. */
 #include "raftlog/machine/routing/holding.h"
 
+#include "raftlog/machine/numbering.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/topic.h"
@@ -26,7 +27,7 @@ int holding_check(struct machine *m, struct slice topic, uint32_t kind,
                       "queues already: delete some",
                       m->queues.count);
     }
-    return HF_OK;
+    return numbering_check(m, error);
 }
 
 struct queue *holding_open(struct machine *m, struct slice topic, uint32_t kind,
@@ -46,14 +47,13 @@ struct queue *holding_open(struct machine *m, struct slice topic, uint32_t kind,
         config.value[QUEUE_lease] = LIMIT_CHECK_INTERVAL_DEFAULT_MS;
         config.value[QUEUE_max_failures] = LIMIT_CHECKS_DEFAULT;
     }
-    q = queue_add_holding(&m->queues, m->store, m->next_queue, topic, kind, &config,
+    q = queue_add_holding(&m->queues, m->store, numbering_take(m), topic, kind, &config,
                           salt);
     if (q == NULL) {
         store_fail(m->store, HF_E_MEMORY_LOW);
         return NULL;
     }
     q->flags |= QUEUE_AGE_INDEXED;
-    m->next_queue++;
     m->chain = machine_mix(m->chain, q->number);
     return q;
 }

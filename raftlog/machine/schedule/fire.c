@@ -13,6 +13,7 @@
 #include "raftlog/machine/lease/attempt.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/consumer.h"
+#include "raftlog/machine/numbering.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
@@ -175,7 +176,7 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
         if (group_rate_fire(m, q, budget) && plan_sweep(m, q, budget) &&
             recur_sweep(m, q, budget) &&
             sweep_step(m, q, budget) && once_drop(m, q, budget)) {
-            queue_remove(&m->queues, m->store, q);
+            numbering_release(m, q);
         } else {
             queue_touch(&m->queues, q);
         }

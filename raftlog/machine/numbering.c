@@ -1,0 +1,86 @@
+/* numbering.c: see numbering.h. */
+#include "raftlog/machine/numbering.h"
+
+#include "proto/check.h"
+#include "raftlog/machine/counter.h"
+#include "raftlog/machine/steps.h"
+#include "raftlog/rules/refuse.h"
+
+#define TRIES 16U
+/* Tombstones are written only from this count on. No cluster creates the other billion queues
+ * within their lifetime. */
+#define TOMBSTONES_FROM (1U << 30)
+
+/* No message has an id with the top bit. */
+static uint64_t tombstone_of(uint32_t number)
+{
+    return (1ULL << 63) | number;
+}
+
+/* The number of the queue that is created as the `count`th; 0 if no try finds a free one. `taken`
+ * is about to be used. The time makes a repeated request try other numbers. */
+static uint32_t number_for(struct machine *m, uint32_t count, uint32_t taken)
+{
+    uint64_t hash = machine_mix((uint64_t)m->now_ms, (uint64_t)count << 32);
+
+    if (count < COUNTER_UPPER_HALF || m->level < 7 ||
+        PLANTED(queue_numbers_unbounded)) {
+        return count;
+    }
+    for (uint32_t i = 0; i < TRIES; i++) {
+        uint32_t number;
+        uint32_t ignored;
+
+        hash = machine_mix(hash, i + 1);
+        number = 1 + (uint32_t)(hash % STEP(REUSED_NUMBERS));
+        if (number != taken && queue_find_number(&m->queues, number) == NULL &&
+            gone_find(m, tombstone_of(number), &ignored) == GONE_UNKNOWN) {
+            return number;
+        }
+    }
+    return 0;
+}
+
+int numbering_check(struct machine *m, struct op_error *error)
+{
+    uint32_t count = m->next_queue;
+    uint32_t first;
+
+    if (m->level < 7) {
+        return HF_OK;
+    }
+    first = number_for(m, count, 0);
+    counter_renew(m, &count);
+    if (STEP_HIT(REUSED_NUMBERS, first == 0 || number_for(m, count, first) == 0)) {
+        return refuse(&m->arena, error, HF_E_RATE_LIMITED, "queue",
+                      "no free number was found for a new queue: try again");
+    }
+    return HF_OK;
+}
+
+uint32_t numbering_take(struct machine *m)
+{
+    const uint32_t number = number_for(m, m->next_queue, 0);
+
+    CHECK(number != 0 || m->level < 7);
+    counter_renew(m, &m->next_queue);
+    return number;
+}
+
+void numbering_release(struct machine *m, struct queue *q)
+{
+    if (m->level >= 7 && m->next_queue >= TOMBSTONES_FROM) {
+        gone_put(m, tombstone_of(q->number), GONE_QUEUE_DELETED);
+    }
+    queue_remove(&m->queues, m->store, q);
+}
+
+struct queue *numbering_find(const struct machine *m, uint32_t number, int64_t at_ms)
+{
+    struct queue *q = queue_find_number(&m->queues, number);
+
+    if (q == NULL || queue_is_holding(q) || q->config.created_ms > at_ms) {
+        return NULL;
+    }
+    return q;
+}

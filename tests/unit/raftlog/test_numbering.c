@@ -1,0 +1,149 @@
+/* test_numbering.c: queues after the first 2^31, and what still names the old owner of a number.
+ * test_steps checks that the state stays sound; these check the answers. */
+#include "raftlog/machine/numbering.h"
+#include "tests/unit/raftlog/queue_rig.h"
+
+#define FIRST_REUSING 0x80000000U
+
+static uint32_t number_of(struct rig *r, const char *queue)
+{
+    struct machine_queue q;
+
+    assert_int_equal(machine_find_queue(r->machine, slice_text(queue), &q), HF_OK);
+    return q.number;
+}
+
+static void delete_queue(struct rig *r, const char *queue)
+{
+    const struct op_request request = {
+        .op = OP_QUEUE_DELETE,
+        .queue_delete = {.queue = slice_text(queue), .force = true}};
+
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
+    (void)rig_fire_due(r);
+}
+
+static void queues_work_beyond_the_last_number(void **state)
+{
+    static const uint32_t starts[] = {FIRST_REUSING - 2, UINT32_MAX - 3};
+    struct rig *r = *state;
+
+    rig_level(r, 7);
+    for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++) {
+        r->machine->next_queue = starts[i];
+        for (int n = 0; n < 6; n++) {
+            assert_int_equal(rig_create(r, "q"), HF_OK);
+            assert_in_range(number_of(r, "q"), 1, FIRST_REUSING - 1);
+            (void)rig_send_delayed(r, "q", "later", 1000);
+            r->now_ms += 1000;
+            (void)rig_fire_due(r);
+            assert_int_equal(rig_receive(r, "q", 1)->count, 1);
+            delete_queue(r, "q");
+        }
+        assert_true(r->machine->next_queue >= FIRST_REUSING);
+    }
+}
+
+/* With the same count and time, the same number is tried first. */
+static void a_number_that_was_just_freed_is_not_taken(void **state)
+{
+    struct rig *r = *state;
+    uint32_t first;
+
+    rig_level(r, 7);
+    r->machine->next_queue = FIRST_REUSING;
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    first = number_of(r, "q");
+    r->machine->next_queue = FIRST_REUSING;
+    assert_int_equal(rig_create(r, "p"), HF_OK);
+    assert_int_not_equal(number_of(r, "p"), first);
+    delete_queue(r, "q");
+    r->machine->next_queue = FIRST_REUSING;
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_not_equal(number_of(r, "q"), first);
+}
+
+/* Delete a queue, and later create "stranger" with its number. */
+static void pass_number_on(struct rig *r, const char *queue)
+{
+    const uint32_t number = number_of(r, queue);
+    const uint32_t next = r->machine->next_queue;
+
+    delete_queue(r, queue);
+    r->now_ms += 2LL * LIMIT_ACK_MEMORY_MS;
+    r->machine->next_queue = number;
+    assert_int_equal(rig_create(r, "stranger"), HF_OK);
+    r->machine->next_queue = next;
+}
+
+static void redrive(struct rig *r, const char *target)
+{
+    const struct op_request request = {
+        .op = OP_REDRIVE_START,
+        .redrive_start = {.queue = slice_text("dead"),
+                          .target = optional_text(target)}};
+
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
+}
+
+static void control(struct rig *r, enum redrive_control kind)
+{
+    const struct op_request request = {.op = OP_REDRIVE_CONTROL,
+                                       .redrive_control = {.redrive = 1, .kind = kind}};
+
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
+}
+
+static void make_dead_letter(struct rig *r)
+{
+    rig_level(r, 7);
+    assert_int_equal(rig_create(r, "dead"), HF_OK);
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", "dead"), HF_OK);
+    (void)rig_send(r, "q", "private");
+    assert_int_equal(
+        rig_settle(r, "q", SETTLE_REJECT, take_next(r, "q"), -1)->error.status, HF_OK);
+}
+
+static void expect_letter_stays(struct rig *r)
+{
+    r->now_ms += 1000;
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_stats(r, "stranger")->ready, 0);
+    assert_int_equal(rig_stats(r, "dead")->ready, 1);
+}
+
+static void a_dead_letter_does_not_return_to_the_new_owner(void **state)
+{
+    struct rig *r = *state;
+
+    make_dead_letter(r);
+    pass_number_on(r, "q");
+    redrive(r, NULL);
+    expect_letter_stays(r);
+}
+
+static void a_paused_redrive_does_not_go_on_to_the_new_owner(void **state)
+{
+    struct rig *r = *state;
+
+    make_dead_letter(r);
+    redrive(r, "q");
+    control(r, REDRIVE_PAUSE);
+    pass_number_on(r, "q");
+    control(r, REDRIVE_RESUME);
+    expect_letter_stays(r);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+    const struct CMUnitTest tests[] = {
+        TEST(queues_work_beyond_the_last_number),
+        TEST(a_number_that_was_just_freed_is_not_taken),
+        TEST(a_dead_letter_does_not_return_to_the_new_owner),
+        TEST(a_paused_redrive_does_not_go_on_to_the_new_owner),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
