@@ -907,6 +907,10 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
                 lane, q->number);
         }
     }
+    /* Until the index by age has the messages from before level 4, only some ranks are searched. */
+    if (t->ranked > t->aged && q->ready > STEP(RANKS_SEARCHED)) {
+        return HF_OK;
+    }
     if (t->oldest_ms != INT64_MAX &&
         q->earliest_ms[LANE_CHORE] > place_retention_end(q, t->oldest_ms)) {
         return wrong(v, "the retention bound of queue %u is too late", q->number);

@@ -164,7 +164,6 @@ static void take_outcome(void *ctx, uint32_t number, const struct op_reply *repl
     struct op_buffer bytes = {0};
     void *copy;
 
-    (void)number;
     if (t->rig->log != NULL) {
         t->answer = rig_answer(reply);
     }
@@ -183,6 +182,9 @@ static void take_outcome(void *ctx, uint32_t number, const struct op_reply *repl
         "decode reply", op_name(reply->op));
     t->reply->op = reply->op;
     op_buffer_done(&bytes);
+    if (t->rig->on_reply != NULL) {
+        t->rig->on_reply(t->rig, number, t->reply);
+    }
 }
 
 static int apply_bytes(struct rig *r, struct slice entry, struct op_reply **reply)

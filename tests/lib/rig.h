@@ -29,6 +29,8 @@ struct rig {
     struct op_buffer answers; /* with a log: rig_answer of each of its entries */
     /* When set: runs before each entry is applied. */
     void (*before_apply)(struct rig *r, struct slice entry);
+    /* When set: gets the reply to each request of an entry, with the number of its command. */
+    void (*on_reply)(struct rig *r, uint32_t command, const struct op_reply *reply);
 };
 
 /* So few that a small schedule has runs and merges too (store_set_runs). */

@@ -1,5 +1,5 @@
-# Random commands against a small reference model; see test_model.c for its options.
-add_executable(test_model test_model.c)
+# Random commands against a small reference model; see runner.h for its options.
+add_executable(test_model test_model.c runner.c)
 target_link_libraries(test_model PRIVATE episode testlib)
 set(fresh_model ${SEEDED} 0 $<TARGET_FILE:test_model> --seed SEED)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some five times slower
@@ -8,6 +8,39 @@ else()
     add_layer_test(machine test_model_short "test_model;--episodes;40" subset)
     add_layer_test(machine test_model "test_model;--episodes;210" full) # enough to require every operation
     add_layer_test(machine test_model_fresh "${fresh_model};--episodes;2000" slow)
+endif()
+
+# The same commands against limits that are lowered by seed, without the model; see steps/run.h. The files of the state
+# machine that use a limit are compiled again. A change of the table makes CMake search for them again.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raftlog/machine/steps.h)
+file(GLOB steps_sources CONFIGURE_DEPENDS steps/*.c)
+set(use "STEP(_HIT|_REACHED)?\\(")
+file(GLOB_RECURSE machine_headers ${CMAKE_SOURCE_DIR}/raftlog/machine/*.h)
+list(FILTER machine_headers EXCLUDE REGEX "/steps\\.h$")
+set(callers "")
+foreach(header ${machine_headers}) # The inline functions of a header begin with its name.
+    file(STRINGS ${header} uses REGEX "${use}")
+    if(uses)
+        get_filename_component(module ${header} NAME_WE)
+        string(APPEND callers "|${module}_[a-z_]+\\(")
+    endif()
+endforeach()
+foreach(source ${RAFTLOG_SOURCES})
+    file(STRINGS ${source} uses REGEX "${use}${callers}")
+    if(uses)
+        list(APPEND steps_sources ${source})
+    endif()
+endforeach()
+add_executable(test_steps runner.c ${steps_sources})
+target_compile_definitions(test_steps PRIVATE STEPS_VARIABLE)
+target_link_libraries(test_steps PRIVATE episode testlib)
+set(fresh_steps ${SEEDED} 0 $<TARGET_FILE:test_steps> --seed SEED)
+if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
+    add_layer_test(machine test_steps "${fresh_steps};--episodes;10" full)
+else()
+    add_layer_test(machine test_steps "test_steps;--episodes;100" full)
+    add_layer_test(machine test_steps_search "test_steps;--episodes;1000" slow) # finds the planted faults
+    add_layer_test(machine test_steps_fresh "${fresh_steps};--for;300" slow)
 endif()
 
 # Stands between LMDB and the kernel: its pwrite and friends take the place of libc's.

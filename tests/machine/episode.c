@@ -246,7 +246,7 @@ static void advance(struct episode *e)
     }
 }
 
-static bool verify(struct episode *e)
+bool episode_verify(struct episode *e)
 {
     if (machine_verify(e->rig.machine, e->model.why, sizeof e->model.why) != HF_OK) {
         return episode_fail(e, "verify");
@@ -256,7 +256,7 @@ static bool verify(struct episode *e)
 
 /* Killed: what was applied since the last checkpoint comes back from the log, exactly.
  */
-static bool crash(struct episode *e)
+bool episode_crash(struct episode *e)
 {
     uint64_t before = rig_digest(&e->rig);
     uint64_t after;
@@ -272,7 +272,7 @@ static bool crash(struct episode *e)
 }
 
 /* Out as a stream, in as a new directory, and on with that. */
-static bool transfer(struct episode *e)
+bool episode_transfer(struct episode *e)
 {
     uint64_t before = rig_digest(&e->rig);
     struct rig *r = &e->rig;
@@ -307,7 +307,7 @@ static bool transfer(struct episode *e)
 }
 
 /* Planning a preload reads the store, and must change nothing. */
-static void preload_entry(struct rig *r, struct slice entry)
+void episode_preload(struct rig *r, struct slice entry)
 {
     static struct preload_plan plan = {.reads_disk = true};
 
@@ -315,13 +315,13 @@ static void preload_entry(struct rig *r, struct slice entry)
 }
 
 /* The same log on a node that asks for no answers, and commits at other times. */
-static bool follow(struct episode *e)
+bool episode_follow(struct episode *e)
 {
     if (!e->has_follower) {
         rig_open(&e->follower);
         e->follower.follower = true;
         e->follower.commit_every = 61;
-        e->follower.before_apply = preload_entry;
+        e->follower.before_apply = episode_preload;
         e->has_follower = true;
     }
     rig_replay(&e->follower, &e->log);
@@ -337,7 +337,7 @@ static bool follow(struct episode *e)
 static bool checkpoint(struct episode *e)
 {
     rig_checkpoint(&e->rig);
-    return verify(e) && episode_compare(e) && follow(e);
+    return episode_verify(e) && episode_compare(e) && episode_follow(e);
 }
 
 /* Some episodes stop at the level before, so that they take its records along. */
@@ -385,13 +385,13 @@ static bool step(struct episode *e, uint64_t seed)
         return checkpoint(e);
     }
     if (dice < 158) {
-        return crash(e);
+        return episode_crash(e);
     }
     if (dice < 159) {
-        return transfer(e);
+        return episode_transfer(e);
     }
     if (dice < 162) {
-        return verify(e);
+        return episode_verify(e);
     }
     /* Some episodes stay as the first release was. */
     if (dice < 163 || (dice < 166 && e->model.level == LEVEL_HIGHEST - 1)) {
@@ -437,7 +437,7 @@ bool episode_step(struct episode *e, uint64_t seed)
 bool episode_finish(struct episode *e)
 {
     rig_fresh(&e->rig);
-    return crash(e) && checkpoint(e);
+    return episode_crash(e) && checkpoint(e);
 }
 
 const char *episode_why(const struct episode *e)

@@ -101,4 +101,12 @@ void draw_user(struct episode *e, struct op_request *q);
 bool episode_fail(struct episode *e, const char *what);
 bool episode_compare(struct episode *e);
 
+/* These checks need no model, so steps/ uses them too. Each returns false if it fails. */
+bool episode_verify(struct episode *e);
+bool episode_crash(struct episode *e);
+bool episode_transfer(struct episode *e);
+bool episode_follow(struct episode *e);
+/* What the follower does before each entry. */
+void episode_preload(struct rig *r, struct slice entry);
+
 #endif
