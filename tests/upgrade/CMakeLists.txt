@@ -23,6 +23,9 @@ foreach(example ${examples})
     add_dependencies(upgrade_clients example_${example})
 endforeach()
 add_subdirectory(replay)
+add_executable(draw_large draw_large.c)
+target_link_libraries(draw_large PRIVATE testlib raftlog)
+add_dependencies(replay draw_large)
 
 # Stored files need nothing but this tree.
 upgrade_program(upgrade_stored test_stored.c stored.c)

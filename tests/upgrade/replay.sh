@@ -21,18 +21,31 @@ draw()
     "$writer/replay" draw "$seed" "${BASH_REMATCH[1]}" "$level" "$work/log"
 }
 
+# compare COMMAND: both versions apply the log that this command has written.
+compare()
+{
+    local reader
+    for reader in "$build" "$released"; do
+        "$reader/replay" apply "$work/log" >"$work/$(basename "$reader")" || true
+    done
+    if ! cmp -s "$work/$(basename "$build")" "$work/$HOLDFAST_RELEASE"; then
+        diff "$work/$HOLDFAST_RELEASE" "$work/$(basename "$build")" | head -n 4 || true
+        echo "the versions differ on: $1" >&2
+        exit 1
+    fi
+    grep -q 'status 0$' "$work/$HOLDFAST_RELEASE" || { cat "$work/$HOLDFAST_RELEASE" >&2; exit 1; }
+}
+
 for ((seed = first; seed < first + episodes; seed++)); do
     for writer in "$build" "$released"; do
         draw
-        for reader in "$build" "$released"; do
-            "$reader/replay" apply "$work/log" >"$work/$(basename "$reader")" || true
-        done
-        if ! cmp -s "$work/$(basename "$build")" "$work/$HOLDFAST_RELEASE"; then
-            diff "$work/$HOLDFAST_RELEASE" "$work/$(basename "$build")" | head -n 4 || true
-            echo "the versions differ on: $writer/replay draw $seed $commands $level FILE" >&2
-            exit 1
-        fi
-        grep -q 'status 0$' "$work/$HOLDFAST_RELEASE" || { cat "$work/$HOLDFAST_RELEASE" >&2; exit 1; }
+        compare "$writer/replay draw $seed $commands $level FILE"
     done
 done
 echo "$((2 * episodes)) logs of up to $commands commands leave the same state"
+
+if [ "$level" -ge 4 ]; then
+    "$build/draw_large" "$first" "$level" "$work/log"
+    compare "$build/draw_large $first $level FILE"
+    echo "a log with large bodies leaves the same state"
+fi
