@@ -135,6 +135,22 @@ void __wrap_store_set_runs(struct store *s, uint32_t least_records)
     __real_store_set_runs(s, least_records != 0 ? hosts.options.run_records : 0);
 }
 
+int __real_machine_open(const struct machine_config *config, struct machine **out,
+                        char *why, size_t size);
+int __wrap_machine_open(const struct machine_config *config, struct machine **out,
+                        char *why, size_t size);
+
+int __wrap_machine_open(const struct machine_config *config, struct machine **out,
+                        char *why, size_t size)
+{
+    struct machine_config changed = *config;
+
+    if (hosts.options.step_size != 0) {
+        changed.step_size = hosts.options.step_size;
+    }
+    return __real_machine_open(&changed, out, why, size);
+}
+
 void host_init(const struct host_options *o)
 {
     hosts.options = *o;

@@ -23,6 +23,7 @@ struct host_options {
     uint64_t compare_ms;
     uint32_t checkpoint_ms;
     uint32_t run_records; /* store_set_runs */
+    uint32_t step_size;   /* machine_config; 0 = what the node chooses */
     int64_t work_us;  /* loop_new */
     uint64_t look_ns; /* loop_pace, at first */
     bool verbose;     /* print what nodes note */

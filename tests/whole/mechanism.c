@@ -84,6 +84,9 @@ static void look_at(struct raftlog *r)
         violation(watch.verdict, "node %" PRIu64 " miscounts its free pages",
                   r->config.node);
     }
+    watch.ran[MECHANISM_entry_in_steps] |= machine_is_in_entry(r->machine);
+    watch.ran[MECHANISM_checkpoint_in_entry] |=
+        machine_is_in_entry(r->machine) && r->apply_stalled && r->checkpoint != NULL;
     watch.ran[MECHANISM_repack] |= r->space.repacks > 0;
     watch.ran[MECHANISM_hole] |= r->space.punches > 0;
     watch.ran[MECHANISM_periodic_digest] |=

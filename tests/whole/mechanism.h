@@ -17,6 +17,8 @@ enum { IN_TROUBLE = 1, IN_SPACE = 2, IN_BOTH = 3 };
     X(replay, IN_BOTH, NULL)                                                           \
     X(sorted_run, IN_BOTH, NULL)                                                       \
     X(preload, IN_BOTH, NULL)                                                          \
+    X(entry_in_steps, IN_TROUBLE, NULL)                                                \
+    X(checkpoint_in_entry, 0, NULL)                                                    \
     X(large_buffer, IN_SPACE, NULL)                                                    \
     X(refill, IN_BOTH, "installed the snapshot")                                       \
     X(resumed_refill, IN_SPACE, "MiB for the next sender")                             \

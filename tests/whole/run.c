@@ -218,6 +218,7 @@ static void draw_log(struct host_options *o, const struct speed *speed)
     o->refill_delegate_bytes = chance_is(&c, 500) ? 0 : 1;
     o->compare_ms = chance_is(&c, 300) ? 2000 + (uint64_t)chance_below(&c, 8000) : o->compare_ms;
     o->run_records = chance_is(&c, 300) ? 1 : o->run_records;
+    o->step_size = chance_is(&c, 400) ? 1 : 0;
 }
 
 static void begin(const struct run_options *o)

@@ -637,6 +637,7 @@ void space_draw(struct host_options *o)
         scene.story.hazards = (unsigned)chance_below(c, HAZARDS);
         scene.backlog.body_bytes = body_bytes[chance_below(c, 6)];
         scene.backlog.batch = 1U << chance_below(c, 4);
+        o->step_size = chance_is(c, 500) ? 64 : 0;
     }
     if (scene.story.limit == BY_DISK) {
         o->disk_bytes = (650 + (uint64_t)chance_below(c, 150)) * MIB;
