@@ -87,6 +87,7 @@ static void start_with_little_memory(void)
 static void make_space_scarce(void)
 {
     cluster_agree_running(scene.cluster, PATIENCE_MS);
+    scene.cluster->agreed = false; /* The teardown shows the logs of a later failure. */
     for (int i = 1; i <= NODES; i++) {
         assert_int_equal(node_term(scene.cluster, i), 0);
     }
@@ -156,8 +157,7 @@ static void expect_sound_cluster(void)
     if (!scene.upgrades) {
         assert_int_equal(cluster_term(scene.cluster), scene.term);
     }
-    cluster_agree_running(scene.cluster, PATIENCE_MS);
-    scene.cluster->agreed = true;
+    cluster_agree(scene.cluster);
 }
 
 /* ---- cancels ---- */
@@ -272,7 +272,7 @@ static void commit_all(bool with_dedup_ids)
     make_space_scarce();
     post_together(count, HF_OK);
     assert_true(queue_until(&scene.caller, "q", PATIENCE_MS, queue_ready_is, count));
-    assert_int_equal(queue_drain(&scene.caller, "q", count, PATIENCE_MS, NULL, NULL),
+    assert_int_equal(queue_drain(&scene.caller, "q", count, LIMIT_WAIT_MS, NULL, NULL),
                      count);
     expect_sound_cluster();
 }
