@@ -98,8 +98,8 @@
     X(GONE_CACHE_ROWS, 512, 1, "cached rows of tombstones")                            \
     X(PLAN_CACHE_ROWS, 1024, 1, "cached counts of scheduled messages")                 \
     /* How many there can be. */                                                       \
-    X(MOST_QUEUES, LIMIT_QUEUES, 4, "queues")                                          \
-    X(REUSED_NUMBERS, INT32_MAX, 4, "numbers among which a queue gets a free one")     \
+    X(MOST_QUEUES, LIMIT_QUEUES, 6, "queues")                                          \
+    X(REUSED_NUMBERS, INT32_MAX, 8, "numbers among which a queue gets a free one")     \
     X(MOST_TOPICS, LIMIT_TOPICS, 1, "topics")                                          \
     X(MOST_SUBSCRIPTIONS, LIMIT_SUBSCRIPTIONS, 1,                                      \
       "subscriptions of a topic, and of a queue")                                      \

@@ -38,7 +38,7 @@ set(fresh_steps ${SEEDED} 0 $<TARGET_FILE:test_steps> --seed SEED)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     add_layer_test(machine test_steps "${fresh_steps};--episodes;10" full)
 else()
-    add_layer_test(machine test_steps "test_steps;--episodes;100" full)
+    add_layer_test(machine test_steps "test_steps;--episodes;100" full) # enough to require every limit
     add_layer_test(machine test_steps_search "test_steps;--episodes;1000" slow) # finds the planted faults
     add_layer_test(machine test_steps_fresh "${fresh_steps};--for;300" slow)
 endif()

@@ -23,6 +23,7 @@ struct list {
 /* What the processes share. */
 static struct shared {
     _Atomic uint32_t next;   /* episode */
+    _Atomic uint32_t done;   /* episodes */
     _Atomic uint32_t failed; /* the first one; NONE */
     struct trial {
         uint32_t at; /* the command that is run */
@@ -224,6 +225,13 @@ static void note_failure(uint32_t number)
     }
 }
 
+static bool is_wanted(const struct options *o, uint32_t number)
+{
+    return number < o->episodes ||
+           (kind->needs_more != NULL && number / 10 < o->episodes &&
+            kind->needs_more(o->episodes));
+}
+
 /* One episode after the other until there is none left, or one has failed. */
 static void work(const struct options *o, const struct list *list, uint32_t job)
 {
@@ -232,7 +240,7 @@ static void work(const struct options *o, const struct list *list, uint32_t job)
     while (shared->failed == NONE && (o->end == 0 || time(NULL) < o->end)) {
         uint32_t number = atomic_fetch_add(&shared->next, 1);
 
-        if (number >= o->episodes) {
+        if (!is_wanted(o, number)) {
             return;
         }
         shared->running[job] = number;
@@ -241,6 +249,7 @@ static void work(const struct options *o, const struct list *list, uint32_t job)
             note_failure(number);
         }
         shared->running[job] = NONE;
+        shared->done++;
     }
 }
 
@@ -289,11 +298,12 @@ static bool sum_up(const struct options *o)
     }
     draw_counts_print(all);
     CHECK(getrusage(RUSAGE_CHILDREN, &used) == 0);
-    printf("%llu requests, %llu entries of the log, %.1f s of CPU time\n",
-           (unsigned long long)all->requests, (unsigned long long)all->entries,
+    printf("%u episodes, %llu requests, %llu entries of the log, %.1f s of CPU time\n",
+           shared->done, (unsigned long long)all->requests,
+           (unsigned long long)all->entries,
            (double)(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +
                (double)(used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1e6);
-    return kind->covered(all);
+    return kind->covered(all, shared->done);
 }
 
 int runner_main(const struct episode_kind *chosen, int argc, char **argv)

@@ -23,8 +23,10 @@ struct episode_kind {
     bool (*step)(struct episode *e, uint64_t seed);
     bool (*finish)(struct episode *e);
     void (*close)(struct episode *e);
+    /* May be NULL. While it returns true, a run goes on for up to ten times its episodes. */
+    bool (*needs_more)(uint32_t episodes);
     /* After all episodes: false if the run has missed something that it must reach. */
-    bool (*covered)(const struct draw_counts *all);
+    bool (*covered)(const struct draw_counts *all, uint32_t episodes);
 };
 
 /* Returns the exit status of the program. */

@@ -12,8 +12,9 @@ static struct episode *open_episode(uint64_t seed)
     return episode_open();
 }
 
-static bool covered(const struct draw_counts *all)
+static bool covered(const struct draw_counts *all, uint32_t episodes)
 {
+    (void)episodes;
     return all->requests < MANY || draw_counts_missing(all) == 0;
 }
 

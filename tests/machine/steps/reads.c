@@ -102,6 +102,15 @@ static void read_as_client(struct run *run)
     for (uint32_t i = 0; i < record->count; i++) {
         aim(run, &record->fields[i], (uint8_t *)&q.hello);
     }
+    if (op == OP_EXPLAIN && e->model.count > 0 && one_in(e, 2)) {
+        const struct model_message *message =
+            &e->model.messages[below(e, e->model.count)];
+
+        q.explain = (struct op_explain){
+            .queue = slice_text(e->model.queues[message->queue].name),
+            .has_id = true,
+            .id.low = message->id};
+    }
     if (op == OP_SCHEDULE_COUNT) {
         q.schedule_count.bucket_ms = ONE_OF(e, 0, 1000, 60000);
     }

@@ -32,11 +32,34 @@ void run_fail(struct run *run, const char *what, int status)
 
 /* ---- entries ---- */
 
+/* Apply the first commands of an entry, and start again from a checkpoint. What the machine
+ * keeps only in memory is lost then, and no result may depend on it. The rig applies the rest. */
+static void restart_within(struct rig *rig, struct slice entry, uint64_t steps)
+{
+    const uint64_t index = rig->index + 1;
+
+    for (uint64_t i = 0; i < steps; i++) {
+        CHECK(machine_apply_step(rig->machine, index, rig->term, entry, NULL, NULL) ==
+              HF_OK);
+    }
+    rig_checkpoint(rig);
+    rig_reopen(rig);
+    rig->index = index - 1;
+}
+
 static void before_entry(struct rig *rig, struct slice entry)
 {
+    const uint64_t dice = mix(present->habits.attributes + rig->index);
+    struct entry_reader reader;
+
     counters_jump(present, rig);
-    if (rig->follower) {
-        episode_preload(rig, entry);
+    if (!rig->follower) {
+        return;
+    }
+    episode_preload(rig, entry);
+    CHECK(entry_peek(entry, &reader) == HF_OK);
+    if (dice % (reader.count > 1 ? 40 : 1000) == 0) {
+        restart_within(rig, entry, 1 + (dice >> 32) % reader.count);
     }
 }
 
@@ -344,6 +367,8 @@ struct run *run_open(uint64_t seed, uint32_t size_divisor)
     e->rig.before_apply = before_entry;
     e->rig.on_reply = on_reply;
     rig_open(&e->follower);
+    e->follower.config.step_size = 1; /* Each command is a step of its own. */
+    rig_reopen(&e->follower);
     e->has_follower = true;
     e->follower.follower = true;
     e->follower.commit_every = 211;

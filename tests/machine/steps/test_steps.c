@@ -1,7 +1,7 @@
 /* test_steps.c: random commands against a state machine whose limits are lowered by seed. run.h
  * describes an episode, and runner.h the options.
  *
- * At the end it prints how often each limit was reached. A run of MANY requests fails if a limit
+ * At the end it prints how often each limit was reached. A run of MANY episodes fails if a limit
  * was never reached, or if an operation never succeeded. */
 #include "proto/check.h"
 #include "raftlog/machine/steps.h"
@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <sys/mman.h>
 
-#define MANY 300000U
+#define MANY 100U
 
 uint32_t step_values[STEP_COUNT];
 uint64_t step_hits[STEP_COUNT];
@@ -29,9 +29,12 @@ static const struct limit {
 };
 
 /* All processes add to these. */
-static struct total {
-    _Atomic uint64_t hits;
-    _Atomic uint64_t episodes;
+static struct totals {
+    struct {
+        _Atomic uint64_t hits;
+        _Atomic uint64_t episodes;
+    } limits[STEP_COUNT];
+    atomic_bool succeeded[OP_NUMBERS];
 } * totals;
 
 static uint64_t next_random(uint64_t *state)
@@ -44,9 +47,8 @@ static uint64_t next_random(uint64_t *state)
 static uint32_t choose_value(const struct limit *limit, uint32_t lowered_share,
                              uint64_t *random)
 {
-    const uint64_t most_times = next_random(random) % 4 == 0 ? 16 : 3;
-    const uint64_t value =
-        (uint64_t)limit->lowest * (1 + next_random(random) % most_times);
+    const uint64_t spread = next_random(random) % 4 == 0 ? 16 : 3;
+    const uint64_t value = (uint64_t)limit->lowest + next_random(random) % spread;
 
     if (next_random(random) % 100 >= lowered_share || value > limit->value) {
         return limit->value;
@@ -85,9 +87,16 @@ static bool finish_episode(struct episode *e)
     const bool ok = run_finish(e);
 
     for (uint32_t i = 0; i < STEP_COUNT; i++) {
-        totals[i].hits += step_hits[i];
+        totals->limits[i].hits += step_hits[i];
         if (step_hits[i] > 0) {
-            totals[i].episodes++;
+            totals->limits[i].episodes++;
+        }
+    }
+    for (unsigned op = 0; op < OP_NUMBERS; op++) {
+        for (unsigned kind = 0; kind < DRAW_KINDS; kind++) {
+            if (e->counts.answers[op][kind][0] > 0) {
+                totals->succeeded[op] = true;
+            }
         }
     }
     return ok;
@@ -105,28 +114,48 @@ static bool step_episode(struct episode *e, uint64_t seed)
     return run_step(e, seed);
 }
 
-static bool covered(const struct draw_counts *all)
+static uint32_t count_missing(bool print)
 {
     uint32_t missing = 0;
 
+    for (uint32_t i = 0; i < STEP_COUNT; i++) {
+        if (limits[i].lowest != STEP_ROOM && totals->limits[i].hits == 0) {
+            missing++;
+            if (print) {
+                printf("  never reached: %s\n", limits[i].name);
+            }
+        }
+    }
+    for (unsigned op = 0; op < OP_NUMBERS; op++) {
+        if (op_name(op) != NULL && op_is_logged((enum op_code)op) &&
+            !totals->succeeded[op]) {
+            missing++;
+            if (print) {
+                printf("  never succeeded: %s\n", op_name(op));
+            }
+        }
+    }
+    return missing;
+}
+
+/* Some limits are reached in one episode of fifty, and any change of the draws shuffles them. */
+static bool needs_more(uint32_t episodes)
+{
+    return episodes >= MANY && count_missing(false) > 0;
+}
+
+static bool covered(const struct draw_counts *all, uint32_t episodes)
+{
+    (void)all;
     printf("%-24s %10s %9s\n", "limit", "reached", "episodes");
     for (uint32_t i = 0; i < STEP_COUNT; i++) {
         if (limits[i].lowest != STEP_ROOM) {
             printf("%-24s %10llu %9llu  %s\n", limits[i].name,
-                   (unsigned long long)totals[i].hits,
-                   (unsigned long long)totals[i].episodes, limits[i].text);
+                   (unsigned long long)totals->limits[i].hits,
+                   (unsigned long long)totals->limits[i].episodes, limits[i].text);
         }
     }
-    if (all->requests < MANY) {
-        return true;
-    }
-    for (uint32_t i = 0; i < STEP_COUNT; i++) {
-        if (limits[i].lowest != STEP_ROOM && totals[i].hits == 0) {
-            printf("  never reached: %s\n", limits[i].name);
-            missing++;
-        }
-    }
-    return missing + draw_counts_missing(all) == 0;
+    return episodes < MANY || count_missing(true) == 0;
 }
 
 int main(int argc, char **argv)
@@ -137,9 +166,10 @@ int main(int argc, char **argv)
                                              .step = step_episode,
                                              .finish = finish_episode,
                                              .close = run_close,
+                                             .needs_more = needs_more,
                                              .covered = covered};
 
-    totals = mmap(NULL, STEP_COUNT * sizeof *totals, PROT_READ | PROT_WRITE,
+    totals = mmap(NULL, sizeof *totals, PROT_READ | PROT_WRITE,
                   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     CHECK(totals != MAP_FAILED);
     return runner_main(&kind, argc, argv);
