@@ -24,7 +24,7 @@
     X(NOOP, noop, 1, true) \
     X(TOPIC_CREATE, topic_create, 1, true) \
     X(TOPIC_DELETE, topic_delete, 128, false) \
-    X(TOPIC_SUBSCRIBE, topic_subscribe, 32, copies_messages(&request->topic_subscribe)) \
+    X(TOPIC_SUBSCRIBE, topic_subscribe, 128, copies_messages(&request->topic_subscribe)) \
     X(TOPIC_UNSUBSCRIBE, topic_unsubscribe, 1, false) \
     X(REDRIVE_START, redrive_start, 8, true) \
     X(REDRIVE_CONTROL, redrive_control, 1, false) \
@@ -36,8 +36,8 @@
     X(RECEIVE_CANCEL, receive_cancel, LIMIT_BATCH, false) \
     X(USER_SET, user_set, 8, true) \
     X(USER_REMOVE, user_remove, 128, false) \
-    X(TOKEN_CREATE, token_create, 32, true) \
-    X(TOKEN_REVOKE, token_revoke, 32, false) \
+    X(TOKEN_CREATE, token_create, 64, true) \
+    X(TOKEN_REVOKE, token_revoke, 64, false) \
     X(GRANT_SET, grant_set, 1, true) \
     X(USER_LIMIT, user_limit, 1, false) \
     X(SIGN_IN_SET, sign_in_set, 1, false) \

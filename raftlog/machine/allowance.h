@@ -29,4 +29,10 @@ static inline bool allowance_take(struct machine *m, uint32_t units)
     return true;
 }
 
+/* For work that cannot be left for later. It leaves less for the entry's other commands. */
+static inline void allowance_charge(struct machine *m, uint32_t units)
+{
+    m->allowance_used += m->level >= 7 ? units : 0;
+}
+
 #endif

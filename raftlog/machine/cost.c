@@ -10,7 +10,8 @@ void cost_begin(const struct machine *m, struct cost_meter *meter)
 {
     meter->before = store_work(m->store);
     meter->allowance_before = m->allowance_used;
-    meter->is_bounded = m->level >= 7;
+    /* An observer of purges, which no node has, reads every message that they remove. */
+    meter->is_bounded = m->level >= 7 && m->on_purged == NULL;
 }
 
 static bool exceeds(const struct cost *cost, const struct cost *worst)
@@ -53,7 +54,7 @@ struct cost cost_end(struct machine *m, const struct cost_meter *meter, uint8_t 
 
     cost_add(&m->cost_total, &cost, 1);
     if (meter->is_bounded && m->cost_exceeded != NULL && exceeds(&cost, &worst)) {
-        const struct cost unit = worst_case_of_allowance_unit();
+        const struct cost unit = worst_case_of_allowance_unit(type);
 
         cost_add(&worst, &unit, m->allowance_used - meter->allowance_before);
         if (exceeds(&cost, &worst)) {

@@ -64,14 +64,14 @@ static inline void cost_add(struct cost *sum, const struct cost *each, uint64_t 
 
 /* ---- worst_case.c ---- */
 
-/* `request_bytes` is the length of the command's body in the log. */
-struct cost worst_case_of_request(const struct op_request *request,
-                                  uint32_t request_bytes);
+struct cost worst_case_of_request(const struct op_request *request);
 struct cost worst_case_of_fire(uint32_t limit, uint32_t queues);
 /* For GRACE and LEVEL. */
 struct cost worst_case_of_setting(void);
-/* For each unit that a command takes from the allowance. */
-struct cost worst_case_of_allowance_unit(void);
+/* For each unit that a command of this type takes from the allowance. */
+struct cost worst_case_of_allowance_unit(uint8_t type);
+/* Writing this many bytes of a stored body again is one unit. */
+#define COST_ALLOWANCE_BYTES 4096U
 
 /* ---- cost.c ---- */
 

@@ -98,8 +98,9 @@ static bool apply_request(struct machine *m, const struct apply *a)
     }
 }
 
-/* Sets `worst` to the worst case of the command, unless the store fails. */
-static void apply_command(struct machine *m, const struct command *c,
+/* Sets `worst` to the worst case of the command, unless the store fails. Returns false if the
+ * command has not begun, because it needs another step of preparation. */
+static bool apply_command(struct machine *m, const struct command *c,
                           struct op_reply *reply, bool wanted, struct cost *worst)
 {
     struct op_request request;
@@ -110,46 +111,52 @@ static void apply_command(struct machine *m, const struct command *c,
     switch (c->type) {
     case COMMAND_FIRE:
         apply_fire_command(m, c, reply, worst);
-        return;
+        return true;
     case COMMAND_GRACE:
         *worst = worst_case_of_setting();
         apply_grace_command(m, c);
-        return;
+        return true;
     case COMMAND_LEVEL:
         *worst = worst_case_of_setting();
         apply_level_command(m, c);
-        return;
+        return true;
     default:
         break;
     }
     if (op_name(c->type) == NULL || !op_is_logged((enum op_code)c->type)) {
         stop_at_command(m);
-        return;
+        return true;
     }
     reply->op = (enum op_code)c->type;
     rc = op_decode_logged(c->body, reply->op, m->level, &m->arena, &request,
                           &reply->error);
     if (rc == HF_E_MEMORY_LOW) {
         store_fail(m->store, rc);
-        return;
+        return true;
     }
     if (rc != HF_OK) {
         stop_at_command(m);
-        return;
+        return true;
     }
     request.op = reply->op;
-    *worst = worst_case_of_request(&request, c->body.len);
+    if (!match_ahead_step(m, &request)) {
+        return false;
+    }
+    *worst = worst_case_of_request(&request);
     if (!apply_request(m, &a)) {
         store_fail(m->store, HF_E_VERSION_UNSUPPORTED);
     } else if (reply->error.status == HF_E_MEMORY_LOW) {
         store_fail(m->store, HF_E_MEMORY_LOW); /* the other nodes had some, and go on */
     }
+    match_ahead_forget(&m->match_ahead);
+    return true;
 }
 
 /* Apply the next command of the entry, report its outcome, and return the size of its cost. */
 static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
                            machine_outcome_fn outcome, void *ctx)
 {
+    const struct entry_reader before = *reader;
     const uint32_t number = m->commands_begun++;
     struct cost_meter meter;
     struct command command;
@@ -164,7 +171,12 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
     }
     memset(&reply, 0, sizeof reply);
     cost_begin(m, &meter);
-    apply_command(m, &command, &reply, outcome != NULL, &worst);
+    if (!apply_command(m, &command, &reply, outcome != NULL, &worst)) {
+        *reader = before;
+        m->commands_begun = number;
+        arena_reset(&m->arena);
+        return m->step_size;
+    }
     if (store_status(m->store) != HF_OK) {
         return 0;
     }
@@ -231,6 +243,7 @@ static void begin_entry(struct machine *m, uint64_t index, uint64_t term)
     m->term = term;
     m->commands_begun = 0;
     m->allowance_used = 0;
+    match_ahead_forget(&m->match_ahead);
     m->chain = machine_mix(m->chain, index);
 }
 
@@ -254,7 +267,8 @@ int machine_apply_step(struct machine *m, uint64_t index, uint64_t term,
     if (entry.len != 0) {
         apply_commands(m, entry, outcome, ctx);
     }
-    while (STEP_HIT(DIRTY_QUEUES, queue_table_dirty(&m->queues) > STEP(DIRTY_QUEUES))) {
+    /* One command can change every queue. Later steps and the next commit write the rest. */
+    if (STEP_HIT(DIRTY_QUEUES, queue_table_dirty(&m->queues) > STEP(DIRTY_QUEUES))) {
         queue_table_flush_some(&m->queues, m->store, STEP(FLUSH_QUEUES));
     }
     if (m->queues.out_of_memory) {

@@ -6,25 +6,100 @@
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
-void lookup_lease(struct machine *m, const struct queue *q, uint64_t id,
-                  struct lookup *out)
+#include <stdlib.h>
+
+/* A message whose lease is searched, and where its deadline is to be noted. */
+struct wanted {
+    uint64_t id;
+    int64_t *deadline_ms;
+};
+
+static int by_id(const void *a, const void *b)
+{
+    const uint64_t x = ((const struct wanted *)a)->id;
+    const uint64_t y = ((const struct wanted *)b)->id;
+
+    return (x > y) - (x < y);
+}
+
+/* Note the deadlines of those that are among the `most` leases that end first. */
+static void search_leases(struct machine *m, const struct queue *q, struct wanted *wanted,
+                          uint32_t count, uint32_t most)
 {
     uint8_t from[DUE_KEY_BYTES];
+    uint32_t missing = count;
     struct slice key;
     struct slice value;
     bool more = store_seek(m->store, TREE_DUE,
                            due_key(from, q->number, LANE_LEASE, 0, 0), &key, &value);
 
-    for (uint32_t n = 0; more && !STEP_REACHED(LOOKUP_LEASES, n); n++) {
-        if (key.len != DUE_KEY_BYTES || memcmp(key.data, from, 5) != 0) {
-            return;
-        }
-        if (bytes_get_u64(key.data + 13) == id) {
-            out->place.due_ms = bytes_get_i64(key.data + 5);
-            out->exact = place_slot(m, value, &out->slot);
-            return;
+    qsort(wanted, count, sizeof *wanted, by_id);
+    for (uint32_t n = 0; more && key.len == DUE_KEY_BYTES && memcmp(key.data, from, 5) == 0 &&
+                         !STEP_HIT(LOOKUP_LEASES, n >= most);
+         n++) {
+        const struct wanted lease = {.id = bytes_get_u64(key.data + 13)};
+        const struct wanted *found = bsearch(&lease, wanted, count, sizeof *wanted, by_id);
+
+        if (found != NULL) {
+            *found->deadline_ms = bytes_get_i64(key.data + 5);
+            if (--missing == 0) {
+                return;
+            }
         }
         more = store_next(m->store, TREE_DUE, &key, &value);
+    }
+}
+
+/* The deadline of a message that the running transaction revokes by its id; 0 if it is not found.
+ * Other leases may have ended since an earlier search, so a message that it missed gets another. */
+static int64_t revoked_deadline_ms(struct machine *m, const struct queue *q, uint64_t id)
+{
+    const struct op_tx *tx = m->revokes->tx;
+    struct wanted wanted[LIMIT_BATCH];
+    const int64_t *own_ms = NULL;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < tx->count; i++) {
+        const struct op_cancel *cancel = tx->items[i].cancel;
+
+        if (cancel != NULL && cancel->has_id && cancel->revoke &&
+            slice_equal(tx->items[i].queue, slice_of(q->name, q->name_len))) {
+            wanted[count++] = (struct wanted){cancel->id.low, &m->revokes->deadline_ms[i]};
+            own_ms = cancel->id.low == id ? &m->revokes->deadline_ms[i] : own_ms;
+        }
+    }
+    if (own_ms != NULL && *own_ms == 0) {
+        search_leases(m, q, wanted, count, STEP(LOOKUP_LEASES) + count - 1);
+    }
+    return own_ms != NULL ? *own_ms : 0;
+}
+
+void lookup_begin_tx(struct machine *m, const struct op_tx *tx, struct lookup_revokes *revokes)
+{
+    revokes->tx = tx;
+    memset(revokes->deadline_ms, 0, tx->count * sizeof *revokes->deadline_ms);
+    m->revokes = m->level >= 7 ? revokes : NULL;
+}
+
+void lookup_end_tx(struct machine *m)
+{
+    m->revokes = NULL;
+}
+
+void lookup_lease(struct machine *m, const struct queue *q, uint64_t id,
+                  struct lookup *out)
+{
+    int64_t deadline_ms = 0;
+    struct slice value;
+
+    if (m->revokes != NULL) {
+        deadline_ms = revoked_deadline_ms(m, q, id);
+    } else {
+        search_leases(m, q, &(struct wanted){id, &deadline_ms}, 1, STEP(LOOKUP_LEASES));
+    }
+    if (deadline_ms != 0 && due_find(m, q->number, LANE_LEASE, deadline_ms, id, &value)) {
+        out->place.due_ms = deadline_ms;
+        out->exact = place_slot(m, value, &out->slot);
     }
 }
 

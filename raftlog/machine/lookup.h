@@ -20,6 +20,18 @@ struct lookup {
 int lookup_message(struct machine *m, struct queue *q, struct message_id id,
                    struct arena *arena, struct lookup *out, struct op_error *error);
 
+/* A transaction can revoke 256 messages by their ids. From level 7 on, the search for one of them
+ * also notes the deadlines of the others in its queue. It looks one lease further for each item,
+ * because each revoke moves the later leases forward. */
+struct lookup_revokes {
+    const struct op_tx *tx;
+    int64_t deadline_ms[LIMIT_BATCH]; /* Of each item; 0 = not found so far. */
+};
+
+/* Borrows both until lookup_end_tx. */
+void lookup_begin_tx(struct machine *m, const struct op_tx *tx, struct lookup_revokes *revokes);
+void lookup_end_tx(struct machine *m);
+
 /* Look through the LOOKUP_LEASES that end first for one that is not exact. It stays so
  * when it is not among them. */
 void lookup_lease(struct machine *m, const struct queue *q, uint64_t id,

@@ -341,6 +341,7 @@ void machine_close(struct machine *m)
     attempt_index_done(&m->attempts[0]);
     attempt_index_done(&m->attempts[1]);
     where_cache_done(&m->wheres);
+    match_ahead_done(&m->match_ahead);
     arena_done(&m->arena);
     arena_done(&m->check_arena);
     op_buffer_done(&m->scratch);

@@ -92,10 +92,13 @@ static bool may_go_on(const struct taking *t)
            t->removed < STEP(RECEIVE_REMOVED) && store_status(t->m->store) == HF_OK;
 }
 
-static void count_removed(struct taking *t, uint32_t records)
+/* Moving the keys of a message takes several times as long as the rest. */
+#define KEYED_UNITS 4u
+
+static void count_removed(struct taking *t, uint32_t records, uint16_t slot_flags)
 {
     t->removed += records;
-    t->cut_short = !allowance_take(t->m, 1);
+    t->cut_short = !allowance_take(t->m, (slot_flags & SLOT_KEYED) != 0 ? KEYED_UNITS : 1);
 }
 
 /* The line holds what passes the filter, but of a group only the head. */
@@ -130,12 +133,12 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
     }
     if (place_is_purged(q, claim->id, &claim->slot)) {
         store_drop(t->m->store, TREE_READY);
-        count_removed(t, place_sweep(t->m, q, claim->id, &claim->slot));
+        count_removed(t, place_sweep(t->m, q, claim->id, &claim->slot), claim->slot.flags);
         return true;
     }
     if (place_is_expired(t->m, q, &claim->slot)) {
         place_drop(t->m, q, MESSAGE_READY);
-        count_removed(t, place_expire(t->m, q, claim->id, &claim->slot));
+        count_removed(t, place_expire(t->m, q, claim->id, &claim->slot), claim->slot.flags);
         return true;
     }
     if (!passes(t, claim)) {
@@ -270,7 +273,7 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
     }
     if (!g.known || !g.open || g.head_id != head->id) {
         line_drop(line, head);
-        count_removed(t, 1);
+        count_removed(t, 1, 0);
         return;
     }
     should_close = group_should_close(t->m, q, &g);
@@ -289,7 +292,7 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
         } else {
             store_fail(t->m->store, HF_E_CORRUPT); /* its head does not lead to it */
         }
-        count_removed(t, 1);
+        count_removed(t, 1, 0);
     }
     line_moved(line, name);
 }

@@ -103,6 +103,7 @@ static void store_entries(struct machine *m, const struct apply *a)
         struct op_send_result *result = &reply->results[reply->count++];
 
         if (op->route_when_due) {
+            match_ahead_select(&m->match_ahead, reply->count - 1);
             publish_hold(m, q, &audience, &e, result);
         } else if (q->config.value[QUEUE_on_full] != FULL_REFUSES &&
                    queue_is_full(q, (uint64_t)e.body.len + e.attributes.len)) {

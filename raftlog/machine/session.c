@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/planted.h"
+#include "raftlog/machine/allowance.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
@@ -233,8 +234,13 @@ static void window_move(struct machine *m, struct session *session, uint64_t seq
     }
     more = store_seek(m->store, TREE_SENT, sent_key(from, session->number, 0), &key,
                       &value);
-    while (more && bytes_get_u64(key.data) == session->number &&
-           bytes_get_u64(key.data + 8) <= low) {
+    /* A sender that skips numbers can leave a whole window behind. No lookup reaches those
+     * results, so a later send or the end of the session may delete them. */
+    for (uint32_t deleted = 0;
+         more && bytes_get_u64(key.data) == session->number &&
+         bytes_get_u64(key.data + 8) <= low &&
+         (deleted < SESSION_TRIM_STEP || allowance_take(m, 1));
+         deleted++) {
         store_drop(m->store, TREE_SENT);
         more = store_next(m->store, TREE_SENT, &key, &value);
     }

@@ -39,6 +39,7 @@
 #include "raftlog/machine/schedule/plan.h"
 #include "raftlog/machine/policy_table.h"
 #include "raftlog/machine/queue.h"
+#include "raftlog/machine/routing/match_ahead.h"
 #include "raftlog/store/store.h"
 
 /* Of the records of all trees: in `meta`, and before a state that is sent or backed up.
@@ -54,6 +55,8 @@ struct machine {
     struct gone_cache gone;
     struct plan_cache plan;
     struct where_cache wheres; /* of subscriptions */
+    struct match_ahead match_ahead;
+    struct lookup_revokes *revokes; /* of the running transaction, or NULL */
     struct arena arena; /* of the command being applied, or the request being checked */
     struct arena
         check_arena; /* stands in while checking: an outcome may be in use meanwhile */

@@ -60,6 +60,8 @@
     X(PROBE_SCAN, 1024, 1, "candidates for the probe of a push target")                \
     X(BACKLOG_MESSAGES, LIMIT_COPIES, 1,                                               \
       "messages that a subscription with `copy_from` visits")                          \
+    X(MATCH_INLINE, 256, 1, "the weight of filters that a publish evaluates itself")   \
+    X(MATCH_STEP, 262144, 1, "work on filters in one step before a publish")           \
     X(CLOSE_RESULTS, 32, 1,                                                            \
       "results that closing a session deletes; a chore deletes the rest")              \
     X(SESSION_WINDOW, LIMIT_SESSION_WINDOW, 1,                                         \

@@ -11,6 +11,7 @@
 #include "proto/check.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/lookup.h"
 #include "raftlog/machine/modify.h"
 #include "raftlog/machine/removal.h"
 #include "raftlog/machine/steps.h"
@@ -313,18 +314,21 @@ static int do_items(struct machine *m, const struct op_tx *op, uint64_t random,
                     struct op_tx_result *results, struct op_error *error)
 {
     struct before *before = look_before(m, op);
+    struct lookup_revokes revokes;
     int rc = HF_OK;
 
     if (before == NULL) {
         return HF_E_MEMORY_LOW;
     }
     undo_begin(m->store);
+    lookup_begin_tx(m, op, &revokes);
     for (uint32_t i = 0; i < op->count && rc == HF_OK; i++) {
         rc = do_item(m, &op->items[i], random, &results[i], error);
         if (rc != HF_OK) {
             (void)blame(m, i, error);
         }
     }
+    lookup_end_tx(m);
     undo_end(m->store, rc == HF_OK);
     if (rc != HF_OK) {
         go_back(m, before);

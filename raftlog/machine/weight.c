@@ -11,7 +11,7 @@
 #include "raftlog/machine/steps.h"
 
 /* So many records can be searched in the time that the work on one message may take. */
-#define SEARCHED_PER_RECORD 256U
+#define SEARCHED_PER_RECORD 128U
 /* So many messages can be read and compared in that time. */
 #define COMPARED_PER_RECORD 16U
 /* A receive searches up to 32 lines for each tag of its filter, and a tag takes 3 bytes or more. */
@@ -100,7 +100,9 @@ uint32_t machine_search_records(struct machine *m, uint32_t queue, uint32_t max,
 
 static uint32_t receive_records(struct machine *m, const struct op_receive *op)
 {
-    uint32_t records = op->max;
+    /* A repeat looks at every message of the first attempt, whatever its own `max` is. */
+    uint32_t records =
+        op->partial && machine_knows_attempt(m, op) ? LIMIT_BATCH : op->max;
 
     for (uint32_t i = 0; i < op->queue_count; i++) {
         const struct queue *q = queue_find(&m->queues, op->queues[i]);

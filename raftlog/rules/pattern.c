@@ -185,6 +185,7 @@ bool pattern_run(const struct pattern_automaton *a, struct slice name)
             a->reached_by[name.data[i] < PATTERN_BYTES ? name.data[i] : 0];
         uint64_t carry = 0;
 
+#pragma GCC unroll 4
         for (uint32_t w = 0; w < PATTERN_WORDS; w++) {
             const uint64_t before = places[w];
 

@@ -56,6 +56,8 @@ struct where_attribute {
  * serves any number of evaluations. */
 struct where_message {
     struct where_attribute tag, keys;
+    uint64_t
+        work; /* Each evaluation adds its steps, and 1 for every 8 bytes that it searches. */
     uint32_t count;
     uint8_t buckets[WHERE_BUCKETS]; /* 1 + the index of an attribute, or 0 */
     struct where_attribute attributes[WHERE_ATTRIBUTES];

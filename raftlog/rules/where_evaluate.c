@@ -40,6 +40,7 @@ void where_message_init(struct where_message *m, struct slice tag, struct slice 
 {
     set_attribute(&m->tag, &(struct pack_scalar){.type = PACK_TEXT, .bytes = tag});
     set_attribute(&m->keys, &(struct pack_scalar){.type = PACK_TEXT, .bytes = keys});
+    m->work = 0;
     m->count = 0;
     memset(m->buckets, 0, sizeof m->buckets);
 }
@@ -277,5 +278,9 @@ enum where_result where_evaluate(const struct where *w, struct where_message *m)
         }
         s++;
     }
+    m->work += w->step_count + w->operand_count +
+               (r.searched_bytes < LIMIT_WHERE_SEARCHED ? r.searched_bytes
+                                                        : LIMIT_WHERE_SEARCHED) /
+                   8;
     return top;
 }

@@ -3,8 +3,11 @@
 
 #include "proto/tag_filter.h"
 
-/* Compiling and running so much of an expression takes about as long as making a copy. */
-#define WHERE_BYTES_PER_RECORD 1024U
+/* Compiling so much of an expression takes about as long as the change of one message. */
+#define WHERE_BYTES_PER_RECORD 256U
+/* A tag filter is cheap, but a publish reads it again for each message. */
+#define FILTER_BYTES_PER_RECORD 512U
+#define FILTER_BYTES_PER_WORK   4U
 
 void match_init(struct match *match, const struct op_send_entry *entry)
 {
@@ -32,11 +35,14 @@ static void read_message(struct match *match)
     }
 }
 
-bool match_wants(struct match *match, const struct topic_subscription *sub)
+bool match_wants(struct match *match, const struct topic_subscription *sub,
+                 uint64_t *work)
 {
     /* An open filter is stored as a star. */
     bool any_tag = sub->filter.len == 1 && sub->filter.data[0] == '*';
+    enum where_result result;
 
+    *work += sub->filter.len / FILTER_BYTES_PER_WORK;
     if (!any_tag && !filter_takes(sub->filter, match->entry->tag)) {
         return false;
     }
@@ -46,11 +52,20 @@ bool match_wants(struct match *match, const struct topic_subscription *sub)
     if (!match->is_read) {
         read_message(match);
     }
-    return where_evaluate(sub->compiled, &match->message) == WHERE_TRUE;
+    match->message.work = 0;
+    result = where_evaluate(sub->compiled, &match->message);
+    *work += match->message.work;
+    return result == WHERE_TRUE;
+}
+
+uint32_t match_compile_records(const struct topic_subscription *sub)
+{
+    return sub->where.len / WHERE_BYTES_PER_RECORD;
 }
 
 uint32_t match_records(const struct topic_subscription *sub)
 {
     /* Even a short expression can search LIMIT_WHERE_SEARCHED bytes. */
-    return sub->where.data == NULL ? 1 : 2 + sub->where.len / WHERE_BYTES_PER_RECORD;
+    return 1 + sub->filter.len / FILTER_BYTES_PER_RECORD +
+           (sub->where.data != NULL ? 1 + match_compile_records(sub) : 0);
 }

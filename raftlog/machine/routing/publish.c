@@ -6,6 +6,7 @@
 #include "proto/planted.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/allowance.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/routing/notice.h"
@@ -79,7 +80,8 @@ static int find_targets(struct machine *m, const struct topic_subscription *subs
         struct target *t = &targets[found];
         char shown[65];
 
-        if (subs[i].fallback != fallback || !match_wants(&match, &subs[i])) {
+        if (subs[i].fallback != fallback ||
+            !match_ahead_wants(&m->match_ahead, &match, subs, i)) {
             continue;
         }
         t->queue = subs[i].queue;
@@ -149,6 +151,7 @@ static void publish_one(struct machine *m, struct slice topic,
     if (m->level >= 4 && result->error.status == HF_E_TOO_LARGE &&
         notice_drop_topic(m, topic, &smaller.attributes)) {
         e = &smaller;
+        match_ahead_select_smaller(&m->match_ahead);
         result->error = (struct op_error){0};
         found = route(m, subs, count, e, targets, &result->error);
     }
@@ -255,10 +258,12 @@ static void make_original(struct machine *m, struct queue *q, uint64_t id,
                           const struct op_send_entry *e)
 {
     struct message held;
-    const bool keeps_parts = message_peek(m->store, id, &held) &&
-                             message_has_parts_of(&held, e) &&
-                             !PLANTED(commit_rewrites_body);
+    const bool has_parts = message_peek(m->store, id, &held) && message_has_parts_of(&held, e);
+    const bool keeps_parts = has_parts && !PLANTED(commit_rewrites_body);
 
+    if ((slot->flags & SLOT_CUT) != 0 && !has_parts) {
+        allowance_charge(m, 1 + slot->bytes / COST_ALLOWANCE_BYTES);
+    }
     if (keeps_parts) {
         place_forget_but_parts(m, q, id, slot);
     } else {
@@ -483,6 +488,7 @@ void apply_publish(struct machine *m, const struct apply *a)
         struct op_send_entry e = op->entries[i];
 
         e.publisher = op->user;
+        match_ahead_select(&m->match_ahead, i);
         if (timers != NULL) {
             hold_one(m, timers, &audience, &e, r);
         } else {

@@ -2,9 +2,12 @@
 #include "raftlog/machine/routing/publisher.h"
 
 #include "raftlog/machine/steps.h"
+#include "proto/slice_ops.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/tags.h"
+
+#include <stdlib.h>
 
 _Static_assert(LIMIT_USER <= LIMIT_TAG,
                "a user's name takes the place of a tag in the key");
@@ -85,10 +88,36 @@ void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
     }
 }
 
+/* The tags of a filter in order, so that a long filter is not parsed again for each message. */
+struct tag_set {
+    uint32_t count;
+    struct slice tags[LIMIT_FILTER / 3 + 1];
+};
+
+static int by_bytes(const void *a, const void *b)
+{
+    return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+/* The filter was checked. An open one gives no tags. */
+static void read_tags(struct slice filter, struct tag_set *set)
+{
+    const uint32_t capacity = sizeof set->tags / sizeof set->tags[0];
+    const bool is_open = filter_is_open(filter);
+
+    set->count = 0;
+    while (!is_open && set->count < capacity &&
+           filter_next(&filter, &set->tags[set->count])) {
+        set->count++;
+    }
+    qsort(set->tags, set->count, sizeof set->tags[0], by_bytes);
+}
+
 static bool is_wanted(struct machine *m, const struct op_topic_check *check,
-                      uint64_t id)
+                      const struct tag_set *set, uint64_t id)
 {
     uint8_t copy[LIMIT_TAG];
+    struct slice tag;
 
     if (check->checker.data != NULL) {
         const struct slice checker = field_of(m, id, FIELD_CHECKER, copy);
@@ -98,15 +127,21 @@ static bool is_wanted(struct machine *m, const struct op_topic_check *check,
             return false;
         }
     }
-    return filter_is_open(check->filter) ||
-           filter_takes(check->filter, field_of(m, id, FIELD_TAG, copy));
+    if (set->count == 0) {
+        return true;
+    }
+    tag = field_of(m, id, FIELD_TAG, copy);
+    return tag.data != NULL &&
+           bsearch(&tag, set->tags, set->count, sizeof tag, by_bytes) != NULL;
 }
 
 bool publisher_find_check(struct machine *m, const struct queue *q,
                           struct publisher_search *search)
 {
     struct spot *spot = &search->spot;
+    struct tag_set set;
 
+    read_tags(search->check->filter, &set);
     for (; !STEP_REACHED(CHECKS_SKIPPED, search->skipped); search->skipped++) {
         struct spot last = *spot;
 
@@ -116,7 +151,7 @@ bool publisher_find_check(struct machine *m, const struct queue *q,
         } else {
             spot->found = line_after(m, q, last.found ? &last : NULL, spot);
         }
-        if (!spot->found || is_wanted(m, search->check, spot->id)) {
+        if (!spot->found || is_wanted(m, search->check, &set, spot->id)) {
             return spot->found;
         }
     }

@@ -5,6 +5,7 @@
 #include "raftlog/machine/modify.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/routing/publisher.h"
@@ -36,13 +37,22 @@ static void route_due(struct machine *m, struct queue *q, uint32_t *budget)
         return;
     }
     cost = 1 + audience.count / 4;
+    for (uint32_t i = 0; m->level >= 7 && i < audience.count; i++) {
+        cost += match_compile_records(&audience.subs[i]);
+    }
     do {
+        const uint64_t work_before = m->match_ahead.work;
+
         if (!first_due(m, q, &id, &slot)) {
             break;
         }
         place_drop(m, q, MESSAGE_SCHEDULED);
         gone_put(m, id, GONE_ROUTED);
         (void)publish_held(m, q, &audience, &topic, id, &slot, &cost);
+        if (m->level >= 7) {
+            cost +=
+                (uint32_t)((m->match_ahead.work - work_before) / MATCH_WORK_PER_RECORD);
+        }
     } while (cost < *budget);
     topic_store(m, name, &topic);
     *budget -= cost < *budget ? cost : *budget;

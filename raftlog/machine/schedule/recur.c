@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #define RECUR_BYTES     64u
+#define YEAR_MS         (365 * 86400000ll)
 #define RECUR_KEY_BYTES (4u + LIMIT_KEY)
 
 struct recur {
@@ -521,6 +522,17 @@ static void fire_one(struct machine *m, struct queue *q, struct recur *r,
     r->last_id = result.id.low;
 }
 
+/* What a firing costs beyond a small message: its bytes, and the search of a calendar whose next
+ * time is far away. */
+static uint32_t extra_cost(const struct machine *m, const struct recur *r,
+                           const struct op_recur_set *op)
+{
+    const uint32_t bytes = op->template->body.len + op->template->attributes.len;
+    const bool searched = op->every_ms == 0 && r->due_ms > m->now_ms;
+
+    return bytes / STORE_PAGE + (searched ? (uint32_t)((r->due_ms - m->now_ms) / YEAR_MS) : 0);
+}
+
 /* One firing, or the way past those that were missed. Returns what it cost. */
 static uint32_t step(struct machine *m, struct queue *q, struct recur *r,
                      const struct op_recur_set *op, const struct pace *pace)
@@ -544,6 +556,7 @@ static uint32_t step(struct machine *m, struct queue *q, struct recur *r,
         fire_one(m, q, r, op);
         r->due_ms = pace_next(pace, r->due_ms);
     }
+    cost += m->level >= 7 ? extra_cost(m, r, op) : 0;
     if (op->count != 0 && r->fired >= op->count) {
         r->due_ms = 0;
     }
