@@ -2,6 +2,13 @@
 add_executable(bench_machine bench_machine.c)
 target_link_libraries(bench_machine PRIVATE testlib raftlog)
 
+# The costliest entry of each operation and timer. Its counts are a test too.
+file(GLOB COST_SCENARIOS CONFIGURE_DEPENDS cost/*.c)
+add_executable(bench_cost bench_cost.c ${COST_SCENARIOS})
+target_compile_options(bench_cost PRIVATE ${ASKING} -Wno-missing-field-initializers)
+target_link_libraries(bench_cost PRIVATE testlib raftlog Threads::Threads)
+add_layer_test(machine bench_cost bench_cost slow unsanitized)
+
 # Filter expressions beside tag filters; filters.sh runs it.
 add_executable(bench_filter bench_filter.c)
 target_link_libraries(bench_filter PRIVATE testlib raftlog)
