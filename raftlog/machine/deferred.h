@@ -16,7 +16,9 @@
 #ifndef HF_RAFTLOG_DEFERRED_H
 #define HF_RAFTLOG_DEFERRED_H
 
-#include "raftlog/machine/state.h"
+#include "proto/op.h"
+
+struct machine;
 
 enum deferred_kind {
     DEFERRED_RUN = 1,
