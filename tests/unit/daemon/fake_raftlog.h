@@ -484,10 +484,11 @@ uint32_t machine_records(struct machine *m, const struct op_request *request)
            (request->op == OP_PUBLISH ? 1 + fake.topic_subscriptions : 1);
 }
 
-uint32_t machine_search_records(struct machine *m, uint32_t queue, struct slice filter,
-                                const struct op_topic_check *check)
+uint32_t machine_search_records(struct machine *m, uint32_t queue, uint32_t max,
+                                struct slice filter, const struct op_topic_check *check)
 {
     (void)m;
+    (void)max;
     (void)queue;
     (void)filter;
     (void)check;
