@@ -228,11 +228,14 @@ static void note_answer(struct driver *d, struct follower *f, const struct rpc *
 {
     follower_answered(f, m->append_result.echo, driver_now_ms(d));
     if (m->append_result.rejected > 0) {
-        outflow_refused(&f->out);
+        outflow_refused(&f->out, m->append_result.rejected, f->match,
+                        (int64_t)m->append_result.echo - 1);
+    } else {
+        f->awaits_state = false;
     }
     /* Its log cannot be filled up entry by entry: the core knows better what it has. */
     if (follower_lost_entries(f, m->append_result.rejected, m->append_result.echo)) {
-        f->needs_state = true;
+        f->needs_state = f->awaits_state = true;
     }
 }
 

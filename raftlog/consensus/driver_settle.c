@@ -192,18 +192,31 @@ static bool settle_apply(struct driver *d)
     return any;
 }
 
-static struct outflow_view outflow_view_of(struct driver *d, const struct follower *p)
+/* The first entry that must not be sent to this follower yet. */
+static uint64_t send_limit(const struct driver *d, const struct follower *p)
 {
     uint64_t change = core_uncommitted(d->core);
+    /* The entries that it lacks were cut from the log, and the core has skipped them. */
+    bool skipped = p->match > 0 && p->match + 1 < wal_first(d->journal.wal) &&
+                   p->out.base > p->match;
 
+    /* It would reject every entry. It gets heartbeats until it accepts one. */
+    if (p->awaits_state || skipped) {
+        return 1;
+    }
+    /* C15. A membership entry leaves when it is on the own disk. */
+    return change > wal_stored(d->journal.wal) ? change : UINT64_MAX;
+}
+
+static struct outflow_view outflow_view_of(struct driver *d, const struct follower *p)
+{
     return (struct outflow_view){
         .wal = d->journal.wal,
         .term = core_term(d->core),
         .commit = core_commit(d->core),
         .clock = (uint64_t)driver_now_ms(d) + 1,
         .match = core_match(d->core, p->raft_id),
-        /* C15. A membership entry leaves when it is on the own disk. */
-        .before = change > wal_stored(d->journal.wal) ? change : UINT64_MAX,
+        .before = send_limit(d, p),
         .mark_index = d->journal.mark.mark.index,
         .mark_term = d->journal.mark.mark.term,
         .send = d->config.callbacks->send,

@@ -56,6 +56,7 @@ void followers_begin_term(struct followers *f)
         f->list[i]->answer_ms = -1;
         f->list[i]->match = 0;
         f->list[i]->needed_state = false;
+        f->list[i]->awaits_state = false;
     }
 }
 

@@ -20,6 +20,7 @@ struct follower {
     int64_t match_ms;  /* since when */
     bool needs_state;
     bool needed_state; /* at some time in this term */
+    bool awaits_state; /* It needed the state, and has accepted no frame since. */
     bool transferring; /* its state is on the way */
 };
 

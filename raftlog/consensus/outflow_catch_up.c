@@ -18,28 +18,23 @@ static void restart(struct outflow *o, uint64_t previous, uint32_t count,
 }
 
 void outflow_request(struct outflow *o, uint64_t previous, uint32_t count,
-                     int64_t now_ms, int64_t patience_ms)
+                     int64_t now_ms)
 {
-    bool goes_on = o->active && previous == o->end;
-    bool just_sent = o->active && !o->refused && previous >= o->base &&
-                     previous < o->end && now_ms - o->began_ms < patience_ms;
-
-    if (!goes_on && !just_sent) {
+    if (!o->active || o->refused || previous < o->base || previous > o->end) {
         restart(o, previous, count, now_ms);
         return;
     }
-    /* Not for what was just sent: asked for at each heartbeat, it would never be old.
-     */
+    o->heartbeat = o->heartbeat || count == 0 || previous < o->end;
     if (previous + count > o->end) {
-        o->began_ms = goes_on && o->next > o->end ? now_ms : o->began_ms;
         o->end = previous + count;
     }
-    o->heartbeat = o->heartbeat || count == 0 || just_sent;
 }
 
-void outflow_refused(struct outflow *o)
+void outflow_refused(struct outflow *o, uint64_t rejected, uint64_t match, int64_t echo_ms)
 {
-    o->refused = true;
+    if (echo_ms > o->began_ms && rejected > match && rejected < o->next) {
+        o->refused = true;
+    }
 }
 
 static uint64_t term_at(const struct outflow_view *v, uint64_t index)
@@ -129,6 +124,10 @@ bool outflow_pump(struct outflow *o, const struct outflow_view *v)
     }
     if (o->end > wal_last(v->wal)) {
         o->end = wal_last(v->wal);
+    }
+    /* After a restart, the follower can still confirm entries that it got before. */
+    if (o->next <= v->match && v->match <= o->end) {
+        o->next = v->match + 1;
     }
     while (o->active && o->next <= sendable(o, v) &&
            unanswered(o, v) < OUTFLOW_WINDOW_BYTES) {

@@ -6,10 +6,16 @@
  * OUTFLOW_WINDOW_BYTES are unanswered. The core counts what it asked for as sent; the
  * outflow makes that true, or is reset by the core's next request after a rejection.
  *
- * Heartbeats that come while entries wait are sent anchored behind the last entry
- * really sent, so that they never look like a gap. A request for entries that were sent
- * a moment ago is answered by a heartbeat only: the follower's rejection of it, if they
- * were lost, brings them again. */
+ * The core also asks for the same entries again whenever a follower is silent for half an
+ * election. But a link loses nothing unless it breaks or its send queue is full, and
+ * copies would use up the time of a follower that is only slow. So no timer sends an
+ * entry again, and such a request sends only a heartbeat.
+ *
+ * A heartbeat is anchored behind the last entry that was really sent. The follower
+ * therefore rejects it exactly if a frame was lost, and then the outflow restarts where
+ * the core asks. If the rejection is lost too, the next heartbeat brings another one.
+ * All frames behind a gap are rejected, which takes a slow follower a long time. Only
+ * the rejection of a frame that was sent after the last restart shows a new loss. */
 #ifndef HF_RAFTLOG_OUTFLOW_H
 #define HF_RAFTLOG_OUTFLOW_H
 
@@ -23,7 +29,7 @@ struct outflow {
     bool active;
     bool heartbeat; /* one is due even if there is nothing else to send */
     bool reading;   /* payloads are being read for it */
-    bool refused;   /* the follower rejected something since sending began */
+    bool refused;   /* a frame was lost since sending began */
     uint64_t base;  /* the follower was assumed to have this when sending began */
     uint64_t next;  /* the next entry to send */
     uint64_t end;   /* the last one asked for */
@@ -47,12 +53,12 @@ struct outflow_view {
     uint64_t raft_id;
 };
 
-/* The core asks for `count` entries after `previous`. patience_ms: how long what was
- * sent may stay without an answer before it is sent again. */
+/* The core asks for `count` entries after `previous`. */
 void outflow_request(struct outflow *o, uint64_t previous, uint32_t count,
-                     int64_t now_ms, int64_t patience_ms);
-/* The follower rejected something: the next request for what was sent is meant. */
-void outflow_refused(struct outflow *o);
+                     int64_t now_ms);
+/* The follower rejected a frame that was anchored at `rejected` and composed at echo_ms.
+ * If that shows a new loss, the core's next request restarts the outflow. */
+void outflow_refused(struct outflow *o, uint64_t rejected, uint64_t match, int64_t echo_ms);
 
 /* Send what can be sent. Returns true when payloads from o->next on have to be read
  * first: the caller reads (setting o->reading) and calls outflow_send. */

@@ -4,6 +4,7 @@
 
 #include "proto/check.h"
 #include "raftlog/log/record.h"
+#include "raftlog/consensus/outflow_catch_up.h"
 #include "raftlog/consensus/rpc.h"
 #include "tests/lib/simdisk.h"
 
@@ -50,6 +51,11 @@ struct node {
     char why[512];
     uint64_t sent_bytes_max; /* largest frame */
     unsigned sent_to[NODES_MAX + 1];
+    uint64_t was_sent_bytes; /* All frames to this node, including the lost ones. */
+    bool starved;            /* It runs only in starved_turn, and its frames wait. */
+    struct frame *unread;
+    unsigned loses_entries;    /* The next so many frames with entries for it are lost. */
+    unsigned loses_rejections; /* The next so many of its rejections are lost. */
 };
 
 struct rig {
@@ -79,6 +85,7 @@ static void on_send(void *ctx, uint64_t to, uint8_t *data, size_t len)
     f->len = len;
     if (to <= NODES_MAX) {
         n->sent_to[to]++;
+        n->rig->nodes[to].was_sent_bytes += len;
     }
     if (len > n->sent_bytes_max) {
         n->sent_bytes_max = len;
@@ -262,18 +269,75 @@ static void node_kill(struct node *n)
     n->driver = NULL;
 }
 
+static void frames_free(struct frame **list)
+{
+    while (*list != NULL) {
+        struct frame *f = *list;
+
+        *list = f->next;
+        free(f->data);
+        free(f);
+    }
+}
+
 static void rig_done(struct rig *r)
 {
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         node_kill(&r->nodes[i]);
         simdisk_done(&r->nodes[i].disk);
+        frames_free(&r->nodes[i].unread);
     }
-    while (r->frames != NULL) {
-        struct frame *f = r->frames;
+    frames_free(&r->frames);
+}
 
-        r->frames = f->next;
-        free(f->data);
-        free(f);
+static bool is_lost(struct rig *r, const struct frame *f)
+{
+    unsigned *losses = NULL;
+    struct rpc_entry *entries;
+    struct rpc m;
+
+    if (f->to > NODES_MAX || !r->nodes[f->to].up || r->cut[f->from][f->to]) {
+        return true;
+    }
+    if (r->nodes[f->to].loses_entries == 0 && r->nodes[f->from].loses_rejections == 0) {
+        return false;
+    }
+    assert_int_equal(rpc_decode(slice_of(f->data, f->len), &m, &entries), HF_OK);
+    free(entries);
+    if (m.type == RPC_APPEND && m.append.count > 0) {
+        losses = &r->nodes[f->to].loses_entries;
+    } else if (m.type == RPC_APPEND_RESULT && m.append_result.rejected > 0) {
+        losses = &r->nodes[f->from].loses_rejections;
+    }
+    if (losses == NULL || *losses == 0) {
+        return false;
+    }
+    (*losses)--;
+    return true;
+}
+
+static void node_reads(struct node *n, struct frame *f)
+{
+    assert_int_not_equal(driver_receive(n->driver, f->from, slice_of(f->data, f->len)),
+                         HF_E_PROTOCOL);
+    free(f->data);
+    free(f);
+}
+
+static void deliver(struct rig *r, struct frame *f)
+{
+    f->next = NULL;
+    if (is_lost(r, f)) {
+        frames_free(&f);
+    } else if (r->nodes[f->to].starved) {
+        struct frame **end = &r->nodes[f->to].unread;
+
+        while (*end != NULL) {
+            end = &(*end)->next;
+        }
+        *end = f;
+    } else {
+        node_reads(&r->nodes[f->to], f);
     }
 }
 
@@ -287,13 +351,7 @@ static bool step(struct rig *r)
         if (r->frames == NULL) {
             r->frames_end = &r->frames;
         }
-        if (f->to <= NODES_MAX && r->nodes[f->to].up && !r->cut[f->from][f->to]) {
-            assert_int_not_equal(driver_receive(r->nodes[f->to].driver, f->from,
-                                                slice_of(f->data, f->len)),
-                                 HF_E_PROTOCOL);
-        }
-        free(f->data);
-        free(f);
+        deliver(r, f);
     }
     for (uint32_t i = 1; i <= NODES_MAX; i++) {
         struct node *n = &r->nodes[i];
@@ -322,7 +380,7 @@ static void run(struct rig *r, int64_t ms)
     for (int64_t end = r->now_ms + ms; r->now_ms < end;) {
         r->now_ms += TICK_MS;
         for (uint32_t i = 1; i <= NODES_MAX; i++) {
-            if (r->nodes[i].up) {
+            if (r->nodes[i].up && !r->nodes[i].starved) {
                 driver_tick(r->nodes[i].driver);
             }
         }
@@ -1219,6 +1277,124 @@ static void m13_a_dead_follower_costs_little(void **state)
     rig_done(&r);
 }
 
+#define STARVED_ENTRY_BYTES 800000u
+#define STARVED_LOG_ENTRIES 30u
+#define STARVED_LOG_BYTES   ((uint64_t)STARVED_LOG_ENTRIES * STARVED_ENTRY_BYTES)
+
+/* After a pause, the node reads its frames up to the next large one. */
+static void starved_turn(struct node *n, int64_t pause_ms)
+{
+    size_t bytes = 0;
+
+    run(n->rig, pause_ms);
+    while (n->unread != NULL && bytes < STARVED_ENTRY_BYTES) {
+        struct frame *f = n->unread;
+
+        n->unread = f->next;
+        bytes += f->len;
+        node_reads(n, f);
+    }
+    driver_tick(n->driver);
+    settle(n->rig);
+}
+
+static void run_starved(struct node *n, int64_t pause_ms, uint64_t until_index)
+{
+    for (unsigned turns = 0; driver_last_index(n->driver) < until_index; turns++) {
+        assert_true(turns < 2 * STARVED_LOG_ENTRIES);
+        starved_turn(n, pause_ms);
+    }
+}
+
+/* Returns a starved follower that has read nothing of the leader's large log. */
+static struct node *make_starved(struct rig *r, unsigned lost_frames)
+{
+    struct node *n;
+    struct node *slow;
+
+    rig_found(r, 3);
+    n = wait_leader(r);
+    slow = &r->nodes[n->id % 3 + 1];
+    run(r, 100);
+    slow->starved = true;
+    slow->was_sent_bytes = 0;
+    slow->loses_entries = lost_frames;
+    submit_many(n, STARVED_LOG_ENTRIES, STARVED_ENTRY_BYTES);
+    return slow;
+}
+
+/* The pauses are longer than half an election, and than a whole one. */
+static void a_starved_follower_gets_each_entry_once(void **state)
+{
+    (void)state;
+    for (int64_t pause_ms = 200; pause_ms <= 700; pause_ms += 500) {
+        struct rig r;
+        struct node *slow = make_starved(&r, 0);
+
+        run_starved(slow, pause_ms, driver_last_index(leader(&r)->driver));
+        assert_in_range(slow->was_sent_bytes, STARVED_LOG_BYTES, STARVED_LOG_BYTES * 101 / 100);
+        rig_done(&r);
+    }
+}
+
+/* The follower rejects every frame behind the gap, over many turns. These rejections
+ * all report the same loss. */
+static void a_lost_frame_costs_a_starved_follower_one_window(void **state)
+{
+    struct rig r;
+    struct node *slow = make_starved(&r, 1);
+
+    (void)state;
+    run_starved(slow, 200, driver_last_index(leader(&r)->driver));
+    assert_in_range(slow->was_sent_bytes, STARVED_LOG_BYTES,
+                    STARVED_LOG_BYTES + OUTFLOW_WINDOW_BYTES + STARVED_ENTRY_BYTES);
+    rig_done(&r);
+}
+
+/* The frames that it had not read are lost with its process. */
+static void a_restart_costs_a_starved_follower_one_window(void **state)
+{
+    struct rig r;
+    struct node *slow = make_starved(&r, 0);
+    uint64_t last = driver_last_index(leader(&r)->driver);
+
+    (void)state;
+    run_starved(slow, 200, last - STARVED_LOG_ENTRIES / 2);
+    node_kill(slow);
+    frames_free(&slow->unread);
+    node_open(slow);
+    run_starved(slow, 200, last);
+    assert_in_range(slow->was_sent_bytes, STARVED_LOG_BYTES,
+                    STARVED_LOG_BYTES + OUTFLOW_WINDOW_BYTES + STARVED_ENTRY_BYTES);
+    rig_done(&r);
+}
+
+/* No later entry shows the gap, so heartbeats must. The repeated frame and the
+ * rejections can be lost as well. */
+static void a_lost_last_frame_is_sent_again(void **state)
+{
+    (void)state;
+    for (unsigned frames = 1; frames <= 3; frames++) {
+        for (unsigned rejections = 0; rejections <= 20; rejections += 1 + rejections) {
+            struct rig r;
+            struct node *n;
+            struct node *follower;
+
+            rig_found(&r, 3);
+            n = wait_leader(&r);
+            follower = &r.nodes[n->id % 3 + 1];
+            run(&r, 100);
+            follower->loses_entries = frames;
+            follower->loses_rejections = rejections;
+            submit_many(n, 1, 100);
+            run(&r, 60 * (frames + rejections + 1)); /* Two heartbeats for each loss. */
+            assert_int_equal(follower->loses_entries + follower->loses_rejections, 0);
+            assert_level(&r, 3);
+            rig_done(&r);
+        }
+    }
+}
+
 /* F-10: a node that hears nothing but can speak does not unseat the leader, nor does
  * one that hears but cannot speak. */
 static void one_way_loss_does_not_unseat_the_leader(void **state)
@@ -1580,6 +1756,47 @@ static void a_transfer_is_asked_for_once(void **state)
     rig_done(&r);
 }
 
+/* After each cut, the core offers the entries behind the new snapshot. */
+static void a_silent_follower_gets_no_entries_behind_a_cut(void **state)
+{
+    struct rig r;
+    struct node *slow = make_starved(&r, 0);
+    struct node *n = leader(&r);
+
+    (void)state;
+    run(&r, 500);
+    slow->was_sent_bytes = 0;
+    for (unsigned cuts = 0; cuts < 3; cuts++) {
+        take_snapshot(n, 0);
+        run(&r, 100);
+        submit_many(n, 2, STARVED_ENTRY_BYTES);
+        run(&r, 100);
+    }
+    assert_in_range(slow->was_sent_bytes, 1, STARVED_ENTRY_BYTES);
+    rig_done(&r);
+}
+
+/* Whenever the follower is silent for an election, the core tries the entries behind the
+ * snapshot again. */
+static void a_starved_follower_gets_no_entries_before_its_state(void **state)
+{
+    struct rig r;
+    struct node *lag;
+    struct node *n = make_lag(&r, &lag);
+
+    (void)state;
+    run(&r, 500);
+    assert_int_equal(n->transfers, 1);
+    lag->starved = true;
+    lag->was_sent_bytes = 0;
+    submit_many(n, 1, STARVED_ENTRY_BYTES);
+    for (unsigned turns = 0; turns < 10; turns++) {
+        starved_turn(lag, 700);
+    }
+    assert_in_range(lag->was_sent_bytes, 1, STARVED_ENTRY_BYTES);
+    rig_done(&r);
+}
+
 /* The process dies at each durable step of an installation, and in the switch before or
  * after it happened: started again it has the old state or the new one, and comes
  * level. */
@@ -1797,6 +2014,11 @@ static void a_lost_tail_is_noticed_by_the_leader(void **state)
     run(&r, 500);
     assert_int_equal(n->transfers, 1);
     assert_int_equal(n->transfer_to, hurt->id);
+    /* Until it has the state, it would reject every entry. */
+    hurt->was_sent_bytes = 0;
+    submit_many(n, 1, STARVED_ENTRY_BYTES);
+    run(&r, 500);
+    assert_in_range(hurt->was_sent_bytes, 1, STARVED_ENTRY_BYTES);
     stage(hurt, n, &mark);
     assert_int_equal(driver_install(hurt->driver, n->id, driver_term(n->driver), &mark,
                                     on_swap, hurt),
@@ -2283,12 +2505,18 @@ int main(void)
         cmocka_unit_test(f12_a_lagging_follower_is_served_from_disk),
         cmocka_unit_test(applying_stops_when_the_owner_has_enough),
         cmocka_unit_test(m13_a_dead_follower_costs_little),
+        cmocka_unit_test(a_starved_follower_gets_each_entry_once),
+        cmocka_unit_test(a_lost_frame_costs_a_starved_follower_one_window),
+        cmocka_unit_test(a_restart_costs_a_starved_follower_one_window),
+        cmocka_unit_test(a_lost_last_frame_is_sent_again),
         cmocka_unit_test(one_way_loss_does_not_unseat_the_leader),
         cmocka_unit_test(f11_an_old_term_completes_the_majority),
         cmocka_unit_test(f11_the_longer_log_has_the_older_term),
         cmocka_unit_test(f08_steady_load_keeps_being_confirmed),
         cmocka_unit_test(a_snapshot_cuts_the_log),
         cmocka_unit_test(a_transfer_is_asked_for_once),
+        cmocka_unit_test(a_silent_follower_gets_no_entries_behind_a_cut),
+        cmocka_unit_test(a_starved_follower_gets_no_entries_before_its_state),
         cmocka_unit_test(a_state_from_any_node_waits_for_a_leader),
         cmocka_unit_test(an_installation_survives_dying),
         cmocka_unit_test(m04_an_election_while_a_state_is_installed),
