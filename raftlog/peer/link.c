@@ -6,6 +6,7 @@
 #include "proto/bytes.h"
 #include "proto/names.h"
 #include "raftlog/log/identity.h"
+#include "raftlog/peer/receive_window.h"
 
 #include <netinet/tcp.h>
 #include <stdlib.h>
@@ -15,6 +16,7 @@
 #define PEER_BUFFER_BYTES        (64u << 10)
 #define PEER_BUFFER_KEEP_BYTES   (1u << 20)
 #define PEER_TRANSFER_TIMEOUT_MS 30000
+#define PEER_WINDOW_CHECK_MS     250
 #define PEER_CIPHER_BYTES        (64u << 10) /* of one read */
 
 struct peer_write {
@@ -93,6 +95,25 @@ void link_options(struct peer_link *l, int64_t timeout_ms)
     (void)uv_tcp_keepalive(&l->tcp, 1, 1);
     if (uv_fileno((uv_handle_t *)&l->tcp, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &value, sizeof value);
+    }
+}
+
+/* The kernel's timeout also runs while the peer answers, but has no room for more bytes. That
+ * peer is only slow, and closing its link would discard entries that must then be sent again. */
+void link_watch_window(struct peer_link *l, int64_t now_ms)
+{
+    int64_t timeout_ms = l->net->config.user_timeout_ms;
+    uv_os_fd_t fd;
+
+    if (l->state != LINK_OPEN || l->peer.purpose != PURPOSE_RAFT ||
+        now_ms - l->window_checked_ms < PEER_WINDOW_CHECK_MS) {
+        return;
+    }
+    l->window_checked_ms = now_ms;
+    if (uv_fileno((uv_handle_t *)&l->tcp, &fd) == 0 &&
+        receive_window_is_closed(fd) != l->window_closed) {
+        l->window_closed = !l->window_closed;
+        link_options(l, l->window_closed ? PEER_SLOW_TIMEOUTS * timeout_ms : timeout_ms);
     }
 }
 

@@ -1,4 +1,4 @@
-/* link.h: the inside of peer.h, for link.c and peer.c only.
+/* link.h: the inside of peer.h, for link.c, peer.c and their test only.
  *
  * A link's life:
  *
@@ -34,8 +34,11 @@ struct peer_link {
     struct tls *tls; /* NULL: plain text */
     bool said_challenge; /* accepted */
     bool opened; /* the owner knows it */
+    bool chosen; /* by the last peer_net_choose for this peer */
     bool paused;
     bool drained_due;
+    bool window_closed; /* so the link has the longer timeout */
+    int64_t window_checked_ms;
     int64_t since_ms;
     struct handshake_peer peer;
     uint64_t raft_id; /* of the peer, once it has proven itself */
@@ -95,6 +98,8 @@ struct peer_link *link_new(struct peer_net *n);
 /* It has no handle, or its handle is closed. */
 void link_free(struct peer_link *l);
 void link_options(struct peer_link *l, int64_t timeout_ms);
+/* In each tick: a peer that does not read gets the longer timeout. */
+void link_watch_window(struct peer_link *l, int64_t now_ms);
 /* It is connected: begin with TLS or the handshake, and read. May close it. */
 void link_begin(struct peer_link *l);
 

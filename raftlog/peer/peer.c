@@ -466,6 +466,7 @@ void peer_net_tick(struct peer_net *n)
 
     for (l = n->links; l != NULL; l = next) {
         next = l->next;
+        link_watch_window(l, now);
         if (l->state < LINK_OPEN && now - l->since_ms > PEER_HANDSHAKE_MS) {
             note_silence(l);
             peer_link_close(l);
@@ -506,6 +507,25 @@ struct peer_link *peer_net_find(struct peer_net *n, enum handshake_purpose purpo
         }
     }
     return found;
+}
+
+struct peer_link *peer_net_choose(struct peer_net *n, uint64_t raft_id, bool keep_order)
+{
+    struct peer_link *best = peer_net_find(n, PURPOSE_RAFT, raft_id);
+
+    if (best == NULL || best->chosen) {
+        return best;
+    }
+    for (struct peer_link *l = n->links; l != NULL; l = l->next) {
+        if (l->chosen && l->raft_id == raft_id) {
+            if (keep_order && l->state == LINK_OPEN) {
+                return l;
+            }
+            l->chosen = false;
+        }
+    }
+    best->chosen = true;
+    return best;
 }
 
 void peer_net_traffic(const struct peer_net *n, uint64_t *in, uint64_t *out)

@@ -28,6 +28,8 @@
 /* Unsent bytes of one link, above which raft frames are dropped. */
 #define PEER_QUEUE_BYTES   (32u << 20)
 #define PEER_DRAINED_BYTES (1u << 20)
+/* A raft link whose peer reads nothing stays open for so many times user_timeout_ms. */
+#define PEER_SLOW_TIMEOUTS 5
 
 struct tls_context;
 struct peer_net;
@@ -128,5 +130,8 @@ void peer_net_each(struct peer_net *n, enum handshake_purpose purpose,
  * there is none. */
 struct peer_link *peer_net_find(struct peer_net *n, enum handshake_purpose purpose,
                                 uint64_t raft_id);
+/* The link for Raft's next frame. That is the best one, unless `keep_order` is set and the link
+ * that was chosen last is still open: a frame on another link could overtake the earlier ones. */
+struct peer_link *peer_net_choose(struct peer_net *n, uint64_t raft_id, bool keep_order);
 
 #endif

@@ -107,10 +107,18 @@ void welcome_membership(struct raftlog *r)
     }
 }
 
+/* A follower rejects entries that overtake others, and all that it has not confirmed is then
+ * sent again. So the leader changes the link only if that is little, or the link has broken. */
+static bool keeps_order(const struct raftlog *r, uint64_t raft_id)
+{
+    return node_leads(r) &&
+           driver_bytes_above(r->driver, driver_match(r->driver, raft_id)) > RPC_ENTRIES_BYTES;
+}
+
 void welcome_send(struct raftlog *r, uint64_t raft_id, uint8_t *frame, size_t len)
 {
     struct peer_link *l =
-        r->net == NULL ? NULL : peer_net_find(r->net, PURPOSE_RAFT, raft_id);
+        r->net == NULL ? NULL : peer_net_choose(r->net, raft_id, keeps_order(r, raft_id));
 
     if (l == NULL || len > LIMIT_PEER_FRAME_BYTES ||
         peer_link_unsent(l) + len > PEER_QUEUE_BYTES) {

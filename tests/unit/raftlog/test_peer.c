@@ -3,7 +3,7 @@
 #include "proto/crc32c.h"
 #include "proto/tls.h"
 #include "proto/bytes.h"
-#include "raftlog/peer/peer.h"
+#include "raftlog/peer/link.h"
 #include "tests/lib/certificates.h"
 #include "tests/lib/folder.h"
 #include "tests/lib/probe.h"
@@ -422,6 +422,57 @@ static void a_paused_link_waits(void **state)
     }
 }
 
+static int64_t kernel_timeout_ms(struct peer_link *l)
+{
+    unsigned value = 0;
+    socklen_t len = sizeof value;
+    uv_os_fd_t fd;
+
+    assert_int_equal(uv_fileno((uv_handle_t *)&l->tcp, &fd), 0);
+    assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &value, &len), 0);
+    return value;
+}
+
+static void a_peer_that_does_not_read_gets_more_time(void **state)
+{
+    struct fixture *f = *state;
+    const int frames = 16;
+
+    (void)dial(&f->a, &f->b, PURPOSE_RAFT, 2, 1002);
+    wait_for(f, f->a.opened == 1 && f->b.opened == 1);
+    assert_int_equal(kernel_timeout_ms(f->a.link), PATIENCE_MS);
+    peer_link_pause(f->b.link);
+    for (int i = 0; i < frames; i++) {
+        send_filled(f->a.link, 7, 'x', 1u << 20);
+    }
+    wait_for(f, kernel_timeout_ms(f->a.link) == PEER_SLOW_TIMEOUTS * (int64_t)PATIENCE_MS);
+    peer_link_resume(f->b.link);
+    wait_for(f, f->b.frames == frames && kernel_timeout_ms(f->a.link) == PATIENCE_MS);
+}
+
+/* A dialled link is better than an accepted one, but its frames could overtake. */
+static void frames_in_order_stay_on_their_link(void **state)
+{
+    struct fixture *f = *state;
+    struct peer_link *accepted;
+    struct peer_link *dialled;
+    uint64_t id;
+
+    (void)dial(&f->b, &f->a, PURPOSE_RAFT, 1, 1001);
+    wait_for(f, f->a.opened == 1);
+    accepted = f->a.link;
+    id = peer_link_raft_id(accepted);
+    assert_ptr_equal(peer_net_choose(f->a.net, id, true), accepted);
+    (void)dial(&f->a, &f->b, PURPOSE_RAFT, 2, 1002);
+    wait_for(f, f->a.opened == 2);
+    dialled = f->a.link;
+    assert_ptr_equal(peer_net_choose(f->a.net, id, true), accepted);
+    assert_ptr_equal(peer_net_choose(f->a.net, id, false), dialled);
+    assert_ptr_equal(peer_net_choose(f->a.net, id, true), dialled);
+    peer_link_close(dialled);
+    assert_ptr_equal(peer_net_choose(f->a.net, id, true), accepted);
+}
+
 /* A node with another secret is refused; the answer proves nothing to it. */
 static void another_secret_is_refused(void **state)
 {
@@ -810,6 +861,8 @@ int main(void)
         t(frames_go_both_ways),
         t(the_largest_frame_passes),
         t(a_paused_link_waits),
+        t(a_peer_that_does_not_read_gets_more_time),
+        t(frames_in_order_stay_on_their_link),
         t(another_secret_is_refused),
         t(refusals_are_proven),
         t(a_target_is_dialled_again),
