@@ -21,7 +21,8 @@ foreach(part RANGE 1 6)
     if(part GREATER 3)
         list(APPEND disks --slow-disks)
     endif()
-    nemesis_test(nemesis_hour_${part} slow ${SEEDED} ${part} $<TARGET_FILE:nemesis> ${disks} --duration 10m --seed SEED)
+    nemesis_test(nemesis_hour_${part} slow ${SEEDED} ${part} $<TARGET_FILE:nemesis> ${disks} --starve --duration 10m
+                 --seed SEED)
 endforeach()
 
 add_executable(test_judge test_judge.c)

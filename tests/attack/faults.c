@@ -18,6 +18,8 @@
 #define NOTICE_MS 15000 /* after this long, a check that passes must be true */
 #define SERVICE_MS 30000
 #define DISK_NOTICE_MS 2000 /* A node looks at its disk once a second. */
+#define STARVE_RUN_MS 2
+#define STARVE_PAUSE_MS 198
 
 const char *const fault_texts[FAULTS] = {
 #define X(name, weight, text) text,
@@ -172,6 +174,17 @@ static void pause_node(struct nemesis *n, int node)
 {
     if (runs(n, node) && !n->c->node[node].paused) {
         node_pause(n->c, node);
+    }
+}
+
+/* The node gets a short turn now and then, for 2 to 10 seconds. It is left paused. */
+static void starve_node(struct nemesis *n, int node)
+{
+    for (int64_t turns = 10 + below(n, 40); turns > 0 && runs(n, node); turns--) {
+        node_resume(n->c, node);
+        probe_pause(STARVE_RUN_MS);
+        node_pause(n->c, node);
+        probe_pause(STARVE_PAUSE_MS);
     }
 }
 
@@ -420,13 +433,16 @@ static enum fault draw_fault(struct nemesis *n)
     }
 }
 
-/* Without n->disks this draws no random number for them, so that known seeds keep their faults. */
+/* This draws no random number for faults that are turned off, so that known seeds keep theirs. */
 static enum fault draw_step_fault(struct nemesis *n, bool disks)
 {
     static const enum fault full[] = {FAULT_FULL_DISK, FAULT_FULL_DISKS, FAULT_NO_SPACE};
 
     if (n->disks != NULL && below(n, 4) == 0) {
         return full[below(n, sizeof full / sizeof *full)];
+    }
+    if (n->starves && below(n, 4) == 0) {
+        return FAULT_STARVE;
     }
     return !disks ? draw_fault(n) : below(n, 3) == 0 ? FAULT_HUNG_DISK : FAULT_SLOW_DISK;
 }
@@ -470,6 +486,9 @@ static int begin(struct nemesis *n, enum fault fault)
     case FAULT_PAUSE_TWO:
         pause_node(n, node);
         pause_node(n, other);
+        break;
+    case FAULT_STARVE:
+        starve_node(n, node);
         break;
     case FAULT_CUT:
         link_cut(n->c, node, other);

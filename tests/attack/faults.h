@@ -45,6 +45,7 @@
     X(FULL_DISK, 0, "disk nearly full")                                                \
     X(FULL_DISKS, 0, "all disks nearly full")                                          \
     X(NO_SPACE, 0, "no free space")                                                    \
+    X(STARVE, 0, "runs 1 % of the time")                                               \
     X(SKEW, 5, "wall clock wrong")
 
 enum fault {
@@ -61,6 +62,7 @@ struct nemesis {
     uint64_t random;
     const char *skew_library; /* NULL = clocks are left alone */
     bool slow_disks;          /* the nodes run under tests/power/slow_sync.c */
+    bool starves;             /* FAULT_STARVE is drawn too */
     struct image *disks;      /* by node, to be filled; NULL = no disk is filled */
     int patience_ms;          /* until a cluster without faults must be well */
     int wiped;                /* this node has lost its disk and is no voter yet */

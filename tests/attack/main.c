@@ -50,6 +50,7 @@ static struct {
     bool slow_disks;
     bool full_disks;
     bool gateways;
+    bool starve;
     bool relays;
 } options = {.duration_ms = 60000, .nodes = 3, .rate = 400, .skew = true};
 
@@ -302,8 +303,9 @@ static void print_summary(const struct attack *a)
     verdict_print(a->v, stdout);
     if (verdict_count(a->v) > 0) {
         printf("again: tests/nemesis --duration %" PRId64 "s --seed %" PRIu64
-               " --nodes %d --rate %d%s%s%s\n",
+               " --nodes %d --rate %d%s%s%s%s\n",
                options.duration_ms / 1000, options.seed, options.nodes, options.rate,
+               options.starve ? " --starve" : "",
                options.relays ? " --relays" : "", options.full_disks ? " --full-disks" : "",
                options.gateways ? " --gateways" : options.slow_disks ? " --slow-disks" : "");
     }
@@ -391,6 +393,7 @@ static void run(void **state)
                             .v = a->v,
                             .random = options.seed,
                             .slow_disks = options.slow_disks,
+                            .starves = options.starve,
                             .disks = options.full_disks ? a->disks : NULL,
                             .skew_library = options.skew && !SANITIZED &&
                                                     access(SKEW_LIBRARY, R_OK) == 0
@@ -508,6 +511,9 @@ static void parse(int argc, char **argv)
             continue;
         } else if (strcmp(argv[i], "--full-disks") == 0) {
             options.full_disks = true;
+            continue;
+        } else if (strcmp(argv[i], "--starve") == 0) {
+            options.starve = true;
             continue;
         } else if (strcmp(argv[i], "--gateways") == 0) {
             options.gateways = true;
