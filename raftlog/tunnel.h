@@ -5,13 +5,21 @@
  *
  * Each direction has a window of TUNNEL_WINDOW_BYTES: a receiver that stops consuming stops its
  * sender, and no other tunnel. A tunnel ends with its connection, shortly after the leader has
- * changed, or when the follower goes silent. */
+ * changed, or when the follower goes silent.
+ *
+ * METERING. The leader must store whatever it has given credit for, and cannot leave it in a
+ * socket. So the window towards the leader starts at TUNNEL_FIRST_BYTES. Credit for a large request
+ * follows when the leader has reserved memory for it. A tunnel that keeps running out of credit gets
+ * a larger window from a pool that all tunnels share, and gives it back when it falls quiet.
+ * If either node runs release 0.5.0, the tunnel has the full window from the start. */
 #ifndef HF_RAFTLOG_TUNNEL_H
 #define HF_RAFTLOG_TUNNEL_H
 
 #include "raftlog/raftlog.h"
 
 #define TUNNEL_WINDOW_BYTES (256U << 10)
+#define TUNNEL_FIRST_BYTES  (16U << 10)
+#define TUNNEL_POOL_BYTES   (4U << 20)
 
 struct tunnel;
 
@@ -39,8 +47,9 @@ void tunnel_close(struct tunnel *t);
 size_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t len);
 /* Nothing more will be written: the other end gets empty data, and may still write. */
 void tunnel_shutdown(struct tunnel *t);
-/* The owner has dealt with all data so far, and has room for more. */
-void tunnel_consumed(struct tunnel *t);
+/* The owner has dealt with all data so far, and has room for more. It has reserved memory for the
+ * next `reserved` bytes, which a metered tunnel may bring beyond its window. */
+void tunnel_consumed(struct tunnel *t, size_t reserved);
 
 /* Gives the other node's address, and returns whether the connection uses TLS. */
 bool tunnel_describe(const struct tunnel *t, struct sockaddr_storage *peer);

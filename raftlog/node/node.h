@@ -182,6 +182,7 @@ struct tunnels {
     void *ctx;
     uint64_t last_id;
     int64_t check_ms;
+    size_t lent; /* Bytes of TUNNEL_POOL_BYTES that are in windows. */
     TAILQ_HEAD(, tunnel) all; /* by the time of the last write */
     LIST_HEAD(, tunnel) buckets[NODE_TUNNEL_BUCKETS];
 };

@@ -43,8 +43,8 @@ struct leader_queue {
     struct waiter_line line;
     struct waiter_line aside; /* they want nothing now */
     struct turn_waiter turn;  /* PASSES in leader_wake_receives.c */
-    uint32_t pass_left;       /* offers that a pass may still make; 0 = none was cut short */
-    bool changed;             /* during that pass: line.version rises after it */
+    uint32_t pass_left; /* offers that a pass may still make; 0 = none was cut short */
+    bool changed;       /* during that pass: line.version rises after it */
     struct wheel_item due;
     bool asked;              /* for messages, since leader_unused.c looked last */
     uint64_t use_mark;       /* machine_use, at that look */

@@ -225,7 +225,8 @@ static bool leader_end_pass(struct leader_queue *q)
 }
 
 /* Who is offered messages next, and how many; NULL: nobody, for now. */
-static struct waiter *leader_next(struct leader *l, struct leader_queue *q, uint32_t *share)
+static struct waiter *leader_next(struct leader *l, struct leader_queue *q,
+                                  uint32_t *share)
 {
     uint64_t free_count;
 
@@ -377,7 +378,8 @@ void leader_end_last_looks(struct leader *l)
 
 bool leader_dismiss(struct leader *l, struct leader_queue *q, int status)
 {
-    const struct waiter_place *place = q->line.first != NULL ? q->line.first : q->aside.first;
+    const struct waiter_place *place =
+        q->line.first != NULL ? q->line.first : q->aside.first;
     struct waiter *w;
 
     if (place == NULL) {

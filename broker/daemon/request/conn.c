@@ -669,7 +669,7 @@ static void conn_flush(struct conn *c)
         return;
     }
     if (c->kind == CONN_RELAYING && c->tunnel != NULL && conn_unsent(c) == 0) {
-        tunnel_consumed(c->tunnel);
+        tunnel_consumed(c->tunnel, 0);
     }
     conn_finish_state(c);
     conn_resume(c);

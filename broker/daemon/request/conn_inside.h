@@ -25,12 +25,12 @@ struct conn {
     struct conn *dirty_prev;
     struct conn *dirty_next;
     enum conn_state state;
-    bool reading;    /* libuv reads */
-    bool paused;     /* back-pressure: frames may wait in the reader */
-    bool dirty;      /* in the set's list */
-    bool writing;    /* libuv writes `sending` */
-    bool broken;     /* a write failed: the next flush closes */
-    bool told_end;   /* TLS has ended our side */
+    bool reading;      /* libuv reads */
+    bool paused;       /* back-pressure: frames may wait in the reader */
+    bool dirty;        /* in the set's list */
+    bool writing;      /* libuv writes `sending` */
+    bool broken;       /* a write failed: the next flush closes */
+    bool told_end;     /* TLS has ended our side */
     bool read_refused; /* its socket is readable, but the turn had no time left */
     bool read_prepaid; /* it has waited for that read, which is not refused again */
     struct turn_waiter turn;
@@ -53,8 +53,9 @@ struct conn {
     size_t unscreened; /* CONN_RELAYING: bytes of the hello still to forward */
     bool input_ended;  /* CONN_RELAYED: the client has closed its side */
     char tls_version[16], tls_cipher[48]; /* CONN_RELAYED */
-    struct op_buffer chain; /* CONN_RELAYED: the client's certificates, until verified */
-    bool unverified;        /* CONN_RELAYED: that is still to be done */
+    struct op_buffer
+        chain;       /* CONN_RELAYED: the client's certificates, until verified */
+    bool unverified; /* CONN_RELAYED: that is still to be done */
     struct dispatch_session session;
 };
 

@@ -157,7 +157,8 @@ void conn_relay_verify(struct conn *c)
     previous = turn_switch(turn, TURN_CONNECTIONS);
     if (c->chain.failed) {
         conn_close(c, "out of memory");
-    } else if (!tls_context_admits(c->set->tls, slice_of(c->chain.data, c->chain.len))) {
+    } else if (!tls_context_admits(c->set->tls,
+                                   slice_of(c->chain.data, c->chain.len))) {
         reject(c,
                "the leader requires a client certificate that its tls-ca has signed");
     }
@@ -168,10 +169,14 @@ void conn_relay_verify(struct conn *c)
 
 void conn_relay_read_more(struct conn *c)
 {
+    struct slice arrived;
+    const uint32_t len = frame_reader_peek(&c->reader, &arrived);
+
     if (c->input_ended) {
         conn_end_input(c);
-    } else {
-        tunnel_consumed(c->tunnel);
+    } else { /* The rest of a large frame may come once the share has memory for it. */
+        tunnel_consumed(c->tunnel,
+                        c->session.account.reserved > 0 ? len - arrived.len : 0);
     }
 }
 

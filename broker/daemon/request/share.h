@@ -25,6 +25,7 @@
  * and far below that of others, proposes beside heavy load.
  *
  * MEMORY. A large frame is read only while large frames take less than SHARE_FRAMES_BYTES.
+ * A relayed connection gets the credit for such a frame at the same moment (tunnel.h).
  * A reservation lapses after a short time, so that slow senders cannot block the others.
  *
  * PATIENCE. A client's ping waits behind its requests, and clients give up a leader that is

@@ -2,7 +2,12 @@
  *
  *     0  u64  the tunnel's id: the follower's node id in the top 16 bits, and a counter
  *     8  u8   enum kind
- *     9       OPEN: the greeting. DATA: bytes. CREDIT: u32 bytes consumed. CLOSE: nothing
+ *     9       OPEN: the greeting. DATA: bytes. CREDIT: u32 further bytes allowed. CLOSE: nothing
+ *
+ * Only on a metered tunnel, and only from the follower:
+ *
+ *             OPEN_METERED: as OPEN. LAST_DATA: bytes that use up the credit.
+ *             UNUSED: u32 bytes of credit that it gives back
  *
  * Two nodes normally have two connections, and each sends Raft's frames on the one that it dialled.
  * Tunnels use the follower's, so responses never queue in front of the leader's heartbeats. */
@@ -12,13 +17,16 @@
 #include "raftlog/node/node.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define HEADER_BYTES 9U
-#define FIRST_LEVEL  6U /* A program that knows this level has tunnels. */
-#define CHECK_MS     100
-#define GRACE_CHECKS 4U /* A former leader has this long for its last responses. */
+#define HEADER_BYTES  9U
+#define FIRST_LEVEL   6U /* A program that knows this level has tunnels. */
+#define METERED_LEVEL 7U /* One that knows this level meters them. */
+#define CHECK_MS      100
+#define GRACE_CHECKS  4U /* A former leader has this long for its last responses. */
+#define POOL_PARTS    8U /* A window gets at most one part of what the others leave. */
 
-enum kind { OPEN = 1, DATA, CREDIT, CLOSE };
+enum kind { OPEN = 1, DATA, CREDIT, CLOSE, OPEN_METERED, LAST_DATA, UNUSED };
 
 struct tunnel {
     LIST_ENTRY(tunnel) in_bucket;
@@ -27,11 +35,15 @@ struct tunnel {
     struct peer_link *link;
     uint64_t id;
     void *owner;
-    size_t credit;   /* Bytes that may still be sent. */
-    size_t received; /* Bytes for which the sender has not got its credit back. */
+    size_t credit;  /* Bytes that may still be sent. */
+    size_t allowed; /* Bytes that may still arrive. */
+    size_t window;  /* What tunnel_consumed raises `allowed` to. */
     unsigned failed_checks;
     bool outgoing;
     bool blocked;
+    bool metered;
+    bool starved;  /* On the leader: the follower has used up its credit. */
+    bool credited; /* On the follower: credit has come since the last check. */
 };
 
 static void send_frame(struct peer_link *l, uint64_t id, enum kind kind,
@@ -51,13 +63,45 @@ static void send_frame(struct peer_link *l, uint64_t id, enum kind kind,
     }
 }
 
-static struct tunnel *create(struct tunnels *set, struct peer_link *l, uint64_t id)
+static void send_count(struct tunnel *t, enum kind kind, size_t count)
 {
+    uint8_t bytes[4];
+
+    bytes_put_u32(bytes, (uint32_t)count);
+    send_frame(t->link, t->id, kind, slice_of(bytes, sizeof bytes));
+}
+
+static bool meters_input(const struct tunnel *t)
+{
+    return t->metered && !t->outgoing;
+}
+
+/* Gives a metered window this size, as far as the pool allows. */
+static void resize_window(struct tunnel *t, size_t bytes)
+{
+    const size_t others = t->set->lent - (t->window - TUNNEL_FIRST_BYTES);
+    const size_t most = TUNNEL_FIRST_BYTES + (TUNNEL_POOL_BYTES - others) / POOL_PARTS;
+
+    t->window = MIN(bytes, MIN(most, TUNNEL_WINDOW_BYTES));
+    t->set->lent = others + t->window - TUNNEL_FIRST_BYTES;
+}
+
+static struct tunnel *create(struct tunnels *set, struct peer_link *l, uint64_t id,
+                             bool outgoing, bool metered)
+{
+    const size_t to_leader = metered ? TUNNEL_FIRST_BYTES : TUNNEL_WINDOW_BYTES;
+    const size_t window = outgoing ? TUNNEL_WINDOW_BYTES : to_leader;
     struct tunnel *t = malloc(sizeof *t);
 
     if (t != NULL) {
-        *t = (struct tunnel){
-            .set = set, .link = l, .id = id, .credit = TUNNEL_WINDOW_BYTES};
+        *t = (struct tunnel){.set = set,
+                             .link = l,
+                             .id = id,
+                             .credit = outgoing ? to_leader : TUNNEL_WINDOW_BYTES,
+                             .allowed = window,
+                             .window = window,
+                             .outgoing = outgoing,
+                             .metered = metered};
         LIST_INSERT_HEAD(&set->buckets[id % NODE_TUNNEL_BUCKETS], t, in_bucket);
         TAILQ_INSERT_TAIL(&set->all, t, in_order);
     }
@@ -84,11 +128,11 @@ struct tunnel *tunnel_open(struct raftlog *r, struct slice greeting, void *owner
         peer_link_unsent(l) > PEER_QUEUE_BYTES / 2) {
         return NULL;
     }
-    t = create(&r->tunnels, l, ++r->tunnels.last_id);
+    t = create(&r->tunnels, l, ++r->tunnels.last_id, true,
+               leader->level_highest >= METERED_LEVEL);
     if (t != NULL) {
-        t->outgoing = true;
         t->owner = owner;
-        send_frame(l, t->id, OPEN, greeting);
+        send_frame(l, t->id, t->metered ? OPEN_METERED : OPEN, greeting);
     }
     return t;
 }
@@ -101,6 +145,9 @@ void tunnel_set_owner(struct tunnel *t, void *owner)
 void tunnel_close(struct tunnel *t)
 {
     if (t != NULL) {
+        if (meters_input(t)) {
+            resize_window(t, TUNNEL_FIRST_BYTES);
+        }
         send_frame(t->link, t->id, CLOSE, slice_text(""));
         LIST_REMOVE(t, in_bucket);
         TAILQ_REMOVE(&t->set->all, t, in_order);
@@ -124,7 +171,9 @@ size_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t len)
     len = t->blocked ? room : len;
     if (len > 0) {
         t->credit -= len;
-        send_frame(t->link, t->id, DATA, slice_of(data, len));
+        send_frame(t->link, t->id,
+                   t->metered && t->outgoing && t->credit == 0 ? LAST_DATA : DATA,
+                   slice_of(data, len));
         /* On a congested connection, the tunnel that has waited longest goes first. */
         TAILQ_REMOVE(&t->set->all, t, in_order);
         TAILQ_INSERT_TAIL(&t->set->all, t, in_order);
@@ -137,14 +186,23 @@ void tunnel_shutdown(struct tunnel *t)
     send_frame(t->link, t->id, DATA, slice_text(""));
 }
 
-void tunnel_consumed(struct tunnel *t)
+/* Credit is given in large portions, because each costs a frame. */
+void tunnel_consumed(struct tunnel *t, size_t reserved)
 {
-    uint8_t bytes[4];
+    const size_t portion = MAX(t->window / 4, TUNNEL_FIRST_BYTES / 2);
+    size_t target = MIN(t->window + reserved, TUNNEL_WINDOW_BYTES);
 
-    if (t->received >= TUNNEL_WINDOW_BYTES / 4) {
-        bytes_put_u32(bytes, (uint32_t)t->received);
-        t->received = 0;
-        send_frame(t->link, t->id, CREDIT, slice_of(bytes, sizeof bytes));
+    if (t->allowed + portion > target) {
+        return;
+    }
+    if (meters_input(t)) {
+        resize_window(t, t->starved ? 2 * t->window : t->window);
+        t->starved = false;
+        target = MIN(t->window + reserved, TUNNEL_WINDOW_BYTES);
+    }
+    if (target > t->allowed) {
+        send_count(t, CREDIT, target - t->allowed);
+        t->allowed = target;
     }
 }
 
@@ -162,10 +220,10 @@ static void wake(struct tunnel *t)
 }
 
 static void on_open(struct raftlog *r, struct peer_link *l, uint64_t id,
-                    struct slice greeting)
+                    struct slice greeting, bool metered)
 {
     bool accepts = r->tunnels.events != NULL && node_leads(r) && !report_refuses(r, l);
-    struct tunnel *t = accepts ? create(&r->tunnels, l, id) : NULL;
+    struct tunnel *t = accepts ? create(&r->tunnels, l, id, false, metered) : NULL;
 
     if (t != NULL) {
         r->tunnels.events->opened(r->tunnels.ctx, t, greeting);
@@ -189,15 +247,23 @@ int tunnel_on_frame(struct raftlog *r, struct peer_link *l, struct slice payload
         t = LIST_NEXT(t, in_bucket);
     }
     if (t == NULL) { /* Frames may still arrive for a tunnel that was closed here. */
-        if (kind == OPEN) {
-            on_open(r, l, id, body);
+        if (kind == OPEN || kind == OPEN_METERED) {
+            on_open(r, l, id, body, kind == OPEN_METERED);
         }
-    } else if (kind == DATA && body.len <= TUNNEL_WINDOW_BYTES - t->received) {
-        t->received += body.len;
+    } else if ((kind == DATA || kind == LAST_DATA) && body.len <= t->allowed) {
+        t->allowed -= body.len;
+        t->starved |= kind == LAST_DATA;
         r->tunnels.events->data(t->owner, body);
     } else if (kind == CREDIT) {
         t->credit += bytes_read_u32(&in);
+        t->credited = true;
         wake(t);
+    } else if (kind == UNUSED && meters_input(t)) {
+        const size_t unused = bytes_read_u32(&in);
+
+        t->allowed -= MIN(unused, t->allowed);
+        t->starved = false;
+        resize_window(t, TUNNEL_FIRST_BYTES);
     } else {
         end(r, t);
     }
@@ -224,6 +290,16 @@ void tunnel_on_closed(struct raftlog *r, const struct peer_link *l)
     }
 }
 
+static void give_back_if_quiet(struct tunnel *t)
+{
+    if (t->metered && t->outgoing && !t->credited && !t->blocked &&
+        t->credit > TUNNEL_FIRST_BYTES) {
+        send_count(t, UNUSED, t->credit - TUNNEL_FIRST_BYTES);
+        t->credit = TUNNEL_FIRST_BYTES;
+    }
+    t->credited = false;
+}
+
 void tunnel_tick(struct raftlog *r, int64_t now)
 {
     struct tunnel *next;
@@ -236,6 +312,7 @@ void tunnel_tick(struct raftlog *r, int64_t now)
         const uint64_t peer = peer_link_raft_id(t->link);
 
         next = TAILQ_NEXT(t, in_order);
+        give_back_if_quiet(t);
         if (t->outgoing ? peer == r->leader_id : node_alive(r, peer)) {
             t->failed_checks = 0;
         } else if (++t->failed_checks == GRACE_CHECKS) {

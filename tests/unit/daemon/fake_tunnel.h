@@ -8,7 +8,7 @@
 static struct tunnel {
     const struct tunnel_events *events;
     void *owner;
-    size_t credit, written;
+    size_t credit, written, reserved;
 } fake_tunnel;
 
 void tunnel_listen(struct raftlog *r, const struct tunnel_events *events, void *ctx)
@@ -52,9 +52,9 @@ void tunnel_shutdown(struct tunnel *t)
     (void)t;
 }
 
-void tunnel_consumed(struct tunnel *t)
+void tunnel_consumed(struct tunnel *t, size_t reserved)
 {
-    (void)t;
+    t->reserved = reserved;
 }
 
 bool tunnel_describe(const struct tunnel *t, struct sockaddr_storage *peer)

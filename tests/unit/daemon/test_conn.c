@@ -1189,6 +1189,35 @@ static void a_full_tunnel_pauses_reading(void **state)
     peer_close(p);
 }
 
+static void relayed_requests_get_credit_when_the_share_has_memory(void **state)
+{
+    enum { RELAYED = 50, ARRIVED = 1000 };
+    static const uint8_t greeting[64]; /* empty texts */
+    struct op_request hello = {.op = OP_HELLO, .hello = {.version_low = 1, .version_high = 1}};
+    struct op_buffer b = {0};
+    size_t reserved = 0;
+    size_t hello_bytes;
+
+    (void)state;
+    (void)fix_share();
+    set.max = RELAYED;
+    set.tls = NULL;
+    conn_set_relay(&set, NULL);
+    frame_request(&b, &hello, 1);
+    hello_bytes = b.len;
+    frame_batch(&b, 1, 256u << 10, 2);
+    for (int i = 0; i < RELAYED; i++) {
+        fake_tunnel.reserved = 0;
+        fake_tunnel.events->opened(&set, &fake_tunnel, slice_of(greeting, sizeof greeting));
+        fake_tunnel.events->data(fake_tunnel.owner, slice_of(b.data, hello_bytes + ARRIVED));
+        assert_true(fake_tunnel.reserved == 0 ||
+                    fake_tunnel.reserved == b.len - hello_bytes - ARRIVED);
+        reserved += fake_tunnel.reserved;
+    }
+    assert_in_range(reserved, SHARE_FRAMES_BYTES - b.len, SHARE_FRAMES_BYTES + b.len);
+    op_buffer_done(&b);
+}
+
 /* ---- turns of the loop ---- */
 
 static uint64_t peeks_answered(void)
@@ -1310,6 +1339,7 @@ int main(void)
         TEST(answers_of_all_connections_are_bounded),
         TEST(a_token_does_not_enter_a_plain_tunnel),
         TEST(a_full_tunnel_pauses_reading),
+        TEST(relayed_requests_get_credit_when_the_share_has_memory),
         TEST(pipelined_reads_take_turns_and_stay_in_order),
         TEST(rejected_commands_take_turns),
         TEST(a_peer_may_go_while_it_waits_for_a_turn),
