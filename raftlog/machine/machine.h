@@ -204,6 +204,14 @@ uint64_t machine_queue_memory(const struct machine *m);
 /* Queues that were ever made, and those of them that are deleted and swept. */
 void machine_queue_churn(const struct machine *m, uint64_t *made, uint64_t *deleted);
 
+/* A read that repeats a costly lookup takes a mark first. Once it has looked at MACHINE_READ_RECORDS
+ * since then, it ends its page early or makes do with less exact figures. */
+#define MACHINE_READ_RECORDS 200000u
+uint64_t machine_read_mark(const struct machine *m);
+bool machine_read_is_spent(const struct machine *m, uint64_t mark);
+/* A page of queues also ends when its arena holds this much, so that it fits into a frame. */
+#define MACHINE_PAGE_BYTES (4u << 20)
+
 /* Answer a read: fill a reply (its arrays and copies live in `arena`). The status is
  * reply->error.status. */
 void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,
@@ -346,6 +354,18 @@ bool machine_find_token(struct machine *m, const uint8_t hash[32],
  * begin so. */
 uint32_t machine_rights(struct machine *m, struct slice user, struct slice name,
                         bool beginning);
+
+/* Which names a user has any permission on. Set `user`, and zero the rest. */
+struct machine_view {
+    struct slice user;
+    bool sees; /* The last answer, which holds for all names before `until`. */
+    uint32_t until_len;
+    uint8_t until[LIMIT_SCOPE + 1];
+};
+
+/* Ask for names in ascending order. Most answers then need no lookup. */
+bool machine_view_sees(struct machine *m, struct machine_view *view, struct slice name);
+
 /* Sum of enum right in the user's grant on exactly this scope; 0 if there is none. */
 uint32_t machine_grant(struct machine *m, struct slice user, struct slice scope);
 /* `manage` includes `send`, `receive` and `schedule`. */
@@ -364,6 +384,18 @@ void machine_user_list(struct machine *m, const struct op_user_list *op,
                        struct arena *arena, struct op_reply *reply);
 void machine_token_list(struct machine *m, const struct op_token_list *op,
                         struct arena *arena, struct op_reply *reply);
+/* Where a search for dependents goes on. Zero-initialise. */
+struct machine_dependents_search {
+    uint8_t phase;
+    uint32_t last_len;
+    uint8_t last[4 + LIMIT_QUEUE_NAME];
+};
+
+/* GRANT_DEPENDENTS looks at every route and has no cursor, so a node takes it in steps. Pass the
+ * same arena and reply until this returns true. Commands may be applied in between. */
+bool machine_grant_dependents_step(struct machine *m, const struct op_grant_dependents *op,
+                                   struct machine_dependents_search *search,
+                                   struct arena *arena, struct op_reply *reply);
 void machine_grant_dependents(struct machine *m, const struct op_grant_dependents *op,
                               struct arena *arena, struct op_reply *reply);
 void machine_grant_list(struct machine *m, const struct op_grant_list *op,

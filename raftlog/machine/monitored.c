@@ -1,7 +1,10 @@
 /* monitored.c: choose the queues that get metrics.
  *
  * The first by name always do, so that dashboards and autoscalers can rely on them. The other
- * places go to the queues that an alert is most likely to concern, judged from memory alone. */
+ * places go to the queues that an alert is most likely to concern, judged from memory alone.
+ *
+ * Metrics have no pages. If the figures of some queues take long searches, those of the
+ * remaining ones are brief (read.h). */
 #include "proto/slice_ops.h"
 #include "raftlog/machine/read.h"
 #include "raftlog/machine/steps.h"
@@ -36,18 +39,19 @@ static enum urgency urgency_of(const struct queue *q, struct slice last_by_name,
 }
 
 static struct slice add(struct machine *m, const struct queue *q, int64_t now_ms,
-                        struct op_queue_list_reply *list)
+                        uint64_t mark, struct op_queue_list_reply *list)
 {
     struct op_queue_info *info = &list->queues[list->count++];
 
     info->name = slice_of(q->name, q->name_len);
-    read_figures(m, q, now_ms, info);
+    read_figures(m, q, now_ms, machine_read_is_spent(m, mark), info);
     return info->name;
 }
 
 bool machine_monitored(struct machine *m, int64_t now_ms, struct arena *arena,
                        struct machine_monitored *out)
 {
+    const uint64_t mark = machine_read_mark(m);
     uint32_t places[URGENCIES + 1] = {0};
     uint8_t name[LIMIT_QUEUE_NAME];
     struct slice last = slice_text("");
@@ -64,7 +68,7 @@ bool machine_monitored(struct machine *m, int64_t now_ms, struct arena *arena,
     while (out->list.count < QUEUES_BY_NAME &&
            queue_next_name(m->store, last, name, &len, &number) &&
            queue_find_number(&m->queues, number) != NULL) {
-        last = add(m, queue_find_number(&m->queues, number), now_ms, &out->list);
+        last = add(m, queue_find_number(&m->queues, number), now_ms, mark, &out->list);
     }
     for (uint32_t i = 0; i < m->queues.count; i++) {
         places[urgency_of(m->queues.all[i], last, now_ms)]++;
@@ -82,7 +86,7 @@ bool machine_monitored(struct machine *m, int64_t now_ms, struct arena *arena,
 
         if (u < URGENCIES && places[u] > 0) {
             places[u]--;
-            (void)add(m, m->queues.all[i], now_ms, &out->list);
+            (void)add(m, m->queues.all[i], now_ms, mark, &out->list);
         }
     }
     return true;

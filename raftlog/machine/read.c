@@ -26,6 +26,9 @@
 /* One of the moves that a message remembers, in an answer, without its error. */
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + 64u)
 
+/* Entries that a purge has left, which a count of overdue messages passes over. */
+#define OVERDUE_PURGED 65536u
+
 /* ---- what changed ---- */
 
 static void describe_queue(const struct machine *m, const struct queue *q,
@@ -152,6 +155,16 @@ void machine_queue_churn(const struct machine *m, uint64_t *made, uint64_t *dele
 
 /* ---- answers ---- */
 
+uint64_t machine_read_mark(const struct machine *m)
+{
+    return store_work(m->store).reads;
+}
+
+bool machine_read_is_spent(const struct machine *m, uint64_t mark)
+{
+    return machine_read_mark(m) - mark >= MACHINE_READ_RECORDS;
+}
+
 static void out_of_memory(struct op_reply *reply)
 {
     reply->error.status = HF_E_MEMORY_LOW;
@@ -166,7 +179,8 @@ static bool is_purged(const struct queue *q, uint64_t id, struct slice value)
            place_is_purged(q, id, &slot);
 }
 
-/* The scheduled messages with a time from `from_ms` to `to_ms`; `most` if there are more. */
+/* The scheduled messages with a time from `from_ms` to `to_ms`; `most` if there are more.
+ * It may find fewer until a large purge is swept. */
 static uint64_t count_scheduled(struct machine *m, const struct queue *q, int64_t from_ms,
                                 int64_t to_ms, uint64_t most)
 {
@@ -174,11 +188,12 @@ static uint64_t count_scheduled(struct machine *m, const struct queue *q, int64_
     struct slice key;
     struct slice value;
     uint64_t count = 0;
+    uint64_t left = most + OVERDUE_PURGED;
     bool more = store_seek(m->store, TREE_DUE,
                            due_key(from, q->number, LANE_SCHEDULED, from_ms, 0), &key,
                            &value);
 
-    while (more && count < most && memcmp(key.data, from, 5) == 0 &&
+    while (more && count < most && left-- > 0 && memcmp(key.data, from, 5) == 0 &&
            bytes_get_i64(key.data + 5) <= to_ms) {
         count += !is_purged(q, bytes_get_u64(key.data + 13), value);
         more = store_next(m->store, TREE_DUE, &key, &value);
@@ -188,7 +203,8 @@ static uint64_t count_scheduled(struct machine *m, const struct queue *q, int64_
 
 /* Only what is scheduled and due waits to be fired: normally nothing. When it is much, the
  * leader is busy and people look often: then the others are counted, if they are few. */
-static uint64_t count_overdue(struct machine *m, const struct queue *q, int64_t now_ms)
+static uint64_t count_overdue(struct machine *m, const struct queue *q, int64_t now_ms,
+                              bool brief)
 {
     uint64_t count;
 
@@ -204,16 +220,17 @@ static uint64_t count_overdue(struct machine *m, const struct queue *q, int64_t 
         count = count_scheduled(m, q, now_ms + 1, INT64_MAX, STEP(OVERDUE_GLANCE));
     }
     if (count == STEP(OVERDUE_GLANCE)) {
-        count = count_scheduled(m, q, 0, now_ms, STEP(OVERDUE_COUNTED));
+        count = brief ? count : count_scheduled(m, q, 0, now_ms, STEP(OVERDUE_COUNTED));
     } else {
         count = q->scheduled - count;
     }
     return STEP_REACHED(OVERDUE_COUNTED, count) ? STEP(OVERDUE_COUNTED) : count;
 }
 
-void read_figures(struct machine *m, const struct queue *q, int64_t now_ms,
+void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool brief,
                   struct op_queue_info *info)
 {
+    const bool searches = !brief || (q->flags & QUEUE_SWEEPING) == 0;
     int64_t oldest;
 
     info->created_at = q->config.created_ms;
@@ -228,12 +245,12 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms,
     info->dead_held = q->dead_held;
     info->acked = q->acked;
     info->bytes = q->bytes;
-    if (oldest_ready(m, q, &oldest)) {
+    if (searches && oldest_ready(m, q, &oldest)) {
         info->oldest_ready_ms = now_ms > oldest ? now_ms - oldest : 0;
     }
-    oldest = oldest_deletion_ms(m, q);
+    oldest = searches ? oldest_deletion_ms(m, q) : INT64_MAX;
     info->first_deletion_ms = oldest != INT64_MAX ? oldest : 0;
-    info->overdue = count_overdue(m, q, now_ms);
+    info->overdue = searches ? count_overdue(m, q, now_ms, brief) : 0;
     info->sent = q->sent;
     info->received = q->received;
     info->redelivered = q->redelivered;
@@ -279,7 +296,7 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
     if (q->config.labels.len > 0 && info->labels.data == NULL) {
         return false;
     }
-    read_figures(m, q, now_ms, info);
+    read_figures(m, q, now_ms, false, info);
     if (pause_holds(m, q, PAUSE_BOTH)) {
         const void *reason = arena_copy(arena, q->pause_reason, q->pause_reason_len);
 
@@ -327,6 +344,8 @@ static void list_page(struct machine *m, const struct op_queue_list *op, int64_t
 {
     const struct slice prefix = op->prefix;
     const uint32_t limit = op->limit;
+    const uint64_t mark = machine_read_mark(m);
+    const size_t used_before = arena->used_bytes;
     struct slice after = op->after;
     uint8_t skipped[LIMIT_SCOPE + 1];
     struct op_queue_list_reply *list = &reply->queue_list;
@@ -372,7 +391,9 @@ static void list_page(struct machine *m, const struct op_queue_list *op, int64_t
             }
             continue;
         }
-        if (list->count == limit) {
+        if (list->count == limit ||
+            (list->count > 0 && (machine_read_is_spent(m, mark) ||
+                                 arena->used_bytes - used_before > MACHINE_PAGE_BYTES))) {
             list->more = true;
             break;
         }

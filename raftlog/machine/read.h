@@ -23,8 +23,9 @@ void read_peek(struct machine *m, const struct queue *q, const struct op_peek *o
 void read_get(struct machine *m, struct queue *q, const struct op_get *op,
               struct arena *arena, struct op_reply *reply);
 
-/* The counts and times of a queue. */
-void read_figures(struct machine *m, const struct queue *q, int64_t now_ms,
+/* The counts and times of a queue. With `brief`, long searches are left out: `overdue` may be too
+ * low, and a queue that is being swept has no oldest or overdue messages. */
+void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool brief,
                   struct op_queue_info *info);
 /* Where read_peek will look. A list of retries is left out. */
 void read_peek_ranges(const struct queue *q, const struct op_peek *op,

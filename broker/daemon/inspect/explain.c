@@ -21,6 +21,7 @@ struct survey {
     bool holders_differ; /* several connections fit */
     bool users_differ;
     int64_t now_ms;
+    uint64_t mark; /* machine_read_mark */
     struct explain_consumers found;
 };
 
@@ -29,10 +30,12 @@ static bool is_gateway(const struct dispatch_session *s)
     return slice_equal(slice_of(s->actor, s->actor_len), slice_text(USAGE_GATEWAY));
 }
 
+/* Among very many filters, the later ones are only tried on the next message. */
 static void add_consumer(struct survey *v, struct slice filter, bool whole,
                          bool waiting)
 {
-    bool of_queue = !v->op->has_id && v->op->key.data == NULL;
+    bool of_queue = !v->op->has_id && v->op->key.data == NULL &&
+                    !machine_read_is_spent(v->machine, v->mark);
     bool matches =
         of_queue ? machine_may_receive(v->machine, v->e->queue, filter, whole)
                  : (whole && v->e->group.len > 0) || filter_takes(filter, v->next->tag);
@@ -216,6 +219,7 @@ void explain_answer(struct dispatch *d, const struct dispatch_session *s,
                        .op = op,
                        .e = &e,
                        .now_ms = reply->stamp.cluster_ms,
+                       .mark = machine_read_mark(raftlog_machine(d->log)),
                        .found.idle_ms = -1};
 
     if (machine_explain(v.machine, op, v.now_ms, &d->arena, &e, &reply->error) !=

@@ -117,25 +117,26 @@ static int read_samples(struct dispatch *d, const struct op_queue_history *op,
 
 struct viewing {
     struct machine *machine;
-    struct slice user;
+    struct machine_view view;
 };
 
 static bool is_visible(void *ctx, struct slice name)
 {
-    const struct viewing *v = ctx;
+    struct viewing *v = ctx;
 
-    return machine_rights(v->machine, v->user, name, false) != 0;
+    return machine_view_sees(v->machine, &v->view, name);
 }
 
 static int search(struct dispatch *d, struct slice viewer,
                   const struct op_queue_search *op, struct op_queue_list_reply *list)
 {
-    struct viewing viewing = {raftlog_machine(d->log), viewer};
+    struct viewing viewing = {raftlog_machine(d->log), {.user = viewer}};
     const struct queue_history_filter filter = {is_visible, &viewing};
     bool sees_all = viewer.data == NULL ||
                     machine_rights(viewing.machine, viewer, op->prefix, true) != 0;
     uint32_t wanted = op->limit + 1;
     struct queue_history_hit *hits = arena_get(&d->arena, sizeof *hits * 2 * wanted);
+    uint64_t mark;
     uint32_t count;
 
     list->queues = arena_get(&d->arena, op->limit * sizeof *list->queues);
@@ -145,6 +146,7 @@ static int search(struct dispatch *d, struct slice viewer,
     count = queue_history_search(d->inspect.history, op, sees_all ? NULL : &filter,
                                  hits, wanted);
     list->more = count > op->limit;
+    mark = machine_read_mark(viewing.machine);
     for (uint32_t i = 0; i < count && i < op->limit; i++) {
         const struct op_queue_info named = {.name = hits[i].name};
         struct op_error error;
@@ -156,6 +158,12 @@ static int search(struct dispatch *d, struct slice viewer,
             list->queues[list->count++].score = hits[i].score;
         } else if (error.status != HF_E_QUEUE_NOT_FOUND) {
             return error.status;
+        }
+        if (list->count > 0 && i + 1 < count &&
+            (machine_read_is_spent(viewing.machine, mark) ||
+             d->arena.used_bytes > MACHINE_PAGE_BYTES)) {
+            list->more = true;
+            break;
         }
     }
     return HF_OK;

@@ -6,9 +6,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* What the applied state says. */
+/* A GRANT_DEPENDENTS between two of its steps. */
+struct search {
+    struct machine_dependents_search at;
+    struct arena arena;
+    struct op_reply reply;
+};
+
+/* What the applied state says. `search` is NULL, or has the answer already. */
 static void read_state(struct dispatch *d, struct dispatch_session *s,
-                       const struct op_request *request, struct op_reply *reply)
+                       const struct op_request *request, const struct search *search,
+                       struct op_reply *reply)
 {
     struct op_request narrowed = *request;
 
@@ -20,7 +28,10 @@ static void read_state(struct dispatch *d, struct dispatch_session *s,
         return;
     }
     access_narrow(gate_viewer(d, s), &narrowed);
-    if (request->op == OP_EXPLAIN) {
+    if (search != NULL) {
+        reply->error = search->reply.error;
+        reply->grant_dependents = search->reply.grant_dependents;
+    } else if (request->op == OP_EXPLAIN) {
         explain_answer(d, s, &request->explain, reply);
     } else {
         machine_read(raftlog_machine(d->log), &narrowed, reply->stamp.cluster_ms, &d->arena,
@@ -42,9 +53,17 @@ static void read_state(struct dispatch *d, struct dispatch_session *s,
 struct held_read {
     struct request request;
     struct raftlog_read_wait wait;
+    struct search *search; /* NULL unless it has begun one */
     uint32_t fields_len;
     uint8_t fields[];
 };
+
+static void wait_for_turn(struct dispatch *d, struct request *r);
+
+static bool may_answer_now(const struct dispatch *d, const struct dispatch_session *s)
+{
+    return s->stale_reads || raftlog_surely_leads(d->log);
+}
 
 void read_hold(struct request *r)
 {
@@ -86,13 +105,15 @@ static void hold_read(struct dispatch *d, struct dispatch_session *s,
     memcpy(held->fields, fields.data, fields.len);
     request_begin(d, s, &held->request, request->id, request->op, start_ns);
     s->in_doubt++;
-    if (wait == NULL) {
-        read_hold(&held->request);
-        return;
-    }
-    held->wait = *wait;
     held->request.in_doubt = true;
-    add_cold_read(d, &held->request);
+    if (wait != NULL) {
+        held->wait = *wait;
+        add_cold_read(d, &held->request);
+    } else if (may_answer_now(d, s)) {
+        wait_for_turn(d, &held->request);
+    } else {
+        read_hold(&held->request);
+    }
 }
 
 void read_answer(struct dispatch *d, struct dispatch_session *s,
@@ -105,11 +126,11 @@ void read_answer(struct dispatch *d, struct dispatch_session *s,
         hold_read(d, s, request, &wait, start_ns);
         return;
     }
-    if (!s->stale_reads && !raftlog_surely_leads(d->log)) {
+    if (!may_answer_now(d, s) || request->op == OP_GRANT_DEPENDENTS) {
         hold_read(d, s, request, NULL, start_ns);
         return;
     }
-    read_state(d, s, request, &reply);
+    read_state(d, s, request, NULL, &reply);
     session_send(d, s, &reply, start_ns);
 }
 
@@ -135,37 +156,76 @@ static struct request *take_cold_read(struct dispatch *d)
     return r;
 }
 
-static void answer_held(struct dispatch *d, struct request *r)
-{
-    const struct held_read *held = (const struct held_read *)(const void *)r;
-    struct op_reply reply = reply_begin(d, r->id, r->op);
-    struct op_error error = {0};
-    struct op_request request;
-    int rc;
-
-    if (op_polls(r->op)) {
-        receive_answer_empty(r);
-        return;
-    }
-    arena_reset(&d->arena);
-    rc = op_decode_fields(slice_of(held->fields, held->fields_len), r->op, &d->arena,
-                          &request, &error);
-    if (rc == HF_OK) {
-        request.id = r->id;
-        request.op = r->op;
-        read_state(d, r->session, &request, &reply);
-    } else {
-        reply_refuse(d, &reply, rc); /* out of memory */
-    }
-    request_answer(r, &reply);
-}
-
 static void end_doubt(struct request *r)
 {
     r->in_doubt = false;
     if (r->session != NULL && !op_polls(r->op)) {
         r->session->in_doubt--;
     }
+}
+
+static void search_free(struct search *search)
+{
+    if (search != NULL) {
+        arena_done(&search->arena);
+        free(search);
+    }
+}
+
+/* NULL: the request has begun none. It is the caller's to free. */
+static struct search *search_of(const struct request *r)
+{
+    return op_polls(r->op) ? NULL : ((const struct held_read *)(const void *)r)->search;
+}
+
+/* Take a step. HF_E_MEMORY_LOW. */
+static int search_on(struct dispatch *d, struct held_read *held,
+                     const struct op_request *request, bool *done)
+{
+    if (held->search == NULL) {
+        held->search = calloc(1, sizeof *held->search);
+        if (held->search == NULL) {
+            return HF_E_MEMORY_LOW;
+        }
+        arena_init(&held->search->arena, DISPATCH_ARENA_BYTES);
+    }
+    *done = machine_grant_dependents_step(raftlog_machine(d->log), &request->grant_dependents,
+                                          &held->search->at, &held->search->arena,
+                                          &held->search->reply);
+    return HF_OK;
+}
+
+static void answer_held(struct dispatch *d, struct held_read *held)
+{
+    struct request *r = &held->request;
+    struct op_reply reply = reply_begin(d, r->id, r->op);
+    struct op_error error = {0};
+    struct op_request request;
+    struct search *search;
+    bool done = true;
+    int rc;
+
+    arena_reset(&d->arena);
+    rc = op_decode_fields(slice_of(held->fields, held->fields_len), r->op, &d->arena,
+                          &request, &error);
+    if (rc == HF_OK && r->op == OP_GRANT_DEPENDENTS) {
+        rc = search_on(d, held, &request, &done);
+    }
+    if (!done) {
+        wait_for_turn(d, r);
+        return;
+    }
+    search = held->search;
+    if (rc == HF_OK) {
+        request.id = r->id;
+        request.op = r->op;
+        read_state(d, r->session, &request, search, &reply);
+    } else {
+        reply_refuse(d, &reply, rc); /* out of memory */
+    }
+    end_doubt(r);
+    request_answer(r, &reply);
+    search_free(search);
 }
 
 /* The read may be stale, or a majority has confirmed this leader since it came. So any later
@@ -175,12 +235,16 @@ static void on_turn(struct turn_waiter *w)
     struct request *r = TURN_OWNER(w, struct request, turn);
     struct dispatch *d = r->dispatch;
 
-    end_doubt(r);
-    if (r->session != NULL &&
-        (dispatch_leads(d) || !dispatch_is_for_leader(d, r->session, r->op))) {
-        answer_held(d, r);
-    } else {
+    if (r->session == NULL ||
+        (!dispatch_leads(d) && dispatch_is_for_leader(d, r->session, r->op))) {
+        search_free(search_of(r));
+        end_doubt(r);
         request_refuse(r, HF_E_NOT_LEADER);
+    } else if (op_polls(r->op)) {
+        end_doubt(r);
+        receive_answer_empty(r);
+    } else {
+        answer_held(d, (struct held_read *)(void *)r);
     }
 }
 
@@ -237,6 +301,7 @@ bool read_go_on(struct dispatch *d)
 
 static void forget(struct request *r)
 {
+    search_free(search_of(r));
     request_unlink(r);
     audit_end(r->audit, HF_E_CLOSED);
     free(r);

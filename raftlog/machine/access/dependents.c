@@ -4,12 +4,21 @@
  * is the same for routes of every release, and when it is asked again later. A route with
  * both ends in the lost scope gives the user no access, and is not listed.
  *
- * A push target is the exception: its other end is outside, so it records who set its URL. */
+ * A push target is the exception: its other end is outside, so it records who set its URL.
+ *
+ * The search goes through the subscriptions and then the queues, in the order of their keys, so
+ * that it can continue after the state has changed. A route that exists throughout is found. */
 #include "proto/bytes.h"
 #include "proto/push_url.h"
+#include "proto/slice_ops.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/push/target.h"
 #include "raftlog/rules/refuse.h"
+
+/* Subscriptions or queues of one step. */
+#define STEP_ITEMS 1024U
+
+enum phase { BEGIN, SUBSCRIPTIONS, QUEUES, END };
 
 struct search {
     struct machine *m;
@@ -64,38 +73,14 @@ static void consider(const struct search *s, struct op_dependent d)
 }
 
 /* A key of `queuesub` is the number of a queue and the name of a topic: see topic.h. */
-static void consider_subscriptions(const struct search *s)
+static void consider_subscription(const struct search *s, struct slice key)
 {
-    static const uint8_t first[] = {0, 0, 0, 1};
-    struct slice key;
-    struct slice value;
-    bool more = store_seek(s->m->store, TREE_QUEUESUB, slice_of(first, sizeof first),
-                           &key, &value);
+    const struct queue *q = queue_find_number(&s->m->queues, bytes_get_u32(key.data));
 
-    for (; more; more = store_next(s->m->store, TREE_QUEUESUB, &key, &value)) {
-        const struct queue *q =
-            queue_find_number(&s->m->queues, bytes_get_u32(key.data));
-
-        if (q != NULL) {
-            consider(
-                s, (struct op_dependent){.kind = DEPENDENT_SUBSCRIPTION,
-                                         .source = slice_of(key.data + 4, key.len - 4),
-                                         .target = slice_of(q->name, q->name_len)});
-        }
-    }
-}
-
-static void consider_dead_letters(const struct search *s)
-{
-    for (uint32_t i = 0; i < s->m->queues.count; i++) {
-        const struct queue *q = s->m->queues.all[i];
-
-        if ((q->flags & QUEUE_DELETED) == 0) {
-            consider(s, (struct op_dependent){.kind = DEPENDENT_DEAD_LETTER,
-                                              .source = slice_of(q->name, q->name_len),
-                                              .target = queue_config_text(
-                                                  &q->config, QUEUE_dead_letter)});
-        }
+    if (q != NULL) {
+        consider(s, (struct op_dependent){.kind = DEPENDENT_SUBSCRIPTION,
+                                          .source = slice_of(key.data + 4, key.len - 4),
+                                          .target = slice_of(q->name, q->name_len)});
     }
 }
 
@@ -120,51 +105,109 @@ static void consider_redrives(const struct search *s)
     }
 }
 
-static void consider_push_targets(const struct search *s)
+static void consider_queue(const struct search *s, struct slice name)
 {
-    for (uint32_t i = 0; i < s->m->queues.count; i++) {
-        const struct queue *q = s->m->queues.all[i];
-        struct push_settings settings;
-        struct target t;
-        size_t len;
+    const struct queue *q = queue_find(&s->m->queues, name);
+    struct push_settings settings;
+    struct target t;
+    size_t len;
 
-        if (!target_get(s->m, q, &t) ||
-            !slice_equal(slice_of(t.user, t.user_len), s->op->user)) {
-            continue;
-        }
-        target_settings(&t, &settings);
-        len = push_url_public_len(slice_text(settings.url));
-        len = len < LIMIT_QUEUE_NAME ? len : LIMIT_QUEUE_NAME;
-        consider(s, (struct op_dependent){.kind = DEPENDENT_PUSH_TARGET,
-                                          .source = slice_of(q->name, q->name_len),
-                                          .target = slice_of(settings.url, len)});
+    if (q == NULL) {
+        return;
     }
+    consider(s, (struct op_dependent){
+                    .kind = DEPENDENT_DEAD_LETTER,
+                    .source = name,
+                    .target = queue_config_text(&q->config, QUEUE_dead_letter)});
+    if (!target_get(s->m, q, &t) ||
+        !slice_equal(slice_of(t.user, t.user_len), s->op->user)) {
+        return;
+    }
+    target_settings(&t, &settings);
+    len = push_url_public_len(slice_text(settings.url));
+    len = len < LIMIT_QUEUE_NAME ? len : LIMIT_QUEUE_NAME;
+    consider(s, (struct op_dependent){.kind = DEPENDENT_PUSH_TARGET,
+                                      .source = name,
+                                      .target = slice_of(settings.url, len)});
+}
+
+/* Visits the keys of a tree after the last one. Returns whether it has reached the end. */
+static bool walk(const struct search *s, struct machine_dependents_search *at,
+                 enum store_tree tree,
+                 void (*visit)(const struct search *, struct slice))
+{
+    static const uint8_t first[] = {0, 0, 0, 1}; /* Behind the sentinel. */
+    const struct slice last = slice_of(at->last, at->last_len);
+    struct slice key;
+    struct slice value;
+    bool more =
+        store_seek(s->m->store, tree,
+                   last.len > 0 ? last : slice_of(first, sizeof first), &key, &value);
+
+    if (more && slice_equal(key, last)) {
+        more = store_next(s->m->store, tree, &key, &value);
+    }
+    for (uint32_t items = 0; more && items < STEP_ITEMS; items++) {
+        if (key.len > sizeof at->last) {
+            store_fail(s->m->store, HF_E_CORRUPT);
+            return true;
+        }
+        memcpy(at->last, key.data, key.len);
+        at->last_len = key.len;
+        visit(s, slice_of(at->last, at->last_len));
+        more = store_next(s->m->store, tree, &key, &value);
+    }
+    return !more;
+}
+
+static void begin(const struct search *s)
+{
+    struct op_grant_dependents_reply *list = &s->reply->grant_dependents;
+    struct user user;
+
+    if (!op_scope_valid(s->op->scope)) {
+        (void)refuse(s->arena, &s->reply->error, HF_E_INVALID_ARGUMENT, "scope",
+                     "a scope must be a name, a prefix followed by *, or * alone");
+        return;
+    }
+    if (!user_find(s->m, s->op->user, &user)) {
+        (void)refuse(s->arena, &s->reply->error, HF_E_NOT_FOUND, "user",
+                     "there is no such user");
+        return;
+    }
+    list->dependents = arena_get(s->arena, LIMIT_LIST * sizeof *list->dependents);
+    if (list->dependents == NULL) {
+        s->reply->error.status = HF_E_MEMORY_LOW;
+        return;
+    }
+    consider_redrives(s);
+}
+
+bool machine_grant_dependents_step(struct machine *m,
+                                   const struct op_grant_dependents *op,
+                                   struct machine_dependents_search *search,
+                                   struct arena *arena, struct op_reply *reply)
+{
+    const struct search s = {m, op, arena, reply};
+
+    if (search->phase == BEGIN) {
+        begin(&s);
+        search->phase++;
+    } else if (search->phase == SUBSCRIPTIONS
+                   ? walk(&s, search, TREE_QUEUESUB, consider_subscription)
+                   : walk(&s, search, TREE_QNAME, consider_queue)) {
+        search->phase++;
+        search->last_len = 0;
+    }
+    return search->phase == END || reply->error.status != HF_OK ||
+           reply->grant_dependents.more;
 }
 
 void machine_grant_dependents(struct machine *m, const struct op_grant_dependents *op,
                               struct arena *arena, struct op_reply *reply)
 {
-    struct op_grant_dependents_reply *list = &reply->grant_dependents;
-    const struct search s = {m, op, arena, reply};
-    struct user user;
+    struct machine_dependents_search search = {0};
 
-    if (!op_scope_valid(op->scope)) {
-        (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT, "scope",
-                     "a scope must be a name, a prefix followed by *, or * alone");
-        return;
+    while (!machine_grant_dependents_step(m, op, &search, arena, reply)) {
     }
-    if (!user_find(m, op->user, &user)) {
-        (void)refuse(arena, &reply->error, HF_E_NOT_FOUND, "user",
-                     "there is no such user");
-        return;
-    }
-    list->dependents = arena_get(arena, LIMIT_LIST * sizeof *list->dependents);
-    if (list->dependents == NULL) {
-        reply->error.status = HF_E_MEMORY_LOW;
-        return;
-    }
-    consider_subscriptions(&s);
-    consider_dead_letters(&s);
-    consider_redrives(&s);
-    consider_push_targets(&s);
 }

@@ -1,6 +1,7 @@
 /* user_read.c: who somebody is, what it may do, and the lists of users, tokens and
  * grants. */
 #include "proto/bytes.h"
+#include "proto/slice_ops.h"
 #include "raftlog/machine/access/user.h"
 
 uint64_t machine_users_changed(const struct machine *m)
@@ -73,24 +74,55 @@ bool user_scope_covers(struct slice scope, struct slice name, bool beginning)
     return !beginning && slice_equal(scope, name);
 }
 
+/* The rights from the scopes that end with a star and cover the name. `*shortest` becomes the
+ * length of the shortest one without its star. Each lookup skips to the next place at which a
+ * scope branches off the name, so the number of grants hardly matters. */
+static uint32_t rights_by_prefix(struct machine *m, struct slice user, struct slice name,
+                                 uint32_t *shortest)
+{
+    uint8_t pattern[LIMIT_SCOPE];
+    uint8_t from[USER_KEY_MAX];
+    uint32_t rights = 0;
+
+    for (uint32_t len = 0; len <= name.len && len < LIMIT_SCOPE;) {
+        uint32_t common = 0;
+        struct slice scope;
+        struct slice key;
+        struct slice value;
+
+        if (len > 0) {
+            memcpy(pattern, name.data, len);
+        }
+        pattern[len] = '*';
+        if (!store_seek(m->store, TREE_GRANT, user_key(from, user, slice_of(pattern, len + 1)),
+                        &key, &value) ||
+            !user_key_of(key, user, &scope)) {
+            break;
+        }
+        while (common < name.len && common < scope.len && scope.data[common] != '*' &&
+               scope.data[common] == name.data[common]) {
+            common++;
+        }
+        if (common < len) {
+            break;
+        }
+        if (common + 1 == scope.len && scope.data[common] == '*') {
+            *shortest = rights == 0 ? common : *shortest;
+            rights |= bytes_get_u32(value.data);
+        }
+        /* A scope without a star sorts just before the same one with it. */
+        len = common < scope.len ? common + 1 : common;
+    }
+    return rights;
+}
+
 uint32_t machine_rights(struct machine *m, struct slice user, struct slice name,
                         bool beginning)
 {
-    uint8_t from[USER_KEY_MAX];
-    uint32_t rights = 0;
-    struct slice scope;
-    struct slice key;
-    struct slice value;
-    bool more = store_seek(m->store, TREE_GRANT,
-                           user_key(from, user, (struct slice){NULL, 0}), &key, &value);
+    uint32_t shortest = 0;
+    const uint32_t rights = rights_by_prefix(m, user, name, &shortest);
 
-    while (more && user_key_of(key, user, &scope)) {
-        if (user_scope_covers(scope, name, beginning)) {
-            rights |= bytes_get_u32(value.data);
-        }
-        more = store_next(m->store, TREE_GRANT, &key, &value);
-    }
-    return rights;
+    return beginning || name.len == 0 ? rights : rights | machine_grant(m, user, name);
 }
 
 uint32_t machine_grant(struct machine *m, struct slice user, struct slice scope)
@@ -128,6 +160,34 @@ bool machine_grants_reach(struct machine *m, struct slice user, struct slice pre
     return machine_rights(m, user, prefix, true) != 0 ||
            (scope_from(m, user, prefix, &scope) && scope.len >= prefix.len &&
             (prefix.len == 0 || memcmp(scope.data, prefix.data, prefix.len) == 0));
+}
+
+bool machine_view_sees(struct machine *m, struct machine_view *view, struct slice name)
+{
+    struct slice until = {0};
+    uint32_t shortest = 0;
+
+    if (slice_compare(name, slice_of(view->until, view->until_len)) < 0) {
+        return view->sees;
+    }
+    view->sees = rights_by_prefix(m, view->user, name, &shortest) != 0;
+    if (view->sees) {
+        until = slice_of(name.data, shortest);
+    } else if (machine_grant(m, view->user, name) != 0) {
+        return true;
+    } else if (scope_from(m, view->user, name, &until)) {
+        memcpy(view->until, until.data, until.len);
+        view->until_len = until.len;
+        return false;
+    } else {
+        until.len = 0;
+    }
+    if (until.len > 0) {
+        memcpy(view->until, until.data, until.len);
+    }
+    view->until[until.len] = 0xff; /* greater than every character of a name */
+    view->until_len = until.len + 1;
+    return view->sees;
 }
 
 bool user_sees(struct machine *m, struct slice viewer, struct slice name)

@@ -399,6 +399,12 @@ uint64_t machine_applied(const struct machine *m)
     return fake.applied;
 }
 
+struct op_stamp machine_stamp(const struct machine *m)
+{
+    (void)m;
+    return (struct op_stamp){.term = 3, .index = fake.applied};
+}
+
 uint64_t machine_applied_term(const struct machine *m)
 {
     (void)m;
@@ -692,6 +698,28 @@ int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_
 {
     (void)m, (void)op, (void)now_ms, (void)arena, (void)out;
     return error->status = HF_E_UNSUPPORTED;
+}
+
+uint64_t machine_read_mark(const struct machine *m)
+{
+    (void)m;
+    return 0;
+}
+
+bool machine_read_is_spent(const struct machine *m, uint64_t mark)
+{
+    (void)m, (void)mark;
+    return false;
+}
+
+/* It takes three steps. */
+bool machine_grant_dependents_step(struct machine *m, const struct op_grant_dependents *op,
+                                   struct machine_dependents_search *search,
+                                   struct arena *arena, struct op_reply *reply)
+{
+    (void)m, (void)op, (void)reply;
+    assert_non_null(arena_get(arena, 100));
+    return ++search->phase == 3;
 }
 
 void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,

@@ -276,6 +276,30 @@ static void reads_that_wait_for_a_turn_are_refused_after_a_step_down(void **stat
     assert_int_equal(clients[1].status, HF_E_NO_LEADER);
 }
 
+/* The second search is still under way when the leader steps down. */
+static void a_search_for_dependents_takes_a_step_in_each_turn(void **state)
+{
+    struct op_request search = {
+        .op = OP_GRANT_DEPENDENTS,
+        .grant_dependents = {.user = slice_text("ann"), .scope = slice_text("*")}};
+
+    (void)state;
+    dispatch_turn(dispatch)->lane_ns = 1;
+    ask(&clients[0], &search, 2);
+    assert_true(dispatch_go_on(dispatch));
+    assert_true(dispatch_go_on(dispatch));
+    assert_int_equal(clients[0].session.in_doubt, 1); /* its next request waits */
+    assert_false(dispatch_go_on(dispatch));
+    assert_int_equal(clients[0].answers, 1);
+    assert_int_equal(clients[0].status, HF_OK);
+    assert_int_equal(clients[0].session.in_doubt, 0);
+    ask(&clients[0], &search, 3);
+    assert_true(dispatch_go_on(dispatch));
+    fake.serving = false;
+    assert_false(dispatch_go_on(dispatch));
+    assert_int_equal(clients[0].status, HF_E_NO_LEADER);
+}
+
 #define CROWD 200U
 
 static void wait_in_a_crowd(struct slice filter)
@@ -1298,6 +1322,7 @@ int main(void)
         TEST(held_reads_are_answered_in_portions),
         TEST(reads_that_were_preloaded_are_answered_in_portions),
         TEST(reads_that_wait_for_a_turn_are_refused_after_a_step_down),
+        TEST(a_search_for_dependents_takes_a_step_in_each_turn),
         TEST(waiting_receives_are_served_in_portions),
         TEST(waiting_receives_time_out_in_portions),
         TEST(receives_of_a_deleted_queue_end_in_portions),
