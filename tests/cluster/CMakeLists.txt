@@ -189,6 +189,8 @@ add_cluster_test(pages ${CMAKE_SOURCE_DIR}/tests/install/pages.sh)
 add_cluster_test(bench_shapes ${CMAKE_SOURCE_DIR}/tests/cluster/bench_shapes.py)
 add_cluster_test(cold_backlog "${CMAKE_SOURCE_DIR}/tests/cluster/cold_backlog.py;ColdBacklog")
 add_cluster_test(cold_backlog_bulk "${CMAKE_SOURCE_DIR}/tests/cluster/cold_backlog.py;Operations" slow)
+add_cluster_test(read_bursts ${CMAKE_SOURCE_DIR}/tests/cluster/read_bursts.py unsanitized)
+add_cluster_test(read_bursts_long ${CMAKE_SOURCE_DIR}/tests/cluster/read_bursts.py slow HOLDFAST_LONG=1)
 add_cluster_test(held ${CMAKE_SOURCE_DIR}/tests/cluster/held.py)
 add_cluster_test(definitions ${CMAKE_SOURCE_DIR}/tests/cluster/definitions.py)
 # The archive, and what can be restored and recovered from it.
