@@ -58,6 +58,14 @@ void turn_wait(struct turn *t, enum turn_lane lane, struct turn_waiter *w)
     t->waiting++;
 }
 
+void turn_put_first(struct turn *t, struct turn_waiter *w)
+{
+    CHECK(turn_waits(w));
+
+    TAILQ_REMOVE(&t->lanes[w->lane].line, w, in_line);
+    TAILQ_INSERT_HEAD(&t->lanes[w->lane].line, w, in_line);
+}
+
 void turn_cancel(struct turn *t, struct turn_waiter *w)
 {
     if (turn_waits(w)) {

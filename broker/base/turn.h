@@ -100,6 +100,8 @@ void turn_prepay(struct turn *t, uint64_t ns);
 bool turn_take(struct turn *t, enum turn_lane lane, struct turn_waiter *w);
 /* Join the line without asking. `w` must not be waiting. */
 void turn_wait(struct turn *t, enum turn_lane lane, struct turn_waiter *w);
+/* Move `w`, which waits, to the front: it has waited once already for the same work. */
+void turn_put_first(struct turn *t, struct turn_waiter *w);
 /* Leave the line. Accepts a waiter that is in none. */
 void turn_cancel(struct turn *t, struct turn_waiter *w);
 

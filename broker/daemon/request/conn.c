@@ -21,7 +21,9 @@
 /* Ciphertext of one read. */
 #define CONN_CIPHER_BYTES (64u << 10)
 
-/* What a read of a socket is assumed to cost, and one that may need a signature. */
+/* What a read of a socket is assumed to cost, and one that may need a signature. The bytes of a
+ * large frame cost extra. */
+#define CONN_BYTES_PER_NS 2u
 #define CONN_READ_NS      25000u
 #define CONN_HANDSHAKE_NS 250000u
 
@@ -301,6 +303,7 @@ static void conn_pause(struct conn *c)
 {
     uv_read_stop((uv_stream_t *)&c->tcp);
     c->reading = false;
+    c->read_prepaid = false;
     c->paused = true;
 }
 
@@ -351,7 +354,7 @@ static void conn_on_turn(struct turn_waiter *w)
     if (c->read_refused) {
         c->read_refused = false;
         c->read_prepaid = true;
-        turn_prepay(c->set->turn, conn_shakes_hands(c) ? CONN_HANDSHAKE_NS : CONN_READ_NS);
+        turn_prepay(c->set->turn, conn_shakes_hands(c) ? CONN_HANDSHAKE_NS : CONN_READ_NS + c->session.account.reserved / CONN_BYTES_PER_NS);
     }
     if (c->unverified && c->state == CONN_OPEN) {
         conn_relay_verify(c);
@@ -427,7 +430,6 @@ static void conn_on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
         *buf = uv_buf_init(NULL, 0); /* libuv reads nothing and says UV_ENOBUFS */
         return;
     }
-    c->read_prepaid = false;
     (void)turn_switch(c->set->turn, conn_read_lane(c));
     if (c->tls != NULL) {
         *buf = uv_buf_init(cipher, conn_read_bytes(c, sizeof cipher));
@@ -480,11 +482,19 @@ static void conn_take_bytes(struct conn *c, ssize_t n, const uv_buf_t *buf)
     conn_throttle(c);
 }
 
+/* One step reads a large frame as far as it has arrived, and a request that had to wait for its
+ * read is handled next. Otherwise thousands of connections would each hold a frame in memory. */
 static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct conn *c = stream->data;
+    const bool prepaid = c->read_prepaid;
 
     conn_take_bytes(c, n, buf);
+    c->read_prepaid = n > 0 && (size_t)n == buf->len && c->reading &&
+                      (c->session.account.reserved > 0 || c->kind == CONN_RELAYING);
+    if (prepaid && c->turn.lane == TURN_REQUESTS) {
+        turn_put_first(c->set->turn, &c->turn);
+    }
     (void)turn_switch(c->set->turn, TURN_NO_LANE);
 }
 

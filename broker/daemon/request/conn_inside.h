@@ -32,7 +32,7 @@ struct conn {
     bool broken;       /* a write failed: the next flush closes */
     bool told_end;     /* TLS has ended our side */
     bool read_refused; /* its socket is readable, but the turn had no time left */
-    bool read_prepaid; /* it has waited for that read, which is not refused again */
+    bool read_prepaid; /* its next read is not refused: see conn_on_read */
     struct turn_waiter turn;
     struct tls *tls; /* NULL: plain text */
     struct frame_reader reader;

@@ -38,6 +38,7 @@ struct tunnel {
     size_t credit;  /* Bytes that may still be sent. */
     size_t allowed; /* Bytes that may still arrive. */
     size_t window;  /* What tunnel_consumed raises `allowed` to. */
+    size_t written; /* Since it last went to the end of the list. */
     unsigned failed_checks;
     bool outgoing;
     bool blocked;
@@ -174,7 +175,12 @@ size_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t len)
         send_frame(t->link, t->id,
                    t->metered && t->outgoing && t->credit == 0 ? LAST_DATA : DATA,
                    slice_of(data, len));
-        /* On a congested connection, the tunnel that has waited longest goes first. */
+        t->written += len;
+    }
+    /* On a congested connection, the tunnel that has waited longest goes first. It keeps its place
+     * for a whole window, or the receiver would hold a part of every tunnel's request. */
+    if (t->written >= TUNNEL_WINDOW_BYTES) {
+        t->written = 0;
         TAILQ_REMOVE(&t->set->all, t, in_order);
         TAILQ_INSERT_TAIL(&t->set->all, t, in_order);
     }
