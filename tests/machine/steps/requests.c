@@ -24,6 +24,23 @@ static enum op_code any_operation(struct episode *e)
     return logged[below(e, sizeof logged / sizeof logged[0])];
 }
 
+static void choose_rare(struct run *run)
+{
+    struct episode *e = &run->episode;
+    struct habits *h = &run->habits;
+    const uint32_t share = ONE_OF(e, 0, 50, 90);
+
+    for (size_t i = 0; i < sizeof logged / sizeof logged[0]; i++) {
+        h->rare[logged[i]] = in_percent(e, share);
+    }
+    for (uint32_t i = 0; i < FAVORITES; i++) {
+        h->rare[h->favorites[i]] = false;
+    }
+    h->rare[OP_SEND] = h->rare[OP_QUEUE_CREATE] = h->rare[OP_TOPIC_CREATE] = false;
+    h->rare[OP_RECEIVE] = one_in(e, 6);
+    h->rare[OP_SETTLE] = one_in(e, 6);
+}
+
 void requests_choose_habits(struct run *run, uint32_t size_divisor)
 {
     struct episode *e = &run->episode;
@@ -42,19 +59,18 @@ void requests_choose_habits(struct run *run, uint32_t size_divisor)
     h->order_share = ONE_OF(e, 0, 0, 30, 90);
     h->fire_share = ONE_OF(e, 2, 20, 60, 100);
     h->pace_ms = ONE_OF(e, 3, 50, 1000, 5000);
-    h->attribute_share = ONE_OF(e, 20, 40, 80);
+    h->word_share = ONE_OF(e, 10, 20, 30, 60);
     h->attributes = draw(e);
     for (uint32_t i = 0; i < FAVORITES; i++) {
         h->favorites[i] = any_operation(e);
     }
-    /* Every episode changes attributes under its work, and many route through topics. */
-    h->favorites[0] = OP_QUEUE_SET;
+    /* Only these two together get anywhere with the messages that a topic holds. */
     if (one_in(e, 3)) {
         h->favorites[1] = one_in(e, 2) ? OP_TOPIC_PREPARE : OP_PUBLISH;
         h->favorites[2] = one_in(e, 2) ? OP_TOPIC_DECIDE : OP_TOPIC_MODIFY;
     }
-    h->rare = (enum op_code)ONE_OF(e, OP_QUEUE_DELETE, OP_QUEUE_DELETE, OP_SETTLE,
-                                   OP_RECEIVE, OP_NOOP);
+    choose_rare(run);
+    h->set_share = ONE_OF(e, 2, 10, 25);
     h->jumps = one_in(e, 3);
 }
 
@@ -131,8 +147,17 @@ static bool is_ever_set(const struct habits *h, struct slice name)
     if (slice_equal(name, slice_text("max_message_bytes"))) {
         return h->large_share == 0 && h->attributes % 8 == 0;
     }
-    return mix(h->attributes + crc32c(0, name.data, name.len)) % 100 <
-           h->attribute_share;
+    /* Attributes that act together share a word, so words are selected. */
+    for (uint32_t begin = 0, end = 0; end <= name.len; end++) {
+        if (end == name.len || name.data[end] == '_') {
+            if (mix(h->attributes + crc32c(0, name.data + begin, end - begin)) % 100 <
+                h->word_share) {
+                return true;
+            }
+            begin = end + 1;
+        }
+    }
+    return false;
 }
 
 /* With all attributes at work, one of them nearly always holds the queue back. */
@@ -241,6 +266,12 @@ static void enlarge_settle(struct episode *e, struct op_settle *op)
     struct op_settle_entry *entries = allocate(e, window, sizeof *entries);
     uint32_t count = 0;
 
+    /* The draws prefer acks, which do the least. */
+    if (op->kind == SETTLE_ACK && one_in(e, 2)) {
+        op->kind =
+            (enum settle_kind)ONE_OF(e, SETTLE_RELEASE, SETTLE_FAIL, SETTLE_REJECT);
+        op->any_delivery = false;
+    }
     for (uint64_t i = e->receipt_count - window; i < e->receipt_count; i++) {
         const struct receipt_seen *seen = &e->receipts[i % RECEIPTS];
 
@@ -428,19 +459,71 @@ static void submit_series(struct run *run, struct op_request *drawn, uint32_t co
     }
 }
 
+/* The request that meets what this one has left behind; OP_NOOP if there is none. */
+static enum op_code sequel_of(enum op_code op)
+{
+    switch (op) {
+    case OP_SEND:
+    case OP_PUBLISH:
+    case OP_QUEUE_SET:
+        return OP_RECEIVE;
+    case OP_RECEIVE:
+        return OP_SETTLE;
+    case OP_TOPIC_PREPARE:
+        return OP_TOPIC_DECIDE;
+    default:
+        return OP_NOOP;
+    }
+}
+
+static void submit_sequels(struct run *run, enum op_code op, uint32_t count)
+{
+    struct episode *e = &run->episode;
+    struct op_request q;
+
+    for (op = sequel_of(op);
+         op != OP_NOOP && !one_in(e, 3) && draw_operation(run, op, &q);
+         op = sequel_of(op)) {
+        focus(run, &q);
+        if (op == OP_SETTLE) {
+            enlarge_settle(e, &q.settle);
+            run_submit(run, &q);
+        } else {
+            submit_series(run, &q, count);
+        }
+    }
+}
+
 static void submit_drawn(struct run *run, struct op_request *q)
 {
     struct episode *e = &run->episode;
     uint32_t count = 1;
 
-    if (q->op == run->habits.rare && !one_in(e, 10)) {
+    if (run->habits.rare[q->op] && !one_in(e, 20)) {
         return;
     }
-    if (q->op != OP_SETTLE && one_in(e, 20)) {
+    if (q->op != OP_SETTLE && q->op != OP_QUEUE_SET && one_in(e, 20)) {
         count += (uint32_t)below(e, ONE_OF(e, 8, 8, 40, 80));
     }
     focus(run, q);
     submit_series(run, q, count);
+    if (count > 1) {
+        submit_sequels(run, q->op, count);
+    }
+}
+
+/* Change attributes of the first queue, while its work is under way. */
+static void submit_change(struct run *run)
+{
+    struct op_request q = {.op = OP_QUEUE_SET, .queue_set.queue = slice_text("q0")};
+    struct model_config ignored;
+
+    for (int i = 0; i < 8 && q.queue_set.attributes.len <= 1; i++) {
+        q.queue_set.attributes =
+            select_attributes(run, draw_attributes(&run->episode, &ignored));
+    }
+    run_submit(run, &q);
+    submit_sequels(run, q.op, 1);
 }
 
 void requests_submit(struct run *run)
@@ -449,7 +532,9 @@ void requests_submit(struct run *run)
     const uint64_t dice = below(e, 100);
     struct op_request q = {.op = OP_NOOP};
 
-    if (dice < 25) {
+    if (in_percent(e, run->habits.set_share)) {
+        submit_change(run);
+    } else if (dice < 25) {
         if (draw_operation(run, run->habits.favorites[below(e, FAVORITES)], &q)) {
             submit_drawn(run, &q);
         }

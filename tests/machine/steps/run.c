@@ -263,11 +263,19 @@ static void advance(struct run *run)
 {
     struct episode *e = &run->episode;
     const uint64_t dice = below(e, 1000);
+    struct machine_queue first;
 
     if (dice < 2) {
         e->rig.now_ms += (int64_t)below(e, 7200000);
     } else if (dice < 20) {
         e->rig.now_ms += (int64_t)below(e, 70000);
+    } else if (dice < 60) {
+        /* Go to the next deadline, so that short and long waits both end. */
+        if (machine_find_queue(e->rig.machine, slice_text("q0"), &first) == HF_OK &&
+            first.next_due_ms > e->rig.now_ms &&
+            first.next_due_ms < e->rig.now_ms + 30000) {
+            e->rig.now_ms = first.next_due_ms;
+        }
     } else if (dice < 600) {
         e->rig.now_ms += (int64_t)below(e, run->habits.pace_ms + 1);
     }

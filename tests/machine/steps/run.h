@@ -24,7 +24,7 @@
 
 #include "tests/machine/episode_inside.h"
 
-#define FAVORITES 8U
+#define FAVORITES 6U
 #define JUMPS_MAX 64U
 
 /* What an episode does more often than others. An even mix would never pile up a backlog of one
@@ -38,16 +38,18 @@ struct habits {
     uint32_t retry_share;
     uint32_t rank_share;
     uint32_t delay_share;
-    uint32_t plain_share;     /* Of messages: no delay, ttl or dedup id. */
-    uint32_t focus_share;     /* Of requests: they name the first queue or topic. */
-    uint32_t order_share;     /* Of receives: by partition. */
-    uint32_t fire_share;      /* Of steps. */
-    uint32_t pace_ms;         /* The usual longest time between two steps. */
-    uint32_t attribute_share; /* Of attributes: they are ever set. */
-    uint64_t attributes;      /* The seed that selects them. */
+    uint32_t plain_share; /* Of messages: no delay, ttl or dedup id. */
+    uint32_t focus_share; /* Of requests: they name the first queue or topic. */
+    uint32_t order_share; /* Of receives: by partition. */
+    uint32_t fire_share;  /* Of steps. */
+    uint32_t pace_ms;     /* The usual longest time between two steps. */
+    uint32_t word_share;  /* Of the words in names of attributes: these are ever set. */
+    uint64_t attributes;  /* The seed that selects them. */
     enum op_code favorites[FAVORITES];
-    enum op_code rare; /* It would undo what the others pile up. */
-    bool jumps;        /* Counters are moved close to their end. */
+    bool rare
+        [OP_NUMBERS]; /* Left out, mostly, because each can undo what others pile up. */
+    uint32_t set_share; /* Of requests: they change attributes. */
+    bool jumps;         /* Counters are moved close to their end. */
 };
 
 /* Before the entry at `index`, every machine that applies it moves a counter. */

@@ -59,10 +59,10 @@ static uint32_t choose_value(const struct limit *limit, uint32_t lowered_share,
 static struct episode *open_episode(uint64_t seed)
 {
     /* With each of these, the largest body is still stored in parts. */
-    static const uint32_t divisors[] = {32, 48, 56};
+    static const uint32_t divisors[] = {8, 16, 32, 56};
     static const uint32_t shares[] = {20, 50, 90};
     uint64_t random = mix(seed);
-    const uint32_t divisor = divisors[next_random(&random) % 3];
+    const uint32_t divisor = divisors[next_random(&random) % 4];
     const uint32_t lowered_share = shares[next_random(&random) % 3];
 
     for (uint32_t i = 0; i < STEP_COUNT; i++) {
