@@ -18,7 +18,7 @@
  * FAIRNESS. Those who wait share the lane's time equally, and each takes at least one step. The
  * lanes are independent, so a send never waits in line behind other connections' reads.
  *
- * REST. The log is applied in small steps, one or two in a turn, so long turns would make it fall
+ * REST. The log is applied in small steps, one or two in a turn. Long turns would make it fall
  * behind. While the node has such a backlog, reads rest for as long as they last ran.
  *
  * The cost is measured and not estimated, because the stored data decides it. The clock is read
@@ -76,7 +76,7 @@ struct turn {
     uint64_t now_ns;        /* The last reading of the clock. */
     size_t unmeasured;      /* Bytes of the steps since then. */
     enum turn_lane serving; /* The lane of the waiter whose go_on runs. */
-    uint64_t slice_end_ns;  /* That waiter may go on until its lane has used so much. */
+    uint64_t slice_end_ns;  /* That waiter may go on until its lane has used this much. */
     uint64_t rest_end_ns;   /* 0 unless reads rest in this turn. */
 };
 
@@ -91,7 +91,7 @@ void turn_serve(struct turn *t);
 /* From now on `lane` pays. Returns the lane that paid before. Switch back to it afterwards, so
  * that no lane pays while the loop sleeps. */
 enum turn_lane turn_switch(struct turn *t, enum turn_lane lane);
-/* A step was taken that handled so many bytes. Pass TURN_COSTLY unless it is always cheap. */
+/* A step was taken that handled this many bytes. Pass TURN_COSTLY unless it is always cheap. */
 void turn_count(struct turn *t, size_t bytes);
 /* Pay in advance for work that cannot be refused when it comes. */
 void turn_prepay(struct turn *t, uint64_t ns);
