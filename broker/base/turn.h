@@ -76,8 +76,9 @@ struct turn {
     uint64_t now_ns;        /* The last reading of the clock. */
     size_t unmeasured;      /* Bytes of the steps since then. */
     enum turn_lane serving; /* The lane of the waiter whose go_on runs. */
-    uint64_t slice_end_ns;  /* That waiter may go on until its lane has used this much. */
-    uint64_t rest_end_ns;   /* 0 unless reads rest in this turn. */
+    uint64_t
+        slice_end_ns;     /* That waiter may go on until its lane has used this much. */
+    uint64_t rest_end_ns; /* 0 unless reads rest in this turn. */
 };
 
 void turn_init(struct turn *t, uint64_t (*clock_ns)(void));
