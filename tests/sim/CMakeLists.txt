@@ -48,4 +48,4 @@ sim_control(c1 --mode solo)
 sim_control(c5 --mode replace)
 sim_control(c11 --mode replace --nodes 5)
 sim_control(c12 --mode plain --calm)
-sim_control(c16 --mode roles --from 5000) # only one seed in thousands reaches it
+sim_control(c16 --mode roles --from 9700) # only one seed in thousands reaches it
