@@ -88,6 +88,7 @@
  *      after 2^31 queues, the numbers of deleted queues are used again (numbering.h)
  *      the 32-bit counters of a message, and the generation of `group_rate`, never return to 0 (counter.h)
  *      a FIRE's budget counts the bytes and calendars of recurring rules, and the filters of timers
+ *      a step that moves or removes messages counts their keys (keys_cost)
  *      a step of POLICY_SET counts the policies that it applies to each queue
  *      a sender that skips numbers deletes its old results only within the allowance
  *      a transaction searches a queue's leases once for all its revokes, and a little further

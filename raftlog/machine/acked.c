@@ -406,6 +406,9 @@ void apply_replay(struct machine *m, const struct apply *a)
             break;
         }
         if (leave(m, q, id, &slot)) {
+            const uint32_t keys = keys_cost(m, id, &slot);
+
+            budget -= keys < budget ? keys : budget;
             come_back(m, q, id, &slot);
             count++;
         } else {

@@ -9,6 +9,7 @@
 #include "proto/bytes.h"
 
 #define PREFIX_BYTES    5u
+#define KEYS_PER_UNIT   4u
 
 struct slice keys_index_key(uint8_t at[KEYED_BYTES_MAX], uint32_t queue,
                             struct slice key, uint64_t id)
@@ -95,6 +96,19 @@ void keys_forget(struct machine *m, uint32_t queue, uint64_t id)
     uint8_t copy[MESSAGE_KEYS_MAX];
 
     remove_keys(m, queue, id, keys_of(m, id, copy));
+}
+
+uint32_t keys_cost(struct machine *m, uint64_t id, const struct slot *slot)
+{
+    uint8_t copy[MESSAGE_KEYS_MAX];
+    struct pack_reader r;
+    uint32_t count = 0;
+
+    if (m->level < 7 || (slot->flags & SLOT_KEYED) == 0) {
+        return 0;
+    }
+    pack_reader_init(&r, keys_of(m, id, copy));
+    return pack_read_array(&r, &count) == HF_OK ? count / KEYS_PER_UNIT : 0;
 }
 
 void keys_move(struct machine *m, uint32_t from, uint32_t to, uint64_t id)

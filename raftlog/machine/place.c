@@ -21,6 +21,8 @@
 #include "raftlog/machine/routing/publisher.h"
 
 #define MOVED_BYTES 28u
+/* A step's budget counts so many removed records as one unit. */
+#define RECORDS_PER_UNIT 16u
 
 struct slice ready_key(uint8_t key[READY_KEY_BYTES], uint32_t queue, uint32_t priority,
                        int64_t position_ms, uint64_t id)
@@ -260,14 +262,14 @@ static void place_unexpire(struct machine *m, struct queue *q, uint64_t id,
 static uint32_t remove_records(struct machine *m, struct queue *q, uint64_t id,
                                const struct slot *slot)
 {
-    uint32_t records;
+    uint32_t records = keys_cost(m, id, slot) * RECORDS_PER_UNIT;
     uint8_t key[8];
     struct slice value;
 
     if ((slot->flags & SLOT_KEYED) != 0) {
         keys_forget(m, q->number, id);
     }
-    records = removal_remove(m, id, slot->flags);
+    records += removal_remove(m, id, slot->flags);
     if ((slot->flags & SLOT_MOVED) != 0) {
         (void)store_delete(m->store, TREE_MOVED,
                            moved_key(key, id)); /* I5: it is there */
@@ -591,7 +593,7 @@ uint32_t place_expire(struct machine *m, struct queue *q, uint64_t id,
     }
     q->dead_lettered++;
     if (dead_letter_move(m, q, id, &kept, DEAD_EXPIRED)) {
-        return 1;
+        return 1 + keys_cost(m, id, slot) * RECORDS_PER_UNIT;
     }
     slot_set_error(&kept, slice_text("expired"));
     place_set_aside(m, q, id, &kept);

@@ -93,7 +93,7 @@ static bool may_go_on(const struct taking *t)
 }
 
 /* Moving the keys of a message takes several times as long as the rest. */
-#define KEYED_UNITS 4u
+#define KEYED_UNITS 8u
 
 static void count_removed(struct taking *t, uint32_t records, uint16_t slot_flags)
 {

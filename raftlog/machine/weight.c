@@ -51,6 +51,12 @@ static uint32_t send_records(struct machine *m, const struct op_send *op)
     return op->count * (1 + reads / SEARCHED_PER_RECORD);
 }
 
+/* Every kind but these can move the message to its dead-letter queue, with all its keys. */
+static uint32_t settle_records(enum settle_kind kind)
+{
+    return kind == SETTLE_ACK || kind == SETTLE_EXTEND ? 1 : 3;
+}
+
 static uint32_t tx_records(const struct op_tx *op)
 {
     uint32_t records = 0;
@@ -58,12 +64,14 @@ static uint32_t tx_records(const struct op_tx *op)
     for (uint32_t i = 0; i < op->count; i++) {
         const struct op_cancel *cancel = op->items[i].cancel;
 
-        if (cancel != NULL && !cancel->has_id) {
-            records += MODIFY_KEYED;
+        if (cancel == NULL) {
+            records += op->items[i].send != NULL
+                           ? 1
+                           : settle_records((enum settle_kind)op->items[i].kind);
+        } else if (cancel->has_id) {
+            records += cancel->revoke ? LOOKUP_LEASES / SEARCHED_PER_RECORD : 1;
         } else {
-            records += cancel != NULL && cancel->revoke
-                           ? LOOKUP_LEASES / SEARCHED_PER_RECORD
-                           : 1;
+            records += MODIFY_KEYED;
         }
     }
     return records;
@@ -147,6 +155,8 @@ uint32_t machine_records(struct machine *m, const struct op_request *request)
         return send_records(m, &request->send);
     case OP_RECEIVE:
         return receive_records(m, &request->receive);
+    case OP_SETTLE:
+        return records * settle_records(request->settle.kind);
     case OP_KICK:
         return request->kick.has_id ? 1 : records;
     case OP_TX:

@@ -5,6 +5,7 @@
  * doubled. */
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/counter.h"
+#include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/pause.h"
@@ -146,6 +147,7 @@ static void change_all(struct machine *m, const struct selection *s, change_fn *
     while (failed_walk_next(&w, &f)) {
         uint32_t parts = f.slot.bytes >> 16; /* of a body that is deleted */
 
+        parts += keys_cost(m, f.id, &f.slot);
         w.budget -= parts < w.budget ? parts : w.budget;
         change_one(m, w.q, &f, change, &reply->failed);
         failed_walk_pass(&w);

@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/numbering.h"
 #include "raftlog/machine/schedule/due.h"
@@ -741,7 +742,7 @@ static bool step(struct machine *m, struct redrive *r, struct queue *q, uint32_t
         *cost += place_expire(m, q, next.id, &slot) / 16;
     } else if ((slot.arrival != 0 ? slot.arrival : next.id) < r->before &&
                is_wanted(m, r, next.id)) {
-        *cost = take(m, r, q, &next, &slot);
+        *cost = take(m, r, q, &next, &slot) + keys_cost(m, next.id, &slot);
         r->credit -= is_paced(r) ? MESSAGE : 0;
     }
     return true;

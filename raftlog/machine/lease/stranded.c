@@ -2,8 +2,11 @@
 #include "raftlog/machine/lease/stranded.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/sweep.h"
+
+#include <sys/param.h>
 
 static struct slice target_of(const struct queue_config *config)
 {
@@ -110,6 +113,7 @@ void stranded_step(struct machine *m, struct queue *q, uint32_t *budget)
         }
         q->unpark_ms = bytes_get_i64(key.data + 4);
         q->unpark_id = bytes_get_u64(key.data + 12) + 1;
+        *budget -= MIN(keys_cost(m, q->unpark_id - 1, &slot), *budget - 1);
         move_on(m, q, q->unpark_id - 1, &slot);
     }
 }

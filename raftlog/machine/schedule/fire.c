@@ -8,6 +8,7 @@
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/deferred.h"
+#include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "proto/planted.h"
 #include "raftlog/machine/lease/attempt.h"
@@ -100,6 +101,7 @@ static void fire_leases(struct machine *m, struct queue *q, uint32_t *budget)
             spend(budget, 1);
             continue;
         }
+        spend(budget, keys_cost(m, id, &slot));
         place = lease_lapse(m, q, id, &slot);
         again = again && place.state != MESSAGE_SCHEDULED;
         m->chain = machine_mix(m->chain, id);

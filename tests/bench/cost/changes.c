@@ -48,6 +48,7 @@ static void cancel_indexed(void)
 
     (void)scene_send(queue, LIMIT_ENTRY_RECORDS,
                      (struct shape){.indexed = true, .key = "k"});
+    scene_scatter_keys(queue);
     while (scene_has_room()) {
         scene_add(REQUEST(MODIFY, modify, .queue = queue, .kind = MODIFY_CANCEL,
                           .key = slice_text("k"), .include_ready = true));
@@ -149,12 +150,14 @@ static void replay_indexed(void)
     (void)scene_send(queue, LIMIT_FIRE, (struct shape){.indexed = true});
     scene_settle(queue, SETTLE_ACK,
                  scene_lease(queue, LIMIT_FIRE, (struct op_receive){0}), LIMIT_FIRE);
+    scene_scatter_keys(queue);
     scene_add(REQUEST(REPLAY, replay, .queue = queue, .from = {true, 0}));
 }
 
 static void retry_dead_letters(void)
 {
     scene_dead_letters(slice_text("q"), LIMIT_FIRE);
+    scene_scatter_both(slice_text("q"));
     scene_add(
         REQUEST(FAILED_RETRY, failed_retry, .queue = slice_text("q"), .all = true));
 }
@@ -162,6 +165,7 @@ static void retry_dead_letters(void)
 static void delete_dead_letters(void)
 {
     scene_dead_letters(slice_text("q"), LIMIT_FIRE);
+    scene_scatter_both(slice_text("q"));
     scene_add(
         REQUEST(FAILED_DELETE, failed_delete, .queue = slice_text("q"), .all = true));
 }

@@ -125,7 +125,8 @@ static void reject_dead_letters(void)
     const struct slice dead = slice_text("dead");
 
     scene_dead_letters(slice_text("q"), LIMIT_ENTRY_RECORDS);
-    (void)scene_queue(slice_text("last"), "");
+    scene_scatter_keys(dead);
+    scene_scatter_keys(scene_queue(slice_text("last"), ""));
     (void)scene_apply(REQUEST(
         QUEUE_SET, queue_set, .queue = dead,
         .attributes = scene_settings("dead_letter=last on_group_dead=continue")));

@@ -111,6 +111,7 @@ static void delete_subscribers(void)
 static void purge_dead_letters(void)
 {
     scene_dead_letters(slice_text("q"), LIMIT_FIRE);
+    scene_scatter_both(slice_text("q"));
     scene_add(REQUEST(QUEUE_PURGE, queue_purge, .queue = slice_text("dead"),
                       .states = 1U << MESSAGE_READY));
 }

@@ -293,6 +293,11 @@ struct message_id *scene_send(struct slice queue, uint32_t count, struct shape s
     return ids;
 }
 
+void scene_scatter_keys(struct slice queue)
+{
+    (void)scene_send(queue, 16 * LIMIT_FIRE, (struct shape){.indexed = true});
+}
+
 struct op_settle_entry *scene_lease(struct slice queue, uint32_t count,
                                     struct op_receive receive)
 {
@@ -349,6 +354,12 @@ void scene_dead_letters(struct slice queue, uint32_t count)
         scene_settle(queue, SETTLE_REJECT,
                      scene_lease(queue, count, (struct op_receive){0}), count);
     }
+}
+
+void scene_scatter_both(struct slice queue)
+{
+    scene_scatter_keys(queue);
+    scene_scatter_keys(slice_text("dead"));
 }
 
 struct slice scene_topic(struct slice name, uint32_t count,

@@ -101,6 +101,9 @@ struct op_reply *scene_apply(const struct op_request *request);
 struct slice scene_queue(struct slice name, const char *settings);
 /* Returns the ids. */
 struct message_id *scene_send(struct slice queue, uint32_t count, struct shape shape);
+/* Fills the queue's index of keys, so that the keys of other messages lie on different pages. The
+ * messages that it sends for this stand behind those that the queue has. */
+void scene_scatter_keys(struct slice queue);
 /* Leases `count` messages by repeating a receive. Returns entries for a settle, each with the
  * longest reason. */
 struct op_settle_entry *scene_lease(struct slice queue, uint32_t count,
@@ -110,6 +113,8 @@ void scene_settle(struct slice queue, enum settle_kind kind,
 /* Creates "dead", and `queue` with it as its dead-letter queue. Then fills "dead" with
  * `count` indexed messages, each with the longest history. */
 void scene_dead_letters(struct slice queue, uint32_t count);
+/* scene_scatter_keys for `queue` and for "dead". */
+void scene_scatter_both(struct slice queue);
 /* Creates a topic with `count` new queues that subscribe like `subscription`. A `where` is
  * made to differ for each. */
 struct slice scene_topic(struct slice name, uint32_t count,

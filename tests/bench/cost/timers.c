@@ -22,6 +22,16 @@ static struct slice first_queue(const char *settings)
     return scene_queue(scene_name("q", 0), settings);
 }
 
+/* Fills the first queue with a step of indexed messages, and returns it. */
+static struct slice scattered_queue(const char *settings)
+{
+    const struct slice queue = first_queue(settings);
+
+    (void)scene_send(queue, LIMIT_FIRE, indexed);
+    scene_scatter_both(queue);
+    return queue;
+}
+
 static void expire_leases(void)
 {
     const struct slice queue = scene_name("q", 0);
@@ -34,6 +44,7 @@ static void expire_leases(void)
     (void)scene_apply(REQUEST(QUEUE_SET, queue_set, .queue = queue,
                               .attributes = scene_settings("max_failures=1")));
     (void)scene_lease(queue, LIMIT_FIRE, (struct op_receive){0});
+    scene_scatter_both(queue);
     fire_after(HOUR_MS);
 }
 
@@ -66,16 +77,13 @@ static void release_scheduled(void)
 
 static void expire_by_ttl(void)
 {
-    (void)scene_send(first_queue("dead_letter=dead on_expire=dead_letter"), LIMIT_FIRE,
-                     indexed);
+    (void)scattered_queue("dead_letter=dead on_expire=dead_letter");
     fire_after(SCENE_TTL_MS);
 }
 
 static void expire_by_retention(void)
 {
-    (void)scene_send(
-        first_queue("dead_letter=dead on_expire=dead_letter retention=60000"),
-        LIMIT_FIRE, indexed);
+    (void)scattered_queue("dead_letter=dead on_expire=dead_letter retention=60000");
     fire_after(HOUR_MS);
 }
 
@@ -98,9 +106,8 @@ static void forget_large_acked(void)
 
 static void sweep_purged(void)
 {
-    const struct slice queue = first_queue("");
+    const struct slice queue = scattered_queue("");
 
-    (void)scene_send(queue, LIMIT_FIRE, indexed);
     (void)scene_apply(REQUEST(QUEUE_PURGE, queue_purge, .queue = queue));
     fire_after(0);
 }
@@ -123,6 +130,7 @@ static void move_stranded(void)
     scene_settle(queue, SETTLE_REJECT,
                  scene_lease(queue, LIMIT_FIRE, (struct op_receive){0}), LIMIT_FIRE);
     (void)scene_queue(dead, "");
+    scene_scatter_both(queue);
     fire_after(0);
 }
 
@@ -342,6 +350,7 @@ static void fire_rare_rules(void)
 static void redrive_dead_letters(void)
 {
     scene_dead_letters(slice_text("q"), LIMIT_FIRE);
+    scene_scatter_both(slice_text("q"));
     (void)scene_apply(
         REQUEST(REDRIVE_START, redrive_start, .queue = slice_text("dead")));
     scene_add_chores();

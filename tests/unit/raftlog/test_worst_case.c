@@ -194,6 +194,25 @@ static void a_transaction_searches_the_leases_once(void **state)
     expect_state(r, "q", 0, LEASES - REVOKES, 0, 0);
 }
 
+/* ---- keys ---- */
+
+static void a_step_moves_fewer_messages_if_they_have_many_keys(void **state)
+{
+    const struct slice eight =
+        slice_text("\x98\xa1s\xa1t\xa1u\xa1v\xa1w\xa1x\xa1y\xa1z");
+    struct rig *r = *state;
+    struct op_request purge = {
+        .op = OP_QUEUE_PURGE,
+        .queue_purge = {.queue = slice_text("q"), .states = 1U << MESSAGE_READY}};
+
+    send_many(r, "q", (struct op_send_entry){.body = slice_text("a"), .keys = KEY_K},
+              PURGE_RECORDS);
+    assert_int_equal(succeed(r, &purge)->count.count, PURGE_RECORDS);
+    send_many(r, "q", (struct op_send_entry){.body = slice_text("a"), .keys = eight},
+              PURGE_RECORDS);
+    assert_int_equal(succeed(r, &purge)->count.count, PURGE_RECORDS / 3 + 1);
+}
+
 /* ---- recurring rules ---- */
 
 static void missed_firings_are_counted_by_their_bytes(void **state)
@@ -363,6 +382,7 @@ int main(void)
         TEST(the_records_of_many_changed_queues_are_written_in_several_steps),
         TEST(senders_that_skip_numbers_share_the_allowance),
         TEST(a_transaction_searches_the_leases_once),
+        TEST(a_step_moves_fewer_messages_if_they_have_many_keys),
         TEST(missed_firings_are_counted_by_their_bytes),
         TEST(a_publish_evaluates_slow_filters_in_steps_and_after_a_start),
         TEST(a_fire_counts_the_filters_of_timers),
