@@ -10,13 +10,13 @@
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/steps.h"
 
-/* So many records can be searched in the time that the work on one message may take. */
+/* This many records can be searched in the time that the work on one message may take. */
 #define SEARCHED_PER_RECORD 128U
-/* So many messages can be read and compared in that time. */
+/* This many messages can be read and compared in that time. */
 #define COMPARED_PER_RECORD 16U
 /* A receive searches up to 32 lines for each tag of its filter, and a tag takes 3 bytes or more. */
 #define FILTER_BYTES_PER_RECORD 16U
-/* So many bytes of a body can be read and written again in that time. */
+/* This many bytes of a body can be read and written again in that time. */
 #define BODY_BYTES_PER_RECORD 16384U
 
 static uint32_t at_most(uint64_t value, uint32_t most)

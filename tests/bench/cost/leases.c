@@ -3,7 +3,7 @@
 
 #define ID_BYTES 16U /* Of a consumer session and of an attempt. */
 #define LONG_RUN 51200U
-/* So many expired messages stand for the 262,144 that 256 receives can meet. */
+/* This many expired messages stand for the 262,144 that 256 receives can meet. */
 #define EXPIRED_MESSAGES 32768U
 
 static void add_receives(struct slice *queues, uint32_t count,

@@ -88,7 +88,7 @@ struct shape {
 };
 
 #define SCENE_TTL_MS 86400000 /* Of an indexed message. */
-/* So many messages of the largest size stand for any number of them. */
+/* This many messages of the largest size stand for any number of them. */
 #define SCENE_LARGE_MESSAGES 64U
 
 struct op_send_entry *scene_messages(uint32_t count, struct shape shape);
