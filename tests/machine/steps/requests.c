@@ -48,7 +48,7 @@ void requests_choose_habits(struct run *run, uint32_t size_divisor)
 
     h->largest_bytes = LIMIT_MESSAGE_BYTES / size_divisor - FIELDS_BYTES;
     h->large_share = ONE_OF(e, 0, 0, 0, 0, 3, 30, 95, 95);
-    h->group_share = ONE_OF(e, 0, 0, 50, 100);
+    h->group_share = ONE_OF(e, 0, 50, 100);
     h->groups = ONE_OF(e, 1, 3, 8, 50);
     h->key_share = ONE_OF(e, 0, 30, 95);
     h->retry_share = ONE_OF(e, 0, 30, 95);
@@ -70,7 +70,7 @@ void requests_choose_habits(struct run *run, uint32_t size_divisor)
         h->favorites[2] = one_in(e, 2) ? OP_TOPIC_DECIDE : OP_TOPIC_MODIFY;
     }
     choose_rare(run);
-    h->set_share = ONE_OF(e, 2, 10, 25);
+    h->set_share = ONE_OF(e, 2, 10, 25, 40);
     h->jumps = one_in(e, 3);
 }
 
@@ -512,18 +512,37 @@ static void submit_drawn(struct run *run, struct op_request *q)
     }
 }
 
-/* Change attributes of the first queue, while its work is under way. */
+/* Change attributes of the first queue while its work is under way, or undo the last change, as
+ * an operator would. Records from before that change may still be there. */
 static void submit_change(struct run *run)
 {
-    struct op_request q = {.op = OP_QUEUE_SET, .queue_set.queue = slice_text("q0")};
+    struct episode *e = &run->episode;
+    const struct slice name = slice_text("q0");
+    struct op_request q = {.op = OP_QUEUE_SET, .queue_set.queue = name};
+    struct op_reply shown = {.op = OP_QUEUE_SHOW};
     struct model_config ignored;
+    struct slice present;
 
-    for (int i = 0; i < 8 && q.queue_set.attributes.len <= 1; i++) {
-        q.queue_set.attributes =
-            select_attributes(run, draw_attributes(&run->episode, &ignored));
+    machine_queue_show(e->rig.machine, &(struct op_queue_show){name}, e->rig.now_ms,
+                       &e->rig.arena, &shown);
+    if (shown.error.status != HF_OK) {
+        run_submit(run, &(struct op_request){.op = OP_QUEUE_CREATE,
+                                             .queue_create.queue = name});
+        return;
     }
+    if (run->earlier_attributes.len > 0 && one_in(e, 2)) {
+        q.queue_set.attributes = keep(e, &run->earlier_attributes);
+    }
+    for (int i = 0; i < 8 && q.queue_set.attributes.len <= 1; i++) {
+        q.queue_set.attributes = select_attributes(run, draw_attributes(e, &ignored));
+    }
+    present = select_attributes(run, shown.queue_list.queues->attributes);
+    run->earlier_attributes.len = 0;
+    op_buffer_append(&run->earlier_attributes, present.data, present.len);
     run_submit(run, &q);
-    submit_sequels(run, q.op, 1);
+    if (one_in(e, 2)) {
+        submit_sequels(run, q.op, 1);
+    }
 }
 
 void requests_submit(struct run *run)

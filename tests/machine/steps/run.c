@@ -400,6 +400,7 @@ void run_close(struct episode *e)
 {
     op_buffer_done(&present->entry.buffer);
     op_buffer_done(&present->unfinished);
+    op_buffer_done(&present->earlier_attributes);
     present = NULL;
     episode_close(e); /* It frees the run, whose first member it is. */
 }

@@ -73,6 +73,8 @@ struct run {
     enum op_code unfinished_op;
     uint8_t
         sources[OP_NUMBERS]; /* The draw that last produced each operation, plus 1. */
+    struct op_buffer
+        earlier_attributes; /* Of the first queue, before its last change. */
     uint32_t next_held;
     struct jump jumps[JUMPS_MAX];
     uint32_t jump_count;
