@@ -298,7 +298,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     }
     t->ranked += state == MESSAGE_READY && !seen->grouped && age_covers(v->m, slot.priority);
     if (((state == MESSAGE_READY &&
-          (slot.priority < LIMIT_RANKS_SEARCHED || age_is_complete(q))) ||
+          (slot.priority < STEP(RANKS_SEARCHED) || age_is_complete(q))) ||
          state == MESSAGE_PARKED) &&
         slot.position_ms < t->oldest_ms) {
         t->oldest_ms = slot.position_ms;
@@ -906,10 +906,6 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
                 v, "the bound of lane %d of queue %u is later than its first record",
                 lane, q->number);
         }
-    }
-    /* Until the index by age has the messages from before level 4, only some ranks are searched. */
-    if (t->ranked > t->aged && q->ready > STEP(RANKS_SEARCHED)) {
-        return HF_OK;
     }
     if (t->oldest_ms != INT64_MAX &&
         q->earliest_ms[LANE_CHORE] > place_retention_end(q, t->oldest_ms)) {
