@@ -204,7 +204,7 @@ static uint64_t send_limit(const struct driver *d, const struct follower *p)
     if (p->awaits_state || skipped) {
         return 1;
     }
-    /* C15. A membership entry leaves when it is on the own disk. */
+    /* C15. A membership entry leaves when it is on the local disk. */
     return change > wal_stored(d->journal.wal) ? change : UINT64_MAX;
 }
 

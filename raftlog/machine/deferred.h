@@ -27,7 +27,7 @@ enum deferred_kind {
     DEFERRED_RECORD = 4
 };
 
-/* A FIRE gives its whole limit to each of so many kinds, so that none can starve another. */
+/* A FIRE gives its whole limit to each of this many kinds, so that none can starve another. */
 #define DEFERRED_FIRED_KINDS 3U
 
 /* Store a record, and make queue 0 due. */

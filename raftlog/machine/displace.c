@@ -175,7 +175,7 @@ static enum search_end search(struct machine *m, struct queue *q, uint64_t bytes
     return AT_LIMIT;
 }
 
-/* Choose the messages that make room for a send of so many bytes. */
+/* Choose the messages that make room for a send of this many bytes. */
 static enum search_end choose(struct machine *m, struct queue *q, uint64_t bytes,
                               struct choice *c)
 {

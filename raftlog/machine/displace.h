@@ -24,7 +24,7 @@
 #define DISPLACE_KEY_BYTES   5u
 #define DISPLACE_VALUE_BYTES 16u
 
-/* Can this full queue make room for a message of so many bytes? It changes nothing in the queue. */
+/* Can this full queue make room for a message of this many bytes? It changes nothing in the queue. */
 bool displace_is_possible(struct machine *m, struct queue *q, uint64_t bytes);
 /* Make that room. The limits of the dead-letter queue are not looked at again: the copies
  * of one publish, all checked before the first is made, may take it beyond them. */

@@ -67,8 +67,8 @@ struct explanation {
     int64_t period_ms; /* of a rate limit */
     uint64_t ahead;
     bool ahead_is_capped; /* counting has stopped there */
-    bool ahead_is_rough; /* the queue does not deliver strictly in order */
-    int64_t until_ms;    /* of a pause or a rate limit */
+    bool ahead_is_rough;  /* the queue does not deliver strictly in order */
+    int64_t until_ms;     /* of a pause or a rate limit */
     struct slice pause_reason;
     /* When it left the queue; 0 = unknown. Tombstones know only the minute. */
     int64_t gone_ms;

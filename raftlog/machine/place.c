@@ -21,7 +21,7 @@
 #include "raftlog/machine/routing/publisher.h"
 
 #define MOVED_BYTES 28u
-/* A step's budget counts so many removed records as one unit. */
+/* A step's budget counts this many removed records as one unit. */
 #define RECORDS_PER_UNIT 16u
 
 struct slice ready_key(uint8_t key[READY_KEY_BYTES], uint32_t queue, uint32_t priority,

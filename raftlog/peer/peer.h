@@ -28,7 +28,7 @@
 /* Unsent bytes of one link, above which raft frames are dropped. */
 #define PEER_QUEUE_BYTES   (32u << 20)
 #define PEER_DRAINED_BYTES (1u << 20)
-/* A raft link whose peer reads nothing stays open for so many times user_timeout_ms. */
+/* A raft link whose peer reads nothing stays open for this many times user_timeout_ms. */
 #define PEER_SLOW_TIMEOUTS 5
 
 struct tls_context;

@@ -3,7 +3,7 @@
 
 #include "proto/tag_filter.h"
 
-/* Compiling so much of an expression takes about as long as the change of one message. */
+/* Compiling this much of an expression takes about as long as the change of one message. */
 #define WHERE_BYTES_PER_RECORD 256U
 /* A tag filter is cheap, but a publish reads it again for each message. */
 #define FILTER_BYTES_PER_RECORD 512U

@@ -17,7 +17,7 @@ void match_init(struct match *match, const struct op_send_entry *entry);
 /* Adds what it took to *work, which is the same on every node. */
 bool match_wants(struct match *match, const struct topic_subscription *sub,
                  uint64_t *work);
-/* So much work takes about as long as the change of one message. */
+/* This much work takes about as long as the change of one message. */
 #define MATCH_WORK_PER_RECORD 2048U
 
 /* The most that a subscription adds to the routing of a message, in the unit of a FIRE's budget:

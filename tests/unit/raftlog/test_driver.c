@@ -54,8 +54,8 @@ struct node {
     uint64_t was_sent_bytes; /* All frames to this node, including the lost ones. */
     bool starved;            /* It runs only in starved_turn, and its frames wait. */
     struct frame *unread;
-    unsigned loses_entries;    /* The next so many frames with entries for it are lost. */
-    unsigned loses_rejections; /* The next so many of its rejections are lost. */
+    unsigned loses_entries;    /* This many further frames with entries are lost. */
+    unsigned loses_rejections; /* This many of its further rejections are lost. */
 };
 
 struct rig {

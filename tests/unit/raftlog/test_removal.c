@@ -4,7 +4,7 @@
 #include "tests/unit/raftlog/cost_rig.h"
 
 #define FOUR_MIB_PARTS 1031U
-/* So many messages of 4 MiB can be removed within one entry's allowance, and one more cannot. */
+/* This many messages of 4 MiB can be removed within one entry's allowance, and one more cannot. */
 #define WITHIN_ALLOWANCE (ALLOWANCE_UNITS * REMOVAL_PARTS_PER_UNIT / FOUR_MIB_PARTS + 1)
 
 static int setup_at(void **state, uint32_t level)
