@@ -39,7 +39,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     add_layer_test(machine test_steps "${fresh_steps};--episodes;10" full)
 else()
     add_layer_test(machine test_steps "test_steps;--episodes;100" full) # enough to require every limit
-    add_layer_test(machine test_steps_search "test_steps;--episodes;1000" slow) # finds the planted faults
+    add_layer_test(machine test_steps_search "test_steps;--episodes;1500" slow) # five minutes, for tests/mutants
     add_layer_test(machine test_steps_fresh "${fresh_steps};--for;300" slow)
 endif()
 
