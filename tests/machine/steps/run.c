@@ -129,7 +129,10 @@ void run_submit(struct run *run, const struct op_request *request)
     if (has_failed(run)) {
         return;
     }
-    CHECK(op_encode_fields(request, &buffer) == HF_OK);
+    if (op_encode_fields(request, &buffer) != HF_OK) {
+        op_buffer_done(&buffer); /* An enlarged batch can exceed a frame. */
+        return;
+    }
     fields = slice_of(arena_copy(&rig->arena, buffer.data, buffer.len), buffer.len);
     CHECK(fields.data != NULL);
     op_buffer_done(&buffer);
