@@ -411,6 +411,15 @@ static enum turn_lane conn_read_lane(const struct conn *c)
     return conn_shakes_hands(c) ? TURN_CONNECTIONS : TURN_REQUESTS;
 }
 
+/* A prepaid read may go beyond the lane's time, unless the estimates were far too low. */
+static bool conn_may_read(const struct conn *c)
+{
+    const struct turn *turn = c->set->turn;
+
+    return turn->lanes[conn_read_lane(c)].used_ns <
+           turn->lane_ns + (c->read_prepaid ? 2 * TURN_LANE_NS : 0);
+}
+
 /* libuv calls conn_on_read next, which stops the clock. */
 static void conn_on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
@@ -425,7 +434,7 @@ static void conn_on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
         *buf = uv_buf_init(waste, sizeof waste);
         return;
     }
-    if (!c->read_prepaid && !turn_has_time(c->set->turn, conn_read_lane(c))) {
+    if (!conn_may_read(c)) {
         c->read_refused = true;
         *buf = uv_buf_init(NULL, 0); /* libuv reads nothing and says UV_ENOBUFS */
         return;
@@ -492,7 +501,7 @@ static void conn_on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     conn_take_bytes(c, n, buf);
     c->read_prepaid = n > 0 && (size_t)n == buf->len && c->reading &&
                       (c->session.account.reserved > 0 || c->kind == CONN_RELAYING);
-    if (prepaid && c->turn.lane == TURN_REQUESTS) {
+    if (prepaid && c->turn.lane == conn_read_lane(c)) {
         turn_put_first(c->set->turn, &c->turn);
     }
     (void)turn_switch(c->set->turn, TURN_NO_LANE);
