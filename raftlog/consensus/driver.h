@@ -71,6 +71,9 @@ struct driver_config {
     uint32_t segment_bytes; /* of one log segment; 0 = DISK_SEGMENT_BYTES (tests want
                                small ones) */
     uint64_t log_id; /* written into every segment and slot; a foreign log is refused */
+    /* The last entry that the state holds at least in part. It is committed, so its rest is
+     * applied without waiting for a leader. 0 = unknown. */
+    uint64_t begun_index, begun_term;
     struct disk disk;
     const struct driver_callbacks *callbacks;
     void *ctx;

@@ -142,7 +142,14 @@ static uint64_t apply_limit(const struct driver *d)
 {
     uint64_t commit = core_commit(d->core);
     uint64_t stored = wal_stored(d->journal.wal);
+    const uint64_t begun = d->config.begun_index;
 
+    /* The state cannot be sent in the middle of an entry, and a new leader may have to send it to a
+     * follower before it can commit anything. So this entry must not wait for a commit. */
+    if (begun == d->applied + 1 && begun > commit && begun <= stored &&
+        wal_term(d->journal.wal, begun) == d->config.begun_term) {
+        return begun;
+    }
     if (driver_control(d, CONTROL_COMMIT_EARLY) && core_role(d->core) == CORE_LEADER) {
         return stored;
     }

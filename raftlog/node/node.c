@@ -174,6 +174,8 @@ int node_open_driver(struct raftlog *r, char *why, size_t size)
     CHECK(r->driver == NULL);
 
     r->due.membership = true;
+    config.begun_index = machine_stamp(r->machine).index;
+    config.begun_term = machine_stamp(r->machine).term;
     rc = driver_open(&config, machine_applied(r->machine), &r->driver, why, size);
     if (rc == HF_OK) {
         pace_begin(r);

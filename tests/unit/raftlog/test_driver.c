@@ -36,6 +36,7 @@ struct node {
     struct driver *driver;
     uint64_t durable; /* index of the state on disk */
     uint64_t durable_hash;
+    uint64_t begun_term; /* If not 0, the state on disk has a part of the next entry. */
     uint64_t applied;
     uint64_t patience; /* it has enough of applying there; 0 = never */
     uint64_t hash;
@@ -208,6 +209,8 @@ static struct driver_config config_of(struct node *n, char address[8])
         .cache_bytes = n->rig->cache_bytes,
         .segment_bytes = n->rig->segment_bytes,
         .log_id = n->id,
+        .begun_index = n->begun_term != 0 ? n->durable + 1 : 0,
+        .begun_term = n->begun_term,
         .disk = simdisk_disk(&n->disk),
         .callbacks = &callbacks,
         .ctx = n,
@@ -1238,6 +1241,43 @@ static void applying_stops_when_the_owner_has_enough(void **state)
     assert_false(driver_behind(slow->driver));
     assert_int_equal(slow->hash, n->hash);
     rig_done(&r);
+}
+
+/* Start a node alone, from a state that has a part of the last entry but one. Returns how many
+ * entries it applies. */
+static uint64_t start_alone_in_entry(uint64_t terms_later)
+{
+    struct rig r;
+    struct node *n;
+    uint64_t applied;
+
+    rig_found(&r, 3);
+    n = wait_leader(&r);
+    submit_many(n, 10, 100);
+    run(&r, 100);
+    n->durable = n->applied - 2;
+    n->durable_hash = n->hash_at[n->durable];
+    n->begun_term = driver_term(n->driver) + terms_later;
+    for (uint32_t id = 1; id <= 3; id++) {
+        node_kill(&r.nodes[id]);
+    }
+    node_open(n);
+    run(&r, 100);
+    applied = n->applied - n->durable;
+    rig_done(&r);
+    return applied;
+}
+
+static void a_begun_entry_is_finished_without_a_leader(void **state)
+{
+    (void)state;
+    assert_int_equal(start_alone_in_entry(0), 1);
+}
+
+static void another_entry_at_the_begun_index_is_not_applied(void **state)
+{
+    (void)state;
+    assert_int_equal(start_alone_in_entry(1), 0);
 }
 
 /* M-13: a follower that is gone costs heartbeats, not the same entries again and again.
@@ -2504,6 +2544,8 @@ int main(void)
         cmocka_unit_test(a_leader_that_is_taken_for_dead_answers_no_reads),
         cmocka_unit_test(f12_a_lagging_follower_is_served_from_disk),
         cmocka_unit_test(applying_stops_when_the_owner_has_enough),
+        cmocka_unit_test(a_begun_entry_is_finished_without_a_leader),
+        cmocka_unit_test(another_entry_at_the_begun_index_is_not_applied),
         cmocka_unit_test(m13_a_dead_follower_costs_little),
         cmocka_unit_test(a_starved_follower_gets_each_entry_once),
         cmocka_unit_test(a_lost_frame_costs_a_starved_follower_one_window),
