@@ -44,6 +44,7 @@ enum search_end {
 struct debt {
     uint64_t bytes;
     uint64_t messages;
+    uint64_t before_id; /* Only messages with a lower id are displaced for it. */
 };
 
 /* The next entry without a group, of this rank or a later one. */
@@ -136,7 +137,8 @@ static uint32_t most_displaced(const struct machine *m, const struct queue *q)
 /* Choose the oldest messages, at least one, until they have `bytes`. Entries that a purge has left
  * count against `most`; the sweep removes them within moments. */
 static enum search_end search(struct machine *m, struct queue *q, uint64_t bytes,
-                              uint32_t most, bool takes_allowance, struct choice *c)
+                              uint64_t before_id, uint32_t most, bool takes_allowance,
+                              struct choice *c)
 {
     struct head heads[LINES];
     uint32_t lines = find_heads(m, q, heads);
@@ -151,7 +153,7 @@ static enum search_end search(struct machine *m, struct queue *q, uint64_t bytes
         for (uint32_t line = 1; line < lines; line++) {
             oldest = is_older(&heads[line], &heads[oldest]) ? line : oldest;
         }
-        if (heads[oldest].id == 0) {
+        if (heads[oldest].id == 0 || heads[oldest].id >= before_id) {
             return FOUND_ALL;
         }
         if (takes_allowance && c->seen > 0 && !allowance_take(m, 1)) {
@@ -180,7 +182,8 @@ static enum search_end choose(struct machine *m, struct queue *q, uint64_t bytes
                               struct choice *c)
 {
     const uint32_t most = most_displaced(m, q);
-    const enum search_end end = search(m, q, bytes_to_free(q, bytes), most, true, c);
+    const enum search_end end =
+        search(m, q, bytes_to_free(q, bytes), UINT64_MAX, most, true, c);
 
     (void)STEP_HIT(SHORT_QUEUE, end == AT_LIMIT && most == STEP(SHORT_QUEUE));
     (void)STEP_HIT(DISPLACED_MESSAGES,
@@ -281,7 +284,8 @@ static struct slice debt_key(uint8_t key[DISPLACE_KEY_BYTES], uint32_t queue)
 
 static struct debt debt_decode(struct slice value)
 {
-    return (struct debt){bytes_get_u64(value.data), bytes_get_u64(value.data + 8)};
+    return (struct debt){bytes_get_u64(value.data), bytes_get_u64(value.data + 8),
+                         bytes_get_u64(value.data + 16)};
 }
 
 static void debt_store(struct machine *m, uint32_t queue, struct debt debt)
@@ -295,6 +299,7 @@ static void debt_store(struct machine *m, uint32_t queue, struct debt debt)
     }
     bytes_put_u64(value, debt.bytes);
     bytes_put_u64(value + 8, debt.messages);
+    bytes_put_u64(value + 16, debt.before_id);
     deferred_put(m, debt_key(key, queue), slice_of(value, sizeof value));
 }
 
@@ -314,12 +319,14 @@ static void debt_add(struct machine *m, uint32_t queue, struct debt debt)
 static struct debt debt_after(struct debt debt, const struct choice *c)
 {
     return (struct debt){.bytes = debt.bytes - MIN(debt.bytes, c->bytes),
-                         .messages = debt.messages - MIN(debt.messages, c->count)};
+                         .messages = debt.messages - MIN(debt.messages, c->count),
+                         .before_id = debt.before_id};
 }
 
 void displace_oldest(struct machine *m, struct queue *q, uint64_t bytes)
 {
-    const struct debt needed = {.bytes = bytes_to_free(q, bytes), .messages = 1};
+    const struct debt needed = {
+        .bytes = bytes_to_free(q, bytes), .messages = 1, .before_id = m->next_id};
     enum search_end end;
     struct choice c;
 
@@ -354,7 +361,7 @@ static struct debt pay(struct machine *m, struct queue *q, struct debt debt,
     if (is_paid(debt) || q->config.value[QUEUE_on_full] == FULL_REFUSES) {
         return (struct debt){0};
     }
-    (void)search(m, q, debt.bytes, most, false, &c);
+    (void)search(m, q, debt.bytes, debt.before_id, most, false, &c);
     *seen = c.seen;
     if (c.count == 0 || !has_destination(m, q, &c)) {
         q->flags |= QUEUE_OVERFULL;

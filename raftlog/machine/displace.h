@@ -15,14 +15,15 @@
  * was complete. So senders cannot repeat this to exceed the limit further.
  *
  * The record in `deferred`, key: DEFERRED_DISPLACE, queue u32. Value: u64 bytes and u64 messages
- * that are still to be displaced. */
+ * that are still to be displaced, and u64 the id of the last message that was accepted on credit.
+ * FIREs displace only messages that were sent before that one, so it never displaces itself. */
 #ifndef HF_RAFTLOG_DISPLACE_H
 #define HF_RAFTLOG_DISPLACE_H
 
 #include "raftlog/machine/state.h"
 
 #define DISPLACE_KEY_BYTES   5u
-#define DISPLACE_VALUE_BYTES 16u
+#define DISPLACE_VALUE_BYTES 24u
 
 /* Can this full queue make room for a message of this many bytes? It changes nothing in the queue. */
 bool displace_is_possible(struct machine *m, struct queue *q, uint64_t bytes);
