@@ -30,6 +30,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
@@ -281,8 +282,10 @@ static int change_one(struct change *c, struct message_id id,
     struct message message;
     struct lookup found;
     enum message_state before;
-    int rc = lookup_message(c->m, c->q, id, &c->m->arena, &found, error);
+    int rc;
 
+    (void)run_return_by_id(c->m, c->q, id.low);
+    rc = lookup_message(c->m, c->q, id, &c->m->arena, &found, error);
     if (rc == HF_OK && !publisher_admits(c->m, c->op->publisher, id.low)) {
         return publisher_refuse(c->m, error);
     }

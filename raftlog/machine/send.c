@@ -12,6 +12,7 @@
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/group_delay.h"
+#include "raftlog/machine/lease/run_return.h"
 #include "raftlog/rules/retry.h"
 #include "raftlog/machine/session.h"
 
@@ -209,7 +210,7 @@ static bool write_message(struct machine *m, const struct queue *q,
                           const struct once *once, int64_t due_ms, uint32_t priority,
                           const struct op_send_entry *e)
 {
-    if (queue_is_holding(q)) {
+    if (queue_is_holding(q)) { /* Such a queue never replaces a message. */
         return message_put_held(m->store, once->id, q->number, once->sent_ms, due_ms,
                                 priority, e);
     }
@@ -367,6 +368,9 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
     }
     if (e->dedup_id.data != NULL) {
         once_find(m, q, e, &once);
+        if (once.known && run_return_by_id(m, q, once.id)) {
+            once_find(m, q, e, &once);
+        }
         if (once.kind == ONCE_DUPLICATE) {
             answer(m, &once, result);
             return;

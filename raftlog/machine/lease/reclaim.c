@@ -13,6 +13,7 @@
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/lease.h"
+#include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
@@ -40,6 +41,9 @@ static uint64_t take(struct machine *m, struct queue *q, uint64_t id, struct slo
     const struct slice no_reason = {NULL, 0};
     uint64_t leased = q->leased;
 
+    if (run_return_if_due(m, q, id, slot)) {
+        return 1;
+    }
     place_drop(m, q, MESSAGE_LEASED);
     if ((slot->flags & SLOT_HELD) != 0) {
         /* Its `lent` record stays: so the next heartbeat is told that it is lost. */
@@ -56,8 +60,10 @@ static int take_one(struct machine *m, struct queue *q, struct message_id id,
                     uint64_t *count, struct op_error *error)
 {
     struct lookup found;
-    int rc = lookup_message(m, q, id, &m->arena, &found, error);
+    int rc;
 
+    (void)run_return_by_id(m, q, id.low);
+    rc = lookup_message(m, q, id, &m->arena, &found, error);
     if (rc != HF_OK) {
         return rc;
     }

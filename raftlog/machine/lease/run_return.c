@@ -183,6 +183,43 @@ bool run_return_if_due(struct machine *m, struct queue *q, uint64_t id,
     return true;
 }
 
+static bool is_leased(struct machine *m, struct queue *q, uint64_t id,
+                      struct message *message)
+{
+    struct place place;
+    struct slot slot;
+
+    if (id == 0 || !message_peek(m->store, id, message) || message->is_original) {
+        return false;
+    }
+    (void)place_find(m, q, id, &slot, &place);
+    return place.state == MESSAGE_LEASED;
+}
+
+bool run_return_by_id(struct machine *m, struct queue *q, uint64_t id)
+{
+    struct message message;
+    struct slot slot = {0};
+    struct rest before;
+    uint64_t leased_id;
+    struct group g;
+
+    if (!m->has_deferred || m->level < 7 || /* alike at level 6 */
+        !is_leased(m, q, id, &message) || !group_load_of(m, q, id, &g) ||
+        !g.returning) {
+        return false;
+    }
+    /* The group's own index of leases gives the deadline without a search. */
+    (void)place_guess(m, id, &message, &slot);
+    before = (struct rest){.position_ms = slot.position_ms, .id = id - 1};
+    if (!find_next(m, q, &g, &before, &leased_id, &slot) || leased_id != id ||
+        !run_return_if_due(m, q, id, &slot)) {
+        return false;
+    }
+    allowance_charge(m, 1);
+    return true;
+}
+
 /* Return up to `most` messages, and open the group if they were the last. Says whether they were. */
 static bool return_some(struct machine *m, struct queue *q, struct slice name,
                         const struct rest *rest, uint32_t most, uint32_t *returned)

@@ -7,8 +7,9 @@
  * A consumer of a partition can extend its run to any length, and one command can end the attempts
  * of many runs. So from level 7 on, each returned message takes a unit of the entry's allowance,
  * and FIREs return the others (deferred.h). Until they have, the group is `returning`: it stays
- * closed, and whatever meets one of those leases returns it first. A receipt or an expiry therefore
- * has the same effect as if the whole run had returned at once. Only the counters lag.
+ * closed, and a command that meets one of those leases returns it first. A receipt, an expiry, a
+ * reclaim, a cancel or a replacement therefore has the same effect as if the whole run had returned
+ * at once. Only the counters and the responses to reads lag.
  *
  * The record in `deferred`, key: DEFERRED_RUN, queue u32, name of the group. Value:
  *     0  i64 position   8  u64 id: the leases after this message return
@@ -34,6 +35,9 @@ bool run_return_is_due(struct machine *m, const struct queue *q, uint64_t id,
 /* If so, return it now, and say true. The cursor of `due` must be on its lease. */
 bool run_return_if_due(struct machine *m, struct queue *q, uint64_t id,
                        struct slot *slot);
+
+/* The same for any id, wherever its message is. This moves the cursors. */
+bool run_return_by_id(struct machine *m, struct queue *q, uint64_t id);
 
 /* For deferred_fire: return up to `most` messages of one run. */
 uint32_t run_return_step(struct machine *m, uint32_t most);

@@ -262,11 +262,84 @@ static void the_receives_of_an_entry_share_the_removal_of_expired_messages(void 
     assert_in_range(rig_stats(r, "q")->expired, ALLOWANCE_UNITS, ALLOWANCE_UNITS + 8);
 }
 
+static void a_send_never_displaces_itself(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry entry = {.body = large_body(5000, 'a')};
+    int status;
+
+    assert_int_equal(rig_set(r, "q", "max_messages", 10000), HF_OK);
+    fill(r, 2500);
+    status = rig_apply(r, &(struct op_request){.op = OP_SEND,
+                                               .send = {.queue = slice_text("q"),
+                                                        .entries = &entry,
+                                                        .count = 1}})
+                 ->send.results[0]
+                 .error.status;
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_stats(r, "q")->ready, status == HF_OK ? 1 : 2500);
+}
+
+static void a_message_of_a_returned_run_can_be_cancelled(void **state)
+{
+    struct rig *r = *state;
+    struct op_request cancel = {
+        .op = OP_MODIFY,
+        .modify = {.queue = slice_text("q"),
+                   .kind = MODIFY_CANCEL,
+                   .has_id = true,
+                   .id = {(uint64_t)r->now_ms << 16, RUN_LENGTH},
+                   .include_returned = true}};
+
+    (void)release_first_of_run(r);
+    assert_int_equal(rig_apply(r, &cancel)->error.status, HF_OK);
+}
+
+static void a_reclaim_counts_no_delivery_of_a_returned_run(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request reclaim = {
+        .op = OP_RECLAIM,
+        .reclaim = {.queue = slice_text("q"), .has_id = true, .id = {0, RUN_LENGTH}}};
+
+    (void)release_first_of_run(r);
+    assert_int_equal(rig_apply(r, &reclaim)->error.status, HF_E_INVALID_ARGUMENT);
+    expect_whole_run_ready(r, 0);
+}
+
+static void a_message_of_a_returned_run_is_replaced(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry last = {
+        .body = slice_text("x"), .partition = 1, .dedup_id = slice_text("last")};
+    struct op_receive options = {.partitioned = true};
+    struct run run;
+
+    assert_int_equal(rig_set_text(r, "q", "dedup_mode", "replace"), HF_OK);
+    run = lease_run(r);
+    send_many(r, "q", last, 1);
+    options.receipt = run.last;
+    assert_int_equal(receive(r, options)->count, 1);
+    assert_int_equal(rig_settle(r, "q", SETTLE_RELEASE, run.first, -1)->error.status,
+                     HF_OK);
+    send_many(r, "q", last, 1);
+    (void)rig_fire_due(r);
+    expect_state(r, "q", RUN_LENGTH + 1, 0, 0, 0);
+}
+
 int main(void)
 {
 #define AT(level, name)                                                                \
     cmocka_unit_test_setup_teardown(name, setup_##level, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
+        AT(6, a_send_never_displaces_itself),
+        AT(7, a_send_never_displaces_itself),
+        AT(6, a_message_of_a_returned_run_can_be_cancelled),
+        AT(7, a_message_of_a_returned_run_can_be_cancelled),
+        AT(6, a_reclaim_counts_no_delivery_of_a_returned_run),
+        AT(7, a_reclaim_counts_no_delivery_of_a_returned_run),
+        AT(6, a_message_of_a_returned_run_is_replaced),
+        AT(7, a_message_of_a_returned_run_is_replaced),
         AT(6, a_long_run_returns_at_once_below_level_7),
         AT(7, a_long_run_returns_in_steps_and_after_a_start),
         AT(7, nothing_of_a_returning_group_is_delivered),
