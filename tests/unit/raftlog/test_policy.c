@@ -218,7 +218,8 @@ static void a_compiled_pattern_of_several_parts_matches_alike(void **state)
 
     (void)state;
     for (size_t padding = 1; padding + sizeof parts <= sizeof pattern; padding++) {
-        strcpy((char *)memset(pattern, '?', padding) + padding, parts);
+        memset(pattern, '?', padding);
+        memcpy(pattern + padding, parts, sizeof parts);
         pattern_compile(slice_text(pattern), &automaton);
         for (unsigned n = 1; n <= 363; n++) {
             const struct slice text = nth(n, pieces, 3, name);
