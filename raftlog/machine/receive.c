@@ -319,6 +319,9 @@ static bool take_spot(struct taking *t, struct queue *q, struct line *line,
     return take_here(t, q, key, value);
 }
 
+/* The search for the next probe goes backwards, which takes about 640 lookups (line_before). */
+#define PROBE_UNITS 5u
+
 /* The one message that tests a push target (push/breaker.h). */
 static void take_probe(struct taking *t, struct queue *q)
 {
@@ -330,6 +333,7 @@ static void take_probe(struct taking *t, struct queue *q)
         more = take_spot(t, q, &line, &spot, 1);
     }
     while (more && may_go_on(t) && t->count == 0) {
+        allowance_charge(t->m, PROBE_UNITS);
         more = breaker_next_probe(t->m, q, &line, &spot) && take_spot(t, q, &line, &spot, 1);
     }
     if (t->count > 0) {
