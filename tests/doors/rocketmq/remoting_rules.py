@@ -400,7 +400,7 @@ class Rules(unittest.TestCase):
         self.topic += "-2"
         self.assertEqual(self.producer.produce(self.topic, remoting.batch([(b"x", {})] * 2000), m="true").code, 0)
         self.send(*(letter * 3_500_000 for letter in "abcde"))
-        self.assertEqual(count(self.topic + ":.new", "ready"), 4)
+        until(lambda: count(self.topic + ":.new", "ready") == 4, "the small messages are displaced")
 
     def test_a_grpc_client_creates_its_topic_too(self) -> None:
         self.topic += "-2"
