@@ -29,7 +29,7 @@ bool keys_next(struct machine *m, uint32_t queue, struct slice key, uint64_t *id
 struct slice keys_index_key(uint8_t at[KEYED_BYTES_MAX], uint32_t queue, struct slice key, uint64_t id);
 
 /* What moving or removing this message costs in a step's budget beyond its own unit. Its keys lie on
- * different pages, so many of them take longer than the rest of the message. 0 below level 7. */
+ * different pages, so a message with many keys takes much longer. The result is 0 below level 7. */
 uint32_t keys_cost(struct machine *m, uint64_t id, const struct slot *slot);
 
 #endif
