@@ -8,7 +8,7 @@ PROGRAM = re.compile(
     r"(holdfast[a-z-]*|deploy/\S+|[a-z]+ctl|apt|dpkg|docker|curl|openssl|cmake|git|scp|ssh|export"
     r"|\.|rm|cp|mv|ls|cat|sed|chown|chmod|mkdir|install|kill|mount|df|du) "
 )
-BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$|(?<=\n\n)((?: {4}[^\n]*\n)+)", re.M | re.S)
+BLOCK = re.compile(r"^ *```(\w*)\n(.*?)^ *```$|(?<=\n\n)((?: {4}[^\n]*\n)+)", re.M | re.S)
 
 
 def split_commands(code):

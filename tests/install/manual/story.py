@@ -156,6 +156,7 @@ def archive(one, far):
     assert "intact" in far.inline("holdfast archive verify /srv/archive")
     far.run("systemctl start holdfast-archive-verify")
     far.block("Rehearse", 1)
+    far.inline("systemctl restart holdfast-archive")
     far.run("systemctl disable --now holdfast-archive holdfast-archive-verify.timer")
 
 
