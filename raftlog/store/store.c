@@ -287,22 +287,23 @@ int store_status(const struct store *s)
     return s->status;
 }
 
-void store_fail(struct store *s, int status)
+void store_fail_at(struct store *s, int status, const char *file, int line)
 {
     CHECK(status < 0);
     if (s->status == HF_OK) {
         s->status = status;
+        s->failure_file = file;
+        s->failure_line = line;
         if (s->failed != NULL) {
             s->failed(s->failed_ctx, status);
         }
     }
 }
 
-void store_expect(struct store *s, bool holds)
+const char *store_failure_source(const struct store *s, int *line)
 {
-    if (!holds) {
-        store_fail(s, HF_E_CORRUPT);
-    }
+    *line = s->failure_line;
+    return s->failure_file;
 }
 
 void store_watch(struct store *s, void (*failed)(void *ctx, int status), void *ctx)

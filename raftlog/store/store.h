@@ -141,9 +141,12 @@ void store_close(struct store *s);
 /* HF_OK, or the first failure. */
 int store_status(const struct store *s);
 /* Record a failure that a caller detected in what it read (HF_E_CORRUPT). */
-void store_fail(struct store *s, int status);
+#define store_fail(s, status) store_fail_at(s, status, __FILE__, __LINE__)
+void store_fail_at(struct store *s, int status, const char *file, int line);
 /* What is true of sound records: when it is not, they are damaged, and the store fails. */
-void store_expect(struct store *s, bool holds);
+#define store_expect(s, holds) ((holds) ? (void)0 : store_fail(s, HF_E_CORRUPT))
+/* The source file and the line that detected the first failure. NULL if there was none. */
+const char *store_failure_source(const struct store *s, int *line);
 /* `failed` is called once, by the first failure, from within whatever function met it.
  * NULL: nobody is told. */
 void store_watch(struct store *s, void (*failed)(void *ctx, int status), void *ctx);

@@ -88,6 +88,8 @@ struct store {
     int status;
     void (*failed)(void *ctx, int status); /* may be NULL */
     void *failed_ctx;
+    const char *failure_file;
+    int failure_line;
     uint64_t map_bytes;
     struct store_work work;
     uint64_t filed_writes_total;

@@ -49,10 +49,8 @@ static inline size_t word_of(const MDB_val *v, size_t index)
     return word;
 }
 
-static inline void fail_lmdb(struct store *s, int rc)
-{
-    store_fail(s, lmdb_status(rc));
-}
+/* This is a macro, so that the failure names the caller's source line. */
+#define fail_lmdb(s, rc) store_fail(s, lmdb_status(rc))
 
 /* tables.c. The first two return LMDB's result, the next two a status. */
 int tables_open(struct store *s, bool create);
