@@ -40,10 +40,10 @@ void node_fatal(struct raftlog *r, const char *what, const char *why,
 {
     char text[1024];
 
-    if (r->failed) {
+    if (node_is_failed(r)) {
         return;
     }
-    r->failed = true;
+    node_set_phase(r, NODE_FAILED);
     if (!remedy_for_full_disk(r, text, sizeof text)) {
         (void)snprintf(text, sizeof text, "%s", remedy);
         remedy_protect_last_copy(text, sizeof text);
@@ -178,6 +178,8 @@ int node_open_driver(struct raftlog *r, char *why, size_t size)
     config.begun_term = machine_stamp(r->machine).term;
     rc = driver_open(&config, machine_applied(r->machine), &r->driver, why, size);
     if (rc == HF_OK) {
+        /* A disk that has just founded or joined a cluster has nothing to forget. */
+        node_set_membership(r, r->life.phase == NODE_STARTING ? NODE_UNCHECKED : NODE_MEMBER);
         pace_begin(r);
         report_begin(r);
     }
@@ -329,7 +331,8 @@ static void turn_serving(struct raftlog *r)
 
     if (r->serving && (!serving || term != r->serving_term)) {
         r->serving = false;
-        r->handing_over = r->phase == NODE_HANDING_OVER ||
+        r->handing_over = r->life.phase == NODE_FINISHING ||
+                          r->life.phase == NODE_HANDING_OVER ||
                           (r->driver != NULL &&
                            driver_transfer_age_ms(r->driver) <
                                2 * NODE_HANDOVER_MS + driver_transfer_slack_ms(r->driver));
@@ -354,7 +357,7 @@ static void turn_serving(struct raftlog *r)
     }
     if (!r->serving && r->propose.waiting != NULL) {
         propose_refuse(&r->propose,
-                       r->phase == NODE_RUNNING ? HF_E_NOT_LEADER : HF_E_UNAVAILABLE);
+                       node_is_stopping(r) ? HF_E_UNAVAILABLE : HF_E_NOT_LEADER);
     }
 }
 
@@ -415,7 +418,7 @@ static void turn_flush(struct raftlog *r)
 
 static void node_turn(struct raftlog *r)
 {
-    if (r->failed || r->phase >= NODE_CLOSING) {
+    if (!node_may(r, MAY_RUN)) {
         return;
     }
     if (r->due.membership) {
@@ -439,7 +442,7 @@ static void node_on_idle(uv_idle_t *handle)
     struct raftlog *r = handle->data;
 
     r->apply_until_ns = 0;
-    if (!r->failed && r->driver != NULL) {
+    if (node_may(r, MAY_USE_LOG)) {
         driver_go_on(r->driver);
     }
 }
@@ -468,7 +471,7 @@ static void tick_driver(struct raftlog *r, int64_t now)
 {
     int64_t age;
 
-    if (r->driver == NULL || r->removed || r->deaf || r->forgot) {
+    if (!node_may(r, MAY_TICK_RAFT)) {
         return;
     }
     report_tick(r, now);
@@ -487,15 +490,15 @@ void node_on_tick(uv_timer_t *timer)
     struct raftlog *r = timer->data;
     int64_t now = node_mono(r);
 
-    if (r->failed || r->phase >= NODE_CLOSING) {
+    if (!node_may(r, MAY_RUN)) {
         return;
     }
     tick_driver(r, now);
-    if (r->failed) {
+    if (!node_may(r, MAY_RUN)) {
         return;
     }
     peer_net_tick(r->net);
-    if (r->phase == NODE_RUNNING) {
+    if (node_may(r, MAY_BEGIN_WORK)) {
         welcome_tick(r);
         member_tick(r);
         level_tick(r, now);
@@ -510,9 +513,7 @@ void node_on_tick(uv_timer_t *timer)
     applier_tick(r);
     preloader_tick(r, now);
     watch_tick(r, now);
-    if (!r->failed && r->phase != NODE_RUNNING) {
-        stop_tick(r, now);
-    }
+    stop_tick(r, now);
 }
 
 /* ---- propose ---- */
@@ -540,7 +541,7 @@ const struct propose_callbacks node_propose_callbacks = {
 
 int node_check_propose(const struct raftlog *r)
 {
-    if (r->failed || r->phase != NODE_RUNNING) {
+    if (!node_may(r, MAY_BEGIN_WORK)) {
         return HF_E_UNAVAILABLE;
     }
     if (!node_may_propose(r)) {

@@ -1,6 +1,7 @@
 /* node.h: the inside of struct raftlog, for the files that make up a node and for
  * nobody else.
  *
+ *   life.c         the states of a node, and what it may do in each
  *   node_open.c    a start, and what is refused at it
  *   node.c         what the driver calls, the tick, the turn of the loop, proposing
  *   node_status.c  what a node says about itself
@@ -32,6 +33,7 @@
 #include "raftlog/log/identity.h"
 #include "raftlog/node/recovery/exports.h"
 #include "raftlog/node/health/pace.h"
+#include "raftlog/node/life.h"
 #include "raftlog/node/members/join.h"
 #include "raftlog/node/propose/linger.h"
 #include "raftlog/peer/peer.h"
@@ -77,14 +79,6 @@ enum node_frame {
     FRAME_TUNNEL = 4, /* see tunnel.c */
     FRAME_KNOCK = 10,
     FRAME_KNOCK_ANSWER = 11
-};
-
-enum node_phase {
-    NODE_RUNNING,
-    NODE_HANDING_OVER, /* stop: leadership goes to somebody else */
-    NODE_DRAINING,     /* stop: entries in flight, workers and writes end */
-    NODE_CLOSING,      /* stop: handles close */
-    NODE_STOPPED
 };
 
 enum member_op_kind {
@@ -216,12 +210,8 @@ struct raftlog {
     uint32_t handles;        /* not closed yet */
     uint64_t apply_until_ns; /* of this turn; 0: nothing was applied in it yet */
 
-    enum node_phase phase;
-    bool failed;
-    bool handed_over; /* of a stop: leadership was offered to somebody */
-    bool deaf;        /* of a stop: the log takes nothing in any more */
-    bool removed;     /* a leader said that this disk is not a member any more */
-    int64_t phase_ms;
+    struct life life;
+    int64_t stop_step_ms; /* When a stop began, or its drain. */
     int64_t second_ms;
     int64_t knock_ms;
     int64_t reform_ms;
@@ -267,8 +257,6 @@ struct raftlog {
     int64_t stall_warn_ms;           /* The earliest time of the next warning about that. */
 
     /* compare.c */
-    bool damaged; /* the state is not that of the others */
-    bool contradicts; /* the process before found that (damage.h): nothing is applied */
     struct compare compare;
 
     /* watch.c */
@@ -307,8 +295,6 @@ struct raftlog {
     struct witness witness;
     struct standing standing; /* of this disk, as the process started */
     int64_t begun_ms;
-    bool doubted; /* no elections before the others have said what they remember */
-    bool forgot;  /* they remember more than this disk does: it takes part in nothing */
     /* The witness on its way to the disk, with a checkpoint; length 0 = it is there. */
     uint8_t witness_bytes[WITNESS_BYTES_MAX];
     size_t witness_len;
@@ -465,6 +451,8 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload);
 bool report_refuses(const struct raftlog *r, const struct peer_link *l);
 /* Before each tick of the driver. Ends the doubt in which a member starts. */
 void report_tick(struct raftlog *r, int64_t now);
+/* A peer sent a Raft message to this removed disk, so the disk is a member again. */
+void report_readmitted(struct raftlog *r);
 /* Find out where the voters' clocks are, for cluster time. */
 void report_clocks(struct raftlog *r);
 /* The last one of that disk; NULL = none. */

@@ -402,8 +402,6 @@ static int open_all(struct raftlog *r, char *why, size_t size)
         if (rc != HF_OK) {
             goto fail_machine;
         }
-        r->doubted = true;
-        driver_abstain(r->driver, true);
     }
     damage_recall(r);
     rc = open_net(r, why, size);
@@ -468,6 +466,7 @@ int raftlog_open(uv_loop_t *loop, const struct raftlog_config *config,
     cluster_time_start(&r->time, machine_cluster_ms(r->machine), node_wall(r),
                        node_mono(r));
     open_handles(r);
+    node_set_phase(r, NODE_RUNNING);
     *out = r;
     welcome_start(r);
     return HF_OK;

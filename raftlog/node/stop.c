@@ -1,6 +1,6 @@
 /* stop.c: an orderly stop.
  *
- *   RUNNING -> HANDING_OVER -> DRAINING -> CLOSING -> STOPPED
+ *   RUNNING -> FINISHING -> HANDING_OVER -> DRAINING -> FLUSHING -> CLOSING -> STOPPED
  *
  * Nothing new is taken; what is in flight ends; somebody else leads; workers and writes
  * end; the last checkpoint; handles close. Each step has its bound, so that a node
@@ -14,7 +14,7 @@
 static void stop_maybe_done(struct raftlog *r)
 {
     if (r->handles == 0 && r->net == NULL && r->disk == NULL) {
-        r->phase = NODE_STOPPED;
+        node_set_phase(r, NODE_STOPPED);
         r->events->stopped(r->ctx);
     }
 }
@@ -43,10 +43,10 @@ static void stop_on_disk(void *ctx)
     stop_maybe_done(r);
 }
 
-static void stop_phase(struct raftlog *r, enum node_phase phase, int64_t now)
+static void stop_begin_drain(struct raftlog *r, int64_t now)
 {
-    r->phase = phase;
-    r->phase_ms = now;
+    node_set_phase(r, NODE_DRAINING);
+    r->stop_step_ms = now;
 }
 
 static void stop_close(struct raftlog *r)
@@ -70,7 +70,7 @@ static void stop_close(struct raftlog *r)
 
 static void stop_drain(struct raftlog *r, int64_t now)
 {
-    bool late = now - r->phase_ms > NODE_DRAIN_MS;
+    bool late = now - r->stop_step_ms > NODE_DRAIN_MS;
     bool in_flight = node_leads(r) && r->propose.in_flight > 0;
 
     if (in_flight && !late) {
@@ -87,11 +87,13 @@ static void stop_drain(struct raftlog *r, int64_t now)
     }
     /* A write under way ends by itself; but under load, on a disk that is not fast, the
      * next one always waits behind it, as long as others are listened to. */
-    r->deaf = true;
+    if (r->life.phase == NODE_DRAINING) {
+        node_set_phase(r, NODE_FLUSHING);
+    }
     if (r->driver != NULL && !driver_idle(r->driver)) {
         return;
     }
-    stop_phase(r, NODE_CLOSING, now);
+    node_set_phase(r, NODE_CLOSING);
     stop_close(r);
 }
 
@@ -99,49 +101,55 @@ static void stop_drain(struct raftlog *r, int64_t now)
  * somebody else leads, then this node drains. */
 static void stop_hand_over(struct raftlog *r, int64_t now)
 {
-    int64_t since = now - r->phase_ms;
+    int64_t since = now - r->stop_step_ms;
 
     if (!node_leads(r) || since > NODE_HANDOVER_MS) {
-        stop_phase(r, NODE_DRAINING, now);
+        stop_begin_drain(r, now);
         return;
     }
-    if (!r->handed_over &&
+    if (r->life.phase == NODE_FINISHING &&
         (r->propose.in_flight == 0 || since > NODE_HANDOVER_MS / 3)) {
         int rc = driver_transfer(r->driver, watch_heir(r));
 
-        r->handed_over = true;
+        node_set_phase(r, NODE_HANDING_OVER);
         if (rc != HF_OK) {
             /* Nobody can take over, unless somebody does already. */
             r->handing_over = rc == HF_E_CONFLICT;
-            stop_phase(r, NODE_DRAINING, now);
+            stop_begin_drain(r, now);
         }
     }
 }
 
 void stop_tick(struct raftlog *r, int64_t now)
 {
-    switch (r->phase) {
+    switch (r->life.phase) {
+    case NODE_FINISHING:
     case NODE_HANDING_OVER:
         stop_hand_over(r, now);
         break;
     case NODE_DRAINING:
+    case NODE_FLUSHING:
         stop_drain(r, now);
         break;
+    case NODE_STARTING:
     case NODE_RUNNING:
     case NODE_CLOSING:
     case NODE_STOPPED:
+    case NODE_FAILED:
+    case NODE_PHASES:
         break;
     }
 }
 
 void raftlog_stop(struct raftlog *r)
 {
-    if (r->phase != NODE_RUNNING) {
+    if (node_is_stopping(r)) {
         return;
     }
     member_end(r, HF_E_UNAVAILABLE, "the node is stopping");
     replica_cancel(r);
-    stop_phase(r, NODE_HANDING_OVER, node_mono(r));
+    node_set_phase(r, NODE_FINISHING);
+    r->stop_step_ms = node_mono(r);
     readers_yield(r, YIELD_STOP);
     propose_refuse(&r->propose, HF_E_UNAVAILABLE);
 }
@@ -151,6 +159,6 @@ void raftlog_close(struct raftlog *r)
     if (r == NULL) {
         return;
     }
-    CHECK(r->phase == NODE_STOPPED);
+    CHECK(r->life.phase == NODE_STOPPED);
     node_free(r);
 }

@@ -83,7 +83,7 @@ bool applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slic
     if (!machine_is_in_entry(r->machine)) {
         r->before_entry_ms = machine_cluster_ms(r->machine);
     }
-    if (r->failed || r->contradicts ||
+    if (!node_may(r, MAY_APPLY) ||
         machine_apply_step(r->machine, index, term, data,
                            batch == NULL ? NULL : propose_outcome, batch) != HF_OK) {
         return true; /* applier_on_failed has told */
@@ -132,7 +132,7 @@ static bool must_stall(const struct raftlog *r)
 bool applier_admits(struct raftlog *r)
 {
     r->space.stalls += !r->apply_stalled && must_stall(r);
-    r->apply_stalled = !r->failed && must_stall(r);
+    r->apply_stalled = node_may(r, MAY_RUN) && must_stall(r);
     if (r->apply_stalled && node_mono(r) >= r->stall_warn_ms) {
         r->stall_warn_ms = node_mono(r) + STALL_WARN_MS;
         node_note(r, RAFTLOG_WARN,
@@ -145,7 +145,7 @@ bool applier_admits(struct raftlog *r)
 
 static void stall_tick(struct raftlog *r)
 {
-    if (!r->apply_stalled || r->driver == NULL || r->failed) {
+    if (!r->apply_stalled || !node_may(r, MAY_USE_LOG)) {
         return;
     }
     if (must_stall(r)) {
@@ -274,7 +274,7 @@ static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
     if (r->shrink.phase == SHRINK_EXCHANGED) {
         return true; /* a stop waits for it too */
     }
-    if (replica_staged(r) || (r->phase != NODE_RUNNING && !clients_wait) ||
+    if (replica_staged(r) || (!node_may(r, MAY_CHECKPOINT) && !clients_wait) ||
         !applier_has_changes(r)) {
         return false;
     }
@@ -344,7 +344,7 @@ static void checkpoint_tick(struct raftlog *r)
         return;
     }
     witness_begin(r);
-    r->checkpoint_hurry = r->phase != NODE_RUNNING;
+    r->checkpoint_hurry = node_is_stopping(r);
     r->checkpoint_seals = r->shrink.phase == SHRINK_EXCHANGED;
     r->checkpoint_work.data = r;
     CHECK(uv_queue_work(r->loop, &r->checkpoint_work, checkpoint_work,
@@ -355,13 +355,13 @@ void applier_tick(struct raftlog *r)
 {
     stall_tick(r);
     hurry_when_awaited(r);
-    if (r->driver == NULL || r->failed) {
+    if (!node_may(r, MAY_USE_LOG)) {
         return;
     }
     size_buffer(r);
     checkpoint_tick(r);
     /* Digests and exports have had their tick before this one. */
-    if (is_held_for_tick(r) && !r->failed) {
+    if (is_held_for_tick(r) && node_may(r, MAY_USE_LOG)) {
         r->entry_end_awaited = false;
         driver_go_on(r->driver);
     }
@@ -372,7 +372,7 @@ void applier_final_checkpoint(struct raftlog *r)
     struct checkpoint *c;
     int rc;
 
-    if (r->failed || machine_is_in_entry(r->machine) ||
+    if (node_is_failed(r) || machine_is_in_entry(r->machine) ||
         machine_applied(r->machine) <= machine_durable(r->machine)) {
         return;
     }

@@ -29,15 +29,12 @@ uint32_t compare_program(void)
     return crc32c(0, version, sizeof version);
 }
 
-void compare_damaged(struct raftlog *r, const char *how)
+void compare_damaged(struct raftlog *r, enum node_trust trust, const char *how)
 {
-    if (r->damaged) {
+    if (node_is_damaged(r)) {
         return;
     }
-    r->damaged = true;
-    if (r->driver != NULL) {
-        driver_abstain(r->driver, true);
-    }
+    node_set_trust(r, trust);
     node_note(
         r, RAFTLOG_ERROR,
         "the state in %s is damaged: %s: check the disk and memory; this node serves "
@@ -56,7 +53,7 @@ void compare_judge(struct raftlog *r)
     uint64_t value = 0;
     uint32_t i;
 
-    if (r->driver == NULL || r->compare.index == 0 || r->damaged) {
+    if (r->driver == NULL || r->compare.index == 0 || node_is_damaged(r)) {
         return;
     }
     m = driver_membership(r->driver);
@@ -82,7 +79,7 @@ void compare_judge(struct raftlog *r)
                        "at entry %" PRIu64 " it differs from the state of a majority "
                        "of the nodes",
                        r->compare.index);
-        compare_damaged(r, how);
+        compare_damaged(r, NODE_DIVERGED, how);
     }
 }
 
@@ -109,8 +106,8 @@ static void digest_after(uv_work_t *work, int status)
         report_all(r);
         compare_judge(r);
     } else if (r->compare.status == HF_E_CORRUPT) {
-        compare_damaged(r, "it cannot be read completely");
-    } else if (r->compare.stop && r->phase == NODE_RUNNING) {
+        compare_damaged(r, NODE_DIVERGED, "it cannot be read completely");
+    } else if (r->compare.stop && !node_is_stopping(r)) {
         r->compare.status = HF_E_DISK_LOW;
         node_note(r, RAFTLOG_WARN, "a digest was cancelled because space is short");
     }
@@ -145,7 +142,7 @@ void compare_yield(struct raftlog *r, enum yield_reason why)
 
 static int digest_admit(const struct raftlog *r)
 {
-    if (r->failed || r->phase != NODE_RUNNING || r->machine == NULL) {
+    if (!node_may(r, MAY_BEGIN_WORK) || r->machine == NULL) {
         return HF_E_UNAVAILABLE;
     }
     return r->compare.digest != NULL || replica_staged(r) ? HF_E_CONFLICT : HF_OK;
@@ -177,7 +174,7 @@ static bool comparison_is_near(const struct raftlog *r)
 {
     int64_t period = (int64_t)r->config.compare_ms;
 
-    return compares(r) && r->phase == NODE_RUNNING && !r->failed &&
+    return compares(r) && node_may(r, MAY_BEGIN_WORK) &&
            period - machine_cluster_ms(r->machine) % period <= COMPARE_FLUSH_MS;
 }
 

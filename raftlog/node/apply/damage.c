@@ -56,7 +56,6 @@ void damage_recall(struct raftlog *r)
 
     mark_path(r, path);
     if (unlink(path) == 0 && has_others(r)) {
-        r->contradicts = true;
-        compare_damaged(r, "it is inconsistent");
+        compare_damaged(r, NODE_INCONSISTENT, "it is inconsistent");
     }
 }

@@ -26,12 +26,6 @@ struct delayed_receive {
 
 static void start_workers(struct raftlog *r);
 
-/* A node without a network is still opening, and frees itself at once if that fails. */
-static bool is_running(const struct raftlog *r)
-{
-    return r->phase == NODE_RUNNING && !r->failed && r->net != NULL;
-}
-
 static bool is_waiting(const struct preloader *p, const struct preload_wait *w)
 {
     return w->ticket > p->plan.requests.loaded;
@@ -41,7 +35,7 @@ static bool is_waiting(const struct preloader *p, const struct preload_wait *w)
 static bool takes_round(const struct raftlog *r, struct preload_wait *w)
 {
     w->ticket = 0;
-    return is_running(r) && w->rounds++ < PLAN_ROUNDS_MAX;
+    return node_may(r, MAY_BEGIN_WORK) && w->rounds++ < PLAN_ROUNDS_MAX;
 }
 
 /* ---- before the log ---- */
@@ -221,7 +215,7 @@ bool preloader_admits(struct raftlog *r, uint64_t index, struct slice entry)
     if (!is_waiting(p, &p->entry_wait)) {
         return true;
     }
-    if (is_running(r) && r->driver != NULL) {
+    if (node_may(r, MAY_BEGIN_WORK) && node_may(r, MAY_USE_LOG)) {
         request_ahead(r);
         start_workers(r);
     }
@@ -236,7 +230,7 @@ bool raftlog_read_waits(struct raftlog *r, enum op_code op, struct slice fields,
     struct preload_plan *plan = &r->preloader.plan;
     const struct command read = {.type = (uint8_t)op, .body = fields};
 
-    if (!is_running(r) || !raftlog_may_show(r)) {
+    if (!node_may(r, MAY_BEGIN_WORK) || !raftlog_may_show(r)) {
         return false;
     }
     if (wait->ticket <= plan->requests.loaded && wait->rounds++ < PLAN_ROUNDS_MAX) {
@@ -291,7 +285,7 @@ static void on_work_done(uv_work_t *work, int status)
     preloader_tick(r, node_mono(r));
     start_workers(r);
     release_delayed(r);
-    if (p->entry_wait.ticket != 0 && !r->failed && r->driver != NULL) {
+    if (p->entry_wait.ticket != 0 && node_may(r, MAY_USE_LOG)) {
         driver_go_on(r->driver);
     }
 }
@@ -330,7 +324,7 @@ void preloader_tick(struct raftlog *r, int64_t now_ms)
     }
     p->plan.reads_disk = now_ms < p->reads_disk_until_ms;
     requests_tick(&p->plan.requests, now_ms);
-    if (r->driver != NULL && !r->failed && !PLANTED(waiting_entries_kept)) {
+    if (node_may(r, MAY_USE_LOG) && !PLANTED(waiting_entries_kept)) {
         driver_trim_waiting(
             r->driver); /* A follower keeps receiving entries while it waits. */
     }

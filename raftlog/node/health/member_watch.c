@@ -59,9 +59,10 @@ static enum seen_state state_of(struct raftlog *r, uint64_t raft_id)
     const struct join_knock *k = join_find(&r->join, node, node_mono(r));
 
     if (raft_id == r->raft_id) {
-        return r->forgot || r->damaged || r->removed ? SEEN_UNFIT
-               : lags(r, raft_id)                    ? SEEN_LAGS
-                                                     : SEEN_WORKS;
+        if (node_is_rolled_back(r) || node_is_damaged(r) || node_is_removed(r)) {
+            return SEEN_UNFIT;
+        }
+        return lags(r, raft_id) ? SEEN_LAGS : SEEN_WORKS;
     }
     if (r->net == NULL) {
         return SEEN_SILENT; /* this node ends */
@@ -247,7 +248,7 @@ static enum watch_mode mode_of(const struct raftlog *r)
 {
     const struct member *self;
 
-    if (r->driver == NULL || r->phase != NODE_RUNNING || r->removed || r->forgot) {
+    if (!node_may(r, MAY_WATCH_MEMBERS)) {
         return WATCH_QUIET;
     }
     if (r->serving) {

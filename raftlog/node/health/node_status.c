@@ -10,8 +10,7 @@ struct machine *raftlog_machine(struct raftlog *r)
 
 bool node_may_propose(const struct raftlog *r)
 {
-    return !r->failed && !r->forgot && !r->damaged && r->phase == NODE_RUNNING && r->driver != NULL &&
-           driver_serving(r->driver);
+    return node_may(r, MAY_SERVE) && driver_serving(r->driver);
 }
 
 bool raftlog_serving(const struct raftlog *r)
@@ -37,7 +36,7 @@ bool raftlog_surely_leads(const struct raftlog *r)
 
 bool raftlog_may_show(const struct raftlog *r)
 {
-    return r->machine != NULL && !r->damaged;
+    return r->machine != NULL && node_may(r, MAY_READ_STALE);
 }
 
 int64_t raftlog_now_ms(const struct raftlog *r)
@@ -79,19 +78,19 @@ bool raftlog_disk_low(const struct raftlog *r)
 
 static const char *state_name(const struct raftlog *r)
 {
-    if (r->phase != NODE_RUNNING) {
+    if (node_is_stopping(r)) {
         return "stopping";
     }
-    if (r->driver == NULL) {
+    if (node_is_blank(r)) {
         return "blank";
     }
-    if (r->removed) {
+    if (node_is_removed(r)) {
         return "removed";
     }
-    if (r->forgot) {
+    if (node_is_rolled_back(r)) {
         return "outdated";
     }
-    if (r->damaged) {
+    if (node_is_damaged(r)) {
         return "damaged";
     }
     if (roster_find(driver_membership(r->driver), r->raft_id) == NULL ||

@@ -49,7 +49,7 @@ static void measure_disk(struct raftlog *r, uint64_t writes, int64_t step_ms)
         p->written_ms = p->tick_ms;
         pace_meter_add(&p->meters[PACE_SYNC], disk_posix_last_write_ms(r->disk));
     }
-    if (p->tick_ms - p->written_ms >= PROBE_MS && r->phase == NODE_RUNNING &&
+    if (p->tick_ms - p->written_ms >= PROBE_MS && node_may(r, MAY_BEGIN_WORK) &&
         !PLANTED(idle_disk_trusted)) {
         driver_probe_disk(r->driver);
     }

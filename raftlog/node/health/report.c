@@ -156,7 +156,7 @@ static uint8_t flags_for(struct raftlog *r, const struct peer_link *l)
     uint8_t flags = (uint8_t)((r->disk_low ? REPORT_DISK_LOW : 0) |
                               (r->disk_full ? REPORT_DISK_FULL : 0) |
                               (r->shrink.phase != SHRINK_IDLE ? REPORT_SHRINKS : 0) |
-                              (r->damaged ? REPORT_DAMAGED : 0) |
+                              (node_is_damaged(r) ? REPORT_DAMAGED : 0) |
                               (cluster_time_is_settled(&r->time) ? REPORT_SETTLED : 0));
 
     switch (verdict_of(l)) {
@@ -305,8 +305,9 @@ static void hear_standing(struct raftlog *r, struct peer_link *l, const uint8_t 
 
 static void told_forgot(struct raftlog *r, uint64_t from)
 {
-    if (!r->forgot) {
-        r->forgot = true;
+    if (!node_is_rolled_back(r)) {
+        node_set_membership(r, node_is_removed(r) ? NODE_ROLLED_BACK_AND_REMOVED
+                                                  : NODE_ROLLED_BACK);
         node_note(
             r, RAFTLOG_ERROR,
             "the data directory %s is older than what this node reported to node "
@@ -328,7 +329,7 @@ static void begin_anew(struct raftlog *r)
     if (rc != HF_OK) {
         node_fatal(r, "the disk's identity cannot be written", status_text(rc),
                    "check the disk, then restart the node");
-    } else if (r->forgot) {
+    } else if (node_is_rolled_back(r)) {
         node_fatal(
             r, "the data directory is older than what this node reported to the "
                "others",
@@ -353,8 +354,8 @@ static void hear_judgement(struct raftlog *r, uint64_t from, uint8_t flags)
     if ((flags & REPORT_FORGOT) != 0) {
         told_forgot(r, from);
     }
-    if ((flags & REPORT_NOT_NEEDED) != 0 && (r->forgot || r->damaged) &&
-        r->config.auto_rejoin) {
+    if ((flags & REPORT_NOT_NEEDED) != 0 &&
+        (node_is_rolled_back(r) || node_is_damaged(r)) && r->config.auto_rejoin) {
         begin_anew(r);
     }
 }
@@ -479,7 +480,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
     p->hears_ms = reached_ms != 0 ? reached_ms : node_mono(r); /* not told: not doubted */
     hear_standing(r, l, payload.data + 18, reached_ms);
     hear_digest(r, p, payload.data + 58);
-    if (p->judged_run == r->standing.run) {
+    if (!node_is_blank(r) && p->judged_run == r->standing.run) {
         hear_judgement(r, raft_id, payload.data[1]);
     }
     return HF_OK;
@@ -487,7 +488,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
 
 bool report_refuses(const struct raftlog *r, const struct peer_link *l)
 {
-    return r->forgot || verdict_of(l) != WITNESS_SOUND;
+    return !node_may(r, MAY_REPLICATE) || verdict_of(l) != WITNESS_SOUND;
 }
 
 void report_clocks(struct raftlog *r)
@@ -540,6 +541,14 @@ static bool is_judged(const struct raftlog *r)
     return true;
 }
 
+static void end_doubt_if_due(struct raftlog *r, int64_t now)
+{
+    if (r->life.membership == NODE_UNCHECKED &&
+        (now - r->begun_ms >= NODE_DOUBT_MS || is_judged(r))) {
+        node_set_membership(r, NODE_MEMBER);
+    }
+}
+
 /* A leader knows at once what others have, and not only when they say so. */
 static void see_acknowledged(struct raftlog *r)
 {
@@ -562,8 +571,12 @@ void report_tick(struct raftlog *r, int64_t now)
     if (node_leads(r)) {
         see_acknowledged(r);
     }
-    if (r->doubted && (now - r->begun_ms >= NODE_DOUBT_MS || is_judged(r))) {
-        r->doubted = false;
-        driver_abstain(r->driver, r->damaged);
-    }
+    end_doubt_if_due(r, now);
+}
+
+void report_readmitted(struct raftlog *r)
+{
+    /* The disk may have been removed before the others had judged it. */
+    node_set_membership(r, NODE_UNCHECKED);
+    end_doubt_if_due(r, node_mono(r));
 }

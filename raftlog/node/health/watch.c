@@ -73,7 +73,7 @@ static void watch_pace(struct raftlog *r, int64_t now)
     int64_t since_ms = now - r->handover_ms;
     uint64_t heir;
 
-    if (grade == HEALTH_OK || !node_leads(r) || r->phase != NODE_RUNNING ||
+    if (grade == HEALTH_OK || !node_leads(r) || !node_may(r, MAY_BEGIN_WORK) ||
         since_ms < (grade == HEALTH_STUCK ? MIN(pause_ms, WATCH_HANDOVER_PAUSE_MS) : pause_ms) ||
         PLANTED(slow_leader_stays)) {
         return;
@@ -154,13 +154,13 @@ void watch_tick(struct raftlog *r, int64_t now)
     }
     r->second_ms = now + NODE_SECOND_MS;
     space_watch(r);
-    if (r->failed || r->driver == NULL) {
+    if (!node_may(r, MAY_USE_LOG)) {
         return;
     }
     if (space_is_scarce(r)) {
         space_cut_log(r); /* an idle node writes no checkpoint */
     }
-    if (r->failed) {
+    if (!node_may(r, MAY_RUN)) {
         return;
     }
     shrink_consider(r, now);

@@ -388,7 +388,7 @@ void member_tick(struct raftlog *r)
 {
     int64_t now = node_mono(r);
 
-    if (r->driver == NULL || now < r->reform_ms) {
+    if (!node_may(r, MAY_USE_LOG) || now < r->reform_ms) {
         return;
     }
     r->reform_ms = now + REFORM_MS;

@@ -120,7 +120,7 @@ void tunnel_listen(struct raftlog *r, const struct tunnel_events *events, void *
 struct tunnel *tunnel_open(struct raftlog *r, struct slice greeting, void *owner)
 {
     const struct peer_report *leader = report_of(r, r->leader_id);
-    struct peer_link *l = r->phase == NODE_RUNNING
+    struct peer_link *l = node_may(r, MAY_BEGIN_WORK)
                               ? peer_net_find(r->net, PURPOSE_RAFT, r->leader_id)
                               : NULL;
     struct tunnel *t;

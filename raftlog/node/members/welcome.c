@@ -184,13 +184,13 @@ static int on_knock(struct raftlog *r, struct peer_link *l, struct slice payload
 {
     const struct handshake_peer *peer = peer_link_peer(l);
     uint8_t bytes[JOIN_ANSWER_BYTES];
-    struct join_answer answer = {.member = r->driver != NULL};
+    struct join_answer answer = {.member = !node_is_blank(r)};
     int rc = join_heard(&r->join, peer->node, peer->disk_id, payload, node_mono(r));
 
     if (rc != HF_OK) {
         return rc;
     }
-    if (r->driver != NULL) {
+    if (!node_is_blank(r)) {
         join_settled(&r->join, driver_membership(r->driver));
     }
     if (r->leader_id != 0) {
@@ -211,7 +211,7 @@ static int on_knock_answer(struct raftlog *r, struct slice payload)
     struct join_answer answer;
     int rc = join_decode_answer(payload, &answer);
 
-    if (rc != HF_OK || r->driver != NULL) {
+    if (rc != HF_OK || !node_is_blank(r)) {
         return rc;
     }
     if (answer.founding.count > 0) {
@@ -297,7 +297,7 @@ void welcome_start(struct raftlog *r)
 {
     uint32_t i;
 
-    if (r->driver != NULL) {
+    if (!node_is_blank(r)) {
         return;
     }
     r->waiting_note_ms = node_mono(r) + WAITING_FIRST_MS;
@@ -312,7 +312,7 @@ void welcome_tick(struct raftlog *r)
     int64_t now = node_mono(r);
     struct membership m;
 
-    if (r->driver != NULL) {
+    if (!node_is_blank(r)) {
         if (r->knock_target_count > 0) {
             knock_targets_drop(r);
         }
@@ -351,7 +351,7 @@ static enum handshake_status on_admit(void *ctx, const struct handshake_peer *pe
 {
     struct raftlog *r = ctx;
 
-    if (r->failed || r->phase >= NODE_DRAINING) {
+    if (!node_may(r, MAY_ADMIT_PEERS)) {
         return HANDSHAKE_BUSY;
     }
     if (r->machine != NULL && (peer->level_highest < machine_level(r->machine) ||
@@ -392,7 +392,7 @@ static void on_opened(void *ctx, struct peer_link *l)
         report_send(r, l);
         break;
     case PURPOSE_KNOCK:
-        if (peer_link_target(l) != NULL && r->driver == NULL) {
+        if (peer_link_target(l) != NULL && node_is_blank(r)) {
             knock(r, l);
         }
         break;
@@ -407,17 +407,20 @@ static int on_raft(struct raftlog *r, const struct peer_link *l, struct slice pa
     uint64_t raft_id = peer_link_raft_id(l);
     int rc;
 
-    if (r->driver == NULL) {
+    if (node_is_blank(r)) {
         /* The handshake made sure that this very disk is meant: a membership has it. */
-        if (r->phase != NODE_RUNNING || node_join(r, peer_link_peer(l)->cluster_id) != HF_OK) {
+        if (!node_may(r, MAY_BEGIN_WORK) ||
+            node_join(r, peer_link_peer(l)->cluster_id) != HF_OK) {
             return HF_OK;
         }
         node_note(r, RAFTLOG_INFO, "node %" PRIu64 " is adding this node to the cluster",
                   identity_node_of(raft_id));
     }
+    if (node_is_removed(r)) {
+        report_readmitted(r);
+    }
     rc = driver_receive(r->driver, raft_id, payload);
-    if (!r->failed) {
-        r->removed = false;
+    if (node_may(r, MAY_RUN)) {
         node_joined(r);
     }
     return rc == HF_E_PROTOCOL || rc == HF_E_VERSION_UNSUPPORTED ? rc : HF_OK;
@@ -429,7 +432,7 @@ static int on_frame(void *ctx, struct peer_link *l, uint32_t type, struct slice 
     uint64_t raft_id = peer_link_raft_id(l);
     enum handshake_purpose purpose = peer_link_peer(l)->purpose;
 
-    if (r->failed || r->deaf || r->phase >= NODE_CLOSING) {
+    if (!node_may(r, MAY_HEAR_PEERS)) {
         return HF_OK;
     }
     if (purpose == PURPOSE_TRANSFER) {
@@ -519,8 +522,9 @@ static void on_refused(void *ctx, const struct handshake_peer *wanted,
     if (proven && status == HANDSHAKE_OTHER_ORIGIN) {
         refused_origin(r);
     }
-    if (proven && status == HANDSHAKE_REMOVED && r->driver != NULL && !r->removed) {
-        r->removed = true;
+    if (proven && status == HANDSHAKE_REMOVED && r->driver != NULL && !node_is_removed(r)) {
+        node_set_membership(r, node_is_rolled_back(r) ? NODE_ROLLED_BACK_AND_REMOVED
+                                                      : NODE_REMOVED);
         node_note(r, RAFTLOG_ERROR,
                   "this node's disk is no longer a member of the cluster: stop the "
                   "node and remove the data directory %s; to add the node again, "

@@ -166,8 +166,7 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
     struct raftlog_copy *c;
     int rc;
 
-    if (r->failed || r->phase != NODE_RUNNING || r->driver == NULL || replica_staged(r) ||
-        machine_applied(r->machine) == 0) {
+    if (!node_may(r, MAY_EXPORT) || replica_staged(r) || machine_applied(r->machine) == 0) {
         return HF_E_UNAVAILABLE;
     }
     if (r->exports.copy != NULL) {
@@ -334,7 +333,7 @@ void copy_tick(struct raftlog *r)
 {
     struct raftlog_copy *c = r->exports.copy;
 
-    if (c != NULL && c->flushing && !r->failed) {
+    if (c != NULL && c->flushing && node_may(r, MAY_RUN)) {
         flush_step(c);
         return;
     }

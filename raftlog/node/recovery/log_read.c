@@ -65,8 +65,7 @@ int raftlog_read(struct raftlog *r, uint64_t first, uint32_t max_bytes,
     struct log_read *read;
     int rc;
 
-    if (r->failed || r->phase != NODE_RUNNING || r->driver == NULL ||
-        !raftlog_may_show(r)) {
+    if (!node_may(r, MAY_EXPORT)) {
         return HF_E_UNAVAILABLE;
     }
     reply = describe(r, first);

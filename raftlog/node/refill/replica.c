@@ -50,7 +50,7 @@ void replica_closed(struct raftlog *r, struct peer_link *l)
 
 void replica_tick(struct raftlog *r)
 {
-    if (r->driver == NULL) {
+    if (!node_may(r, MAY_USE_LOG)) {
         return;
     }
     replica_out_tick(r);

@@ -123,7 +123,7 @@ bool replica_admits(const struct raftlog *r, uint64_t raft_id)
 {
     const struct replica_in *in = &r->replica.in;
 
-    if (r->driver == NULL || r->phase != NODE_RUNNING) {
+    if (!node_may(r, MAY_RECEIVE_SNAPSHOT)) {
         return false;
     }
     return in->transfer != NULL ? transfer_in_admits(in->transfer, raft_id)
@@ -186,7 +186,7 @@ static void in_install(struct raftlog *r)
         return;
     }
     rc = driver_adopt(r->driver, in->staged_term, &in->staged_mark, in_swap, r);
-    if (rc == HF_E_NO_LEADER || r->failed) {
+    if (rc == HF_E_NO_LEADER || !node_may(r, MAY_RUN)) {
         return;
     }
     in->staged = false;
@@ -235,7 +235,7 @@ void replica_in_tick(struct raftlog *r)
     struct replica_in *in = &r->replica.in;
 
     in_install(r);
-    if (r->failed) {
+    if (!node_may(r, MAY_RUN)) {
         return;
     }
     if (in->transfer != NULL) {

@@ -35,8 +35,7 @@ static bool is_receiving(const struct raftlog *r, uint64_t raft_id)
 /* This node's state is fit to be sent, and is not about to be replaced. */
 static bool may_send(const struct raftlog *r)
 {
-    return !r->damaged && !r->contradicts && !r->forgot && !r->removed &&
-           replica_receiving(r) == 0;
+    return node_may(r, MAY_SEND_SNAPSHOT) && replica_receiving(r) == 0;
 }
 
 /* ---- this node sends ---- */
@@ -63,7 +62,7 @@ static void on_finished(void *ctx, int status, uint64_t bytes, int64_t took_ms)
     if (status == HF_E_DISK_LOW) {
         out->retry_ms = node_mono(r) + ROOM_MS;
     }
-    if (r->driver != NULL && !r->failed) {
+    if (node_may(r, MAY_USE_LOG)) {
         driver_transfer_done(r->driver, out->to);
     }
 }
@@ -332,7 +331,7 @@ void replica_out_tick(struct raftlog *r)
 
     if (out->transfer != NULL) {
         watch_transfer(r);
-    } else if (r->phase != NODE_RUNNING) {
+    } else if (!node_may(r, MAY_BEGIN_WORK)) {
         return;
     } else if (out->requested != 0) {
         serve_request(r);

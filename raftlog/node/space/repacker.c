@@ -51,9 +51,9 @@ void repacker_tick(struct raftlog *r)
     /* It pauses before its own writes would make entries wait. */
     if (s->repack_until_ms == 0 || node_mono(r) > s->repack_until_ms ||
         repacker_busy(r) || s->verdict.pressure >= PRESSURE_READERS ||
-        r->phase != NODE_RUNNING || r->failed || r->damaged ||
-        r->shrink.phase != SHRINK_IDLE || r->replica.in.staged ||
-        would_cancel_reader(r) || PLANTED(pages_never_repacked) ||
+        !node_may(r, MAY_COMPACT) || r->shrink.phase != SHRINK_IDLE ||
+        r->replica.in.staged || would_cancel_reader(r) ||
+        PLANTED(pages_never_repacked) ||
         !repack_begin(machine_store(r->machine), &s->repack)) {
         return;
     }

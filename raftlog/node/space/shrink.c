@@ -56,7 +56,7 @@ static void remove_other(struct raftlog *r)
 
 static void note_failure(struct raftlog *r, const char *why)
 {
-    node_note(r, r->phase == NODE_RUNNING ? RAFTLOG_WARN : RAFTLOG_INFO,
+    node_note(r, node_is_stopping(r) ? RAFTLOG_INFO : RAFTLOG_WARN,
               "the data file was not shrunk: %s; the node will try again later", why);
     shrink_has_ended(&r->shrink.rule, node_mono(r), 0);
 }
@@ -133,7 +133,7 @@ static void exchange(struct raftlog *r)
 
 void shrink_tick(struct raftlog *r)
 {
-    if (r->shrink.phase != SHRINK_COPYING || r->shrink.busy || r->failed) {
+    if (r->shrink.phase != SHRINK_COPYING || r->shrink.busy || !node_may(r, MAY_RUN)) {
         return;
     }
     if (r->shrink.stop) {
@@ -222,7 +222,7 @@ void shrink_consider(struct raftlog *r, int64_t now)
         .scarce = space_is_scarce(r),
     };
 
-    if (r->shrink.phase != SHRINK_IDLE || r->phase != NODE_RUNNING || r->damaged ||
+    if (r->shrink.phase != SHRINK_IDLE || !node_may(r, MAY_COMPACT) ||
         replica_uses_directories(r)) {
         return;
     }

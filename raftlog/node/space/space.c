@@ -101,7 +101,7 @@ void space_judge(struct raftlog *r)
     uint64_t full = r->driver != NULL ? full_voter_needed(r, &repacks) : 0;
     bool refused = r->disk_why[0] != '\0';
 
-    if (r->failed || r->machine == NULL) {
+    if (!node_may(r, MAY_RUN) || r->machine == NULL) {
         return;
     }
     r->space.accepted_bytes =
@@ -261,7 +261,7 @@ static bool ask_rule(struct raftlog *r, bool measures)
 /* Sends are rejected at once, but accepted again only each second. */
 static void look(struct raftlog *r, bool measures)
 {
-    if (r->failed) {
+    if (!node_may(r, MAY_RUN)) {
         return;
     }
     (void)ask_rule(r, measures);
@@ -327,11 +327,11 @@ void space_tick(struct raftlog *r)
 {
     const struct space_verdict *v = &r->space.verdict;
 
-    if (v->punch && !r->failed) {
+    if (v->punch && node_may(r, MAY_RUN)) {
         punch_holes(r);
     }
     look(r, v->punch || jobs_have_files(r));
-    if (r->failed || r->driver == NULL) {
+    if (!node_may(r, MAY_USE_LOG)) {
         return;
     }
     readers_yield(r, YIELD_DISK);
@@ -374,7 +374,7 @@ void space_cut_log(struct raftlog *r)
     uint64_t trailing_bytes = r->config.trailing_bytes;
 
     /* After a start, the state is ahead of what the log knows to be committed. */
-    if (r->failed || r->driver == NULL || r->phase != NODE_RUNNING ||
+    if (!node_may(r, MAY_CHECKPOINT) ||
         machine_durable(r->machine) > driver_commit(r->driver)) {
         return;
     }

@@ -206,7 +206,7 @@ static int setup(void **state)
     highest_kind = 0;
     leader_report.level_highest = LEVEL_HIGHEST;
     for (int i = 0; i < 2; i++) {
-        nodes[i].phase = NODE_RUNNING;
+        nodes[i].life.phase = NODE_RUNNING;
         nodes[i].leader_id = LEADER;
         tunnel_listen(&nodes[i], &events, NULL);
     }
