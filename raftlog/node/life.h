@@ -60,9 +60,9 @@ enum node_action {
     MAY_HEAR_PEERS,
     /* Exchange Raft messages and forwarded client connections with peers. */
     MAY_REPLICATE,
-    /* Run Raft's timers, without which a node neither campaigns nor sends heartbeats. */
+    /* Tick the driver, and measure this node's pace. */
     MAY_TICK_RAFT,
-    /* Vote and ask for votes. The driver is told of each change. */
+    /* Vote, campaign and send heartbeats. A leader that loses this is soon replaced. */
     MAY_VOTE,
     MAY_APPLY,
     /* As the leader, propose commands and answer reads. */
