@@ -339,6 +339,11 @@
     X(ATTEMPT_WINDOW, 617, "attempt_window", "int") \
     X(LOG_INDEX, 640, "log_index", "uint") \
     X(ARCHIVED_AT, 641, "archived_at", "int") \
-    X(PARK, 642, "park", "bool")
+    X(PARK, 642, "park", "bool") \
+    X(FEATURE, 643, "feature", "text") \
+    X(FROZEN, 644, "frozen", "maps") \
+    X(FROZEN_AT, 645, "frozen_at", "int") \
+    X(FROZEN_REASON, 646, "frozen_reason", "text") \
+    X(KNOWS_FROZEN, 647, "knows_frozen", "bool")
 
 #endif

@@ -90,6 +90,7 @@ enum hf_status {
     HF_E_VERSION_MISMATCH = -35,
     HF_E_IN_USE = -36,
     HF_E_PUSH_TARGET_CHANGED = -37,
+    HF_E_FROZEN = -38,
     HF_E_ALREADY_DECIDED = -39
 };
 /* END statuses */

@@ -1639,9 +1639,32 @@ static int check_topic_modify(struct decode *d, const struct op_topic_modify *op
     return check_modify(d, &modify);
 }
 
+/* FREEZE, THAW and FROZEN_EXPORT. `fields` lists the alternatives for the error. */
+static int check_one_subject(struct decode *d, struct slice queue, struct slice topic,
+                             struct slice feature, const char *fields)
+{
+    const int given = (queue.data != NULL) + (topic.data != NULL) + (feature.data != NULL);
+
+    if (given == 1) {
+        return HF_OK;
+    }
+    return refuse(d, HF_E_INVALID_ARGUMENT, given == 0 || queue.data != NULL ? "queue" : "topic",
+                  "%s: specify exactly one of %s",
+                  given == 0 ? "is missing" : "cannot be combined with another name", fields);
+}
+
 static int check_request(struct decode *d, struct op_request *request)
 {
     switch (request->op) {
+    case OP_FREEZE:
+        return check_one_subject(d, request->freeze.queue, request->freeze.topic,
+                                 request->freeze.feature, "queue, topic and feature");
+    case OP_THAW:
+        return check_one_subject(d, request->thaw.queue, request->thaw.topic,
+                                 request->thaw.feature, "queue, topic and feature");
+    case OP_FROZEN_EXPORT:
+        return check_one_subject(d, request->frozen_export.queue, request->frozen_export.topic,
+                                 (struct slice){0}, "queue and topic");
     case OP_HELLO:
         return check_hello(d, &request->hello);
     case OP_QUEUE_PURGE:

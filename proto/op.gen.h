@@ -96,6 +96,10 @@
     X(FAILED_LIST, 94, READ) \
     X(FAILED_RETRY, 95, LOGGED) \
     X(FAILED_DELETE, 96, LOGGED) \
+    X(FREEZE, 97, LOGGED) \
+    X(THAW, 98, LOGGED) \
+    X(FROZEN_LIST, 108, READ) \
+    X(FROZEN_EXPORT, 109, READ) \
     X(RECOVER, 110, LOGGED) \
     X(RECEIVE_WITHDRAW, 127, OTHER)
 
@@ -140,6 +144,8 @@
     X(TOPIC_SET) \
     X(FAILED_RETRY) \
     X(FAILED_DELETE) \
+    X(FREEZE) \
+    X(THAW) \
     X(RECOVER)
 
 /* The state of a message. DELETED never appears in a listing; it is the result of an
@@ -373,6 +379,9 @@ struct op_hello {
     /* ask a follower to relay this connection to the leader; a node that cannot do
      * so answers itself */
     bool relay;
+    /* the client knows the status Frozen; otherwise it gets Paused with the same
+     * message, so that it tries again */
+    bool knows_frozen;
 };
 
 struct op_node_status {
@@ -1507,6 +1516,37 @@ struct op_failed_delete {
     struct slice cursor;
 };
 
+struct op_freeze {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    /* the name of a logged operation, such as `USER_SET`, or of a timer; 1..32 bytes */
+    struct slice feature;
+    /* why; it is stored, and callers get it in their errors; 0..400 bytes */
+    struct slice reason;
+};
+
+struct op_thaw {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice feature; /* as in FREEZE; 1..32 bytes */
+};
+
+struct op_frozen_list {
+    /* from the previous response; absent = from the start; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+    /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
+    uint32_t limit;
+};
+
+struct op_frozen_export {
+    struct slice queue; /* name of the frozen queue; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice topic; /* name of the frozen topic; 1..LIMIT_QUEUE_NAME bytes */
+    /* from the previous response; absent = from the start; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+    /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
+    uint32_t limit;
+};
+
 struct op_recover {
     /* the queue that gets the messages, or with `route_when_due` the topic;
      * 1..LIMIT_QUEUE_NAME bytes */
@@ -1739,6 +1779,8 @@ struct op_queue_info {
     uint64_t dead;
     uint64_t dead_held; /* how many of its messages are dead letters of other queues */
     uint64_t retrying; /* how many of `scheduled` wait for a retry */
+    int64_t frozen_at; /* Unix ms when it was frozen; 0 or absent = it is not frozen */
+    struct slice frozen_reason; /* the reason that was given to FREEZE */
 };
 
 struct op_queue_list_reply {
@@ -2106,6 +2148,8 @@ struct op_topic_info {
     int64_t max_held;
     /* who may check, decide and cancel a message; absent = shared */
     enum topic_access access;
+    int64_t frozen_at; /* Unix ms when it was frozen; 0 or absent = it is not frozen */
+    struct slice frozen_reason; /* the reason that was given to FREEZE */
 };
 
 struct op_topic_list_reply {
@@ -2377,6 +2421,34 @@ struct op_failed_reply {
     struct slice cursor;
 };
 
+struct op_frozen_info {
+    struct slice queue; /* the name, if it is a queue */
+    struct slice topic; /* the name, if it is a topic */
+    struct slice feature; /* the name, if it is a feature */
+    int64_t frozen_at; /* Unix ms when it was frozen */
+    struct slice frozen_reason; /* the reason that was given to FREEZE */
+    /* of a feature: a sentence that says what does not happen while it is frozen */
+    struct slice explanation;
+};
+
+struct op_frozen_list_reply {
+    /* one for each queue, topic or feature; 0..LIMIT_LIST */
+    struct op_frozen_info *frozen;
+    uint32_t count;
+    /* repeat the request with it; absent on the last page; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+};
+
+struct op_frozen_export_reply {
+    /* the state and the counts are absent if they cannot be found; 0..LIMIT_LIST */
+    struct op_message *messages;
+    uint32_t count;
+    /* number of messages that were left out because their records are damaged */
+    uint64_t skipped;
+    /* repeat the request with it; absent on the last page; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+};
+
 struct op_recover_reply {
     uint32_t epoch; /* as recorded; 0 or absent = the undo is unknown */
     uint64_t total; /* as recorded */
@@ -2475,6 +2547,10 @@ struct op_recover_reply {
     struct op_failed_list failed_list; \
     struct op_failed_retry failed_retry; \
     struct op_failed_delete failed_delete; \
+    struct op_freeze freeze; \
+    struct op_thaw thaw; \
+    struct op_frozen_list frozen_list; \
+    struct op_frozen_export frozen_export; \
     struct op_recover recover; \
     struct op_receive_withdraw receive_withdraw;
 
@@ -2501,7 +2577,7 @@ struct op_recover_reply {
     struct op_backup_reply backup; /* BACKUP */ \
     struct op_backup_read_reply backup_read; /* BACKUP_READ */ \
     struct op_log_read_reply log_read; /* LOG_READ */ \
-    struct op_existed_reply existed; /* TOPIC_CREATE, TOPIC_SUBSCRIBE, USER_SET, PUSH_REMOVE, PUSH_REPORT */ \
+    struct op_existed_reply existed; /* TOPIC_CREATE, TOPIC_SUBSCRIBE, USER_SET, PUSH_REMOVE, PUSH_REPORT, FREEZE, THAW */ \
     struct op_topic_list_reply topic_list; /* TOPIC_SHOW, TOPIC_LIST */ \
     struct op_redrive_list_reply redrive_list; /* REDRIVE_START, REDRIVE_CONTROL, REDRIVE_LIST */ \
     struct op_recur_set_reply recur_set; /* RECUR_SET */ \
@@ -2520,6 +2596,8 @@ struct op_recover_reply {
     struct op_explain_reply explain; /* EXPLAIN */ \
     struct op_failed_list_reply failed_list; /* FAILED_LIST */ \
     struct op_failed_reply failed; /* FAILED_RETRY, FAILED_DELETE */ \
+    struct op_frozen_list_reply frozen_list; /* FROZEN_LIST */ \
+    struct op_frozen_export_reply frozen_export; /* FROZEN_EXPORT */ \
     struct op_recover_reply recover; /* RECOVER */
 
 #endif

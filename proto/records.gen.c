@@ -140,6 +140,9 @@ static const struct field op_hello_fields[] = {
     {.number = FIELD_RELAY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_hello, relay), .high = 1,
      .meaning = "ask a follower to [relay](#relays) this connection to the leader; a node that cannot do so answers itself"},
+    {.number = FIELD_KNOWS_FROZEN, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_hello, knows_frozen), .high = 1,
+     .meaning = "the client knows the status Frozen; otherwise it gets Paused with the same message, so that it tries again"},
 };
 
 static const struct field op_node_status_fields[] = {
@@ -1777,6 +1780,62 @@ static const struct field op_failed_delete_fields[] = {
      .meaning = "from the previous response; not together with `entries`"},
 };
 
+static const struct field op_freeze_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_freeze, queue), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "name of the queue"},
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_freeze, topic), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "name of the topic"},
+    {.number = FIELD_FEATURE, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_freeze, feature), .low = 1, .high = 32,
+     .meaning = "the name of a logged operation, such as `USER_SET`, or of a [timer](semantics.md#frozen-features)"},
+    {.number = FIELD_REASON, .kind = KIND_TEXT,
+     .flags = FIELD_CUT | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_freeze, reason), .high = 400,
+     .meaning = "why; it is stored, and callers get it in their errors"},
+};
+
+static const struct field op_thaw_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_thaw, queue), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "name of the queue"},
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_thaw, topic), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "name of the topic"},
+    {.number = FIELD_FEATURE, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_thaw, feature), .low = 1, .high = 32,
+     .meaning = "as in FREEZE"},
+};
+
+static const struct field op_frozen_list_fields[] = {
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_frozen_list, cursor), .high = LIMIT_CURSOR,
+     .meaning = "from the previous response; absent = from the start"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_frozen_list, limit), .low = 1, .high = LIMIT_LIST,
+     .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+};
+
+static const struct field op_frozen_export_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_frozen_export, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the frozen queue"},
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT, .flags = FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_frozen_export, topic), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the frozen topic"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_frozen_export, cursor), .high = LIMIT_CURSOR,
+     .meaning = "from the previous response; absent = from the start"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_frozen_export, limit), .low = 1, .high = LIMIT_LIST,
+     .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+};
+
 static const struct field op_recover_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(6),
@@ -2259,6 +2318,13 @@ static const struct field op_queue_info_fields[] = {
     {.number = FIELD_RETRYING, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, retrying),
      .meaning = "how many of `scheduled` wait for a retry"},
+    {.number = FIELD_FROZEN_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_queue_info, frozen_at), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when it was [frozen](semantics.md#frozen-queues); 0 or absent = it is not frozen"},
+    {.number = FIELD_FROZEN_REASON, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_queue_info, frozen_reason),
+     .high = LIMIT_FRAME_BYTES, .meaning = "the reason that was given to FREEZE"},
 };
 
 static const struct record op_queue_info_record = RECORD(op_queue_info);
@@ -3049,6 +3115,13 @@ static const struct field op_topic_info_fields[] = {
      .offset = offsetof(struct op_topic_info, access), .high = UINT32_MAX,
      .enumeration = &topic_access_names,
      .meaning = "who may check, decide and cancel a message; absent = shared"},
+    {.number = FIELD_FROZEN_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_topic_info, frozen_at), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when it was [frozen](semantics.md#frozen-queues); 0 or absent = it is not frozen"},
+    {.number = FIELD_FROZEN_REASON, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_topic_info, frozen_reason),
+     .high = LIMIT_FRAME_BYTES, .meaning = "the reason that was given to FREEZE"},
 };
 
 static const struct record op_topic_info_record = RECORD(op_topic_info);
@@ -3567,6 +3640,54 @@ static const struct field op_failed_reply_fields[] = {
      .meaning = "repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone"},
 };
 
+static const struct field op_frozen_info_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_frozen_info, queue), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the name, if it is a queue"},
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_frozen_info, topic), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the name, if it is a topic"},
+    {.number = FIELD_FEATURE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_frozen_info, feature), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the name, if it is a feature"},
+    {.number = FIELD_FROZEN_AT, .kind = KIND_I64, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_frozen_info, frozen_at), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "Unix ms when it was frozen"},
+    {.number = FIELD_FROZEN_REASON, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_frozen_info, frozen_reason),
+     .high = LIMIT_FRAME_BYTES, .meaning = "the reason that was given to FREEZE"},
+    {.number = FIELD_EXPLANATION, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_frozen_info, explanation), .high = LIMIT_FRAME_BYTES,
+     .meaning = "of a feature: a sentence that says what does not happen while it is frozen"},
+};
+
+static const struct record op_frozen_info_record = RECORD(op_frozen_info);
+
+static const struct field op_frozen_list_reply_fields[] = {
+    {.number = FIELD_FROZEN, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_frozen_list_reply, frozen),
+     .offset_more = offsetof(struct op_frozen_list_reply, count), .high = LIMIT_LIST,
+     .record = &op_frozen_info_record,
+     .meaning = "one for each queue, topic or feature"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_frozen_list_reply, cursor), .high = LIMIT_CURSOR,
+     .meaning = "repeat the request with it; absent on the last page"},
+};
+
+static const struct field op_frozen_export_reply_fields[] = {
+    {.number = FIELD_MESSAGES, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_frozen_export_reply, messages),
+     .offset_more = offsetof(struct op_frozen_export_reply, count), .high = LIMIT_LIST,
+     .record = &op_message_record,
+     .meaning = "the state and the counts are absent if they cannot be found"},
+    {.number = FIELD_SKIPPED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_frozen_export_reply, skipped),
+     .meaning = "number of messages that were left out because their records are damaged"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_frozen_export_reply, cursor), .high = LIMIT_CURSOR,
+     .meaning = "repeat the request with it; absent on the last page"},
+};
+
 static const struct field op_recover_reply_fields[] = {
     {.number = FIELD_EPOCH, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_recover_reply, epoch), .high = UINT32_MAX,
@@ -3675,6 +3796,10 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_FAILED_LIST] = RECORD(op_failed_list),
     [OP_FAILED_RETRY] = RECORD(op_failed_retry),
     [OP_FAILED_DELETE] = RECORD(op_failed_delete),
+    [OP_FREEZE] = RECORD(op_freeze),
+    [OP_THAW] = RECORD(op_thaw),
+    [OP_FROZEN_LIST] = RECORD(op_frozen_list),
+    [OP_FROZEN_EXPORT] = RECORD(op_frozen_export),
     [OP_RECOVER] = RECORD(op_recover),
     [OP_RECEIVE_WITHDRAW] = RECORD(op_receive_withdraw),
 };
@@ -3769,6 +3894,10 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_FAILED_LIST] = RECORD(op_failed_list_reply),
     [OP_FAILED_RETRY] = RECORD(op_failed_reply),
     [OP_FAILED_DELETE] = RECORD(op_failed_reply),
+    [OP_FREEZE] = RECORD(op_existed_reply),
+    [OP_THAW] = RECORD(op_existed_reply),
+    [OP_FROZEN_LIST] = RECORD(op_frozen_list_reply),
+    [OP_FROZEN_EXPORT] = RECORD(op_frozen_export_reply),
     [OP_RECOVER] = RECORD(op_recover_reply),
     [OP_RECEIVE_WITHDRAW] = {.name = "nothing"},
 };

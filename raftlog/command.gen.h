@@ -51,9 +51,11 @@
     X(TOPIC_SET, topic_set, 1, true) \
     X(FAILED_RETRY, failed_retry, LIMIT_FIRE, true) \
     X(FAILED_DELETE, failed_delete, LIMIT_FIRE, false) \
+    X(FREEZE, freeze, 64, false) \
+    X(THAW, thaw, LIMIT_FIRE, false) \
     X(RECOVER, recover, request->recover.count, true)
 
 /* The highest level that any operation or field needs. */
-#define COMMAND_LEVEL_NEEDED 6u
+#define COMMAND_LEVEL_NEEDED 7u
 
 #endif

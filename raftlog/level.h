@@ -92,6 +92,7 @@
  *      a step of POLICY_SET counts the policies that it applies to each queue
  *      a sender that skips numbers deletes its old results only within the allowance
  *      a transaction searches a queue's leases once for all its revokes, and a little further
+ *      the commands FREEZE and THAW: frozen queues, topics and features (frozen.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -65,6 +65,10 @@ bool client_may_repeat(const struct op_request *r)
     case OP_TOPIC_SET:
     case OP_EXPLAIN:
     case OP_FAILED_LIST:
+    case OP_FREEZE:
+    case OP_THAW:
+    case OP_FROZEN_LIST:
+    case OP_FROZEN_EXPORT:
     case OP_RECOVER:
         return true;
     case OP_QUEUE_PURGE:
@@ -135,6 +139,7 @@ bool client_repeat_is_certain(const struct op_request *r, int status)
     case HF_E_SEQUENCE_TOO_OLD:
     case HF_E_AUTH_FAILED:
     case HF_E_ACCESS_DENIED:
+    case HF_E_FROZEN:
         return false;
     default:
         break;

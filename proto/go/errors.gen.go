@@ -115,5 +115,8 @@ var ErrInUse error = &Error{Status: wire.StatusInUse, ErrorDetail: detail("still
 // ErrPushTargetChanged matches the status PushTargetChanged: the push target was changed or removed.
 var ErrPushTargetChanged error = &Error{Status: wire.StatusPushTargetChanged, ErrorDetail: detail("the push target was changed or removed")}
 
+// ErrFrozen matches the status Frozen: the queue, topic or feature is frozen.
+var ErrFrozen error = &Error{Status: wire.StatusFrozen, ErrorDetail: detail("the queue, topic or feature is frozen")}
+
 // ErrAlreadyDecided matches the status AlreadyDecided: the prepared message was decided the other way.
 var ErrAlreadyDecided error = &Error{Status: wire.StatusAlreadyDecided, ErrorDetail: detail("the prepared message was decided the other way")}

@@ -539,6 +539,31 @@ func (o Ops) FailedDelete(ctx context.Context, request wire.FailedDeleteRequest)
 	return ask[wire.FailedReply](ctx, o.client, &request)
 }
 
+// Freeze: Freeze a queue, a topic or a feature. Give exactly one of the three. The messages of a frozen queue
+// are kept, no command or timer touches them, and requests for it fail with Frozen.
+func (o Ops) Freeze(ctx context.Context, request wire.FreezeRequest) (*wire.ExistedReply, error) {
+	return ask[wire.ExistedReply](ctx, o.client, &request)
+}
+
+// Thaw: Thaw a frozen queue, topic or feature. Give exactly one of the three. Timers that became due meanwhile
+// fire at once.
+func (o Ops) Thaw(ctx context.Context, request wire.ThawRequest) (*wire.ExistedReply, error) {
+	return ask[wire.ExistedReply](ctx, o.client, &request)
+}
+
+// FrozenList: List what is frozen: first the queues, then the topics, then the features, each in the order of
+// their names.
+func (o Ops) FrozenList(ctx context.Context, request wire.FrozenListRequest) (*wire.FrozenListReply, error) {
+	return ask[wire.FrozenListReply](ctx, o.client, &request)
+}
+
+// FrozenExport: Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their
+// ids. Give exactly one of queue and topic. It does not rely on the queue's indexes, so it searches the messages
+// of all queues. One request visits at most 16384 of them, and a page may be empty although it has a cursor.
+func (o Ops) FrozenExport(ctx context.Context, request wire.FrozenExportRequest) (*wire.FrozenExportReply, error) {
+	return ask[wire.FrozenExportReply](ctx, o.client, &request)
+}
+
 // Recover: Store the next messages of an undo, and record its progress in the same step. A request takes effect
 // only if its epoch, total and offset are the recorded ones, or if its epoch is higher. So any number of callers
 // store each message once. The first rejected message ends the batch, which keeps the order. The cluster

@@ -32,7 +32,7 @@ func repeatIsCertain(request wire.Request, status wire.Status) bool {
 	switch status {
 	case 28:
 		return true
-	case 11, 12, 13, 14, 15, 16, 17, 18, 19:
+	case 11, 12, 13, 14, 15, 16, 17, 18, 19, 38:
 		return false
 	}
 	switch r := request.(type) {

@@ -158,6 +158,9 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     }
     switch (tree) {
     case TREE_META:
+        if (key.data[0] == FROZEN_TAG) {
+            return frozen_is_sound(key, value);
+        }
         if (key.data[0] == RECOVERY_TAG) {
             return recovery_is_sound(key, value);
         }

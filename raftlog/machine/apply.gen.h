@@ -205,6 +205,12 @@ int check_failed_delete(struct machine *m, const struct op_failed_delete *op,
                         struct op_error *error);
 void apply_failed_delete(struct machine *m, const struct apply *a);
 
+int check_freeze(struct machine *m, const struct op_freeze *op, struct op_error *error);
+void apply_freeze(struct machine *m, const struct apply *a);
+
+int check_thaw(struct machine *m, const struct op_thaw *op, struct op_error *error);
+void apply_thaw(struct machine *m, const struct apply *a);
+
 int check_recover(struct machine *m, const struct op_recover *op,
                   struct op_error *error);
 void apply_recover(struct machine *m, const struct apply *a);

@@ -139,10 +139,13 @@ static bool apply_command(struct machine *m, const struct command *c,
         return true;
     }
     request.op = reply->op;
+    *worst = worst_case_of_request(&request);
+    if (frozen_check(m, &request, &m->arena, &reply->error) != HF_OK) {
+        return true;
+    }
     if (!match_ahead_step(m, &request)) {
         return false;
     }
-    *worst = worst_case_of_request(&request);
     if (!apply_request(m, &a)) {
         store_fail(m->store, HF_E_VERSION_UNSUPPORTED);
     } else if (reply->error.status == HF_E_MEMORY_LOW) {

@@ -235,6 +235,9 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
         rc = policy_table_load(&m->policies, m->store);
     }
     if (rc == HF_OK) {
+        rc = frozen_load(m);
+    }
+    if (rc == HF_OK) {
         rc = pause_load(m);
     }
     if (rc == HF_OK) {
@@ -454,6 +457,9 @@ int machine_skip_ids(struct machine *m, int64_t now_ms)
 static int check_request(struct machine *m, const struct op_request *request,
                          struct op_error *error)
 {
+    if (frozen_check(m, request, &m->arena, error) != HF_OK) {
+        return error->status;
+    }
     switch (request->op) {
 #define X(name, member, ...)                                                           \
     case OP_##name:                                                                    \

@@ -59,6 +59,7 @@ enum lane {
 #define QUEUE_OF_POLICY 4u /* it was made under a policy (policy.h) */
 #define QUEUE_UNPARKING 0x100u /* lease/stranded.h */
 #define QUEUE_OVERFULL  0x400u /* displace.h, from level 7 on */
+#define QUEUE_FROZEN    0x800u /* frozen.h, from level 7 on */
 #define QUEUE_AGE_INDEXED 8u /* its index by age is complete, or a sweep completes it (age.h) */
 #define QUEUE_TIMERS   0x10000u /* it holds the timers of a topic (routing/holding.h) */
 #define QUEUE_PREPARED 0x20000u /* it holds the prepared messages of a topic */
@@ -144,6 +145,12 @@ struct queue {
 static inline bool queue_is_holding(const struct queue *q)
 {
     return (q->flags & (QUEUE_TIMERS | QUEUE_PREPARED)) != 0;
+}
+
+/* No command or timer may read the messages and indexes of a frozen queue: see frozen.h. */
+static inline bool queue_is_frozen(const struct queue *q)
+{
+    return (q->flags & QUEUE_FROZEN) != 0;
 }
 
 static inline bool queue_has_rate(const struct queue *q)

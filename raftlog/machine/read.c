@@ -39,7 +39,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
 
     out->number = q->number;
     out->ready = queue_available(q) < room ? queue_available(q) : room;
-    if (pause_holds(m, q, PAUSE_RECEIVE)) {
+    if (pause_holds(m, q, PAUSE_RECEIVE) || queue_is_frozen(q)) {
         out->ready = 0;
     }
     out->rate = rate_rule(q);
@@ -52,7 +52,8 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->purged = (q->flags & QUEUE_SWEEPING) != 0 && queue_messages(q) == 0;
     out->single = q->config.value[QUEUE_single_active_consumer] != 0;
     out->prompt = q->config.value[QUEUE_delay] == 0 && limit == 0 && !out->single &&
-                  out->rate.step_ns == 0 && !pause_holds(m, q, PAUSE_RECEIVE);
+                  out->rate.step_ns == 0 && !pause_holds(m, q, PAUSE_RECEIVE) &&
+                  !queue_is_frozen(q);
     out->held = out->single && q->leased > 0;
     out->stalled = q->stalled;
     out->has_rate = queue_has_rate(q);
@@ -230,7 +231,7 @@ static uint64_t count_overdue(struct machine *m, const struct queue *q, int64_t 
 void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool brief,
                   struct op_queue_info *info)
 {
-    const bool searches = !brief || (q->flags & QUEUE_SWEEPING) == 0;
+    const bool searches = !queue_is_frozen(q) && (!brief || (q->flags & QUEUE_SWEEPING) == 0);
     int64_t oldest;
 
     info->created_at = q->config.created_ms;
@@ -904,6 +905,9 @@ bool machine_knows_attempt(struct machine *m, const struct op_receive *op)
 void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,
                   struct arena *arena, struct op_reply *reply)
 {
+    if (frozen_check(m, request, arena, &reply->error) != HF_OK) {
+        return;
+    }
     switch (request->op) {
 #define ROW(name, function, ...)                                                       \
     case OP_##name:                                                                    \
@@ -927,7 +931,10 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
         ROW(GRANT_LIST, machine_grant_list, &request->grant_list);
         ROW(GRANT_DEPENDENTS, machine_grant_dependents, &request->grant_dependents);
         ROW(PUSH_LIST, machine_push_list, &request->push_list, now_ms);
+        ROW(FROZEN_LIST, frozen_list, &request->frozen_list);
 #undef ROW
+    case OP_FROZEN_EXPORT:
+        break;
     case OP_POLICY_LIST:
         machine_policy_list(m, &request->policy_list, arena, reply);
         return;

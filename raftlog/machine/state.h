@@ -25,13 +25,14 @@
  *   160  u64 term of the unfinished entry   168  u32 commands of it that are applied
  *   172  u32 units of its allowance that are used
  * `meta`, key 'T': topic.h; key 'R': redrive.h; key 'U': user.h; keys 'P...': policy.h
- * `meta`, key 'H': push/target.h
+ * `meta`, key 'H': push/target.h; keys 'F...': frozen.h
  * `meta`, key 'S', queue u32: where the sweep of that queue goes on (sweep.c). */
 #ifndef HF_RAFTLOG_STATE_H
 #define HF_RAFTLOG_STATE_H
 
 #include "raftlog/rules/where_cache.h"
 #include "raftlog/machine/cost.h"
+#include "raftlog/machine/frozen.h"
 #include "raftlog/machine/gone.h"
 #include "raftlog/machine/lease/attempt_index.h"
 #include "raftlog/machine/machine.h"
@@ -52,6 +53,7 @@ struct machine {
     struct store *store;
     struct queue_table queues;
     struct policy_table policies;
+    struct frozen_summary frozen;
     struct gone_cache gone;
     struct plan_cache plan;
     struct where_cache wheres; /* of subscriptions */

@@ -656,6 +656,8 @@ static struct cost worst_sign_in_set(const struct op_sign_in_set *op)
 
 FEW_RECORDS(noop, 0)
 FEW_RECORDS(pause, 0)
+FEW_RECORDS(freeze, 0) /* Other queues are visited only in memory. */
+FEW_RECORDS(thaw, 0)
 FEW_RECORDS(session_open, 0)
 FEW_RECORDS(topic_create, 0)
 FEW_RECORDS(redrive_control, 0)

@@ -335,6 +335,20 @@ static void make_selection(struct op_failed_entry **entries, uint32_t *count,
     make_selection(&(op)->entries, &(op)->count, &(op)->error_id, &(op)->last_error,   \
                    &(op)->all, (op)->cursor)
 
+/* Leave exactly one of the three. */
+static void make_subject(struct slice *queue, struct slice *topic, struct slice *feature)
+{
+    if (queue->data == NULL && topic->data == NULL && feature->data == NULL) {
+        *queue = slice_text("q");
+    }
+    if (queue->data != NULL) {
+        *topic = (struct slice){0};
+    }
+    if (queue->data != NULL || topic->data != NULL) {
+        *feature = (struct slice){0};
+    }
+}
+
 static void make_named(struct dice *r, bool *has_id, struct message_id *id,
                        struct slice *key)
 {
@@ -637,6 +651,16 @@ static void make_consistent(struct dice *r, struct arena *arena,
         break;
     case OP_FAILED_DELETE:
         MAKE_SELECTION(&request->failed_delete);
+        break;
+    case OP_FREEZE:
+        make_subject(&request->freeze.queue, &request->freeze.topic, &request->freeze.feature);
+        break;
+    case OP_THAW:
+        make_subject(&request->thaw.queue, &request->thaw.topic, &request->thaw.feature);
+        break;
+    case OP_FROZEN_EXPORT:
+        make_subject(&request->frozen_export.queue, &request->frozen_export.topic,
+                     &(struct slice){0});
         break;
     case OP_RECLAIM:
         request->reclaim.has_id = request->reclaim.consumer.data == NULL;

@@ -94,6 +94,10 @@
     [OP_FAILED_LIST] = {.needs = RIGHT_RECEIVE, .name = OF(failed_list.queue)}, \
     [OP_FAILED_RETRY] = {.needs = RIGHT_MANAGE, .name = OF(failed_retry.queue)}, \
     [OP_FAILED_DELETE] = {.needs = RIGHT_MANAGE, .name = OF(failed_delete.queue)}, \
+    [OP_FREEZE] = {.needs = RIGHT_CLUSTER}, \
+    [OP_THAW] = {.needs = RIGHT_CLUSTER}, \
+    [OP_FROZEN_LIST] = {.needs = RIGHT_CLUSTER}, \
+    [OP_FROZEN_EXPORT] = {.needs = RIGHT_CLUSTER}, \
     [OP_RECOVER] = {.needs = RIGHT_MANAGE, .name = OF(recover.queue)}, \
     [OP_RECEIVE_WITHDRAW] = {.needs = ANYBODY},
 

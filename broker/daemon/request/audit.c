@@ -339,6 +339,16 @@ static char *add_cancels(struct audit_event event, const struct op_tx *tx)
     return lines;
 }
 
+/* FREEZE and THAW have their target in one of three fields, and `change` says in which. */
+static void name_subject(struct audit_event *event, char change[AUDIT_CHANGE],
+                         struct slice queue, struct slice topic, struct slice feature)
+{
+    event->target = queue.data != NULL ? queue : topic.data != NULL ? topic : feature;
+    put(&(struct words){.out = change}, queue.data != NULL   ? "queue"
+                                        : topic.data != NULL ? "topic"
+                                                             : "feature");
+}
+
 char *audit_begin(const struct audit_event *who, const struct op_request *request)
 {
     struct audit_event event = *who;
@@ -356,6 +366,13 @@ char *audit_begin(const struct audit_event *who, const struct op_request *reques
     }
     if (event.target.len > 0) {
         audit_change(request, change);
+    }
+    if (request->op == OP_FREEZE) {
+        name_subject(&event, change, request->freeze.queue, request->freeze.topic,
+                     request->freeze.feature);
+    } else if (request->op == OP_THAW) {
+        name_subject(&event, change, request->thaw.queue, request->thaw.topic,
+                     request->thaw.feature);
     }
     event.change = slice_text(change);
     return add_line(NULL, &event);

@@ -186,6 +186,14 @@ const (
 	OpFailedRetry Op = 95
 	// OpFailedDelete: FAILED_DELETE.
 	OpFailedDelete Op = 96
+	// OpFreeze: FREEZE.
+	OpFreeze Op = 97
+	// OpThaw: THAW.
+	OpThaw Op = 98
+	// OpFrozenList: FROZEN_LIST.
+	OpFrozenList Op = 108
+	// OpFrozenExport: FROZEN_EXPORT.
+	OpFrozenExport Op = 109
 	// OpRecover: RECOVER.
 	OpRecover Op = 110
 	// OpReceiveWithdraw: RECEIVE_WITHDRAW.
@@ -372,6 +380,14 @@ func (v Op) String() string {
 		return "FAILED_RETRY"
 	case OpFailedDelete:
 		return "FAILED_DELETE"
+	case OpFreeze:
+		return "FREEZE"
+	case OpThaw:
+		return "THAW"
+	case OpFrozenList:
+		return "FROZEN_LIST"
+	case OpFrozenExport:
+		return "FROZEN_EXPORT"
 	case OpRecover:
 		return "RECOVER"
 	case OpReceiveWithdraw:
@@ -460,6 +476,8 @@ const (
 	StatusInUse Status = 36
 	// StatusPushTargetChanged: the push target was changed or removed.
 	StatusPushTargetChanged Status = 37
+	// StatusFrozen: the queue, topic or feature is frozen.
+	StatusFrozen Status = 38
 	// StatusAlreadyDecided: the prepared message was decided the other way.
 	StatusAlreadyDecided Status = 39
 )
@@ -542,6 +560,8 @@ func (v Status) String() string {
 		return "InUse"
 	case StatusPushTargetChanged:
 		return "PushTargetChanged"
+	case StatusFrozen:
+		return "Frozen"
 	case StatusAlreadyDecided:
 		return "AlreadyDecided"
 	}
@@ -627,6 +647,8 @@ func (v Status) Class() Class {
 		return ClassClient
 	case StatusPushTargetChanged:
 		return ClassClient
+	case StatusFrozen:
+		return ClassRetriable
 	case StatusAlreadyDecided:
 		return ClassClient
 	}

@@ -137,6 +137,9 @@ type HelloRequest struct {
 	QueueWait bool
 	// Relay: ask a follower to relay this connection to the leader; a node that cannot do so answers itself.
 	Relay bool
+	// KnowsFrozen: the client knows the status Frozen; otherwise it gets Paused with the same message, so that it
+	// tries again.
+	KnowsFrozen bool
 }
 
 func (r *HelloRequest) encode(e *encoder) {
@@ -165,6 +168,10 @@ func (r *HelloRequest) encode(e *encoder) {
 		e.field(&m, 588)
 		e.bool(r.Relay)
 	}
+	if r.KnowsFrozen {
+		e.field(&m, 647)
+		e.bool(r.KnowsFrozen)
+	}
 	e.endRecord(m)
 }
 
@@ -185,6 +192,8 @@ func (r *HelloRequest) decode(d *decoder) {
 			r.QueueWait = d.bool()
 		case 588:
 			r.Relay = d.bool()
+		case 647:
+			r.KnowsFrozen = d.bool()
 		default:
 			d.skip()
 		}
@@ -4663,6 +4672,182 @@ func (r *FailedDeleteRequest) decode(d *decoder) {
 	}
 }
 
+// FreezeRequest is the protocol's record freeze.
+type FreezeRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Topic: name of the topic.
+	Topic string
+	// Feature: the name of a logged operation, such as USER_SET, or of a timer.
+	Feature string
+	// Reason: why; it is stored, and callers get it in their errors.
+	Reason string
+}
+
+func (r *FreezeRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Queue != "" {
+		e.field(&m, 1)
+		e.text(r.Queue)
+	}
+	if r.Topic != "" {
+		e.field(&m, 45)
+		e.text(r.Topic)
+	}
+	if r.Feature != "" {
+		e.field(&m, 643)
+		e.text(r.Feature)
+	}
+	if r.Reason != "" {
+		e.field(&m, 25)
+		e.text(r.Reason)
+	}
+	e.endRecord(m)
+}
+
+func (r *FreezeRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 45:
+			r.Topic = d.text()
+		case 643:
+			r.Feature = d.text()
+		case 25:
+			r.Reason = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// ThawRequest is the protocol's record thaw.
+type ThawRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Topic: name of the topic.
+	Topic string
+	// Feature: as in FREEZE.
+	Feature string
+}
+
+func (r *ThawRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Queue != "" {
+		e.field(&m, 1)
+		e.text(r.Queue)
+	}
+	if r.Topic != "" {
+		e.field(&m, 45)
+		e.text(r.Topic)
+	}
+	if r.Feature != "" {
+		e.field(&m, 643)
+		e.text(r.Feature)
+	}
+	e.endRecord(m)
+}
+
+func (r *ThawRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 45:
+			r.Topic = d.text()
+		case 643:
+			r.Feature = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FrozenListRequest is the protocol's record frozen_list.
+type FrozenListRequest struct {
+	// Cursor: from the previous response; absent = from the start.
+	Cursor []byte
+	// Limit: maximum number of results. Default: 100.
+	Limit uint32
+}
+
+func (r *FrozenListRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	if r.Limit != 0 {
+		e.field(&m, 31)
+		e.uint(uint64(r.Limit))
+	}
+	e.endRecord(m)
+}
+
+func (r *FrozenListRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 30:
+			r.Cursor = d.bytes()
+		case 31:
+			r.Limit = uint32(d.uint())
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FrozenExportRequest is the protocol's record frozen_export.
+type FrozenExportRequest struct {
+	// Queue: name of the frozen queue.
+	Queue string
+	// Topic: name of the frozen topic.
+	Topic string
+	// Cursor: from the previous response; absent = from the start.
+	Cursor []byte
+	// Limit: maximum number of results. Default: 100.
+	Limit uint32
+}
+
+func (r *FrozenExportRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Queue != "" {
+		e.field(&m, 1)
+		e.text(r.Queue)
+	}
+	if r.Topic != "" {
+		e.field(&m, 45)
+		e.text(r.Topic)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	if r.Limit != 0 {
+		e.field(&m, 31)
+		e.uint(uint64(r.Limit))
+	}
+	e.endRecord(m)
+}
+
+func (r *FrozenExportRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 45:
+			r.Topic = d.text()
+		case 30:
+			r.Cursor = d.bytes()
+		case 31:
+			r.Limit = uint32(d.uint())
+		default:
+			d.skip()
+		}
+	}
+}
+
 // RecoverRequest is the protocol's record recover.
 type RecoverRequest struct {
 	// Queue: the queue that gets the messages, or with route_when_due the topic.
@@ -5752,6 +5937,10 @@ type QueueInfo struct {
 	DeadHeld uint64
 	// Retrying: how many of scheduled wait for a retry.
 	Retrying uint64
+	// FrozenAt: Unix ms when it was frozen; 0 or absent = it is not frozen.
+	FrozenAt time.Time
+	// FrozenReason: the reason that was given to FREEZE.
+	FrozenReason string
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -5888,6 +6077,14 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 558)
 		e.uint(r.Retrying)
 	}
+	if !r.FrozenAt.IsZero() {
+		e.field(&m, 645)
+		e.time(r.FrozenAt)
+	}
+	if r.FrozenReason != "" {
+		e.field(&m, 646)
+		e.text(r.FrozenReason)
+	}
 	e.endRecord(m)
 }
 
@@ -5960,6 +6157,10 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.DeadHeld = d.uint()
 		case 558:
 			r.Retrying = d.uint()
+		case 645:
+			r.FrozenAt = d.time()
+		case 646:
+			r.FrozenReason = d.text()
 		default:
 			d.skip()
 		}
@@ -7958,6 +8159,10 @@ type TopicInfo struct {
 	MaxHeld int64
 	// Access: who may check, decide and cancel a message; absent = shared.
 	Access TopicAccess
+	// FrozenAt: Unix ms when it was frozen; 0 or absent = it is not frozen.
+	FrozenAt time.Time
+	// FrozenReason: the reason that was given to FREEZE.
+	FrozenReason string
 }
 
 func (r *TopicInfo) encode(e *encoder) {
@@ -8026,6 +8231,14 @@ func (r *TopicInfo) encode(e *encoder) {
 		e.field(&m, 559)
 		e.uint(uint64(r.Access))
 	}
+	if !r.FrozenAt.IsZero() {
+		e.field(&m, 645)
+		e.time(r.FrozenAt)
+	}
+	if r.FrozenReason != "" {
+		e.field(&m, 646)
+		e.text(r.FrozenReason)
+	}
 	e.endRecord(m)
 }
 
@@ -8064,6 +8277,10 @@ func (r *TopicInfo) decode(d *decoder) {
 			r.MaxHeld = d.int()
 		case 559:
 			r.Access = TopicAccess(d.uint())
+		case 645:
+			r.FrozenAt = d.time()
+		case 646:
+			r.FrozenReason = d.text()
 		default:
 			d.skip()
 		}
@@ -9568,6 +9785,148 @@ func (r *FailedReply) decode(d *decoder) {
 			r.Skipped = d.uint()
 		case 490:
 			r.Explanation = d.text()
+		case 30:
+			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FrozenInfo is the protocol's record frozen_info.
+type FrozenInfo struct {
+	// Queue: the name, if it is a queue.
+	Queue string
+	// Topic: the name, if it is a topic.
+	Topic string
+	// Feature: the name, if it is a feature.
+	Feature string
+	// FrozenAt: Unix ms when it was frozen.
+	FrozenAt time.Time
+	// FrozenReason: the reason that was given to FREEZE.
+	FrozenReason string
+	// Explanation: of a feature: a sentence that says what does not happen while it is frozen.
+	Explanation string
+}
+
+func (r *FrozenInfo) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Queue != "" {
+		e.field(&m, 1)
+		e.text(r.Queue)
+	}
+	if r.Topic != "" {
+		e.field(&m, 45)
+		e.text(r.Topic)
+	}
+	if r.Feature != "" {
+		e.field(&m, 643)
+		e.text(r.Feature)
+	}
+	if !r.FrozenAt.IsZero() {
+		e.field(&m, 645)
+		e.time(r.FrozenAt)
+	}
+	if r.FrozenReason != "" {
+		e.field(&m, 646)
+		e.text(r.FrozenReason)
+	}
+	if r.Explanation != "" {
+		e.field(&m, 490)
+		e.text(r.Explanation)
+	}
+	e.endRecord(m)
+}
+
+func (r *FrozenInfo) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 45:
+			r.Topic = d.text()
+		case 643:
+			r.Feature = d.text()
+		case 645:
+			r.FrozenAt = d.time()
+		case 646:
+			r.FrozenReason = d.text()
+		case 490:
+			r.Explanation = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FrozenListReply is the protocol's record frozen_list_reply.
+type FrozenListReply struct {
+	// Frozen: one for each queue, topic or feature.
+	Frozen []FrozenInfo
+	// Cursor: repeat the request with it; absent on the last page.
+	Cursor []byte
+}
+
+func (r *FrozenListReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if len(r.Frozen) > 0 {
+		e.field(&m, 644)
+		encodeList(e, r.Frozen)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	e.endRecord(m)
+}
+
+func (r *FrozenListReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 644:
+			r.Frozen = decodeList[FrozenInfo](d)
+		case 30:
+			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// FrozenExportReply is the protocol's record frozen_export_reply.
+type FrozenExportReply struct {
+	// Messages: the state and the counts are absent if they cannot be found.
+	Messages []Message
+	// Skipped: number of messages that were left out because their records are damaged.
+	Skipped uint64
+	// Cursor: repeat the request with it; absent on the last page.
+	Cursor []byte
+}
+
+func (r *FrozenExportReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if len(r.Messages) > 0 {
+		e.field(&m, 89)
+		encodeList(e, r.Messages)
+	}
+	if r.Skipped != 0 {
+		e.field(&m, 165)
+		e.uint(r.Skipped)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	e.endRecord(m)
+}
+
+func (r *FrozenExportReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 89:
+			r.Messages = decodeList[Message](d)
+		case 165:
+			r.Skipped = d.uint()
 		case 30:
 			r.Cursor = d.bytes()
 		default:

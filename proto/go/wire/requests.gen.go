@@ -183,6 +183,14 @@ func Records(op Op) (Request, Record) {
 		return &FailedRetryRequest{}, &FailedReply{}
 	case OpFailedDelete:
 		return &FailedDeleteRequest{}, &FailedReply{}
+	case OpFreeze:
+		return &FreezeRequest{}, &ExistedReply{}
+	case OpThaw:
+		return &ThawRequest{}, &ExistedReply{}
+	case OpFrozenList:
+		return &FrozenListRequest{}, &FrozenListReply{}
+	case OpFrozenExport:
+		return &FrozenExportRequest{}, &FrozenExportReply{}
 	case OpRecover:
 		return &RecoverRequest{}, &RecoverReply{}
 	case OpReceiveWithdraw:
@@ -1530,6 +1538,66 @@ func (r *FailedDeleteRequest) Repeatable() bool {
 // ReadOnly implements [Request].
 func (r *FailedDeleteRequest) ReadOnly() bool {
 	return false
+}
+
+// Op returns OpFreeze.
+func (r *FreezeRequest) Op() Op {
+	return OpFreeze
+}
+
+// Repeatable implements [Request].
+func (r *FreezeRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *FreezeRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpThaw.
+func (r *ThawRequest) Op() Op {
+	return OpThaw
+}
+
+// Repeatable implements [Request].
+func (r *ThawRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *ThawRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpFrozenList.
+func (r *FrozenListRequest) Op() Op {
+	return OpFrozenList
+}
+
+// Repeatable implements [Request].
+func (r *FrozenListRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *FrozenListRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpFrozenExport.
+func (r *FrozenExportRequest) Op() Op {
+	return OpFrozenExport
+}
+
+// Repeatable implements [Request].
+func (r *FrozenExportRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *FrozenExportRequest) ReadOnly() bool {
+	return true
 }
 
 // Op returns OpRecover.

@@ -187,6 +187,11 @@ export class PushTargetChanged extends HoldfastError {
   readonly status: "PushTargetChanged";
 }
 
+/** The queue, topic or feature is frozen. */
+export class Frozen extends HoldfastError {
+  readonly status: "Frozen";
+}
+
 /** The prepared message was decided the other way. */
 export class AlreadyDecided extends HoldfastError {
   readonly status: "AlreadyDecided";

@@ -226,6 +226,12 @@ class PushTargetChanged extends HoldfastError {
   static category = "client";
 }
 
+class Frozen extends HoldfastError {
+  static code = 38;
+  static status = "Frozen";
+  static category = "retriable";
+}
+
 class AlreadyDecided extends HoldfastError {
   static code = 39;
   static status = "AlreadyDecided";
@@ -270,5 +276,6 @@ module.exports = {
   VersionMismatch,
   InUse,
   PushTargetChanged,
+  Frozen,
   AlreadyDecided,
 };

@@ -1157,6 +1157,44 @@ export interface FailedDeleteInput {
   cursor?: Uint8Array;
 }
 
+export interface FreezeInput {
+  /** name of the queue */
+  queue?: string;
+  /** name of the topic */
+  topic?: string;
+  /** the name of a logged operation, such as `USER_SET`, or of a timer */
+  feature?: string;
+  /** why; it is stored, and callers get it in their errors */
+  reason?: string;
+}
+
+export interface ThawInput {
+  /** name of the queue */
+  queue?: string;
+  /** name of the topic */
+  topic?: string;
+  /** as in FREEZE */
+  feature?: string;
+}
+
+export interface FrozenListInput {
+  /** from the previous response; absent = from the start */
+  cursor?: Uint8Array;
+  /** maximum number of results */
+  limit?: number | bigint;
+}
+
+export interface FrozenExportInput {
+  /** name of the frozen queue */
+  queue?: string;
+  /** name of the frozen topic */
+  topic?: string;
+  /** from the previous response; absent = from the start */
+  cursor?: Uint8Array;
+  /** maximum number of results */
+  limit?: number | bigint;
+}
+
 export interface RecoverInput {
   /** the queue that gets the messages, or with `route_when_due` the topic */
   queue: string;
@@ -1469,6 +1507,10 @@ export interface QueueInfo {
   deadHeld: number;
   /** how many of `scheduled` wait for a retry */
   retrying: number;
+  /** Unix ms when it was frozen; 0 or absent = it is not frozen */
+  frozenAt?: Date;
+  /** the reason that was given to FREEZE */
+  frozenReason: string;
 }
 
 export interface QueueListReply {
@@ -1964,6 +2006,10 @@ export interface TopicInfo {
   maxHeld: number;
   /** who may check, decide and cancel a message; absent = shared (see `TopicAccess`) */
   access: number;
+  /** Unix ms when it was frozen; 0 or absent = it is not frozen */
+  frozenAt?: Date;
+  /** the reason that was given to FREEZE */
+  frozenReason: string;
 }
 
 export interface TopicListReply {
@@ -2342,6 +2388,37 @@ export interface FailedReply {
   /** why the last of those was skipped */
   explanation: string;
   /** repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone */
+  cursor: Buffer;
+}
+
+export interface FrozenInfo {
+  /** the name, if it is a queue */
+  queue: string;
+  /** the name, if it is a topic */
+  topic: string;
+  /** the name, if it is a feature */
+  feature: string;
+  /** Unix ms when it was frozen */
+  frozenAt?: Date;
+  /** the reason that was given to FREEZE */
+  frozenReason: string;
+  /** of a feature: a sentence that says what does not happen while it is frozen */
+  explanation: string;
+}
+
+export interface FrozenListReply {
+  /** one for each queue, topic or feature */
+  frozen: FrozenInfo[];
+  /** repeat the request with it; absent on the last page */
+  cursor: Buffer;
+}
+
+export interface FrozenExportReply {
+  /** the state and the counts are absent if they cannot be found */
+  messages: Message[];
+  /** number of messages that were left out because their records are damaged */
+  skipped: number;
+  /** repeat the request with it; absent on the last page */
   cursor: Buffer;
 }
 
@@ -2759,6 +2836,24 @@ export interface Ops {
    * kept. While the response has a `cursor`, repeat the request with it.
    */
   failedDelete(request: FailedDeleteInput): Promise<FailedReply>;
+  /**
+   * Freeze a queue, a topic or a feature. Give exactly one of the three. The messages of a frozen queue are kept,
+   * no command or timer touches them, and requests for it fail with Frozen.
+   */
+  freeze(request?: FreezeInput): Promise<ExistedReply>;
+  /**
+   * Thaw a frozen queue, topic or feature. Give exactly one of the three. Timers that became due meanwhile fire at
+   * once.
+   */
+  thaw(request?: ThawInput): Promise<ExistedReply>;
+  /** List what is frozen: first the queues, then the topics, then the features, each in the order of their names. */
+  frozenList(request?: FrozenListInput): Promise<FrozenListReply>;
+  /**
+   * Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their ids. Give
+   * exactly one of `queue` and `topic`. It does not rely on the queue's indexes, so it searches the messages of
+   * all queues. One request visits at most 16384 of them, and a page may be empty although it has a `cursor`.
+   */
+  frozenExport(request?: FrozenExportInput): Promise<FrozenExportReply>;
   /**
    * Store the next messages of an undo, and record its progress in the same step. A request takes effect only if
    * its `epoch`, `total` and `offset` are the recorded ones, or if its `epoch` is higher. So any number of callers

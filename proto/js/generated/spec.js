@@ -35,6 +35,7 @@ const helloRecord = {
   staleReads: { number: 185, type: "bool" },
   queueWait: { number: 219, type: "bool" },
   relay: { number: 588, type: "bool" },
+  knowsFrozen: { number: 647, type: "bool" },
 };
 
 /** @type {Table} */
@@ -780,6 +781,35 @@ const failedDeleteRecord = {
 };
 
 /** @type {Table} */
+const freezeRecord = {
+  queue: { number: 1, type: "text" },
+  topic: { number: 45, type: "text" },
+  feature: { number: 643, type: "text" },
+  reason: { number: 25, type: "text" },
+};
+
+/** @type {Table} */
+const thawRecord = {
+  queue: { number: 1, type: "text" },
+  topic: { number: 45, type: "text" },
+  feature: { number: 643, type: "text" },
+};
+
+/** @type {Table} */
+const frozenListRecord = {
+  cursor: { number: 30, type: "bytes" },
+  limit: { number: 31, type: "uint" },
+};
+
+/** @type {Table} */
+const frozenExportRecord = {
+  queue: { number: 1, type: "text" },
+  topic: { number: 45, type: "text" },
+  cursor: { number: 30, type: "bytes" },
+  limit: { number: 31, type: "uint" },
+};
+
+/** @type {Table} */
 const recoverRecord = {
   queue: { number: 1, type: "text" },
   hash: { number: 181, type: "bytes" },
@@ -961,6 +991,8 @@ const queueInfoRecord = {
   dead: { number: 499, type: "uint" },
   deadHeld: { number: 500, type: "uint" },
   retrying: { number: 558, type: "uint" },
+  frozenAt: { number: 645, type: "time", staysAbsent: true },
+  frozenReason: { number: 646, type: "text" },
 };
 
 /** @type {Table} */
@@ -1284,6 +1316,8 @@ const topicInfoRecord = {
   checkMax: { number: 453, type: "uint" },
   maxHeld: { number: 454, type: "int" },
   access: { number: 559, type: "uint" },
+  frozenAt: { number: 645, type: "time", staysAbsent: true },
+  frozenReason: { number: 646, type: "text" },
 };
 
 /** @type {Table} */
@@ -1520,6 +1554,29 @@ const failedReplyRecord = {
   count: { number: 28, type: "uint" },
   skipped: { number: 165, type: "uint" },
   explanation: { number: 490, type: "text" },
+  cursor: { number: 30, type: "bytes" },
+};
+
+/** @type {Table} */
+const frozenInfoRecord = {
+  queue: { number: 1, type: "text" },
+  topic: { number: 45, type: "text" },
+  feature: { number: 643, type: "text" },
+  frozenAt: { number: 645, type: "time", staysAbsent: true },
+  frozenReason: { number: 646, type: "text" },
+  explanation: { number: 490, type: "text" },
+};
+
+/** @type {Table} */
+const frozenListReplyRecord = {
+  frozen: { number: 644, type: "maps", record: frozenInfoRecord },
+  cursor: { number: 30, type: "bytes" },
+};
+
+/** @type {Table} */
+const frozenExportReplyRecord = {
+  messages: { number: 89, type: "maps", record: messageRecord },
+  skipped: { number: 165, type: "uint" },
   cursor: { number: 30, type: "bytes" },
 };
 
@@ -2156,6 +2213,34 @@ const Op = {
     reply: failedReplyRecord,
     mayRepeat: () => false,
   },
+  FREEZE: {
+    number: 97,
+    readOnly: false,
+    request: freezeRecord,
+    reply: existedReplyRecord,
+    mayRepeat: () => true,
+  },
+  THAW: {
+    number: 98,
+    readOnly: false,
+    request: thawRecord,
+    reply: existedReplyRecord,
+    mayRepeat: () => true,
+  },
+  FROZEN_LIST: {
+    number: 108,
+    readOnly: true,
+    request: frozenListRecord,
+    reply: frozenListReplyRecord,
+    mayRepeat: () => true,
+  },
+  FROZEN_EXPORT: {
+    number: 109,
+    readOnly: true,
+    request: frozenExportRecord,
+    reply: frozenExportReplyRecord,
+    mayRepeat: () => true,
+  },
   RECOVER: {
     number: 110,
     readOnly: false,
@@ -2255,6 +2340,10 @@ const publicOperations = {
   failedList: Op.FAILED_LIST,
   failedRetry: Op.FAILED_RETRY,
   failedDelete: Op.FAILED_DELETE,
+  freeze: Op.FREEZE,
+  thaw: Op.THAW,
+  frozenList: Op.FROZEN_LIST,
+  frozenExport: Op.FROZEN_EXPORT,
   recover: Op.RECOVER,
   receiveWithdraw: Op.RECEIVE_WITHDRAW,
 };
@@ -2327,7 +2416,7 @@ const repeatIsCertain = ({ op, fields }, status) => {
   if ([28].includes(status)) {
     return true;
   }
-  if ([11, 12, 13, 14, 15, 16, 17, 18, 19].includes(status)) {
+  if ([11, 12, 13, 14, 15, 16, 17, 18, 19, 38].includes(status)) {
     return false;
   }
   switch (op.number) {
@@ -2451,6 +2540,10 @@ module.exports = {
   failedEntryRecord,
   failedRetryRecord,
   failedDeleteRecord,
+  freezeRecord,
+  thawRecord,
+  frozenListRecord,
+  frozenExportRecord,
   recoverRecord,
   receiveWithdrawRecord,
   helloReplyRecord,
@@ -2521,6 +2614,9 @@ module.exports = {
   errorCountRecord,
   failedListReplyRecord,
   failedReplyRecord,
+  frozenInfoRecord,
+  frozenListReplyRecord,
+  frozenExportReplyRecord,
   recoverReplyRecord,
   Op,
   publicOperations,

@@ -54,6 +54,7 @@ from .errors import (
     VersionMismatch,
     InUse,
     PushTargetChanged,
+    Frozen,
     AlreadyDecided,
 )
 
@@ -124,6 +125,7 @@ __all__ = [
     "VersionMismatch",
     "InUse",
     "PushTargetChanged",
+    "Frozen",
     "AlreadyDecided",
     # END exported errors
 ]

@@ -1817,6 +1817,89 @@ def failed_delete(
     return records.FailedReply.decode((yield Request(Op.FAILED_DELETE, fields)).fields)
 
 
+def freeze(
+    _: Caller,
+    /,
+    *,
+    queue: str | None = None,
+    topic: str | None = None,
+    feature: str | None = None,
+    reason: str | None = None,
+) -> Plan[records.ExistedReply]:
+    """Freeze a queue, a topic or a feature. Give exactly one of the three. The messages of a frozen queue are kept, no
+    command or timer touches them, and requests for it fail with Frozen."""
+    fields: Fields = {}
+    if queue is not None:
+        fields[1] = queue
+    if topic is not None:
+        fields[45] = topic
+    if feature is not None:
+        fields[643] = feature
+    if reason is not None:
+        fields[25] = reason
+    return records.ExistedReply.decode((yield Request(Op.FREEZE, fields)).fields)
+
+
+def thaw(
+    _: Caller,
+    /,
+    *,
+    queue: str | None = None,
+    topic: str | None = None,
+    feature: str | None = None,
+) -> Plan[records.ExistedReply]:
+    """Thaw a frozen queue, topic or feature. Give exactly one of the three. Timers that became due meanwhile fire at
+    once."""
+    fields: Fields = {}
+    if queue is not None:
+        fields[1] = queue
+    if topic is not None:
+        fields[45] = topic
+    if feature is not None:
+        fields[643] = feature
+    return records.ExistedReply.decode((yield Request(Op.THAW, fields)).fields)
+
+
+def frozen_list(
+    _: Caller,
+    /,
+    *,
+    cursor: bytes | None = None,
+    limit: int | None = None,
+) -> Plan[records.FrozenListReply]:
+    """List what is frozen: first the queues, then the topics, then the features, each in the order of their names."""
+    fields: Fields = {}
+    if cursor is not None:
+        fields[30] = cursor
+    if limit is not None:
+        fields[31] = limit
+    return records.FrozenListReply.decode((yield Request(Op.FROZEN_LIST, fields)).fields)
+
+
+def frozen_export(
+    _: Caller,
+    /,
+    *,
+    queue: str | None = None,
+    topic: str | None = None,
+    cursor: bytes | None = None,
+    limit: int | None = None,
+) -> Plan[records.FrozenExportReply]:
+    """Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their ids. Give exactly
+    one of `queue` and `topic`. It does not rely on the queue's indexes, so it searches the messages of all queues. One
+    request visits at most 16384 of them, and a page may be empty although it has a `cursor`."""
+    fields: Fields = {}
+    if queue is not None:
+        fields[1] = queue
+    if topic is not None:
+        fields[45] = topic
+    if cursor is not None:
+        fields[30] = cursor
+    if limit is not None:
+        fields[31] = limit
+    return records.FrozenExportReply.decode((yield Request(Op.FROZEN_EXPORT, fields)).fields)
+
+
 def recover(
     _: Caller,
     /,
@@ -1953,6 +2036,10 @@ class Ops(SyncCaller):
     failed_list = blocking(failed_list)
     failed_retry = blocking(failed_retry)
     failed_delete = blocking(failed_delete)
+    freeze = blocking(freeze)
+    thaw = blocking(thaw)
+    frozen_list = blocking(frozen_list)
+    frozen_export = blocking(frozen_export)
     recover = blocking(recover)
     receive_withdraw = blocking(receive_withdraw)
 
@@ -2041,5 +2128,9 @@ class AsyncOps(AsyncCaller):
     failed_list = awaitable(failed_list)
     failed_retry = awaitable(failed_retry)
     failed_delete = awaitable(failed_delete)
+    freeze = awaitable(freeze)
+    thaw = awaitable(thaw)
+    frozen_list = awaitable(frozen_list)
+    frozen_export = awaitable(frozen_export)
     recover = awaitable(recover)
     receive_withdraw = awaitable(receive_withdraw)

@@ -97,6 +97,10 @@ class Op:
     FAILED_LIST: Final = 94
     FAILED_RETRY: Final = 95
     FAILED_DELETE: Final = 96
+    FREEZE: Final = 97
+    THAW: Final = 98
+    FROZEN_LIST: Final = 108
+    FROZEN_EXPORT: Final = 109
     RECOVER: Final = 110
     RECEIVE_WITHDRAW: Final = 127
 
@@ -437,6 +441,11 @@ class Field:
     LOG_INDEX: Final = 640
     ARCHIVED_AT: Final = 641
     PARK: Final = 642
+    FEATURE: Final = 643
+    FROZEN: Final = 644
+    FROZEN_AT: Final = 645
+    FROZEN_REASON: Final = 646
+    KNOWS_FROZEN: Final = 647
 
 
 class Limit:
@@ -456,7 +465,7 @@ READ_ONLY: Final = frozenset({
     Op.PING, Op.NODE_STATUS, Op.CONNECTION_LIST, Op.QUEUE_SHOW, Op.QUEUE_LIST, Op.QUEUE_HISTORY, Op.QUEUE_SEARCH,
     Op.QUEUE_CONTENTS, Op.PEEK, Op.STATS, Op.GET, Op.SCHEDULE_COUNT, Op.LOG_READ, Op.TOPIC_SHOW, Op.TOPIC_LIST,
     Op.REDRIVE_LIST, Op.RECUR_LIST, Op.POLICY_LIST, Op.USER_LIST, Op.TOKEN_LIST, Op.GRANT_LIST, Op.GRANT_DEPENDENTS,
-    Op.PUSH_LIST, Op.PUSH_REPORT, Op.TOPIC_PEEK, Op.EXPLAIN, Op.FAILED_LIST
+    Op.PUSH_LIST, Op.PUSH_REPORT, Op.TOPIC_PEEK, Op.EXPLAIN, Op.FAILED_LIST, Op.FROZEN_LIST, Op.FROZEN_EXPORT
 })
 
 
@@ -469,7 +478,7 @@ REPEATABLE: Final = frozenset({
     Op.RECEIVE_CANCEL, Op.USER_SET, Op.USER_REMOVE, Op.USER_LIST, Op.TOKEN_CREATE, Op.TOKEN_REVOKE, Op.TOKEN_LIST,
     Op.GRANT_SET, Op.GRANT_LIST, Op.USER_LIMIT, Op.GRANT_DEPENDENTS, Op.SIGN_IN_SET, Op.PUSH_REMOVE, Op.PUSH_CONTROL,
     Op.PUSH_LIST, Op.PUSH_REPORT, Op.TOPIC_DECIDE, Op.TOPIC_CHECK, Op.TOPIC_PEEK, Op.TOPIC_SET, Op.EXPLAIN,
-    Op.FAILED_LIST, Op.RECOVER
+    Op.FAILED_LIST, Op.FREEZE, Op.THAW, Op.FROZEN_LIST, Op.FROZEN_EXPORT, Op.RECOVER
 })
 
 
@@ -531,7 +540,7 @@ def repeat_is_certain(op: int, fields: Fields, status: int) -> bool:
     """Whether this rejection of a retry shows that the first attempt failed too."""
     if status in [28]:
         return True
-    if status in [11, 12, 13, 14, 15, 16, 17, 18, 19]:
+    if status in [11, 12, 13, 14, 15, 16, 17, 18, 19, 38]:
         return False
     if op == Op.SEND:
         return True

@@ -153,5 +153,9 @@ class PushTargetChanged(HoldfastError, code=37, category="client"):
     """The push target was changed or removed."""
 
 
+class Frozen(HoldfastError, code=38, category="retriable"):
+    """The queue, topic or feature is frozen."""
+
+
 class AlreadyDecided(HoldfastError, code=39, category="client"):
     """The prepared message was decided the other way."""

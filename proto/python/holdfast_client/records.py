@@ -1026,6 +1026,10 @@ class QueueInfo:
     """how many of its messages are dead letters of other queues"""
     retrying: int
     """how many of `scheduled` wait for a retry"""
+    frozen_at: datetime | None
+    """Unix ms when it was frozen; 0 or absent = it is not frozen"""
+    frozen_reason: str
+    """the reason that was given to FREEZE"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1063,6 +1067,8 @@ class QueueInfo:
             dead=fields.get(499, 0),
             dead_held=fields.get(500, 0),
             retrying=fields.get(558, 0),
+            frozen_at=to_datetime(fields[645]) if fields.get(645) else None,
+            frozen_reason=fields.get(646, ""),
         )
 
 
@@ -1925,6 +1931,10 @@ class TopicInfo:
     """the most timers, and the most prepared messages, that it holds; 0 or absent = no limit"""
     access: TopicAccess
     """who may check, decide and cancel a message; absent = shared"""
+    frozen_at: datetime | None
+    """Unix ms when it was frozen; 0 or absent = it is not frozen"""
+    frozen_reason: str
+    """the reason that was given to FREEZE"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1945,6 +1955,8 @@ class TopicInfo:
             check_max=fields.get(453, 0),
             max_held=fields.get(454, 0),
             access=TopicAccess(fields.get(559, 0)),
+            frozen_at=to_datetime(fields[645]) if fields.get(645) else None,
+            frozen_reason=fields.get(646, ""),
         )
 
 
@@ -2572,6 +2584,66 @@ class FailedReply:
             count=fields.get(28, 0),
             skipped=fields.get(165, 0),
             explanation=fields.get(490, ""),
+            cursor=fields.get(30, b""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class FrozenInfo:
+    queue: str
+    """the name, if it is a queue"""
+    topic: str
+    """the name, if it is a topic"""
+    feature: str
+    """the name, if it is a feature"""
+    frozen_at: datetime | None
+    """Unix ms when it was frozen"""
+    frozen_reason: str
+    """the reason that was given to FREEZE"""
+    explanation: str
+    """of a feature: a sentence that says what does not happen while it is frozen"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            queue=fields.get(1, ""),
+            topic=fields.get(45, ""),
+            feature=fields.get(643, ""),
+            frozen_at=to_datetime(fields[645]) if fields.get(645) else None,
+            frozen_reason=fields.get(646, ""),
+            explanation=fields.get(490, ""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class FrozenListReply:
+    frozen: list[FrozenInfo]
+    """one for each queue, topic or feature"""
+    cursor: bytes
+    """repeat the request with it; absent on the last page"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            frozen=[FrozenInfo.decode(item) for item in fields.get(644, [])],
+            cursor=fields.get(30, b""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class FrozenExportReply:
+    messages: list[Message]
+    """the state and the counts are absent if they cannot be found"""
+    skipped: int
+    """number of messages that were left out because their records are damaged"""
+    cursor: bytes
+    """repeat the request with it; absent on the last page"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            messages=[Message.decode(item) for item in fields.get(89, [])],
+            skipped=fields.get(165, 0),
             cursor=fields.get(30, b""),
         )
 

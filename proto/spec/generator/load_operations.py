@@ -46,8 +46,10 @@ def with_level(entry: Entry, request: Record, level: int) -> Record:
         entry.fail(f"'level' is {level}, but a required field needs level {highest}")
     if highest == level:
         return request
+    if not required and request.own and all(member.level == level for member in request.own):
+        return request  # `check_request` in op.c must demand one of them.
     if not required:
-        entry.fail("a logged operation above level 1 needs a required field")
+        entry.fail("a logged operation above level 1 needs a required field, or that level on every field")
     return replace(request, own=tuple(replace(m, level=level) if m is required[0] else m for m in request.own))
 
 

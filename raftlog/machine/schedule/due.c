@@ -86,6 +86,9 @@ void due_settle_bound(struct machine *m, struct queue *q, enum lane lane)
 
 int64_t due_next_ms(const struct machine *m, const struct queue *q)
 {
+    if (frozen_stops_queue(m, q)) {
+        return INT64_MAX;
+    }
     return MIN(MAX(q->earliest_ms[LANE_LEASE], m->grace_ms), due_next_saving_ms(m, q));
 }
 
@@ -93,6 +96,9 @@ int64_t due_next_saving_ms(const struct machine *m, const struct queue *q)
 {
     int64_t next = INT64_MAX;
 
+    if (frozen_stops_queue(m, q)) {
+        return INT64_MAX;
+    }
     for (int lane = LANE_SCHEDULED; lane < LANES; lane++) {
         next = q->earliest_ms[lane] < next ? q->earliest_ms[lane] : next;
     }
@@ -108,16 +114,26 @@ int64_t due_next_saving_ms(const struct machine *m, const struct queue *q)
     return age_is_due(m, q) && m->now_ms < next ? m->now_ms : next;
 }
 
+static int64_t unless_frozen(const struct machine *m, enum frozen_timer timer, int64_t due_ms)
+{
+    return frozen_stops_timer(m, timer) ? INT64_MAX : due_ms;
+}
+
 int64_t due_next_chore_ms(const struct machine *m)
 {
-    return MIN(MIN(m->redrive_due_ms, m->recur_due_ms), due_next_saving_chore_ms(m));
+    int64_t next = due_next_saving_chore_ms(m);
+
+    next = MIN(next, unless_frozen(m, FROZEN_TIMER_REDRIVE, m->redrive_due_ms));
+    return MIN(next, unless_frozen(m, FROZEN_TIMER_RECURRING, m->recur_due_ms));
 }
 
 int64_t due_next_saving_chore_ms(const struct machine *m)
 {
-    int64_t next = MIN(consumer_next_ms(m), m->has_deferred ? m->now_ms : INT64_MAX);
+    int64_t next =
+        unless_frozen(m, FROZEN_TIMER_DEFERRED, m->has_deferred ? m->now_ms : INT64_MAX);
 
-    next = m->session_due_ms < next ? m->session_due_ms : next;
-    next = m->attempt_due_ms < next ? m->attempt_due_ms : next;
-    return m->gone_due_ms < next ? m->gone_due_ms : next;
+    next = MIN(next, unless_frozen(m, FROZEN_TIMER_CONSUMER_SESSIONS, consumer_next_ms(m)));
+    next = MIN(next, unless_frozen(m, FROZEN_TIMER_PRODUCER_SESSIONS, m->session_due_ms));
+    next = MIN(next, unless_frozen(m, FROZEN_TIMER_ATTEMPTS, m->attempt_due_ms));
+    return MIN(next, unless_frozen(m, FROZEN_TIMER_TOMBSTONES, m->gone_due_ms));
 }

@@ -215,6 +215,31 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
     queue_touch(&m->queues, q);
 }
 
+/* The chores of queue 0 that share the budget, in their order. */
+static void fire_chores(struct machine *m, bool saves_space, uint32_t *budget)
+{
+    static const struct {
+        uint32_t (*fire)(struct machine *m, uint32_t budget);
+        enum frozen_timer timer;
+        bool takes_space;
+    } chores[] = {
+        {gone_sweep, FROZEN_TIMER_TOMBSTONES, false},
+        {attempt_sweep, FROZEN_TIMER_ATTEMPTS, false},
+        {session_sweep, FROZEN_TIMER_PRODUCER_SESSIONS, false},
+        {consumer_sweep, FROZEN_TIMER_CONSUMER_SESSIONS, false},
+        {recur_fire, FROZEN_TIMER_RECURRING, true},
+        {redrive_fire, FROZEN_TIMER_REDRIVE, true},
+    };
+
+    for (size_t i = 0; i < sizeof chores / sizeof chores[0]; i++) {
+        if (!frozen_stops_timer(m, chores[i].timer) &&
+            !(saves_space && chores[i].takes_space)) {
+            spend(budget, chores[i].fire(m, *budget));
+        }
+    }
+    m->chores_touched = true;
+}
+
 uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
                     uint32_t count)
 {
@@ -227,24 +252,16 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
         struct queue *q;
 
         if (number == 0) {
-            if (deferred == 0) {
+            if (deferred == 0 && !frozen_stops_timer(m, FROZEN_TIMER_DEFERRED)) {
                 deferred = deferred_fire(m, limit);
             }
-            spend(&budget, gone_sweep(m, budget));
-            spend(&budget, attempt_sweep(m, budget));
-            spend(&budget, session_sweep(m, budget));
-            spend(&budget, consumer_sweep(m, budget));
-            if (!saves_space) {
-                spend(&budget, recur_fire(m, budget));
-                spend(&budget, redrive_fire(m, budget));
-            }
-            m->chores_touched = true;
+            fire_chores(m, saves_space, &budget);
             continue;
         }
         q = queue_find_number(&m->queues, number);
         if (q == NULL) {
             queue_touch_number(&m->queues, number);
-        } else if (budget == 0) {
+        } else if (budget == 0 || frozen_stops_queue(m, q)) {
             queue_touch(&m->queues, q);
         } else {
             fire_queue(m, q, saves_space, &budget);

@@ -1,6 +1,7 @@
 /* queues.c: scenarios for the commands that manage queues, policies and push targets. */
 #include "proto/pack.h"
 #include "raftlog/rules/attribute.h"
+#include "raftlog/machine/frozen.h"
 #include "tests/bench/cost/scene.h"
 
 #define ROOM_FOR_QUEUES 512U /* What a scenario leaves of LIMIT_QUEUES. */
@@ -137,6 +138,32 @@ static void pause_queues(void)
     }
 }
 
+static void create_many_queues(const char *settings)
+{
+    for (uint32_t i = 0; i < 100000; i++) {
+        (void)scene_queue(scene_name("q", i), settings);
+    }
+}
+
+/* These two features visit every queue. */
+static void freeze_features(void)
+{
+    create_many_queues("");
+    scene_add(REQUEST(FREEZE, freeze, .feature = slice_text("timers"),
+                      .reason = scene_filler(FROZEN_REASON_BYTES)));
+    scene_add(REQUEST(FREEZE, freeze, .feature = slice_text("sweep")));
+}
+
+/* Each queue whose dead letters go to the thawed one is visited. */
+static void thaw_dead_letter_queue(void)
+{
+    const struct slice dead = scene_queue(slice_text("dead"), "");
+
+    create_many_queues("dead_letter=dead");
+    (void)scene_apply(REQUEST(FREEZE, freeze, .queue = dead));
+    scene_add(REQUEST(THAW, thaw, .queue = dead));
+}
+
 static void add_policies(const char *settings, uint32_t queues_max)
 {
     for (uint32_t i = 0; scene_has_room(); i++) {
@@ -236,6 +263,8 @@ const struct scenario queue_scenarios[] = {
     {OP_QUEUE_PURGE, "dead letters", purge_dead_letters},
     {OP_QUEUE_PURGE, "large acked messages", purge_large_acked},
     {OP_PAUSE, "many queues", pause_queues},
+    {OP_FREEZE, "features, 100,000 queues", freeze_features},
+    {OP_THAW, "the dead-letter queue of 100,000 queues", thaw_dead_letter_queue},
     {OP_POLICY_SET, "a limit for 100,000 queues", policy_with_limit},
     {OP_POLICY_SET, "256 queues, 256 policies", policy_among_policies},
     {OP_POLICY_SET, "256 queues with labels", policy_on_labels},

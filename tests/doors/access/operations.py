@@ -56,6 +56,9 @@ ALSO = {
     "FAILED_RETRY": {"all": True},
     "FAILED_DELETE": {"all": True},
     "RECUR_SET": {"every": 3600000},
+    "FREEZE": {"queue": "no-such-queue"},
+    "THAW": {"queue": "no-such-queue"},
+    "FROZEN_EXPORT": {"queue": "no-such-queue"},
 }
 
 

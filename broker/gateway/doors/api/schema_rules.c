@@ -31,6 +31,7 @@ _Static_assert(LIMIT_LEASE_MAX_MS == 43200000, "SETTLING spells it out");
     "kind=extend " in ".!delay, kind=extend " in ".delay>43200000, "                   \
     "!kind=extend|release|fail " in ".delay, "                                         \
     "!kind=release|park " in ".rank, !kind=release|fail|reject|park " in ".reason"
+#define ONE_SUBJECT "queue topic, queue feature, topic feature, !queue !topic !feature"
 #define SELECTING                                                                      \
     "entries error_id, entries last_error, entries all=true, error_id last_error, "    \
     "error_id all=true, last_error all=true, entries cursor, "                         \
@@ -75,6 +76,9 @@ static const struct {
     {"op_failed_list", "error_id last_error"},
     {"op_failed_retry", SELECTING},
     {"op_failed_delete", SELECTING},
+    {"op_freeze", ONE_SUBJECT},
+    {"op_thaw", ONE_SUBJECT},
+    {"op_frozen_export", ONE_OF("queue", "topic")},
     {"op_peek", "!state=scheduled from, !state=scheduled to"},
     {"op_pause", "mode=none until"},
     {"op_replay", ONE_OF("id", "from") ", id to, id due_from"},

@@ -822,6 +822,35 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "\n"
         "Permission: `manage` on `queue`; also `manage` on its dead-letter queue.\n",
     },
+    [OP_FREEZE] = {
+        "Frozen",
+        "[Freeze](semantics.md#frozen-queues) a queue, a topic or a feature",
+        "Give exactly one of the three. The messages of a\n"
+        "frozen queue are kept, no command or timer touches them, and requests for it fail with Frozen.\n"
+        "\n"
+        "Permission: `cluster`.\n",
+    },
+    [OP_THAW] = {
+        "Frozen",
+        "Thaw a frozen queue, topic or feature",
+        "Give exactly one of the three. Timers that became due meanwhile fire at once.\n"
+        "\n"
+        "Permission: `cluster`.\n",
+    },
+    [OP_FROZEN_LIST] = {
+        "Frozen",
+        "List what is frozen: first the queues, then the topics, then the features, each in the order of their names",
+        "Permission: `cluster`.\n",
+    },
+    [OP_FROZEN_EXPORT] = {
+        "Frozen",
+        "Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their ids",
+        "Give exactly one of\n"
+        "`queue` and `topic`. It does not rely on the queue's indexes, so it searches the messages of all queues. One request\n"
+        "visits at most 16384 of them, and a page may be empty although it has a `cursor`.\n"
+        "\n"
+        "Permission: `cluster`.\n",
+    },
     [OP_RECOVER] = {
         "Troubleshooting",
         "Store the next messages of an [undo](operations/disaster-recovery.md#undo-a-purge-or-delete), and record its progress in the same step",

@@ -64,6 +64,7 @@ public class HoldfastException extends RuntimeException {
             case VERSION_MISMATCH -> new VersionMismatch(detail);
             case IN_USE -> new InUse(detail);
             case PUSH_TARGET_CHANGED -> new PushTargetChanged(detail);
+            case FROZEN -> new Frozen(detail);
             case ALREADY_DECIDED -> new AlreadyDecided(detail);
             default -> new HoldfastException(status, detail);
         };
@@ -289,6 +290,12 @@ public class HoldfastException extends RuntimeException {
     public static final class PushTargetChanged extends HoldfastException {
         private static final long serialVersionUID = 1;
         PushTargetChanged(Wire.ErrorDetail detail) { super(Wire.Status.PUSH_TARGET_CHANGED, detail); }
+    }
+
+    /** The queue, topic or feature is frozen. */
+    public static final class Frozen extends HoldfastException {
+        private static final long serialVersionUID = 1;
+        Frozen(Wire.ErrorDetail detail) { super(Wire.Status.FROZEN, detail); }
     }
 
     /** The prepared message was decided the other way. */

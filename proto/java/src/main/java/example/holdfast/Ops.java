@@ -671,6 +671,39 @@ public final class Ops {
     }
 
     /**
+     * Freeze a queue, a topic or a feature. Give exactly one of the three. The messages of a frozen queue are
+     * kept, no command or timer touches them, and requests for it fail with Frozen.
+     */
+    public Wire.ExistedReply freeze(Wire.FreezeRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Thaw a frozen queue, topic or feature. Give exactly one of the three. Timers that became due meanwhile
+     * fire at once.
+     */
+    public Wire.ExistedReply thaw(Wire.ThawRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * List what is frozen: first the queues, then the topics, then the features, each in the order of their
+     * names.
+     */
+    public Wire.FrozenListReply frozenList(Wire.FrozenListRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their ids. Give
+     * exactly one of queue and topic. It does not rely on the queue's indexes, so it searches the messages of
+     * all queues. One request visits at most 16384 of them, and a page may be empty although it has a cursor.
+     */
+    public Wire.FrozenExportReply frozenExport(Wire.FrozenExportRequest request) {
+        return caller.call(request);
+    }
+
+    /**
      * Store the next messages of an undo, and record its progress in the same step. A request takes effect
      * only if its epoch, total and offset are the recorded ones, or if its epoch is higher. So any number of
      * callers store each message once. The first rejected message ends the batch, which keeps the order. The

@@ -56,7 +56,7 @@ public final class Wire {
         if (List.of(28L).contains(status)) {
             return true;
         }
-        if (List.of(11L, 12L, 13L, 14L, 15L, 16L, 17L, 18L, 19L).contains(status)) {
+        if (List.of(11L, 12L, 13L, 14L, 15L, 16L, 17L, 18L, 19L, 38L).contains(status)) {
             return false;
         }
         if (request instanceof SendRequest) {
@@ -170,6 +170,8 @@ public final class Wire {
         IN_USE(36, "InUse"),
         /** The push target was changed or removed. */
         PUSH_TARGET_CHANGED(37, "PushTargetChanged"),
+        /** The queue, topic or feature is frozen. */
+        FROZEN(38, "Frozen"),
         /** The prepared message was decided the other way. */
         ALREADY_DECIDED(39, "AlreadyDecided"),
         /** A value that this release does not know. */
@@ -223,6 +225,7 @@ public final class Wire {
                 case 35 -> VERSION_MISMATCH;
                 case 36 -> IN_USE;
                 case 37 -> PUSH_TARGET_CHANGED;
+                case 38 -> FROZEN;
                 case 39 -> ALREADY_DECIDED;
                 default -> UNRECOGNIZED;
             };
@@ -241,6 +244,7 @@ public final class Wire {
                 case PAUSED -> true;
                 case CONFLICT -> true;
                 case TIMEOUT -> true;
+                case FROZEN -> true;
                 case UNRECOGNIZED -> false;
                 default -> false;
             };
@@ -1168,6 +1172,14 @@ public final class Wire {
         public boolean relay() { return relay == null ? false : relay; }
         public HelloRequest relay(boolean value) { relay = value; return this; }
 
+        Boolean knowsFrozen;
+        /**
+         * The client knows the status Frozen; otherwise it gets Paused with the same message, so that it tries
+         * again.
+         */
+        public boolean knowsFrozen() { return knowsFrozen == null ? false : knowsFrozen; }
+        public HelloRequest knowsFrozen(boolean value) { knowsFrozen = value; return this; }
+
         @Override public int operation() { return 1; }
         @Override public HelloReply newReply() { return new HelloReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1176,7 +1188,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {versionLow, versionHigh, actor, releaseOnClose, staleReads, queueWait, relay});
+            out.begin(new Object[] {versionLow, versionHigh, actor, releaseOnClose, staleReads, queueWait, relay,
+                knowsFrozen});
             out.unsigned(37, versionLow);
             out.unsigned(38, versionHigh);
             out.text(39, actor);
@@ -1184,6 +1197,7 @@ public final class Wire {
             out.bool(185, staleReads);
             out.bool(219, queueWait);
             out.bool(588, relay);
+            out.bool(647, knowsFrozen);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1195,6 +1209,7 @@ public final class Wire {
                 case 185 -> staleReads = in.bool();
                 case 219 -> queueWait = in.bool();
                 case 588 -> relay = in.bool();
+                case 647 -> knowsFrozen = in.bool();
                 default -> in.skip();
             }
         }
@@ -5752,6 +5767,177 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record freeze. */
+    public static final class FreezeRequest extends Request<ExistedReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public FreezeRequest queue(String value) { queue = value; return this; }
+
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public FreezeRequest topic(String value) { topic = value; return this; }
+
+        String feature;
+        /** The name of a logged operation, such as USER_SET, or of a timer. */
+        public String feature() { return feature == null ? "" : feature; }
+        public FreezeRequest feature(String value) { feature = value; return this; }
+
+        String reason;
+        /** Why; it is stored, and callers get it in their errors. */
+        public String reason() { return reason == null ? "" : reason; }
+        public FreezeRequest reason(String value) { reason = value; return this; }
+
+        @Override public int operation() { return 97; }
+        @Override public ExistedReply newReply() { return new ExistedReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, topic, feature, reason});
+            out.text(1, queue);
+            out.text(45, topic);
+            out.text(643, feature);
+            out.text(25, reason);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 45 -> topic = in.text();
+                case 643 -> feature = in.text();
+                case 25 -> reason = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record thaw. */
+    public static final class ThawRequest extends Request<ExistedReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public ThawRequest queue(String value) { queue = value; return this; }
+
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public ThawRequest topic(String value) { topic = value; return this; }
+
+        String feature;
+        /** As in FREEZE. */
+        public String feature() { return feature == null ? "" : feature; }
+        public ThawRequest feature(String value) { feature = value; return this; }
+
+        @Override public int operation() { return 98; }
+        @Override public ExistedReply newReply() { return new ExistedReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, topic, feature});
+            out.text(1, queue);
+            out.text(45, topic);
+            out.text(643, feature);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 45 -> topic = in.text();
+                case 643 -> feature = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record frozen_list. */
+    public static final class FrozenListRequest extends Request<FrozenListReply> {
+        byte[] cursor;
+        /** From the previous response; absent = from the start. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public FrozenListRequest cursor(byte[] value) { cursor = value; return this; }
+
+        Long limit;
+        /** Maximum number of results. */
+        public long limit() { return limit == null ? 100L : limit; }
+        public FrozenListRequest limit(long value) { limit = value; return this; }
+
+        @Override public int operation() { return 108; }
+        @Override public FrozenListReply newReply() { return new FrozenListReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {cursor, limit});
+            out.bytes(30, cursor);
+            out.unsigned(31, limit);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 30 -> cursor = in.bytes();
+                case 31 -> limit = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record frozen_export. */
+    public static final class FrozenExportRequest extends Request<FrozenExportReply> {
+        String queue;
+        /** Name of the frozen queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public FrozenExportRequest queue(String value) { queue = value; return this; }
+
+        String topic;
+        /** Name of the frozen topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public FrozenExportRequest topic(String value) { topic = value; return this; }
+
+        byte[] cursor;
+        /** From the previous response; absent = from the start. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public FrozenExportRequest cursor(byte[] value) { cursor = value; return this; }
+
+        Long limit;
+        /** Maximum number of results. */
+        public long limit() { return limit == null ? 100L : limit; }
+        public FrozenExportRequest limit(long value) { limit = value; return this; }
+
+        @Override public int operation() { return 109; }
+        @Override public FrozenExportReply newReply() { return new FrozenExportReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, topic, cursor, limit});
+            out.text(1, queue);
+            out.text(45, topic);
+            out.bytes(30, cursor);
+            out.unsigned(31, limit);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 45 -> topic = in.text();
+                case 30 -> cursor = in.bytes();
+                case 31 -> limit = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record recover. */
     public static final class RecoverRequest extends Request<RecoverReply> {
         String queue;
@@ -6818,11 +7004,22 @@ public final class Wire {
         public long retrying() { return retrying == null ? 0 : retrying; }
         public QueueInfo retrying(long value) { retrying = value; return this; }
 
+        Instant frozenAt;
+        /** Unix ms when it was frozen; 0 or absent = it is not frozen. Null if absent. */
+        public Instant frozenAt() { return frozenAt; }
+        public QueueInfo frozenAt(Instant value) { frozenAt = value; return this; }
+
+        String frozenReason;
+        /** The reason that was given to FREEZE. */
+        public String frozenReason() { return frozenReason == null ? "" : frozenReason; }
+        public QueueInfo frozenReason(String value) { frozenReason = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
-                rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying});
+                rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying, frozenAt,
+                frozenReason});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -6856,6 +7053,8 @@ public final class Wire {
             out.unsigned(499, dead);
             out.unsigned(500, deadHeld);
             out.unsigned(558, retrying);
+            out.time(645, frozenAt);
+            out.text(646, frozenReason);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6893,6 +7092,8 @@ public final class Wire {
                 case 499 -> dead = in.unsigned();
                 case 500 -> deadHeld = in.unsigned();
                 case 558 -> retrying = in.unsigned();
+                case 645 -> frozenAt = in.time();
+                case 646 -> frozenReason = in.text();
                 default -> in.skip();
             }
         }
@@ -8510,9 +8711,20 @@ public final class Wire {
         public TopicAccess access() { return TopicAccess.of(access == null ? 0 : access); }
         public TopicInfo access(TopicAccess value) { access = value.number(); return this; }
 
+        Instant frozenAt;
+        /** Unix ms when it was frozen; 0 or absent = it is not frozen. Null if absent. */
+        public Instant frozenAt() { return frozenAt; }
+        public TopicInfo frozenAt(Instant value) { frozenAt = value; return this; }
+
+        String frozenReason;
+        /** The reason that was given to FREEZE. */
+        public String frozenReason() { return frozenReason == null ? "" : frozenReason; }
+        public TopicInfo frozenReason(String value) { frozenReason = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {name, createdAt, published, subscribers, subscriptions, labels, unrouted,
-                scheduled, undecided, parked, bytes, checkAfter, checkInterval, checkMax, maxHeld, access});
+                scheduled, undecided, parked, bytes, checkAfter, checkInterval, checkMax, maxHeld, access, frozenAt,
+                frozenReason});
             out.text(70, name);
             out.time(144, createdAt);
             out.unsigned(143, published);
@@ -8529,6 +8741,8 @@ public final class Wire {
             out.unsigned(453, checkMax);
             out.signed(454, maxHeld);
             out.unsigned(559, access);
+            out.time(645, frozenAt);
+            out.text(646, frozenReason);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8549,6 +8763,8 @@ public final class Wire {
                 case 453 -> checkMax = in.unsigned();
                 case 454 -> maxHeld = in.signed();
                 case 559 -> access = in.unsigned();
+                case 645 -> frozenAt = in.time();
+                case 646 -> frozenReason = in.text();
                 default -> in.skip();
             }
         }
@@ -9795,6 +10011,122 @@ public final class Wire {
                 case 28 -> count = in.unsigned();
                 case 165 -> skipped = in.unsigned();
                 case 490 -> explanation = in.text();
+                case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record frozen_info. */
+    public static final class FrozenInfo extends Fields {
+        String queue;
+        /** The name, if it is a queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public FrozenInfo queue(String value) { queue = value; return this; }
+
+        String topic;
+        /** The name, if it is a topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public FrozenInfo topic(String value) { topic = value; return this; }
+
+        String feature;
+        /** The name, if it is a feature. */
+        public String feature() { return feature == null ? "" : feature; }
+        public FrozenInfo feature(String value) { feature = value; return this; }
+
+        Instant frozenAt;
+        /** Unix ms when it was frozen. Null if absent. */
+        public Instant frozenAt() { return frozenAt; }
+        public FrozenInfo frozenAt(Instant value) { frozenAt = value; return this; }
+
+        String frozenReason;
+        /** The reason that was given to FREEZE. */
+        public String frozenReason() { return frozenReason == null ? "" : frozenReason; }
+        public FrozenInfo frozenReason(String value) { frozenReason = value; return this; }
+
+        String explanation;
+        /** Of a feature: a sentence that says what does not happen while it is frozen. */
+        public String explanation() { return explanation == null ? "" : explanation; }
+        public FrozenInfo explanation(String value) { explanation = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, topic, feature, frozenAt, frozenReason, explanation});
+            out.text(1, queue);
+            out.text(45, topic);
+            out.text(643, feature);
+            out.time(645, frozenAt);
+            out.text(646, frozenReason);
+            out.text(490, explanation);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 45 -> topic = in.text();
+                case 643 -> feature = in.text();
+                case 645 -> frozenAt = in.time();
+                case 646 -> frozenReason = in.text();
+                case 490 -> explanation = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record frozen_list_reply. */
+    public static final class FrozenListReply extends Fields {
+        List<FrozenInfo> frozen;
+        /** One for each queue, topic or feature. */
+        public List<FrozenInfo> frozen() { return frozen == null ? List.of() : frozen; }
+        public FrozenListReply frozen(List<FrozenInfo> value) { frozen = value; return this; }
+
+        byte[] cursor;
+        /** Repeat the request with it; absent on the last page. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public FrozenListReply cursor(byte[] value) { cursor = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {frozen, cursor});
+            out.records(644, frozen);
+            out.bytes(30, cursor);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 644 -> frozen = in.records(FrozenInfo::new);
+                case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record frozen_export_reply. */
+    public static final class FrozenExportReply extends Fields {
+        List<Message> messages;
+        /** The state and the counts are absent if they cannot be found. */
+        public List<Message> messages() { return messages == null ? List.of() : messages; }
+        public FrozenExportReply messages(List<Message> value) { messages = value; return this; }
+
+        Long skipped;
+        /** Number of messages that were left out because their records are damaged. */
+        public long skipped() { return skipped == null ? 0 : skipped; }
+        public FrozenExportReply skipped(long value) { skipped = value; return this; }
+
+        byte[] cursor;
+        /** Repeat the request with it; absent on the last page. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public FrozenExportReply cursor(byte[] value) { cursor = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {messages, skipped, cursor});
+            out.records(89, messages);
+            out.unsigned(165, skipped);
+            out.bytes(30, cursor);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 89 -> messages = in.records(Message::new);
+                case 165 -> skipped = in.unsigned();
                 case 30 -> cursor = in.bytes();
                 default -> in.skip();
             }
