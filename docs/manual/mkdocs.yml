@@ -101,6 +101,8 @@ nav:
       - docs/architecture.md
       - docs/decisions.md
       - docs/changing.md
+      - docs/style.md
+      - docs/glossary.md
       - docs/formats.md
       - docs/profile.md
       - docs/testing.md
