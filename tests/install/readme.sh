@@ -76,12 +76,24 @@ until_dead_lettered()
     stop_background
 }
 
-# until_received TEXT: run a Python worker on the quick start's cluster, and stop it when it has received a message.
-until_received()
+# run_python TEXT: run it on the quick start's cluster. A worker is stopped when it has received a message. A block that
+# does not import the client begins with the last one that did.
+run_python()
 {
-    local arguments
+    local arguments program=$1
+    if [[ $program = 'import holdfast_client'* ]]; then
+        python_setup=$program
+    else
+        program=$python_setup$program
+    fi
     arguments="\"$(deploy/local-cluster addresses --dir build/quickstart)\", timeout=$HOLDFAST_PATIENCE"
-    PYTHONPATH=proto/python "$python" -u -c "${1//\"127.0.0.1:7410\"/$arguments}" &
+    program=${program//\"127.0.0.1:7410\"/$arguments}
+    program=${program//'Client()'/"Client(timeout=$HOLDFAST_PATIENCE)"}
+    if [[ $program != *.work\(* ]]; then
+        PYTHONPATH=proto/python "$python" -c "$program"
+        return
+    fi
+    PYTHONPATH=proto/python "$python" -u -c "$program" &
     background=$!
     until_printed $background received cat out
     stop_background
@@ -126,7 +138,7 @@ run_block()
     text=${text//do sleep 1;/"do ((SECONDS < $block_end)) || die 'a loop does not end'; sleep 1;"}
     case $1 in
         sh) eval "$(without_deadlines "$text")" ;;
-        python) until_received "$text" ;;
+        python) run_python "$text" ;;
         *) die "$page has a block in an unknown language: '$1'" ;;
     esac >out 2>&1
     cat out
@@ -152,9 +164,9 @@ follow()
     [ $count -ge "$2" ] || die "$page has only $count blocks"
 }
 
-receipt="" entry=""
+receipt="" entry="" python_setup=""
 path=$PATH
-follow README.md 8
+follow README.md 5
 PATH=$path # each page must set its own variables
 unset HOLDFAST_CLUSTER
 deploy/local-cluster start --dir build/quickstart >/dev/null

@@ -21,6 +21,7 @@ last=$(sed -nE 's/^([0-9.]+) [0-9a-f]{40} .*/\1/p' "$root/tests/upgrade/releases
 [ "$number" != "$last" ] && [ "$(printf '%s\n' "$number" "$last" | sort -V | tail -n 1)" = "$number" ] ||
     refuse "$last is released: CMakeLists.txt needs a greater number than $number"
 grep -q "^| $number |" "$root/docs/operations/upgrade.md" || refuse "the table in docs/operations/upgrade.md has no row for $number"
+grep -qF "This is version $number." "$root/README.md" || refuse "README.md does not name version $number"
 
 debian=$(sed -n '1s/^holdfast (\([^)]*\)) .*/\1/p' "$root/deploy/debian/changelog")
 [ "$debian" = "$number" ] || refuse "deploy/debian/changelog begins with $debian, not with $number"
