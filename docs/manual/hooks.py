@@ -18,6 +18,7 @@ FENCED = re.compile(r"(^ *```.*?^ *```)", re.M | re.S)
 LIST_MARKER = re.compile(r"(-|\d+\.) ")
 USED_AS_THEY_ARE = (".md", ".png", ".svg")
 SEARCH_WORKER = "search/worker.js"
+RARELY_SEARCHED = ("docs/protocol.md", "docs/changelog.md")
 
 
 def target_of(page: str, link: str) -> str:
@@ -86,11 +87,20 @@ def on_files(files: Any, config: Any) -> None:
         files.append(file)
 
 
+def search_settings(page: Any) -> dict[str, Any]:
+    """Most searches are for a task, so a guide ranks above a page that merely has the words in a heading."""
+    path = page.file.src_uri
+    if path.startswith("docs/options/"):
+        return {"boost": 0.3}
+    if not page.ancestors:
+        return {"exclude": True}
+    if page.ancestors[-1].title == "Internals" or path in RARELY_SEARCHED:
+        return {"boost": 0.1}
+    return {"boost": 0.5 if page.ancestors[-1].title == "Reference" else 1}
+
+
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
-    if page.ancestors:
-        page.meta["search"] = {"boost": 0.2 if page.ancestors[-1].title == "Internals" else 1}
-    elif not page.file.src_uri.startswith("docs/options/"):
-        page.meta["search"] = {"exclude": True}
+    page.meta["search"] = search_settings(page)
     parts = FENCED.split(reindent_lists(markdown))
     parts[::2] = [LINK.sub(lambda link: name_in_manual(link[0]), prose) for prose in parts[::2]]
     return "".join(parts)

@@ -12,10 +12,14 @@ const HOME = pathToFileURL(`${SITE}/index.html`).href;
 // What the reader types, the link under Guides, and a text of the answer.
 const TASKS = [
   ["run a delayed job", "Recipes", "--delay 30m"],
+  ["job status", "Recipes", "holdfast explain"],
+  ["cancel running job", "Recipes", "--revoke"],
+  ["idempotency", "Recipes", "Make the handler idempotent"],
   ["move from Celery", "Celery", "Change the broker of the producers"],
   ["install on Kubernetes", "Kubernetes", "kubectl apply"],
   ["act on a full disk", "Full disks and other problems", "DiskLow"],
   ["undo a purge", "Undo a purge, back up, restore", "archive recover"],
+  ["lost quorum", "Lost disks", "holdfastd --rescue"],
   ["upgrade", "Upgrade", "holdfast cluster upgrade"],
 ];
 

@@ -1,3 +1,23 @@
+// What people type, and the manual's words for it.
+const SYNONYMS = [
+  [/\bcorrupt(ed|ion)?\b/gi, "damaged disks"],
+  [/\bdlq\b(?!:)/gi, "dead letters"],
+  [/\bdowngrade\b/gi, "upgrade roll back"],
+  [/\bexactly[ -]once\b/gi, "idempotency"],
+  [/\bhigh availability\b/gi, "failover"],
+  [/\bpoison( (message|pill|job)s?)?\b/gi, "suspects"],
+  [/\bpub[ /-]?sub\b/gi, "topics"],
+  [/\bquorum\b/gi, "majority"],
+  [/\bs3\b/gi, "object storage"],
+];
+
+// Each word of a query is a prefix, so "on" would find every heading with "one" or "only".
+const FILLERS = /(?<=^| )(a|an|do|for|from|how|i|in|is|my|of|on|the|to|with) +(?=\S)/gi;
+
+function rewriteQuery(query) {
+  return SYNONYMS.reduce((text, [typed, words]) => text.replace(typed, words), query).replace(FILLERS, "");
+}
+
 // Adapts the theme's search, which is its only worker.
 window.Worker = class extends Worker {
   // A page that was opened from a file may not load a worker from another file.
@@ -5,11 +25,7 @@ window.Worker = class extends Worker {
     super(URL.createObjectURL(new Blob([window.searchWorkerSource])));
   }
 
-  // Each word of a query is a prefix, so "on" would find every heading with "one" or "only".
   postMessage(message) {
-    const fillers = /(?<=^| )(a|an|do|for|from|how|i|in|is|my|of|on|the|to|with) +(?=\S)/gi;
-    super.postMessage(
-      typeof message.data === "string" ? { ...message, data: message.data.replace(fillers, "") } : message,
-    );
+    super.postMessage(typeof message.data === "string" ? { ...message, data: rewriteQuery(message.data) } : message);
   }
 };
