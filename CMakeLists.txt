@@ -172,6 +172,16 @@ set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS broker/daemon/con
 add_library(daemon STATIC ${DAEMON_SOURCES} ${CMAKE_BINARY_DIR}/console_html.c)
 target_link_libraries(daemon PUBLIC base archive_files definitions raftlog PkgConfig::UV PkgConfig::MICROHTTPD
                       PkgConfig::JANSSON)
+# GCC brings libbacktrace, with which a crash names its source line. Without it, a crash names an address.
+include(CheckCSourceCompiles)
+set(CMAKE_REQUIRED_LIBRARIES backtrace)
+check_c_source_compiles("#include <backtrace.h>
+int main(void) { return backtrace_create_state(0, 0, 0, 0) == 0; }" HAVE_LIBBACKTRACE)
+unset(CMAKE_REQUIRED_LIBRARIES)
+if(HAVE_LIBBACKTRACE)
+    set_source_files_properties(broker/daemon/crash_site.c PROPERTIES COMPILE_DEFINITIONS HAVE_LIBBACKTRACE)
+    target_link_libraries(daemon PUBLIC backtrace)
+endif()
 
 add_executable(holdfastd broker/daemon/main.c)
 # A released node is compiled as a whole, which saves a tenth of its processor time. The libraries are not: each test

@@ -344,6 +344,11 @@
     X(FROZEN, 644, "frozen", "maps") \
     X(FROZEN_AT, 645, "frozen_at", "int") \
     X(FROZEN_REASON, 646, "frozen_reason", "text") \
-    X(KNOWS_FROZEN, 647, "knows_frozen", "bool")
+    X(KNOWS_FROZEN, 647, "knows_frozen", "bool") \
+    X(FAILURE, 660, "failure", "text") \
+    X(FAILED_ENTRY, 661, "failed_entry", "uint") \
+    X(FAILED_COMMAND, 662, "failed_command", "uint") \
+    X(ADVICE, 663, "advice", "text") \
+    X(ALL_QUEUES, 664, "all_queues", "bool")
 
 #endif

@@ -1101,7 +1101,8 @@ struct hf_node {
     uint64_t cluster_id; /* 0 = it belongs to none, or does not know */
     char version[33];
     char state[17]; /* "blank", "joining", "follower", "candidate", "leader", "removed",
-                       "outdated" (its disk went back in time), "damaged", "stopping" */
+                       "outdated" (its disk went back in time), "damaged", "stopping",
+                       "halted" (see hf_node_failure) */
     uint64_t term;
     uint64_t leader_id; /* 0 = it knows none */
     char leader[HF_ADDRESS_BYTES];
@@ -1131,6 +1132,27 @@ struct hf_refill {
 /* Ask the node at this address itself. */
 HF_API int hf_node_refill(struct hf_client *client, const char *address,
                           struct hf_refill *out, struct hf_error *error);
+
+/* A failure of the state machine, after which a node is halted. */
+struct hf_failure {
+    uint64_t entry;   /* The log entry that failed; 0 = the failure was not in a command. */
+    uint32_t command; /* The position of the command in that entry, from 1. */
+    char description[512]; /* What failed, and where in the program; "" = nothing did. */
+    char advice[1024];     /* What to do. After hf_cluster_recover: what was done. */
+};
+
+/* Ask the node at this address itself. Only a user with the permission `cluster` is told. */
+HF_API int hf_node_failure(struct hf_client *client, const char *address,
+                           struct hf_failure *out, struct hf_error *error);
+
+#define HF_RECOVER_FORCE      1U /* Do not wait for voters that have not halted. */
+#define HF_RECOVER_ALL_QUEUES 2U /* Freeze the operation or timer, and not one queue. */
+
+/* Ask the halted voter at this address to let all nodes skip the failing command, and to freeze what
+ * is to blame. Repeat the call after HF_E_UNAVAILABLE, which means that it is too early. */
+HF_API int hf_cluster_recover(struct hf_client *client, const char *address, unsigned flags,
+                              struct hf_failure *out, struct hf_error *error);
+
 /* Ask every node that is named or known, all at once; nodes[capacity]. A node that does
  * not answer has its error set. Fails only when not one node answered. A leader that
  * answered through a relay has the address "via HOST:PORT", which other calls accept. */

@@ -98,6 +98,7 @@
     X(FAILED_DELETE, 96, LOGGED) \
     X(FREEZE, 97, LOGGED) \
     X(THAW, 98, LOGGED) \
+    X(CLUSTER_RECOVER, 99, OTHER) \
     X(FROZEN_LIST, 108, READ) \
     X(FROZEN_EXPORT, 109, READ) \
     X(RECOVER, 110, LOGGED) \
@@ -146,6 +147,7 @@
     X(FAILED_DELETE) \
     X(FREEZE) \
     X(THAW) \
+    X(CLUSTER_RECOVER) \
     X(RECOVER)
 
 /* The state of a message. DELETED never appears in a listing; it is the result of an
@@ -1531,6 +1533,13 @@ struct op_thaw {
     struct slice feature; /* as in FREEZE; 1..32 bytes */
 };
 
+struct op_cluster_recover {
+    /* do not wait for voters that are down or have not reached the failure */
+    bool force;
+    /* freeze the failing operation or timer, and not the queue or topic */
+    bool all_queues;
+};
+
 struct op_frozen_list {
     /* from the previous response; absent = from the start; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
@@ -1633,7 +1642,7 @@ struct op_node_status_reply {
     struct slice version; /* version of the program */
     uint32_t level; /* level of the cluster, as this node has applied it */
     uint32_t level_highest; /* highest cluster level that this node supports */
-    /* `blank`, `joining`, `follower`, `candidate`, `leader` or `stopping` */
+    /* `blank`, `joining`, `follower`, `candidate`, `leader`, `halted` or `stopping` */
     struct slice state;
     uint64_t term; /* current Raft term */
     uint64_t leader_id; /* node id of the leader */
@@ -1672,6 +1681,14 @@ struct op_node_status_reply {
     /* the latest `archived_at` of a LOG_READ on this node since it started; 0 or
      * absent = none */
     int64_t archived_at;
+    /* if the node is halted: what failed, and where in the program. This field and
+     * the next three need the permission `cluster` */
+    struct slice failure;
+    /* the log index of the failing command; absent if the failure was not in a
+     * command */
+    uint64_t failed_entry;
+    uint32_t failed_command; /* the position of that command in its entry, from 1 */
+    struct slice advice; /* what the operator should do about the failure */
 };
 
 struct op_auth_reply {
@@ -2421,6 +2438,14 @@ struct op_failed_reply {
     struct slice cursor;
 };
 
+struct op_cluster_recover_reply {
+    struct slice failure; /* what failed, and where in the program */
+    /* the log index of the skipped command; absent if none is skipped */
+    uint64_t failed_entry;
+    uint32_t failed_command; /* the position of that command in its entry, from 1 */
+    struct slice advice; /* what was skipped and frozen */
+};
+
 struct op_frozen_info {
     struct slice queue; /* the name, if it is a queue */
     struct slice topic; /* the name, if it is a topic */
@@ -2549,6 +2574,7 @@ struct op_recover_reply {
     struct op_failed_delete failed_delete; \
     struct op_freeze freeze; \
     struct op_thaw thaw; \
+    struct op_cluster_recover cluster_recover; \
     struct op_frozen_list frozen_list; \
     struct op_frozen_export frozen_export; \
     struct op_recover recover; \
@@ -2596,6 +2622,7 @@ struct op_recover_reply {
     struct op_explain_reply explain; /* EXPLAIN */ \
     struct op_failed_list_reply failed_list; /* FAILED_LIST */ \
     struct op_failed_reply failed; /* FAILED_RETRY, FAILED_DELETE */ \
+    struct op_cluster_recover_reply cluster_recover; /* CLUSTER_RECOVER */ \
     struct op_frozen_list_reply frozen_list; /* FROZEN_LIST */ \
     struct op_frozen_export_reply frozen_export; /* FROZEN_EXPORT */ \
     struct op_recover_reply recover; /* RECOVER */

@@ -1812,6 +1812,15 @@ static const struct field op_thaw_fields[] = {
      .meaning = "as in FREEZE"},
 };
 
+static const struct field op_cluster_recover_fields[] = {
+    {.number = FIELD_FORCE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_cluster_recover, force), .high = 1,
+     .meaning = "do not wait for voters that are down or have not reached the failure"},
+    {.number = FIELD_ALL_QUEUES, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_cluster_recover, all_queues), .high = 1,
+     .meaning = "freeze the failing operation or timer, and not the queue or topic"},
+};
+
 static const struct field op_frozen_list_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_frozen_list, cursor), .high = LIMIT_CURSOR,
@@ -2024,7 +2033,7 @@ static const struct field op_node_status_reply_fields[] = {
      .high = LIMIT_FRAME_BYTES, .meaning = "version of the program"},
     {.number = FIELD_NODE_STATE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_node_status_reply, state), .high = LIMIT_FRAME_BYTES,
-     .meaning = "`blank`, `joining`, `follower`, `candidate`, `leader` or `stopping`"},
+     .meaning = "`blank`, `joining`, `follower`, `candidate`, `leader`, `halted` or `stopping`"},
     {.number = FIELD_APPLIED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_node_status_reply, applied),
      .meaning = "index of the last applied log entry"},
@@ -2109,6 +2118,21 @@ static const struct field op_node_status_reply_fields[] = {
      .offset = offsetof(struct op_node_status_reply, archived_at), .low = INT64_MIN,
      .high = INT64_MAX,
      .meaning = "the latest `archived_at` of a LOG_READ on this node since it started; 0 or absent = none"},
+    {.number = FIELD_FAILURE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_node_status_reply, failure),
+     .high = LIMIT_FRAME_BYTES,
+     .meaning = "if the node is [halted](operations/bugs.md): what failed, and where in the program. This field and the next three need the permission `cluster`"},
+    {.number = FIELD_FAILED_ENTRY, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_node_status_reply, failed_entry),
+     .meaning = "the log index of the failing command; absent if the failure was not in a command"},
+    {.number = FIELD_FAILED_COMMAND, .kind = KIND_U32,
+     .offset = offsetof(struct op_node_status_reply, failed_command),
+     .high = UINT32_MAX,
+     .meaning = "the position of that command in its entry, from 1"},
+    {.number = FIELD_ADVICE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_node_status_reply, advice),
+     .high = LIMIT_FRAME_BYTES,
+     .meaning = "what the operator should do about the failure"},
 };
 
 static const struct field op_auth_reply_fields[] = {
@@ -3640,6 +3664,22 @@ static const struct field op_failed_reply_fields[] = {
      .meaning = "repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone"},
 };
 
+static const struct field op_cluster_recover_reply_fields[] = {
+    {.number = FIELD_FAILURE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_cluster_recover_reply, failure),
+     .high = LIMIT_FRAME_BYTES, .meaning = "what failed, and where in the program"},
+    {.number = FIELD_FAILED_ENTRY, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_cluster_recover_reply, failed_entry),
+     .meaning = "the log index of the skipped command; absent if none is skipped"},
+    {.number = FIELD_FAILED_COMMAND, .kind = KIND_U32,
+     .offset = offsetof(struct op_cluster_recover_reply, failed_command),
+     .high = UINT32_MAX,
+     .meaning = "the position of that command in its entry, from 1"},
+    {.number = FIELD_ADVICE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_cluster_recover_reply, advice),
+     .high = LIMIT_FRAME_BYTES, .meaning = "what was skipped and frozen"},
+};
+
 static const struct field op_frozen_info_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_frozen_info, queue), .high = LIMIT_FRAME_BYTES,
@@ -3798,6 +3838,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_FAILED_DELETE] = RECORD(op_failed_delete),
     [OP_FREEZE] = RECORD(op_freeze),
     [OP_THAW] = RECORD(op_thaw),
+    [OP_CLUSTER_RECOVER] = RECORD(op_cluster_recover),
     [OP_FROZEN_LIST] = RECORD(op_frozen_list),
     [OP_FROZEN_EXPORT] = RECORD(op_frozen_export),
     [OP_RECOVER] = RECORD(op_recover),
@@ -3896,6 +3937,7 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_FAILED_DELETE] = RECORD(op_failed_reply),
     [OP_FREEZE] = RECORD(op_existed_reply),
     [OP_THAW] = RECORD(op_existed_reply),
+    [OP_CLUSTER_RECOVER] = RECORD(op_cluster_recover_reply),
     [OP_FROZEN_LIST] = RECORD(op_frozen_list_reply),
     [OP_FROZEN_EXPORT] = RECORD(op_frozen_export_reply),
     [OP_RECOVER] = RECORD(op_recover_reply),

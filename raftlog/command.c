@@ -84,6 +84,8 @@ const char *command_name(uint8_t type)
         return "GRACE";
     case COMMAND_LEVEL:
         return "LEVEL";
+    case COMMAND_SKIP:
+        return "SKIP";
     default:
         return op_name(type);
     }

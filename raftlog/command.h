@@ -28,6 +28,7 @@
  * GRACE body: i64 until: no lease expires before it (a new leader gives holders time to renew).
  * LEVEL body: u32: from the next command on the cluster is at this level (level.h). Release 0.1.0 does not know the
  *             type and stops before it.
+ * SKIP body:  see machine/skip.h.
  *
  * When the layout changes, the version grows and apply keeps reading the old one: logs outlive programs. */
 #ifndef HF_RAFTLOG_COMMAND_H
@@ -40,6 +41,7 @@
 #define COMMAND_FIRE 200u
 #define COMMAND_GRACE 201u
 #define COMMAND_LEVEL 202u
+#define COMMAND_SKIP 203u
 
 #define ENTRY_HEADER_BYTES 24u
 #define COMMAND_HEADER_BYTES 12u
@@ -68,7 +70,7 @@ struct command {
 uint32_t command_records(const struct op_request *request);
 bool command_needs_room(const struct op_request *request);
 
-/* The name of an operation, or FIRE, GRACE or LEVEL. NULL for an unknown type. */
+/* The name of an operation, or FIRE, GRACE, LEVEL or SKIP. NULL for an unknown type. */
 const char *command_name(uint8_t type);
 
 /* The queue of a send, receive or settle, which the encoder writes first. It is only a hint, so

@@ -91,6 +91,15 @@ struct raftlog_events {
     "; but do that only while the other nodes have a leader: otherwise this may be "   \
     "the last copy, so keep it, and rescue or restore the cluster"
 
+/* The advice of a process that ends because its state machine has failed. */
+#define RAFTLOG_AFTER_FAILURE                                                          \
+    "keep the data directory and restart the node: it will find out whether the cause " \
+    "is this machine or a bug, and its log and 'holdfast cluster status' will say "    \
+    "what to do"
+/* The same for a rescue. */
+#define RAFTLOG_AFTER_RESCUE_FAILURE                                                   \
+    "run the rescue again: it skips a command that has failed twice, and freezes its queue"
+
 /* Open the data directory, the state, the log; listen. On failure `why` says what, why
  * and what to do. */
 int raftlog_open(uv_loop_t *loop, const struct raftlog_config *config,
@@ -198,7 +207,7 @@ void raftlog_note_removal(struct raftlog *r);
 struct raftlog_status {
     uint64_t cluster_id; /* 0 = blank, or not known */
     const char *state; /* "blank", "joining", "follower", "candidate", "leader",
-                          "removed", "outdated", "damaged", "stopping" */
+                          "removed", "outdated", "damaged", "halted", "stopping" */
     uint64_t term, applied, commit, last_index, first_index;
     uint64_t digest_index, digest; /* the newest one computed here */
     uint64_t log_bytes, store_bytes, disk_free_bytes;
@@ -346,6 +355,7 @@ struct raftlog_rescue {
     bool resumed;    /* an earlier rescue was cut short: nothing above is filled */
     bool done;       /* these two: when it was confirmed */
     char kept[32];   /* the folder in `dir` with what was there before */
+    char skipped[2048]; /* Lines about the commands that could not be applied; usually "". */
     uint64_t digest; /* of the rescued state; 0 = resumed */
 };
 
@@ -372,6 +382,36 @@ void raftlog_member_promote(struct raftlog *r, uint64_t node, raftlog_member_fn 
                             void *ctx);
 void raftlog_transfer(struct raftlog *r, uint64_t node, raftlog_member_fn done,
                       void *ctx);
+
+/* ---- after a failure of the state machine (node/halt/halt.h) ---- */
+
+#define RAFTLOG_ADVICE_BYTES 900u
+
+struct raftlog_failure {
+    uint64_t entry;   /* 0 if the failure was not in a command. */
+    uint32_t command; /* Its position in that entry, from 1. */
+    char description[FAILURE_TEXT_BYTES];
+    char advice[RAFTLOG_ADVICE_BYTES]; /* Whole sentences. */
+};
+
+/* Whether this node waits before an entry at which it has failed. */
+bool raftlog_is_halted(const struct raftlog *r);
+/* Returns false, and leaves `out` alone, unless the node is halted. */
+bool raftlog_failure(const struct raftlog *r, struct raftlog_failure *out);
+
+struct raftlog_recovery {
+    bool force;         /* Do not wait for voters that have not halted. */
+    bool whole_feature; /* Freeze the operation or timer for all queues. */
+};
+
+/* `result` is borrowed. With HF_OK its advice says what was done, and otherwise why nothing was. */
+typedef void (*raftlog_recover_fn)(void *ctx, int status, const struct raftlog_failure *result);
+
+/* Let all nodes skip the failing command, and freeze what is to blame. `done` runs exactly once,
+ * perhaps before this returns. HF_OK: the decision is committed. HF_E_UNAVAILABLE: not yet, so ask
+ * again. HF_E_CONFLICT: it must not be done. HF_E_UNKNOWN_OUTCOME. */
+void raftlog_recover(struct raftlog *r, struct raftlog_recovery how, raftlog_recover_fn done,
+                     void *ctx);
 
 /* ---- the level of the cluster (level.h) ---- */
 

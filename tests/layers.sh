@@ -92,6 +92,7 @@ room_of()
     case "$1" in
         raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h|raftlog/machine/removable.h) room=interface ;;
         raftlog/machine/explain.h|raftlog/machine/frozen.h|raftlog/tunnel.h) room=interface ;;
+        raftlog/failure.*) room=interface ;;
         broker/daemon/inspect/*) room=broker/daemon/request ;;
         proto/client/embed.h) room=embed ;;
         raftlog/store/page_cache.h) room=page_cache ;;

@@ -95,6 +95,7 @@ struct metrics {
     X(up_seconds, "uptime_seconds", "Time since the process started")                  \
     X(is_leader, "leader", "1 if this node is the leader")                             \
     X(leader_id, "leader_id", "Id of the leader known to this node, or 0")             \
+    X(halted, "halted", "1 while this node waits before an entry at which it failed")  \
     X(term, "term", "Raft term")                                                       \
     X(applied, "applied_index", "Last log entry applied")                              \
     X(commit, "commit_index", "Last log entry known to be committed")                  \

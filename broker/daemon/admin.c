@@ -23,6 +23,7 @@
 #define ADMIN_TIMEOUT_S   15u
 #define ADMIN_ARENA_BYTES (16u << 20)
 #define ADMIN_QUEUES_MAX  LIMIT_LIST
+#define ADMIN_WHY_BYTES   (FAILURE_TEXT_BYTES + RAFTLOG_ADVICE_BYTES + 64u)
 
 /* Who is connected. The one that has been longest without a whole request goes when others
  * come: clients that never end theirs must not keep a supervisor from asking for health. */
@@ -153,7 +154,7 @@ static void api_status(struct admin *admin, struct answer *a)
     struct op_node_status_reply node;
     struct metrics_gauges gauges;
     const struct metrics *m = admin->calls->counters(admin->ctx);
-    char why[256] = "";
+    char why[ADMIN_WHY_BYTES] = "";
     char digest[20];
     bool ready = admin->calls->ready(admin->ctx, why, sizeof why);
 
@@ -241,10 +242,10 @@ static void api_queues(struct admin *admin, struct MHD_Connection *connection,
 
 static void answer_ready(struct admin *admin, struct answer *a)
 {
-    char why[256] = "";
+    char why[ADMIN_WHY_BYTES] = "";
 
     if (admin->calls->ready(admin->ctx, why, sizeof why)) {
-        char text[300];
+        char text[ADMIN_WHY_BYTES + 64];
 
         snprintf(text, sizeof text, "ready%s%s",
                  why[0] != '\0' ? ", but sends are rejected: " : "", why);

@@ -1,11 +1,22 @@
 /* crash.c: see crash.h. */
 #include "broker/daemon/crash.h"
 
+#include "broker/daemon/crash_site.h"
+#include "proto/check.h"
 #include "raftlog/raftlog.h"
 
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
+
+/* The handler has a stack of its own, because the crash may be an overflow of the usual one. */
+#define HANDLER_STACK_BYTES (256u << 10)
+/* If looking for the source line hangs, SIGALRM ends the process after this time. */
+#define HANDLER_SECONDS 5u
+
+static const char *remedy_in_command;
+static _Thread_local const char *check_file;
+static _Thread_local int check_line;
 
 static void say(const char *text)
 {
@@ -15,38 +26,112 @@ static void say(const char *text)
     (void)ignored;
 }
 
-static void on_missing_page(int number)
+static void on_check_failed(const char *file, int line)
 {
-    (void)number;
-    say("holdfast: the state cannot be read: its file is truncated, or the disk is "
-        "failing: check the disk, then remove the data directory; the node will "
-        "resync from the others" RAFTLOG_LAST_COPY "\n");
-    _exit(1);
+    check_file = file;
+    check_line = line;
 }
 
-/* The signal comes again when this returns, and then it has its usual effect. */
-static void on_fault(int number)
+static struct failure failure_of_signal(int number, const siginfo_t *info)
 {
-    (void)number;
-    say("holdfast: the process has crashed: the cause is a bug or a damaged state: "
-        "restart the node; if it crashes again, remove the data directory; the node "
-        "will resync from the others" RAFTLOG_LAST_COPY "\n");
+    const bool is_foreign = info->si_code <= 0 && info->si_pid != getpid();
+    struct failure f = {.kind = is_foreign ? FAILURE_DOUBTFUL : FAILURE_DEFECT};
+
+    if (number == SIGBUS) {
+        f.kind = FAILURE_LOCAL;
+    }
+    if (check_file != NULL) {
+        (void)snprintf(f.cause, sizeof f.cause, "an assertion does not hold");
+    } else {
+        (void)snprintf(f.cause, sizeof f.cause, "the process %s SIG%s",
+                       is_foreign ? "was sent" : "crashed with", sigabbrev_np(number));
+    }
+    return f;
+}
+
+/* The failure is recorded with its address first, so that a second crash cannot lose it. Returns
+ * whether the state machine was running. */
+static bool locate(struct failure *f)
+{
+    bool in_machine;
+
+    if (check_file != NULL && failure_set_source(f, check_file, check_line)) {
+        return machine_crashed(f);
+    }
+    crash_site_find_address(f);
+    in_machine = machine_crashed(f);
+    (void)alarm(HANDLER_SECONDS);
+    return crash_site_find_line(f) ? machine_crashed(f) : in_machine;
+}
+
+static const char *remedy_for(int number, const struct failure *f)
+{
+    if (number == SIGBUS) {
+        return "its file is truncated, or the disk is failing: check the disk, then remove the "
+               "data directory; the node will resync from the others" RAFTLOG_LAST_COPY;
+    }
+    if (f->in_command) {
+        return remedy_in_command;
+    }
+    return "restart the node; if other nodes crash at the same line, it is a bug in Holdfast: "
+           "report it, wipe no node, and freeze the queue if one is named here; if only this node "
+           "crashes again, remove the data directory; the node will resync from the "
+           "others" RAFTLOG_LAST_COPY;
+}
+
+static void on_fault(int number, siginfo_t *info, void *context)
+{
+    struct failure f = failure_of_signal(number, info);
+    char text[FAILURE_TEXT_BYTES];
+
+    (void)context;
+    if (locate(&f)) {
+        failure_describe(&f, text);
+    } else {
+        (void)snprintf(text, sizeof text, "at %s, %s", f.source, f.cause);
+    }
+    if (number == SIGBUS) {
+        say("holdfast: the state cannot be read: ");
+    } else {
+        say(f.in_command ? "holdfast: the state machine has failed: "
+                         : "holdfast: the process has crashed: ");
+    }
+    say(text);
+    say(": ");
+    say(remedy_for(number, &f));
+    say("\n");
+    if (number == SIGBUS) {
+        _exit(1);
+    }
+    /* The signal is blocked until this returns, and then it has its usual effect. */
+    (void)raise(number);
 }
 
 /* Unless somebody else, a sanitizer for one, takes care of it. */
-static void handle(int number, void (*handler)(int))
+static void handle(int number)
 {
     struct sigaction old;
-    struct sigaction action = {.sa_handler = handler, .sa_flags = (int)SA_RESETHAND};
+    struct sigaction action = {.sa_sigaction = on_fault,
+                               .sa_flags = (int)(SA_RESETHAND | SA_SIGINFO | SA_ONSTACK)};
 
     if (sigaction(number, NULL, &old) == 0 && old.sa_handler == SIG_DFL) {
         (void)sigaction(number, &action, NULL);
     }
 }
 
-void crash_install(void)
+void crash_install(const char *remedy)
 {
-    handle(SIGBUS, on_missing_page);
-    handle(SIGSEGV, on_fault);
-    handle(SIGABRT, on_fault);
+    static const int signals[] = {SIGBUS, SIGSEGV, SIGABRT, SIGFPE, SIGILL, SIGTRAP};
+    static char stack[HANDLER_STACK_BYTES];
+    stack_t old;
+
+    remedy_in_command = remedy;
+    check_observer = on_check_failed;
+    crash_site_prepare();
+    if (sigaltstack(NULL, &old) == 0 && (old.ss_flags & SS_DISABLE) != 0) {
+        (void)sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof stack}, NULL);
+    }
+    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++) {
+        handle(signals[i]);
+    }
 }

@@ -1,6 +1,7 @@
 /* main.c: holdfastd: read the options, run the node. */
 #include "broker/base/certificates.h"
 #include "broker/daemon/archive/command.h"
+#include "broker/daemon/archive/replay.h"
 #include "broker/daemon/config.h"
 #include "broker/daemon/crash.h"
 #include "broker/daemon/dev_ports.h"
@@ -25,6 +26,7 @@ int main(int argc, char **argv)
     int rc;
 
     streams_occupy();
+    crash_install(REPLAY_AFTER_FAILURE);
     if (argc > 1 && strcmp(argv[1], "--archive") == 0) {
         return archive_command(argc - 2, argv + 2);
     }
@@ -77,9 +79,10 @@ int main(int argc, char **argv)
         return offline_restore(&config);
     }
     if (action == CONFIG_RESCUE) {
+        crash_install(RAFTLOG_AFTER_RESCUE_FAILURE);
         return offline_rescue(&config);
     }
-    crash_install();
+    crash_install(RAFTLOG_AFTER_FAILURE);
     heap_configure();
     /* Checkpoints, digests, backups and refills each occupy a worker for minutes. With libuv's
      * four, the reads that commands wait for would stand behind them. */

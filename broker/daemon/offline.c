@@ -299,12 +299,12 @@ static void tell_rescue(const struct config *c, const struct raftlog_rescue *a)
     }
     printf(
         "\n"
-        "Rescued. %s now holds this state for a new single-node cluster. The "
+        "%sRescued. %s now holds this state for a new single-node cluster. The "
         "previous contents are\n"
         "in %s/%s. Start the node. Then empty the data directories of all other "
         "nodes,\n"
         "start them, and add each with `holdfast cluster add ID`.\n",
-        c->data, c->data, a->kept);
+        a->skipped, c->data, c->data, a->kept);
 }
 
 static json_t *rescue_json(const struct config *c, const struct raftlog_rescue *a)
@@ -315,12 +315,12 @@ static json_t *rescue_json(const struct config *c, const struct raftlog_rescue *
     (void)snprintf(id, sizeof id, "%016" PRIx64, a->cluster_id);
     (void)snprintf(digest, sizeof digest, "%016" PRIx64, a->digest);
     return json_pack(
-        "{s:s, s:I, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:b, s:b, s:s, s:s}",
+        "{s:s, s:I, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:b, s:b, s:s, s:s, s:s}",
         "data", c->data, "node", (json_int_t)a->node, "cluster", a->cluster,
         "cluster_id", id, "members", a->members, "applied", (json_int_t)a->applied,
         "applied_term", (json_int_t)a->applied_term, "last", (json_int_t)a->last,
         "last_term", (json_int_t)a->last_term, "term", (json_int_t)a->term, "resumed",
-        a->resumed, "done", a->done, "kept", a->kept, "digest", digest);
+        a->resumed, "done", a->done, "kept", a->kept, "digest", digest, "skipped", a->skipped);
 }
 
 static int prepare_rescued(void *ctx, struct machine *m, char *why, size_t size)

@@ -83,6 +83,7 @@ struct server {
     uint64_t turn_idle_ns;
     uint64_t turn_cpu_ns;
     bool manager_told; /* that this node is ready */
+    bool manager_told_halted;
     bool was_ready;
     bool stopping;
     int exit_code;
@@ -479,6 +480,19 @@ static void server_tell_manager(struct server *s)
     }
 }
 
+/* The process of a halted node runs, so `systemctl status` would show nothing wrong. */
+static void server_tell_halt(struct server *s)
+{
+    const bool halted = raftlog_is_halted(s->log);
+
+    if (halted != s->manager_told_halted) {
+        s->manager_told_halted = halted;
+        service_manager_tell(halted ? "STATUS=Halted after a failure, and not serving: run "
+                                      "'holdfast cluster status'"
+                                    : "STATUS=");
+    }
+}
+
 static void server_on_report(uv_timer_t *timer)
 {
     struct server *s = timer->data;
@@ -494,6 +508,7 @@ static void server_on_sweep(uv_timer_t *timer)
     struct server *s = timer->data;
 
     server_tell_manager(s);
+    server_tell_halt(s);
     conn_set_sweep(&s->conns);
     heap_sweep(&s->heap);
     if (certificates_changed(&s->certificates)) {
@@ -547,6 +562,7 @@ static bool server_majority_is_stuck(const struct raftlog_status *status)
 static bool server_ready(void *ctx, char *why, size_t size)
 {
     struct server *s = ctx;
+    struct raftlog_failure failure;
     struct raftlog_status status;
     uint64_t leader;
 
@@ -554,6 +570,9 @@ static bool server_ready(void *ctx, char *why, size_t size)
     (void)raftlog_leader_address(s->log, &leader);
     if (s->stopping) {
         snprintf(why, size, "stopping");
+    } else if (raftlog_failure(s->log, &failure)) {
+        snprintf(why, size, "this node is %s: %s. %s", status.state, failure.description,
+                 failure.advice);
     } else if (strcmp(status.state, "leader") != 0 &&
                strcmp(status.state, "follower") != 0) {
         snprintf(why, size, "this node is %s", status.state);
@@ -594,6 +613,7 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .up_seconds = (int64_t)((uv_hrtime() - s->began_ns) / 1000000000u),
         .is_leader = leader_active(s->leader),
         .leader_id = (int64_t)leader,
+        .halted = raftlog_is_halted(s->log),
         .term = (int64_t)status->term,
         .applied = (int64_t)status->applied,
         .commit = (int64_t)status->commit,

@@ -51,7 +51,36 @@ static void print_refill(const struct hf_refill *refill)
     printf("\n");
 }
 
-static void print_node(struct tool *t, const struct hf_node *n, const struct tool_health *h)
+/* It is empty unless the node is halted, and answers once more. */
+static struct hf_failure ask_failure(struct tool *t, const struct hf_node *n)
+{
+    struct hf_failure failure = {0};
+
+    if (tool_health_is_halted(n) || (n->error.status == HF_OK && strcmp(n->state, "damaged") == 0)) {
+        (void)hf_node_failure(tool_client(t), n->address, &failure, NULL);
+    }
+    return failure;
+}
+
+/* Nodes that failed at the same place give the same advice, which is printed once. */
+static void print_advice(const struct hf_failure *failures, const struct hf_node *nodes,
+                         size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        size_t first = 0;
+
+        while (strcmp(failures[first].advice, failures[i].advice) != 0) {
+            first++;
+        }
+        if (first == i && failures[i].advice[0] != '\0') {
+            format_print(stdout, "node %" PRIu64 " advises: %s\n", nodes[i].node,
+                         failures[i].advice);
+        }
+    }
+}
+
+static void print_node(struct tool *t, const struct hf_node *n, const struct tool_health *h,
+                       const struct hf_failure *failure)
 {
     const struct health_condition *condition = tool_health_condition(h, n->node);
     const char *role = tool_health_role(h, n);
@@ -66,7 +95,7 @@ static void print_node(struct tool *t, const struct hf_node *n, const struct too
     if (t->json && n->error.status == HF_OK) {
         tool_print(json_pack(
             "{s:I, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:I, s:s, s:s, s:s, s:I, s:s, "
-            "s:i, s:i, s:I, s:I, s:I, s:I, s:s, s:s}",
+            "s:i, s:i, s:I, s:I, s:I, s:I, s:s, s:s, s:s*, s:s*}",
             "id",
             (json_int_t)n->node, "address", n->address, "role", role, "state", n->state,
             "term", (json_int_t)n->term, "applied", (json_int_t)n->applied, "commit",
@@ -79,7 +108,9 @@ static void print_node(struct tool *t, const struct hf_node *n, const struct too
             "refill_total_bytes", (json_int_t)refill.total_bytes, "refill_bytes_per_second",
             (json_int_t)refill.bytes_per_second, "refill_remaining_seconds",
             (json_int_t)refill.remaining_seconds, "condition", condition->state, "cause",
-            condition->cause));
+            condition->cause, "failure",
+            failure->description[0] != '\0' ? failure->description : NULL, "advice",
+            failure->advice[0] != '\0' ? failure->advice : NULL));
     } else if (t->json) {
         tool_print(json_pack("{s:I, s:s, s:s, s:s, s:s}", "id", (json_int_t)n->node,
                              "address", n->address, "role", role, "state",
@@ -93,6 +124,9 @@ static void print_node(struct tool *t, const struct hf_node *n, const struct too
                n->disk_low[0] != '\0' ? " LOW" : "", n->version);
         if (refill.total_bytes != 0) {
             print_refill(&refill);
+        }
+        if (failure->description[0] != '\0') {
+            format_print(stdout, "     %s\n", failure->description);
         }
     } else {
         format_print(stdout, "%-4" PRIu64 " %-21s %-8s %s: %s\n", n->node, n->address, role,
@@ -311,6 +345,7 @@ static void settle_doubt(struct tool *t, struct hf_client *client, struct hf_nod
 
 static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool strict)
 {
+    struct hf_failure failures[HF_MEMBERS_MAX];
     struct tool_health health;
     enum agreement agreement;
     bool earlier = !strict && has_large_state(nodes, count);
@@ -326,10 +361,12 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
         print_summary(t, &health, agreement, answered, earlier);
     }
     for (size_t i = 0; i < count; i++) {
-        print_node(t, &nodes[i], &health);
+        failures[i] = ask_failure(t, &nodes[i]);
+        print_node(t, &nodes[i], &health, &failures[i]);
     }
     if (!t->json) {
         print_summary(t, &health, agreement, answered, earlier);
+        print_advice(failures, nodes, count);
     }
     if (agreement == DIFFER) {
         return tool_failed(t, "nodes at the same log index have different states",

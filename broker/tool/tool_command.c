@@ -134,6 +134,13 @@ static const struct tool_flag cluster_status_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+static const struct tool_flag cluster_recover_flags[] = {
+    {"all-queues", NULL, false, "turn the failing operation or timer off for all queues, instead of "
+                                "freezing one queue"},
+    {"force", NULL, false, "do not wait for nodes that are down or have not reached the failure"},
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag backup_flags[] = {
     {"node", "ID", false, "the node to back up (default: a follower)"},
     {NULL, NULL, false, NULL},
@@ -1000,6 +1007,13 @@ const struct tool_command tool_commands[] = {
      "roll back. Afterwards, older versions cannot join the cluster. If you do not "
      "run it, the leader does so ten minutes after the last node is upgraded.",
      NULL, tool_cluster_upgrade},
+    {"cluster recover", "", 0, 0, "bring back a cluster that a bug has halted",
+     "Run this when 'holdfast cluster status' advises it. All nodes skip the one command "
+     "at which they failed, which was never confirmed, and freeze its queue or topic. The "
+     "frozen messages are kept, and all other queues work again. If no single queue is to "
+     "blame, the failing operation or timer is turned off. The command does nothing to a "
+     "cluster that serves. Without --timeout, it waits 30s for the nodes to restart.",
+     cluster_recover_flags, tool_cluster_recover},
     {"cluster backup", "FILE", 1, 1, "back up the cluster to a file",
      "Writes a consistent snapshot of all queues, messages, schedules and users, "
      "including every change confirmed before the backup started. The cluster stays "

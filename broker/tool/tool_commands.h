@@ -127,6 +127,7 @@ int tool_cluster_digest(struct tool *t);
 int tool_cluster_add(struct tool *t);
 int tool_cluster_promote(struct tool *t);
 int tool_cluster_upgrade(struct tool *t);
+int tool_cluster_recover(struct tool *t);
 int tool_cluster_remove(struct tool *t);
 int tool_cluster_transfer(struct tool *t);
 

@@ -104,6 +104,7 @@ static const char *const examples[] = {
     "holdfast cluster remove 4",
     "holdfast cluster transfer 2",
     "holdfast cluster upgrade",
+    "holdfast cluster recover",
     "holdfast cluster backup monday.backup",
     "holdfast cluster check-backup monday.backup",
     "holdfast cluster restore monday.backup --data restored",

@@ -20,6 +20,11 @@ static bool answered(const struct hf_node *n)
     return n->error.status == HF_OK;
 }
 
+bool tool_health_is_halted(const struct hf_node *n)
+{
+    return answered(n) && strcmp(n->state, "halted") == 0;
+}
+
 /* ---- who is a member ---- */
 
 /* Does a know more than b? Who has no leader may belong to a cluster that is gone. */
@@ -261,6 +266,16 @@ static void say(struct tool_health *h, bool is_wrong, const char *format, ...)
     }
 }
 
+static size_t count_halted(const struct tool_health *h)
+{
+    size_t halted = 0;
+
+    for (size_t i = 0; i < h->members; i++) {
+        halted += tool_health_is_halted(&h->nodes[i]);
+    }
+    return halted;
+}
+
 static void judge_voters(struct tool_health *h, size_t count)
 {
     char sentence[HEALTH_SENTENCE];
@@ -271,6 +286,14 @@ static void judge_voters(struct tool_health *h, size_t count)
         say(h, true,
             "NO SERVICE: the nodes that answered have empty data directories: mount "
             "their disks, or start all nodes of a new cluster");
+        return;
+    }
+    /* The usual sentence would advise a rescue. */
+    if (!health_serves(&h->voters) && count_halted(h) > 0) {
+        say(h, true,
+            "NO SERVICE: %zu of %zu nodes are halted after a failure of the state machine: "
+            "do not wipe or rescue any node",
+            count_halted(h), h->members);
         return;
     }
     health_sentence(&h->voters, sentence, sizeof sentence);

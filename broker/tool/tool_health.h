@@ -43,6 +43,8 @@ const struct health_condition *tool_health_condition(const struct tool_health *h
                                                      uint64_t node);
 /* It did not answer, but says that it runs. */
 bool tool_health_refused(const struct hf_node *n);
+/* It answered, and waits for an operator or for the other nodes after a failure. */
+bool tool_health_is_halted(const struct hf_node *n);
 /* "voter", "foreign", "none", ... */
 const char *tool_health_role(const struct tool_health *h, const struct hf_node *n);
 

@@ -20,6 +20,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} leaders instead of one: the cluster is unavailable"
+      - alert: HoldfastNodeHalted
+        expr: holdfast_halted == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is halted after a failure: wipe no node, and run 'holdfast cluster status'"
       - alert: HoldfastNodeStuck
         expr: max by (member, cause) (holdfast_member_condition{state="stuck"})
         labels: {severity: critical}

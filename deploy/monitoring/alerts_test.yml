@@ -47,6 +47,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, member: 3}
             exp_annotations: {summary: "Node 3 has not caught up with the leader"}
+  - name: a node halts after a failure
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_halted{instance="a"}', values: "0x3 1x3"}
+    alert_rule_test:
+      - {eval_time: 10s, alertname: HoldfastNodeHalted, exp_alerts: []}
+      - eval_time: 25s
+        alertname: HoldfastNodeHalted
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "a is halted after a failure: wipe no node, and run 'holdfast cluster status'"}
   - name: clients are busy, then idle, and then cut off from the leader
     interval: 15s
     input_series:

@@ -76,6 +76,7 @@ nav:
           - docs/operations/upgrade.md
           - Full disks and other problems: docs/operations/problems.md
           - Undo a purge, back up, restore: docs/operations/disaster-recovery.md
+          - A bug halts the cluster: docs/operations/bugs.md
           - Lost disks: docs/operations/recovery.md
           - docs/operations/membership.md
           - docs/failover-testing.md

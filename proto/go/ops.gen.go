@@ -551,6 +551,14 @@ func (o Ops) Thaw(ctx context.Context, request wire.ThawRequest) (*wire.ExistedR
 	return ask[wire.ExistedReply](ctx, o.client, &request)
 }
 
+// ClusterRecover: Recover a cluster that a bug has halted. All nodes skip the failing command, and freeze its
+// queue or topic. Any halted voter accepts the request, and responds when the decision is committed. Fails with
+// Unavailable while it is too early, for example because a node is still restarting: repeat the request. Fails
+// with Conflict if the command must not be skipped.
+func (o Ops) ClusterRecover(ctx context.Context, request wire.ClusterRecoverRequest) (*wire.ClusterRecoverReply, error) {
+	return ask[wire.ClusterRecoverReply](ctx, o.client, &request)
+}
+
 // FrozenList: List what is frozen: first the queues, then the topics, then the features, each in the order of
 // their names.
 func (o Ops) FrozenList(ctx context.Context, request wire.FrozenListRequest) (*wire.FrozenListReply, error) {

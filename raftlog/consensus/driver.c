@@ -373,7 +373,15 @@ void driver_set_pace(struct driver *d, bool stands_last, int64_t sync_ms)
 
 /* ---- propose ---- */
 
-int driver_submit(struct driver *d, struct slice data,
+/* This node leads, has begun its term, and is not handing leadership over. */
+static bool takes_entries(const struct driver *d)
+{
+    return !d->failed && core_role(d->core) == CORE_LEADER &&
+           d->barrier_term == core_term(d->core) && d->transferee == 0 &&
+           core_transferee(d->core) == 0;
+}
+
+static int submit(struct driver *d, bool permitted, struct slice data,
                   void (*done)(void *ctx, int status), void *ctx)
 {
     uint8_t *payload = NULL;
@@ -385,7 +393,7 @@ int driver_submit(struct driver *d, struct slice data,
     if (data.len > RECORD_PAYLOAD_MAX) {
         return HF_E_TOO_LARGE;
     }
-    if (!driver_serving(d)) {
+    if (!permitted) {
         return HF_E_NOT_LEADER;
     }
     rc = pending_reserve(&d->pending);
@@ -408,6 +416,18 @@ int driver_submit(struct driver *d, struct slice data,
     driver_settle(d);
     driver_leave(d);
     return d->failed ? HF_E_IO : rc;
+}
+
+int driver_submit(struct driver *d, struct slice data,
+                  void (*done)(void *ctx, int status), void *ctx)
+{
+    return submit(d, driver_serving(d), data, done, ctx);
+}
+
+int driver_submit_unapplied(struct driver *d, struct slice data,
+                            void (*done)(void *ctx, int status), void *ctx)
+{
+    return submit(d, takes_entries(d), data, done, ctx);
 }
 
 uint32_t driver_in_flight(const struct driver *d)
@@ -437,9 +457,7 @@ enum driver_role driver_role(const struct driver *d)
 
 bool driver_serving(const struct driver *d)
 {
-    return !d->failed && core_role(d->core) == CORE_LEADER &&
-           d->barrier_term == core_term(d->core) && d->applied >= d->barrier_index &&
-           d->transferee == 0 && core_transferee(d->core) == 0;
+    return takes_entries(d) && d->applied >= d->barrier_index;
 }
 
 int64_t driver_quorum_age_ms(const struct driver *d)

@@ -137,6 +137,10 @@ int driver_receive(struct driver *d, uint64_t from, struct slice frame);
  * run. */
 int driver_submit(struct driver *d, struct slice data,
                   void (*done)(void *ctx, int status), void *ctx);
+/* The same for a leader that cannot apply its log, and so never serves. The entry must not depend on
+ * the state, which may lack committed entries. */
+int driver_submit_unapplied(struct driver *d, struct slice data,
+                            void (*done)(void *ctx, int status), void *ctx);
 uint32_t driver_in_flight(const struct driver *d); /* submitted and not done */
 bool driver_writing(const struct driver *d); /* some entry is not on the own disk yet */
 
@@ -215,15 +219,17 @@ int driver_adopt(struct driver *d, uint64_t sender_term, const struct snapshot_m
 
 /* ---- committed entries, for a reader outside the cluster (driver_read.c) ---- */
 
+/* The last entry that is committed and stored here. */
+uint64_t driver_committed_here(const struct driver *d);
 /* The last entry that is committed, stored and applied here. */
 uint64_t driver_readable(const struct driver *d);
 /* 0: the log does not have the entry. */
 uint64_t driver_entry_term(const struct driver *d, uint64_t index);
 /* Does the entry hold commands? It must be in the log. */
 bool driver_entry_is_command(const struct driver *d, uint64_t index);
-/* Read from disk as wal_read does, from `first` (driver_first_index to driver_readable) on. `done`
- * may call only the functions above. */
-int driver_read(struct driver *d, uint64_t first,
+/* Read from disk as wal_read does, from `first` (at least driver_first_index) to `last` (at most
+ * driver_committed_here). `done` may call only the functions above, and those that report state. */
+int driver_read(struct driver *d, uint64_t first, uint64_t last,
                 void (*done)(void *ctx, uint64_t first, const struct slice *payloads, uint32_t count),
                 void *ctx);
 

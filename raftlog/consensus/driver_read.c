@@ -3,11 +3,17 @@
 #include "proto/check.h"
 #include "raftlog/consensus/driver_state.h"
 
-uint64_t driver_readable(const struct driver *d)
+uint64_t driver_committed_here(const struct driver *d)
 {
     uint64_t commit = core_commit(d->core);
     uint64_t stored = wal_stored(d->journal.wal);
-    uint64_t last = commit < stored ? commit : stored;
+
+    return commit < stored ? commit : stored;
+}
+
+uint64_t driver_readable(const struct driver *d)
+{
+    uint64_t last = driver_committed_here(d);
 
     return last < d->applied ? last : d->applied;
 }
@@ -22,9 +28,9 @@ bool driver_entry_is_command(const struct driver *d, uint64_t index)
     return wal_type(d->journal.wal, index) == RECORD_COMMAND;
 }
 
-int driver_read(struct driver *d, uint64_t first, wal_read_fn done, void *ctx)
+int driver_read(struct driver *d, uint64_t first, uint64_t last, wal_read_fn done, void *ctx)
 {
-    CHECK(first >= wal_first(d->journal.wal) && first <= driver_readable(d));
-    return d->failed ? HF_E_IO
-                     : wal_read(d->journal.wal, first, driver_readable(d), done, ctx);
+    CHECK(first >= wal_first(d->journal.wal) && first <= last &&
+          last <= driver_committed_here(d));
+    return d->failed ? HF_E_IO : wal_read(d->journal.wal, first, last, done, ctx);
 }

@@ -1,6 +1,7 @@
 /* shape.c: see shape.h. */
 #include "raftlog/image/shape.h"
 
+#include "raftlog/machine/skip.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/lease/attempt.h"
@@ -160,6 +161,9 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
     case TREE_META:
         if (key.data[0] == FROZEN_TAG) {
             return frozen_is_sound(key, value);
+        }
+        if (key.data[0] == SKIP_TAG) {
+            return skip_is_sound(key, value);
         }
         if (key.data[0] == RECOVERY_TAG) {
             return recovery_is_sound(key, value);

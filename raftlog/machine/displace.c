@@ -387,6 +387,8 @@ uint32_t displace_step(struct machine *m, uint32_t most)
     number = bytes_get_u32(key.data + 1);
     q = queue_find_number(&m->queues, number);
     if (q != NULL) {
+        BLAME(m, number);
+
         left = pay(m, q, debt_decode(value), most, &seen);
     }
     debt_store(m, number, left);

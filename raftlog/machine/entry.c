@@ -15,6 +15,7 @@
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/cancel_attempt.h"
 #include "raftlog/machine/prefetch.h"
+#include "raftlog/machine/skip.h"
 #include "raftlog/machine/steps.h"
 
 /* A command that cannot be decoded: the leader had checked it, so a later version wrote
@@ -55,17 +56,24 @@ static void apply_grace_command(struct machine *m, const struct command *c)
 }
 
 /* It never falls: two leaders may have asked for the same one. */
+void machine_raise_level(struct machine *m, uint32_t level)
+{
+    if (level > m->level) {
+        cancel_attempt_on_level(m, level);
+        m->level = level;
+        machine_allow_runs(m);
+        age_touch_queues(m);
+    }
+}
+
 static void apply_level_command(struct machine *m, const struct command *c)
 {
     uint32_t level;
 
     if (command_unpack_level(c->body, &level) != HF_OK || level > LEVEL_HIGHEST) {
         stop_at_command(m);
-    } else if (level > m->level) {
-        cancel_attempt_on_level(m, level);
-        m->level = level;
-        machine_allow_runs(m);
-        age_touch_queues(m);
+    } else {
+        machine_raise_level(m, level);
     }
 }
 
@@ -98,14 +106,24 @@ static bool apply_request(struct machine *m, const struct apply *a)
     }
 }
 
-/* Sets `worst` to the worst case of the command, unless the store fails. Returns false if the
- * command has not begun, because it needs another step of preparation. */
-static bool apply_command(struct machine *m, const struct command *c,
-                          struct op_reply *reply, bool wanted, struct cost *worst)
+/* Whether the request names a queue or topic that does not exist yet. */
+static bool creates_its_target(struct machine *m, const struct op_request *request)
 {
-    struct op_request request;
-    struct apply a = {
-        .command = c, .request = &request, .reply = reply, .wanted = wanted};
+    if (request->op == OP_QUEUE_CREATE) {
+        return queue_find(&m->queues, request->queue_create.queue) == NULL;
+    }
+    return request->op == OP_TOPIC_CREATE && queue_name_valid(request->topic_create.topic) &&
+           !store_get(m->store, TREE_TOPIC, request->topic_create.topic, &(struct slice){0});
+}
+
+/* Sets `worst` to the worst case of the command, unless the store fails. Returns false if the
+ * command has not begun, because it needs another step of preparation. `request` is only space for
+ * the decoded command, which m->activity refers to. */
+static bool apply_command(struct machine *m, const struct command *c,
+                          struct op_request *request, struct op_reply *reply, bool wanted,
+                          struct cost *worst)
+{
+    struct apply a = {.command = c, .request = request, .reply = reply, .wanted = wanted};
     int rc;
 
     switch (c->type) {
@@ -120,6 +138,9 @@ static bool apply_command(struct machine *m, const struct command *c,
         *worst = worst_case_of_setting();
         apply_level_command(m, c);
         return true;
+    case COMMAND_SKIP:
+        skip_apply(m, c->body, worst);
+        return true;
     default:
         break;
     }
@@ -128,7 +149,7 @@ static bool apply_command(struct machine *m, const struct command *c,
         return true;
     }
     reply->op = (enum op_code)c->type;
-    rc = op_decode_logged(c->body, reply->op, m->level, &m->arena, &request,
+    rc = op_decode_logged(c->body, reply->op, m->level, &m->arena, request,
                           &reply->error);
     if (rc == HF_E_MEMORY_LOW) {
         store_fail(m->store, rc);
@@ -138,12 +159,14 @@ static bool apply_command(struct machine *m, const struct command *c,
         stop_at_command(m);
         return true;
     }
-    request.op = reply->op;
-    *worst = worst_case_of_request(&request);
-    if (frozen_check(m, &request, &m->arena, &reply->error) != HF_OK) {
+    request->op = reply->op;
+    m->activity.request = request;
+    m->activity.creates = creates_its_target(m, request);
+    *worst = worst_case_of_request(request);
+    if (frozen_check(m, request, &m->arena, &reply->error) != HF_OK) {
         return true;
     }
-    if (!match_ahead_step(m, &request)) {
+    if (!match_ahead_step(m, request)) {
         return false;
     }
     if (!apply_request(m, &a)) {
@@ -163,9 +186,11 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
     const uint32_t number = m->commands_begun++;
     struct cost_meter meter;
     struct command command;
+    struct op_request request;
     struct op_reply reply;
     struct cost worst = {0};
     struct cost cost;
+    bool has_begun;
     int rc = entry_next(reader, &command);
 
     if (rc != HF_OK) {
@@ -174,7 +199,10 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
     }
     memset(&reply, 0, sizeof reply);
     cost_begin(m, &meter);
-    if (!apply_command(m, &command, &reply, outcome != NULL, &worst)) {
+    m->activity = (struct activity){.in_entry = true, .in_command = true, .type = command.type};
+    has_begun = apply_command(m, &command, &request, &reply, outcome != NULL, &worst);
+    m->activity = (struct activity){.in_entry = true};
+    if (!has_begun) {
         *reader = before;
         m->commands_begun = number;
         arena_reset(&m->arena);
@@ -253,6 +281,9 @@ static void begin_entry(struct machine *m, uint64_t index, uint64_t term)
 int machine_apply_step(struct machine *m, uint64_t index, uint64_t term,
                        struct slice entry, machine_outcome_fn outcome, void *ctx)
 {
+    struct machine *watched;
+    int rc;
+
     if (store_status(m->store) != HF_OK) {
         return store_status(m->store);
     }
@@ -266,6 +297,8 @@ int machine_apply_step(struct machine *m, uint64_t index, uint64_t term,
     } else {
         begin_entry(m, index, term);
     }
+    watched = activity_watch(m);
+    m->activity.in_entry = true;
     m->dirty = true;
     if (entry.len != 0) {
         apply_commands(m, entry, outcome, ctx);
@@ -277,7 +310,10 @@ int machine_apply_step(struct machine *m, uint64_t index, uint64_t term,
     if (m->queues.out_of_memory) {
         store_fail(m->store, HF_E_MEMORY_LOW);
     }
-    return store_trim(m->store);
+    rc = store_trim(m->store);
+    m->activity.in_entry = false;
+    (void)activity_watch(watched);
+    return rc;
 }
 
 int machine_apply(struct machine *m, uint64_t index, uint64_t term, struct slice entry,

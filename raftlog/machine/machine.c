@@ -317,7 +317,10 @@ int machine_open(const struct machine_config *config, struct machine **out, char
         machine_close(m);
         return rc;
     }
-    store_watch(m->store, config->failed, config->ctx);
+    m->record_failure = config->record_failure;
+    m->failed = config->failed;
+    m->owner = config->ctx;
+    store_watch(m->store, activity_on_store_failure, m);
     machine_allow_runs(m);
     m->cost_exceeded = config->cost_exceeded;
     m->cost_exceeded_ctx = config->ctx;
@@ -474,6 +477,7 @@ static int check_request(struct machine *m, const struct op_request *request,
 int machine_check(struct machine *m, const struct op_request *request,
                   struct op_error *error)
 {
+    const struct activity_scope scope = activity_begin(m, request);
     struct arena applying = m->arena;
     int rc;
 
@@ -488,6 +492,7 @@ int machine_check(struct machine *m, const struct op_request *request,
              : check_request(m, request, error);
     m->check_arena = m->arena;
     m->arena = applying;
+    activity_end(m, &scope);
     return rc;
 }
 

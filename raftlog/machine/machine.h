@@ -26,6 +26,7 @@
 
 #include "proto/op.h"
 #include "raftlog/command.h"
+#include "raftlog/failure.h"
 #include "raftlog/rules/bucket.h"
 #include "raftlog/rules/zone.h" /* a RECUR_SET is proposed with its zone compiled */
 
@@ -44,6 +45,9 @@ struct machine_config {
      * machine_open and machine_close. The owner ends the process; if it returns, no
      * answer of this machine may be used any more. May be NULL. */
     void (*failed)(void *ctx, int status);
+    /* Called before `failed`, and from a signal handler after a crash (machine_crashed). It may be
+     * called twice for one failure, and may be NULL. */
+    void (*record_failure)(void *ctx, const struct failure *failure);
     /* A command has cost more than its worst case (cost.h), which is a bug. Its result is right,
      * and the machine goes on. `text` is borrowed. May be NULL. */
     void (*cost_exceeded)(void *ctx, const char *text);
@@ -57,6 +61,12 @@ int machine_open(const struct machine_config *config, struct machine **out, char
                  size_t size);
 /* Commits what is applied and closes. Accepts NULL. */
 void machine_close(struct machine *m);
+
+/* Where the store has failed. Its kind is FAILURE_NONE until then. */
+const struct failure *machine_failure(const struct machine *m);
+/* For a signal handler, which has set the kind, the source and the cause. If a machine was running on
+ * this thread, add what it was doing, let its owner record the failure, and return true. */
+bool machine_crashed(struct failure *f);
 
 /* The index and term of the last entry that is applied whole. */
 uint64_t machine_applied(const struct machine *m);

@@ -392,6 +392,7 @@ static int decide_due(struct change *c, struct op_error *error)
 int modify_do(struct machine *m, struct queue *q, const struct op_modify *op,
               struct slice actor, struct op_modify_reply *out, struct op_error *error)
 {
+    BLAME(m, q->number);
     struct change c = {.m = m, .q = q, .op = op, .actor = actor};
     const bool recorded = op->kind == MODIFY_CANCEL && op->attempt.data != NULL;
     int rc = decide_due(&c, error);

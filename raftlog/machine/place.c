@@ -131,6 +131,7 @@ static void note_moved(struct machine *m, const struct queue *q, uint64_t id,
 void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
                struct place place)
 {
+    BLAME(m, q->number);
     uint8_t bytes[SLOT_BYTES_MAX];
     uint8_t key[READY_KEY_BYTES];
     struct slice value;

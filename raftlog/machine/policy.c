@@ -178,6 +178,7 @@ static bool changed_config(struct machine *m, const struct op_policy_set *op,
 static void change_queue(struct machine *m, const struct op_policy_set *op,
                          struct queue *q, struct op_policy_set_reply *reply)
 {
+    BLAME(m, q->number);
     struct queue_config config;
 
     if (!changed_config(m, op, q, &config)) {

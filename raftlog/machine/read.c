@@ -902,8 +902,8 @@ bool machine_knows_attempt(struct machine *m, const struct op_receive *op)
 }
 
 /* Without a default, so that the compiler names a read that has no row. */
-void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,
-                  struct arena *arena, struct op_reply *reply)
+static void answer_read(struct machine *m, const struct op_request *request, int64_t now_ms,
+                        struct arena *arena, struct op_reply *reply)
 {
     if (frozen_check(m, request, arena, &reply->error) != HF_OK) {
         return;
@@ -948,4 +948,13 @@ void machine_read(struct machine *m, const struct op_request *request, int64_t n
         break;
     }
     reply->error.status = HF_E_UNSUPPORTED;
+}
+
+void machine_read(struct machine *m, const struct op_request *request, int64_t now_ms,
+                  struct arena *arena, struct op_reply *reply)
+{
+    const struct activity_scope scope = activity_begin(m, request);
+
+    answer_read(m, request, now_ms, arena, reply);
+    activity_end(m, &scope);
 }

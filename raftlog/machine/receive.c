@@ -381,6 +381,7 @@ static void take_partition(struct taking *t, struct queue *q, uint64_t limit)
 
 static void take(struct taking *t, struct queue *q)
 {
+    BLAME(t->m, q->number);
     const struct op_receive *op = &t->a->request->receive;
     const bool continues = op->partitioned && op->receipt.data != NULL;
     uint64_t limit = free_leases(q);

@@ -356,6 +356,7 @@ static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
 void send_message(struct machine *m, struct queue *q, const struct op_send_entry *e,
                   struct op_send_result *result)
 {
+    BLAME(m, q->number);
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     int64_t due_ms = m->now_ms;
     struct slot slot;
@@ -413,6 +414,7 @@ int send_check_copy(struct machine *m, struct queue *q,
                     const struct op_send_entry *e, int64_t *due_ms,
                     struct op_error *error)
 {
+    BLAME(m, q->number);
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     int rc = check_whole(m, q, e, due_ms, error);
 
@@ -427,6 +429,7 @@ int send_check_copy(struct machine *m, struct queue *q,
 void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
                int64_t due_ms, uint64_t original, bool shared, struct slice notice)
 {
+    BLAME(m, q->number);
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     struct slot slot;
     uint64_t id;
@@ -452,6 +455,7 @@ void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e
 uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
                         int64_t sent_ms, uint64_t original, struct slice notice)
 {
+    BLAME(m, q->number);
     struct slot slot;
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     uint64_t displaced = q->displaced;
@@ -477,6 +481,7 @@ uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send
 void send_entry(struct machine *m, struct queue *q, const struct op_send_entry *e,
                 struct op_send_result *result)
 {
+    BLAME(m, q->number);
     send_message(m, q, e, result);
     m->chain = machine_mix(m->chain, result->id.low ^
                                          ((uint64_t)(-result->error.status) << 56) ^

@@ -25,12 +25,14 @@
  *   160  u64 term of the unfinished entry   168  u32 commands of it that are applied
  *   172  u32 units of its allowance that are used
  * `meta`, key 'T': topic.h; key 'R': redrive.h; key 'U': user.h; keys 'P...': policy.h
+ * `meta`, keys 'X...': skip.h
  * `meta`, key 'H': push/target.h; keys 'F...': frozen.h
  * `meta`, key 'S', queue u32: where the sweep of that queue goes on (sweep.c). */
 #ifndef HF_RAFTLOG_STATE_H
 #define HF_RAFTLOG_STATE_H
 
 #include "raftlog/rules/where_cache.h"
+#include "raftlog/machine/activity.h"
 #include "raftlog/machine/cost.h"
 #include "raftlog/machine/frozen.h"
 #include "raftlog/machine/gone.h"
@@ -112,6 +114,12 @@ struct machine {
     void *on_purged_ctx;
     void (*cost_exceeded)(void *ctx, const char *text); /* memory only; may be NULL */
     void *cost_exceeded_ctx;
+    /* Memory only: what is running, the first failure, and who is told of it (machine_config). */
+    struct activity activity;
+    struct failure failure;
+    void (*record_failure)(void *ctx, const struct failure *failure);
+    void (*failed)(void *ctx, int status);
+    void *owner;
     struct cost cost_total; /* memory only */
     uint64_t step_size;     /* memory only: see machine_config */
     bool chores_touched; /* the leader should look at queue 0 */
@@ -126,6 +134,9 @@ struct machine {
 
 /* Tell the store whether the cluster's level allows sorted runs. */
 void machine_allow_runs(struct machine *m);
+
+/* From the next command on, the cluster is at least at this level. */
+void machine_raise_level(struct machine *m, uint32_t level);
 
 /* A number that grows with each command, also within an entry. */
 static inline uint64_t machine_position(const struct machine *m)

@@ -11,7 +11,7 @@
 #define ALL_BUT(actions) (EVERYTHING & ~(actions))
 
 /* The actions that need neither the network nor a running loop. */
-#define LOCAL_WORK (MAY(RUN) | MAY(USE_LOG) | MAY(APPLY) | MAY(READ_STALE))
+#define LOCAL_WORK (MAY(RUN) | MAY(USE_LOG) | MAY(APPLY) | MAY(PASS_FAILURE) | MAY(READ_STALE))
 /* What a stopping node has begun with its peers goes on until it closes. */
 #define LAST_WORK (LOCAL_WORK | MAY(REPLICATE) | MAY(SEND_SNAPSHOT))
 /* The actions with which a stopping node still counts towards a majority. */
@@ -19,11 +19,12 @@
 
 /* A damaged state must not reach clients or peers, nor be written into a new file. */
 #define NEEDS_SOUND_STATE                                                              \
-    (MAY(VOTE) | MAY(SERVE) | MAY(READ_STALE) | MAY(EXPORT) | MAY(COMPACT) |           \
-     MAY(SEND_SNAPSHOT))
+    (MAY(SERVE) | MAY(READ_STALE) | MAY(EXPORT) | MAY(COMPACT) | MAY(SEND_SNAPSHOT))
+/* A halted node still votes, because its log is sound, and all nodes may be halted. */
+#define NEEDS_PROGRESS (NEEDS_SOUND_STATE | MAY(PASS_FAILURE) | MAY(WATCH_MEMBERS))
 /* A node does these on behalf of its cluster. */
 #define NEEDS_MEMBERSHIP                                                               \
-    (MAY(TICK_RAFT) | MAY(VOTE) | MAY(SEND_SNAPSHOT) | MAY(WATCH_MEMBERS))
+    (MAY(TICK_RAFT) | MAY(VOTE) | MAY(RECOVER) | MAY(SEND_SNAPSHOT) | MAY(WATCH_MEMBERS))
 /* A disk that lost what it had confirmed must confirm nothing more. */
 #define NEEDS_WHOLE_LOG (NEEDS_MEMBERSHIP | MAY(REPLICATE) | MAY(SERVE))
 #define NEEDS_DRIVER                                                                   \
@@ -45,10 +46,11 @@ const struct life_table life_table = {
     /* A node that fails while it is closing still closes its handles. */
     .phase[NODE_FAILED] = {"failed", TO(STOPPED), 0},
 
-    .trust[NODE_SOUND] = {"sound", TO(DIVERGED) | TO(INCONSISTENT), EVERYTHING},
-    .trust[NODE_DIVERGED] = {"diverged", 0, ALL_BUT(NEEDS_SOUND_STATE)},
-    .trust[NODE_INCONSISTENT] = {"inconsistent", 0,
-                                 ALL_BUT(NEEDS_SOUND_STATE | MAY(APPLY))},
+    .trust[NODE_SOUND] = {"sound", TO(DIVERGED) | TO(HALTED), ALL_BUT(MAY(RECOVER))},
+    .trust[NODE_DIVERGED] = {"diverged", 0,
+                             ALL_BUT(NEEDS_SOUND_STATE | MAY(VOTE) | MAY(RECOVER))},
+    .trust[NODE_HALTED] = {"halted", TO(SOUND) | TO(OVERTAKEN), ALL_BUT(NEEDS_PROGRESS)},
+    .trust[NODE_OVERTAKEN] = {"overtaken", TO(SOUND) | TO(HALTED), ALL_BUT(NEEDS_PROGRESS)},
 
     .membership[NODE_BLANK_DISK] = {"blank", TO(UNCHECKED) | TO(MEMBER),
                                     ALL_BUT(NEEDS_DRIVER)},
@@ -122,7 +124,12 @@ bool node_is_failed(const struct raftlog *r)
 
 bool node_is_damaged(const struct raftlog *r)
 {
-    return r->life.trust == NODE_DIVERGED || r->life.trust == NODE_INCONSISTENT;
+    return r->life.trust == NODE_DIVERGED || r->life.trust == NODE_OVERTAKEN;
+}
+
+bool node_is_halted(const struct raftlog *r)
+{
+    return r->life.trust == NODE_HALTED || r->life.trust == NODE_OVERTAKEN;
 }
 
 bool node_is_blank(const struct raftlog *r)

@@ -34,7 +34,8 @@ enum node_phase {
 enum node_trust {
     NODE_SOUND,
     NODE_DIVERGED, /* A digest differed from the majority's, or failed: see compare.c. */
-    NODE_INCONSISTENT, /* The previous process found a contradiction: see damage.h. */
+    NODE_HALTED,    /* The previous process failed in the state machine: see halt/halt.h. */
+    NODE_OVERTAKEN, /* The same, and another voter got past that place. */
     NODE_TRUSTS
 };
 
@@ -65,6 +66,10 @@ enum node_action {
     /* Vote, campaign and send heartbeats. A leader that loses this is soon replaced. */
     MAY_VOTE,
     MAY_APPLY,
+    /* Apply the entry at which the previous process failed, and later ones. */
+    MAY_PASS_FAILURE,
+    /* As the Raft leader, log an operator's decision to skip a failing command. */
+    MAY_RECOVER,
     /* As the leader, propose commands and answer reads. */
     MAY_SERVE,
     MAY_READ_STALE,
@@ -118,6 +123,8 @@ bool node_is_stopping(const struct raftlog *r);
 bool node_is_failed(const struct raftlog *r);
 /* Only a resync from the other nodes repairs the state. */
 bool node_is_damaged(const struct raftlog *r);
+/* The node waits before a failure, whether or not it was overtaken. */
+bool node_is_halted(const struct raftlog *r);
 bool node_is_blank(const struct raftlog *r);
 bool node_is_removed(const struct raftlog *r);
 bool node_is_rolled_back(const struct raftlog *r);

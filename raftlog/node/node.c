@@ -26,7 +26,7 @@ int64_t node_wall(const struct raftlog *r)
 
 void node_note(struct raftlog *r, enum raftlog_level level, const char *format, ...)
 {
-    char text[512];
+    char text[1024];
     va_list args;
 
     va_start(args, format);
@@ -102,7 +102,11 @@ static bool node_on_enough(void *ctx)
 
 static bool node_on_admits(void *ctx, uint64_t index, struct slice data)
 {
-    return applier_admits(ctx) && preloader_admits(ctx, index, data);
+    struct raftlog *r = ctx;
+
+    /* After a failure nothing is preloaded, because the entry may hold a command that is skipped. */
+    return halt_admits(r, index) && applier_admits(r) &&
+           (r->halt.failure.kind != FAILURE_NONE || preloader_admits(r, index, data));
 }
 
 static void node_on_role(void *ctx)
@@ -374,7 +378,8 @@ static void turn_leader(struct raftlog *r)
     r->leader_seen = id;
     if (id != 0) {
         m = roster_find(driver_membership(r->driver), id);
-        if (m == NULL || roster_parse(m, &e) != HF_OK) {
+        /* Clients are not sent to a halted leader, which cannot serve them. */
+        if (m == NULL || roster_parse(m, &e) != HF_OK || halt_failure_of(r, id) != NULL) {
             memset(&e, 0, sizeof e);
             id = 0;
         } else {
@@ -478,7 +483,9 @@ static void tick_driver(struct raftlog *r, int64_t now)
     driver_tick(r->driver);
     pace_tick(r, now);
     age = driver_leader_age_ms(r->driver);
-    if (!r->serving && driver_role(r->driver) != DRIVER_LEADER && age != INT64_MAX) {
+    /* Nobody could renew a lease while the leader was halted, so that time counts as an outage. */
+    if (!r->serving && driver_role(r->driver) != DRIVER_LEADER && age != INT64_MAX &&
+        !node_is_halted(r)) {
         r->leader_alive_ms = now - age;
     } else if (r->serving) {
         r->leader_alive_ms = now;
@@ -510,6 +517,7 @@ void node_on_tick(uv_timer_t *timer)
     shrink_tick(r);
     compare_tick(r);
     space_tick(r);
+    halt_tick(r, now);
     applier_tick(r);
     preloader_tick(r, now);
     watch_tick(r, now);
@@ -578,6 +586,7 @@ void node_free(struct raftlog *r)
 {
     propose_done(&r->propose);
     preloader_done(&r->preloader);
+    halt_done(&r->halt);
     free(r->texts);
     free(r);
 }

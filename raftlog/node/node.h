@@ -12,7 +12,7 @@
  *   applier.c      apply, commit, checkpoint: the state machine's housekeeping
  *   preloader.c    reads from disk for commands, on workers
  *   compare.c      digests: whether the state is that of the others
- *   damage.c       a state that contradicts itself
+ *   halt.c         what follows a failure of the state machine
  *   report.c       what nodes tell each other each second; disks that forgot
  *   welcome.c      links between nodes: who is let in, knocks, founding
  *   member.c       changes of the membership and of leadership
@@ -32,6 +32,7 @@
 #include "raftlog/consensus/driver.h"
 #include "raftlog/log/identity.h"
 #include "raftlog/node/recovery/exports.h"
+#include "raftlog/node/halt/halt.h"
 #include "raftlog/node/health/pace.h"
 #include "raftlog/node/life.h"
 #include "raftlog/node/members/join.h"
@@ -120,6 +121,7 @@ struct peer_report {
     int64_t hears_ms;    /* what this node said to it then has reached it */
     int64_t reported_ms; /* when its last report came */
     struct pace_report pace;
+    struct halt_report halt;
     struct travel travel;
     int64_t wall_ms;       /* its wall clock minus this node's monotonic one */
     int64_t wall_heard_ms; /* when that was; 0 = never */
@@ -265,6 +267,7 @@ struct raftlog {
     int64_t handover_ms, handover_pause_ms; /* the last one for being slow or stuck */
 
     struct pace pace;
+    struct halt halt;
 
     /* space.c */
     struct space space;
@@ -295,6 +298,8 @@ struct raftlog {
     struct witness witness;
     struct standing standing; /* of this disk, as the process started */
     int64_t begun_ms;
+    uint64_t dismissed_id; /* The last voter that this leader told to start over, and when. */
+    int64_t dismissed_ms;
     /* The witness on its way to the disk, with a checkpoint; length 0 = it is there. */
     uint8_t witness_bytes[WITNESS_BYTES_MAX];
     size_t witness_len;

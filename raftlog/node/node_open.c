@@ -1,7 +1,6 @@
 /* node_open.c: a start: directory, identity, state, machine, then the log if this disk
  * has one, then the network. What is refused is refused here, with a sentence. */
 #include "raftlog/consensus/core_contract.h"
-#include "raftlog/node/apply/damage.h"
 #include "raftlog/node/members/member_mark.h"
 #include "raftlog/node/node.h"
 #include "raftlog/node/recovery/rescue.h"
@@ -403,7 +402,7 @@ static int open_all(struct raftlog *r, char *why, size_t size)
             goto fail_machine;
         }
     }
-    damage_recall(r);
+    halt_open(r);
     rc = open_net(r, why, size);
     if (rc != HF_OK) {
         goto fail_driver;

@@ -147,6 +147,7 @@ void raftlog_stop(struct raftlog *r)
         return;
     }
     member_end(r, HF_E_UNAVAILABLE, "the node is stopping");
+    recover_abandon(r);
     replica_cancel(r);
     node_set_phase(r, NODE_FINISHING);
     r->stop_step_ms = node_mono(r);

@@ -11,6 +11,11 @@ add_executable(holdfastd_failing ${CMAKE_SOURCE_DIR}/broker/daemon/main.c failin
 target_link_libraries(holdfastd_failing PRIVATE daemon testlib)
 target_link_options(holdfastd_failing PRIVATE ${LMDB_CALLS})
 
+# A node with a bug that the environment chooses: bugs.py.
+add_executable(holdfastd_buggy ${CMAKE_SOURCE_DIR}/broker/daemon/main.c planted_bug.c)
+target_link_libraries(holdfastd_buggy PRIVATE daemon)
+target_link_options(holdfastd_buggy PRIVATE -Wl,--wrap=place_put,--wrap=place_drop,--wrap=store_put)
+
 # A node whose state has one tree more, as one of a later release: test_later_version. All that knows how many there are.
 set(more_sources)
 foreach(source ${RAFTLOG_SOURCES})

@@ -72,6 +72,7 @@ SAMPLES: dict[str, Fields] = {
 
 WITHOUT_SAMPLE = {
     "they change the cluster": ("MEMBER_ADD", "MEMBER_REMOVE", "MEMBER_PROMOTE", "TRANSFER", "CLUSTER_UPGRADE"),
+    "only a halted cluster accepts it": ("CLUSTER_RECOVER",),
     "they begin or end a connection": ("HELLO", "AUTH_START", "AUTH_CONTINUE", "AUTH_TOKEN", "CONNECTION_CLOSE"),
     "they consume messages": ("SUBSCRIBE", "CREDIT", "UNSUBSCRIBE"),
     "a worker thread does the work, for one request at a time": ("BACKUP", "BACKUP_READ"),

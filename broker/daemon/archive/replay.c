@@ -24,8 +24,15 @@ int replay_entry(struct machine *m, const struct archive_record *entry,
                  machine_outcome_fn outcome, void *ctx, struct archive_error *error)
 {
     int rc = machine_apply(m, entry->index, entry->value, entry->payload, outcome, ctx);
+    char description[FAILURE_TEXT_BYTES];
 
-    return rc == HF_OK ? HF_OK : refuse_entry(entry->index, rc, error);
+    if (rc == HF_OK || rc == HF_E_VERSION_UNSUPPORTED) {
+        return rc == HF_OK ? HF_OK : refuse_entry(entry->index, rc, error);
+    }
+    failure_describe(machine_failure(m), description);
+    return archive_fail(error, rc, "the archive cannot be applied: %s: %s", description,
+                        rc == HF_E_CORRUPT ? REPLAY_AFTER_FAILURE
+                                           : "check the disk and the memory");
 }
 
 static bool is_past_time(const struct replay *r, const struct archive_record *record)

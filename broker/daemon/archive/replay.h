@@ -6,6 +6,9 @@
 #include "raftlog/raftlog.h"
 
 #define REPLAY_ARENA_BYTES (64u << 20) /* for one request or reply */
+/* The cluster applied every entry of an archive, so this program differs, or the state is damaged. */
+#define REPLAY_AFTER_FAILURE                                                           \
+    "use the version of Holdfast that the cluster ran, or restore to an earlier entry"
 
 struct replay {
     const struct archive_catalog *catalog;

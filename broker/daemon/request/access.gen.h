@@ -96,6 +96,7 @@
     [OP_FAILED_DELETE] = {.needs = RIGHT_MANAGE, .name = OF(failed_delete.queue)}, \
     [OP_FREEZE] = {.needs = RIGHT_CLUSTER}, \
     [OP_THAW] = {.needs = RIGHT_CLUSTER}, \
+    [OP_CLUSTER_RECOVER] = {.needs = RIGHT_CLUSTER}, \
     [OP_FROZEN_LIST] = {.needs = RIGHT_CLUSTER}, \
     [OP_FROZEN_EXPORT] = {.needs = RIGHT_CLUSTER}, \
     [OP_RECOVER] = {.needs = RIGHT_MANAGE, .name = OF(recover.queue)}, \

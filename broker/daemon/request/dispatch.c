@@ -298,12 +298,14 @@ static void status_on_digest(void *ctx, int status, uint64_t index, uint64_t dig
 {
     struct request *r = ctx;
     struct op_reply reply = reply_begin(r->dispatch, r->id, r->op);
+    struct raftlog_failure failure;
     struct raftlog_status now;
 
     if (status != HF_OK) {
         reply_refuse(r->dispatch, &reply, status);
     } else {
         dispatch_node_status(r->dispatch, &now, &reply.node_status);
+        halted_add_status(r->dispatch, r->session, &failure, &reply.node_status);
         reply.node_status.digest_index = index;
         reply.node_status.digest = digest;
     }
@@ -327,6 +329,7 @@ static void members_on_done(void *ctx, int status, const char *why)
 static void node_status(struct dispatch *d, struct dispatch_session *s,
                         const struct op_request *request, uint64_t start_ns)
 {
+    struct raftlog_failure failure;
     struct raftlog_status status;
     struct op_reply reply;
     struct request *r;
@@ -335,6 +338,7 @@ static void node_status(struct dispatch *d, struct dispatch_session *s,
     if (!request->node_status.digest && request->node_status.after_term == 0) {
         reply = reply_begin(d, request->id, OP_NODE_STATUS);
         dispatch_node_status(d, &status, &reply.node_status);
+        halted_add_status(d, s, &failure, &reply.node_status);
         if (request->node_status.process) {
             process_status_add(d, request->node_status.range, &reply.node_status);
         }
@@ -396,6 +400,7 @@ bool dispatch_is_for_leader(const struct dispatch *d, const struct dispatch_sess
     case OP_LOG_READ:
     case OP_CONNECTION_LIST:
     case OP_CONNECTION_CLOSE:
+    case OP_CLUSTER_RECOVER:
         return false;
     case OP_EXPLAIN: /* only the leader knows the consumers */
         return true;
@@ -468,6 +473,9 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     case OP_TRANSFER:
     case OP_CLUSTER_UPGRADE:
         change_members(d, s, request, start_ns);
+        break;
+    case OP_CLUSTER_RECOVER:
+        halted_recover(d, s, request, start_ns);
         break;
     case OP_RECEIVE:
         receive_begin(d, s, request, fields, start_ns);

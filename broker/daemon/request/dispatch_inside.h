@@ -284,4 +284,13 @@ struct slice gate_producer(const struct dispatch *d, struct dispatch_session *s,
 void gate_audit(struct dispatch *d, const struct dispatch_session *s,
                 const struct op_request *request);
 
+/* ---- halted.c ---- */
+
+/* If the node is halted and the session may know why, add that to a status. Its texts are kept in
+ * `failure`. `s` is NULL if the connection has closed. */
+void halted_add_status(struct dispatch *d, struct dispatch_session *s,
+                       struct raftlog_failure *failure, struct op_node_status_reply *reply);
+void halted_recover(struct dispatch *d, struct dispatch_session *s,
+                    const struct op_request *request, uint64_t start_ns);
+
 #endif

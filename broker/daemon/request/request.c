@@ -95,6 +95,11 @@ void reply_refuse(struct dispatch *d, struct op_reply *reply, int status)
                     slice_text("this node is the leader, but a majority has not "
                                "confirmed that recently: try again in a moment");
             }
+            if (raftlog_is_halted(d->log) && reply->error.message.data == NULL) {
+                reply->error.message =
+                    slice_text("this node is halted after a failure, and knows no leader: "
+                               "'holdfast cluster status' says what to do");
+            }
         }
     }
     if (reply->error.message.data == NULL) {

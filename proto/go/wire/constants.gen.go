@@ -190,6 +190,8 @@ const (
 	OpFreeze Op = 97
 	// OpThaw: THAW.
 	OpThaw Op = 98
+	// OpClusterRecover: CLUSTER_RECOVER.
+	OpClusterRecover Op = 99
 	// OpFrozenList: FROZEN_LIST.
 	OpFrozenList Op = 108
 	// OpFrozenExport: FROZEN_EXPORT.
@@ -384,6 +386,8 @@ func (v Op) String() string {
 		return "FREEZE"
 	case OpThaw:
 		return "THAW"
+	case OpClusterRecover:
+		return "CLUSTER_RECOVER"
 	case OpFrozenList:
 		return "FROZEN_LIST"
 	case OpFrozenExport:

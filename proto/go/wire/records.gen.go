@@ -4764,6 +4764,40 @@ func (r *ThawRequest) decode(d *decoder) {
 	}
 }
 
+// ClusterRecoverRequest is the protocol's record cluster_recover.
+type ClusterRecoverRequest struct {
+	// Force: do not wait for voters that are down or have not reached the failure.
+	Force bool
+	// AllQueues: freeze the failing operation or timer, and not the queue or topic.
+	AllQueues bool
+}
+
+func (r *ClusterRecoverRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Force {
+		e.field(&m, 34)
+		e.bool(r.Force)
+	}
+	if r.AllQueues {
+		e.field(&m, 664)
+		e.bool(r.AllQueues)
+	}
+	e.endRecord(m)
+}
+
+func (r *ClusterRecoverRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 34:
+			r.Force = d.bool()
+		case 664:
+			r.AllQueues = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
 // FrozenListRequest is the protocol's record frozen_list.
 type FrozenListRequest struct {
 	// Cursor: from the previous response; absent = from the start.
@@ -5325,7 +5359,7 @@ type NodeStatusReply struct {
 	Cluster string
 	// Program: version of the program.
 	Program string
-	// NodeState: blank, joining, follower, candidate, leader or stopping.
+	// NodeState: blank, joining, follower, candidate, leader, halted or stopping.
 	NodeState string
 	// Applied: index of the last applied log entry.
 	Applied uint64
@@ -5377,6 +5411,15 @@ type NodeStatusReply struct {
 	Bytes uint64
 	// ArchivedAt: the latest archived_at of a LOG_READ on this node since it started; 0 or absent = none.
 	ArchivedAt time.Time
+	// Failure: if the node is halted: what failed, and where in the program. This field and the next three need the
+	// permission cluster.
+	Failure string
+	// FailedEntry: the log index of the failing command; absent if the failure was not in a command.
+	FailedEntry uint64
+	// FailedCommand: the position of that command in its entry, from 1.
+	FailedCommand uint32
+	// Advice: what the operator should do about the failure.
+	Advice string
 }
 
 func (r *NodeStatusReply) encode(e *encoder) {
@@ -5509,6 +5552,22 @@ func (r *NodeStatusReply) encode(e *encoder) {
 		e.field(&m, 641)
 		e.time(r.ArchivedAt)
 	}
+	if r.Failure != "" {
+		e.field(&m, 660)
+		e.text(r.Failure)
+	}
+	if r.FailedEntry != 0 {
+		e.field(&m, 661)
+		e.uint(r.FailedEntry)
+	}
+	if r.FailedCommand != 0 {
+		e.field(&m, 662)
+		e.uint(uint64(r.FailedCommand))
+	}
+	if r.Advice != "" {
+		e.field(&m, 663)
+		e.text(r.Advice)
+	}
 	e.endRecord(m)
 }
 
@@ -5579,6 +5638,14 @@ func (r *NodeStatusReply) decode(d *decoder) {
 			r.Bytes = d.uint()
 		case 641:
 			r.ArchivedAt = d.time()
+		case 660:
+			r.Failure = d.text()
+		case 661:
+			r.FailedEntry = d.uint()
+		case 662:
+			r.FailedCommand = uint32(d.uint())
+		case 663:
+			r.Advice = d.text()
 		default:
 			d.skip()
 		}
@@ -9787,6 +9854,56 @@ func (r *FailedReply) decode(d *decoder) {
 			r.Explanation = d.text()
 		case 30:
 			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// ClusterRecoverReply is the protocol's record cluster_recover_reply.
+type ClusterRecoverReply struct {
+	// Failure: what failed, and where in the program.
+	Failure string
+	// FailedEntry: the log index of the skipped command; absent if none is skipped.
+	FailedEntry uint64
+	// FailedCommand: the position of that command in its entry, from 1.
+	FailedCommand uint32
+	// Advice: what was skipped and frozen.
+	Advice string
+}
+
+func (r *ClusterRecoverReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Failure != "" {
+		e.field(&m, 660)
+		e.text(r.Failure)
+	}
+	if r.FailedEntry != 0 {
+		e.field(&m, 661)
+		e.uint(r.FailedEntry)
+	}
+	if r.FailedCommand != 0 {
+		e.field(&m, 662)
+		e.uint(uint64(r.FailedCommand))
+	}
+	if r.Advice != "" {
+		e.field(&m, 663)
+		e.text(r.Advice)
+	}
+	e.endRecord(m)
+}
+
+func (r *ClusterRecoverReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 660:
+			r.Failure = d.text()
+		case 661:
+			r.FailedEntry = d.uint()
+		case 662:
+			r.FailedCommand = uint32(d.uint())
+		case 663:
+			r.Advice = d.text()
 		default:
 			d.skip()
 		}

@@ -187,6 +187,8 @@ func Records(op Op) (Request, Record) {
 		return &FreezeRequest{}, &ExistedReply{}
 	case OpThaw:
 		return &ThawRequest{}, &ExistedReply{}
+	case OpClusterRecover:
+		return &ClusterRecoverRequest{}, &ClusterRecoverReply{}
 	case OpFrozenList:
 		return &FrozenListRequest{}, &FrozenListReply{}
 	case OpFrozenExport:
@@ -1567,6 +1569,21 @@ func (r *ThawRequest) Repeatable() bool {
 
 // ReadOnly implements [Request].
 func (r *ThawRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpClusterRecover.
+func (r *ClusterRecoverRequest) Op() Op {
+	return OpClusterRecover
+}
+
+// Repeatable implements [Request].
+func (r *ClusterRecoverRequest) Repeatable() bool {
+	return false
+}
+
+// ReadOnly implements [Request].
+func (r *ClusterRecoverRequest) ReadOnly() bool {
 	return false
 }
 

@@ -1177,6 +1177,13 @@ export interface ThawInput {
   feature?: string;
 }
 
+export interface ClusterRecoverInput {
+  /** do not wait for voters that are down or have not reached the failure */
+  force?: boolean;
+  /** freeze the failing operation or timer, and not the queue or topic */
+  allQueues?: boolean;
+}
+
 export interface FrozenListInput {
   /** from the previous response; absent = from the start */
   cursor?: Uint8Array;
@@ -1329,7 +1336,7 @@ export interface NodeStatusReply {
   cluster: string;
   /** version of the program */
   program: string;
-  /** `blank`, `joining`, `follower`, `candidate`, `leader` or `stopping` */
+  /** `blank`, `joining`, `follower`, `candidate`, `leader`, `halted` or `stopping` */
   nodeState: string;
   /** index of the last applied log entry */
   applied: number;
@@ -1381,6 +1388,17 @@ export interface NodeStatusReply {
   bytes: number;
   /** the latest `archived_at` of a LOG_READ on this node since it started; 0 or absent = none */
   archivedAt?: Date;
+  /**
+   * if the node is halted: what failed, and where in the program. This field and the next three need the
+   * permission `cluster`
+   */
+  failure: string;
+  /** the log index of the failing command; absent if the failure was not in a command */
+  failedEntry: number;
+  /** the position of that command in its entry, from 1 */
+  failedCommand: number;
+  /** what the operator should do about the failure */
+  advice: string;
 }
 
 export interface ConnectionUse {
@@ -2391,6 +2409,17 @@ export interface FailedReply {
   cursor: Buffer;
 }
 
+export interface ClusterRecoverReply {
+  /** what failed, and where in the program */
+  failure: string;
+  /** the log index of the skipped command; absent if none is skipped */
+  failedEntry: number;
+  /** the position of that command in its entry, from 1 */
+  failedCommand: number;
+  /** what was skipped and frozen */
+  advice: string;
+}
+
 export interface FrozenInfo {
   /** the name, if it is a queue */
   queue: string;
@@ -2846,6 +2875,13 @@ export interface Ops {
    * once.
    */
   thaw(request?: ThawInput): Promise<ExistedReply>;
+  /**
+   * Recover a cluster that a bug has halted. All nodes skip the failing command, and freeze its queue or topic.
+   * Any halted voter accepts the request, and responds when the decision is committed. Fails with Unavailable
+   * while it is too early, for example because a node is still restarting: repeat the request. Fails with Conflict
+   * if the command must not be skipped.
+   */
+  clusterRecover(request?: ClusterRecoverInput): Promise<ClusterRecoverReply>;
   /** List what is frozen: first the queues, then the topics, then the features, each in the order of their names. */
   frozenList(request?: FrozenListInput): Promise<FrozenListReply>;
   /**

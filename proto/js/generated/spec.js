@@ -796,6 +796,12 @@ const thawRecord = {
 };
 
 /** @type {Table} */
+const clusterRecoverRecord = {
+  force: { number: 34, type: "bool" },
+  allQueues: { number: 664, type: "bool" },
+};
+
+/** @type {Table} */
 const frozenListRecord = {
   cursor: { number: 30, type: "bytes" },
   limit: { number: 31, type: "uint" },
@@ -910,6 +916,10 @@ const nodeStatusReplyRecord = {
   samples: { number: 227, type: "maps", record: nodeSampleRecord },
   bytes: { number: 76, type: "uint" },
   archivedAt: { number: 641, type: "time", staysAbsent: true },
+  failure: { number: 660, type: "text" },
+  failedEntry: { number: 661, type: "uint" },
+  failedCommand: { number: 662, type: "uint" },
+  advice: { number: 663, type: "text" },
 };
 
 /** @type {Table} */
@@ -1555,6 +1565,14 @@ const failedReplyRecord = {
   skipped: { number: 165, type: "uint" },
   explanation: { number: 490, type: "text" },
   cursor: { number: 30, type: "bytes" },
+};
+
+/** @type {Table} */
+const clusterRecoverReplyRecord = {
+  failure: { number: 660, type: "text" },
+  failedEntry: { number: 661, type: "uint" },
+  failedCommand: { number: 662, type: "uint" },
+  advice: { number: 663, type: "text" },
 };
 
 /** @type {Table} */
@@ -2227,6 +2245,13 @@ const Op = {
     reply: existedReplyRecord,
     mayRepeat: () => true,
   },
+  CLUSTER_RECOVER: {
+    number: 99,
+    readOnly: false,
+    request: clusterRecoverRecord,
+    reply: clusterRecoverReplyRecord,
+    mayRepeat: () => false,
+  },
   FROZEN_LIST: {
     number: 108,
     readOnly: true,
@@ -2342,6 +2367,7 @@ const publicOperations = {
   failedDelete: Op.FAILED_DELETE,
   freeze: Op.FREEZE,
   thaw: Op.THAW,
+  clusterRecover: Op.CLUSTER_RECOVER,
   frozenList: Op.FROZEN_LIST,
   frozenExport: Op.FROZEN_EXPORT,
   recover: Op.RECOVER,
@@ -2542,6 +2568,7 @@ module.exports = {
   failedDeleteRecord,
   freezeRecord,
   thawRecord,
+  clusterRecoverRecord,
   frozenListRecord,
   frozenExportRecord,
   recoverRecord,
@@ -2614,6 +2641,7 @@ module.exports = {
   errorCountRecord,
   failedListReplyRecord,
   failedReplyRecord,
+  clusterRecoverReplyRecord,
   frozenInfoRecord,
   frozenListReplyRecord,
   frozenExportReplyRecord,

@@ -1860,6 +1860,25 @@ def thaw(
     return records.ExistedReply.decode((yield Request(Op.THAW, fields)).fields)
 
 
+def cluster_recover(
+    _: Caller,
+    /,
+    *,
+    force: bool | None = None,
+    all_queues: bool | None = None,
+) -> Plan[records.ClusterRecoverReply]:
+    """Recover a cluster that a bug has halted. All nodes skip the failing command, and freeze its queue or topic. Any
+    halted voter accepts the request, and responds when the decision is committed. Fails with Unavailable while it is
+    too early, for example because a node is still restarting: repeat the request. Fails with Conflict if the command
+    must not be skipped."""
+    fields: Fields = {}
+    if force is not None:
+        fields[34] = force
+    if all_queues is not None:
+        fields[664] = all_queues
+    return records.ClusterRecoverReply.decode((yield Request(Op.CLUSTER_RECOVER, fields)).fields)
+
+
 def frozen_list(
     _: Caller,
     /,
@@ -2038,6 +2057,7 @@ class Ops(SyncCaller):
     failed_delete = blocking(failed_delete)
     freeze = blocking(freeze)
     thaw = blocking(thaw)
+    cluster_recover = blocking(cluster_recover)
     frozen_list = blocking(frozen_list)
     frozen_export = blocking(frozen_export)
     recover = blocking(recover)
@@ -2130,6 +2150,7 @@ class AsyncOps(AsyncCaller):
     failed_delete = awaitable(failed_delete)
     freeze = awaitable(freeze)
     thaw = awaitable(thaw)
+    cluster_recover = awaitable(cluster_recover)
     frozen_list = awaitable(frozen_list)
     frozen_export = awaitable(frozen_export)
     recover = awaitable(recover)

@@ -99,6 +99,7 @@ class Op:
     FAILED_DELETE: Final = 96
     FREEZE: Final = 97
     THAW: Final = 98
+    CLUSTER_RECOVER: Final = 99
     FROZEN_LIST: Final = 108
     FROZEN_EXPORT: Final = 109
     RECOVER: Final = 110
@@ -446,6 +447,11 @@ class Field:
     FROZEN_AT: Final = 645
     FROZEN_REASON: Final = 646
     KNOWS_FROZEN: Final = 647
+    FAILURE: Final = 660
+    FAILED_ENTRY: Final = 661
+    FAILED_COMMAND: Final = 662
+    ADVICE: Final = 663
+    ALL_QUEUES: Final = 664
 
 
 class Limit:

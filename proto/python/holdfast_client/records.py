@@ -750,7 +750,7 @@ class NodeStatusReply:
     program: str
     """version of the program"""
     node_state: str
-    """`blank`, `joining`, `follower`, `candidate`, `leader` or `stopping`"""
+    """`blank`, `joining`, `follower`, `candidate`, `leader`, `halted` or `stopping`"""
     applied: int
     """index of the last applied log entry"""
     commit: int
@@ -801,6 +801,15 @@ class NodeStatusReply:
     """size of the node's state, all of which a digest reads"""
     archived_at: datetime | None
     """the latest `archived_at` of a LOG_READ on this node since it started; 0 or absent = none"""
+    failure: str
+    """if the node is halted: what failed, and where in the program. This field and the next three need the permission
+    `cluster`"""
+    failed_entry: int
+    """the log index of the failing command; absent if the failure was not in a command"""
+    failed_command: int
+    """the position of that command in its entry, from 1"""
+    advice: str
+    """what the operator should do about the failure"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -837,6 +846,10 @@ class NodeStatusReply:
             samples=[NodeSample.decode(item) for item in fields.get(227, [])],
             bytes=fields.get(76, 0),
             archived_at=to_datetime(fields[641]) if fields.get(641) else None,
+            failure=fields.get(660, ""),
+            failed_entry=fields.get(661, 0),
+            failed_command=fields.get(662, 0),
+            advice=fields.get(663, ""),
         )
 
 
@@ -2585,6 +2598,27 @@ class FailedReply:
             skipped=fields.get(165, 0),
             explanation=fields.get(490, ""),
             cursor=fields.get(30, b""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class ClusterRecoverReply:
+    failure: str
+    """what failed, and where in the program"""
+    failed_entry: int
+    """the log index of the skipped command; absent if none is skipped"""
+    failed_command: int
+    """the position of that command in its entry, from 1"""
+    advice: str
+    """what was skipped and frozen"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            failure=fields.get(660, ""),
+            failed_entry=fields.get(661, 0),
+            failed_command=fields.get(662, 0),
+            advice=fields.get(663, ""),
         )
 
 

@@ -202,6 +202,7 @@ bool attempt_known(struct machine *m, uint32_t queue, struct slice attempt)
 static void give_back(struct machine *m, const uint8_t *at, uint64_t random)
 {
     struct receipt receipt = receipt_of(m, at);
+    BLAME(m, receipt.queue);
     struct queue *q = queue_find_number(&m->queues, receipt.queue);
     struct op_settle settle = {.kind = SETTLE_RELEASE};
     struct op_settle_result result = {.late = false};

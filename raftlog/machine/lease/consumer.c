@@ -340,6 +340,7 @@ static bool extend(struct machine *m, const struct apply *a, struct queue *q,
 static void visit(struct machine *m, const struct apply *a, struct consumer *c,
                   struct lent *h, bool repeat, struct op_heartbeat_reply *reply)
 {
+    BLAME(m, h->queue);
     const struct op_heartbeat *op = &a->request->heartbeat;
     struct queue *q = queue_find_number(&m->queues, h->queue);
 

@@ -751,6 +751,7 @@ static bool step(struct machine *m, struct redrive *r, struct queue *q, uint32_t
 /* Returns what was spent. */
 static uint32_t walk(struct machine *m, struct redrive *r, uint32_t budget)
 {
+    BLAME(m, r->source);
     struct queue *q = numbering_find(m, r->source, r->started_ms);
     struct queue *to = r->has_target ? numbering_find(m, r->target, r->started_ms) : NULL;
     uint32_t spent = 1;

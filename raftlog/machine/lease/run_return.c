@@ -224,6 +224,7 @@ bool run_return_by_id(struct machine *m, struct queue *q, uint64_t id)
 static bool return_some(struct machine *m, struct queue *q, struct slice name,
                         const struct rest *rest, uint32_t most, uint32_t *returned)
 {
+    BLAME(m, q->number);
     struct slot slot;
     struct group g;
     uint64_t id;

@@ -511,6 +511,7 @@ void settle_entry(struct machine *m, struct queue *q, const struct op_settle *op
                   const struct op_settle_entry *e, uint64_t random,
                   struct op_settle_result *r)
 {
+    BLAME(m, q->number);
     struct settling s = {.m = m, .q = q, .op = op, .random = random};
 
     settle_one(&s, e, r);

@@ -174,7 +174,11 @@ static void fire_ttl(struct machine *m, struct queue *q, uint32_t *budget)
 static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
                        uint32_t *budget)
 {
+    BLAME(m, q->number);
+
+    m->activity.timer = NULL;
     if ((q->flags & QUEUE_DELETED) != 0) {
+        m->activity.timer = frozen_timer_name(FROZEN_TIMER_SWEEP);
         if (group_rate_fire(m, q, budget) && plan_sweep(m, q, budget) &&
             recur_sweep(m, q, budget) &&
             sweep_step(m, q, budget) && once_drop(m, q, budget)) {
@@ -234,6 +238,7 @@ static void fire_chores(struct machine *m, bool saves_space, uint32_t *budget)
     for (size_t i = 0; i < sizeof chores / sizeof chores[0]; i++) {
         if (!frozen_stops_timer(m, chores[i].timer) &&
             !(saves_space && chores[i].takes_space)) {
+            m->activity.timer = frozen_timer_name(chores[i].timer);
             spend(budget, chores[i].fire(m, *budget));
         }
     }
@@ -253,6 +258,7 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
 
         if (number == 0) {
             if (deferred == 0 && !frozen_stops_timer(m, FROZEN_TIMER_DEFERRED)) {
+                m->activity.timer = frozen_timer_name(FROZEN_TIMER_DEFERRED);
                 deferred = deferred_fire(m, limit);
             }
             fire_chores(m, saves_space, &budget);

@@ -598,6 +598,7 @@ static uint32_t fire_due(struct machine *m, uint32_t budget)
     struct recur r;
 
     while (spent < budget && first_due(m, &r)) {
+        BLAME(m, r.queue);
         struct queue *q = queue_find_number(&m->queues, r.queue);
         struct op_error ignored = {0};
         struct op_recur_set op;

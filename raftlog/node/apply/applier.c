@@ -4,7 +4,7 @@
  * log, so no answer waits for the store's file. A checkpoint makes the state durable
  * without stopping; the log is cut when it is longer than checkpoint_bytes or space is
  * scarce, and never above the newest checkpoint. */
-#include "raftlog/node/apply/damage.h"
+#include "raftlog/node/node.h"
 
 #include "proto/check.h"
 #include "proto/later_version.h"
@@ -44,11 +44,24 @@ static void applier_fatal(struct raftlog *r, const char *what, int rc)
 /* From within whatever looked at the state: a command, a read, a login. */
 static void applier_on_failed(void *ctx, int status)
 {
+    struct raftlog *r = ctx;
+    char description[FAILURE_TEXT_BYTES];
+
+    failure_describe(machine_failure(r->machine), description);
     if (status == HF_E_CORRUPT) {
-        damage_found(ctx);
+        advice_fail_inconsistent(r, description);
+    } else if (status == HF_E_VERSION_UNSUPPORTED) {
+        applier_fatal(r, "the state cannot be read or written", status);
     } else {
-        applier_fatal(ctx, "the state cannot be read or written", status);
+        node_fatal(r, "the state cannot be read or written", description, applier_remedy(status));
     }
+}
+
+static void applier_record_failure(void *ctx, const struct failure *f)
+{
+    struct raftlog *r = ctx;
+
+    failure_file_write(&r->halt.file, f);
 }
 
 static void applier_on_cost_exceeded(void *ctx, const char *text)
@@ -70,6 +83,7 @@ struct machine_config applier_machine_config(struct raftlog *r, const char *dir)
         .quota_bytes = r->config.quota_bytes,
         .step_size = SCALED(COST_STEP_SIZE),
         .failed = applier_on_failed,
+        .record_failure = applier_record_failure,
         .cost_exceeded = applier_on_cost_exceeded,
         .ctx = r,
     };
@@ -80,6 +94,9 @@ bool applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slic
     struct propose_batch *batch = propose_find(&r->propose, index, term);
     bool finished;
 
+    if (skip_list_rewrite(&r->halt.skips, index, &data) != HF_OK) {
+        applier_fatal(r, "the recovery cannot be applied", HF_E_MEMORY_LOW);
+    }
     if (!machine_is_in_entry(r->machine)) {
         r->before_entry_ms = machine_cluster_ms(r->machine);
     }

@@ -29,12 +29,13 @@ uint32_t compare_program(void)
     return crc32c(0, version, sizeof version);
 }
 
-void compare_damaged(struct raftlog *r, enum node_trust trust, const char *how)
+/* A halted node is refilled in any case if the others get past its failure. */
+static void compare_damaged(struct raftlog *r, const char *how)
 {
-    if (node_is_damaged(r)) {
+    if (r->life.trust != NODE_SOUND) {
         return;
     }
-    node_set_trust(r, trust);
+    node_set_trust(r, NODE_DIVERGED);
     node_note(
         r, RAFTLOG_ERROR,
         "the state in %s is damaged: %s: check the disk and memory; this node serves "
@@ -79,7 +80,7 @@ void compare_judge(struct raftlog *r)
                        "at entry %" PRIu64 " it differs from the state of a majority "
                        "of the nodes",
                        r->compare.index);
-        compare_damaged(r, NODE_DIVERGED, how);
+        compare_damaged(r, how);
     }
 }
 
@@ -106,7 +107,7 @@ static void digest_after(uv_work_t *work, int status)
         report_all(r);
         compare_judge(r);
     } else if (r->compare.status == HF_E_CORRUPT) {
-        compare_damaged(r, NODE_DIVERGED, "it cannot be read completely");
+        compare_damaged(r, "it cannot be read completely");
     } else if (r->compare.stop && !node_is_stopping(r)) {
         r->compare.status = HF_E_DISK_LOW;
         node_note(r, RAFTLOG_WARN, "a digest was cancelled because space is short");

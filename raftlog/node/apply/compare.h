@@ -28,9 +28,6 @@ void compare_judge(struct raftlog *r);
 void compare_tick(struct raftlog *r);
 bool compare_busy(const struct raftlog *r);
 void compare_yield(struct raftlog *r, enum yield_reason why);
-/* The state differs from that of the others, as `how` says. This node serves nobody from now on,
- * and is refilled when they can do without it. */
-void compare_damaged(struct raftlog *r, enum node_trust trust, const char *how);
 /* An entry was applied; cluster time was before_ms until then. */
 void compare_applied(struct raftlog *r, int64_t before_ms);
 

@@ -24,7 +24,8 @@ static bool is_unfit(struct raftlog *r, uint64_t raft_id)
     const struct peer_report *p = report_of(r, raft_id);
     const struct peer_link *l = peer_net_find(r->net, PURPOSE_RAFT, raft_id);
 
-    return (p != NULL && p->damaged) || (l != NULL && report_refuses(r, l));
+    return (p != NULL && p->damaged) || halt_failure_of(r, raft_id) != NULL ||
+           (l != NULL && report_refuses(r, l));
 }
 
 /* A member without a vote may get no entries at all. */
@@ -59,7 +60,8 @@ static enum seen_state state_of(struct raftlog *r, uint64_t raft_id)
     const struct join_knock *k = join_find(&r->join, node, node_mono(r));
 
     if (raft_id == r->raft_id) {
-        if (node_is_rolled_back(r) || node_is_damaged(r) || node_is_removed(r)) {
+        if (node_is_rolled_back(r) || node_is_damaged(r) || node_is_halted(r) ||
+            node_is_removed(r)) {
             return SEEN_UNFIT;
         }
         return lags(r, raft_id) ? SEEN_LAGS : SEEN_WORKS;

@@ -93,6 +93,9 @@ static const char *state_name(const struct raftlog *r)
     if (node_is_damaged(r)) {
         return "damaged";
     }
+    if (node_is_halted(r)) {
+        return "halted";
+    }
     if (roster_find(driver_membership(r->driver), r->raft_id) == NULL ||
         replica_receiving(r) != 0) {
         return "joining";

@@ -94,9 +94,9 @@ static void measure_catch_up(struct raftlog *r, const struct driver_progress *at
     struct pace *p = &r->pace;
     int64_t absent_ms = NODE_ALIVE_MS + (int64_t)r->config.election_ms;
 
-    if (node_leads(r)) {
+    if (node_leads(r) && !node_is_halted(r)) {
         p->caught_up = true;
-    } else if (driver_leader_age_ms(r->driver) > absent_ms ||
+    } else if (node_is_halted(r) || driver_leader_age_ms(r->driver) > absent_ms ||
                replica_receiving(r) != 0) {
         p->caught_up = false;
         p->round = (struct pace_timer){0};

@@ -28,6 +28,8 @@
  *      .  i32  its worst recent wait in ms, for each of enum pace_wait
  *      .  u8   1 if it is making room by repacking
  *      .  u8   1 if it has repacked lately
+ *      .  u64  its term, u64 its commit index, u8 1 if it asks for the leadership of a halted cluster,
+ *              and its failure (failure.h) if it is halted, else a zero. Later than release 0.5.0
  *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
  *              entries, so it shall carry no reports either, even in an idle cluster
  *
@@ -138,6 +140,11 @@ static bool is_not_needed(struct raftlog *r, uint64_t raft_id,
         (d != NULL && node_mono(r) - d->refused_ms <= NODE_SECOND_MS)) {
         return false;
     }
+    /* The last node that was told so may have wiped its disk, and still count as alive. */
+    if (r->dismissed_id != 0 && r->dismissed_id != raft_id &&
+        node_mono(r) - r->dismissed_ms <= NODE_REPORT_MS + NODE_ALIVE_MS) {
+        return false;
+    }
     m = driver_membership(r->driver);
     for (i = 0; i < m->count; i++) {
         if (m->members[i].role == MEMBER_VOTER) {
@@ -172,9 +179,14 @@ static uint8_t flags_for(struct raftlog *r, const struct peer_link *l)
         flags |= REPORT_TWICE;
         break;
     }
-    return is_not_needed(r, raft_id, witness_find(&r->witness, raft_id))
-               ? flags | REPORT_NOT_NEEDED
-               : flags;
+    if (!is_not_needed(r, raft_id, witness_find(&r->witness, raft_id))) {
+        return flags;
+    }
+    if (verdict_of(l) == WITNESS_SOUND) {
+        r->dismissed_id = raft_id;
+        r->dismissed_ms = node_mono(r);
+    }
+    return flags | REPORT_NOT_NEEDED;
 }
 
 /* Only the list of peers tells where others reach this node: peer-listen may be a wildcard,
@@ -225,6 +237,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
     pace_write(r, p, &tail);
     bytes_write_u8(&tail, repacker_makes_room(r));
     bytes_write_u8(&tail, repacker_ran_lately(r));
+    halt_write_report(r, &tail);
     welcome_send_copy(l, FRAME_REPORT, payload,
                       PLANTED(reports_unpadded) ? REPORT_BYTES + tail.len : sizeof payload);
 }
@@ -335,6 +348,9 @@ static void begin_anew(struct raftlog *r)
                "others",
             "it was restored from a copy, or the disk lost synced writes",
             "restart the node: it will resync from the others");
+    } else if (node_is_halted(r)) {
+        node_fatal(r, "the state is given up", "another node got past this node's failure",
+                   "restart the node: it will resync from the others");
     } else {
         node_fatal(r, "the state is damaged",
                    "the disk or the memory has corrupted data",
@@ -472,6 +488,9 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         pace_read(r, p, reached_ms, &tail);
         p->repacks = bytes_read_u8(&tail) != 0;
         p->repacked = bytes_read_u8(&tail) != 0;
+        if (halt_read_report(&p->halt, &tail)) {
+            r->leader_seen = 0; /* Clients are sent to the leader only while it is not halted. */
+        }
         if (p->disk_full && p->repacks && !raftlog_disk_low(r)) {
             space_judge(r);
         }

@@ -1,5 +1,6 @@
 /* log_read.c: committed entries for an archive; see raftlog.h. They are read from disk off the loop.
- * A stop waits for these reads as for any other of the log. */
+ * A stop waits for these reads as for any other of the log. An entry is returned as it was applied, so
+ * a command that the cluster has skipped is replaced by its SKIP (machine/skip.h). */
 #include "proto/bytes.h"
 #include "proto/planted.h"
 #include "raftlog/node/node.h"
@@ -34,12 +35,16 @@ static void on_read(void *ctx, uint64_t first, const struct slice *payloads,
     struct raftlog *r = read->node;
     struct op_log_read_reply reply = describe(r, first);
     struct op_buffer data = {0};
+    struct skip_list skips = {0};
+    int rc = skip_list_load(&skips, r->machine, first, first + count - 1);
 
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t len =
-            driver_entry_is_command(r->driver, first + i) ? payloads[i].len : 0;
+    for (uint32_t i = 0; i < count && rc == HF_OK; i++) {
+        struct slice entry = payloads[i];
         uint8_t head[LOG_READ_HEAD_BYTES];
+        uint32_t len;
 
+        rc = skip_list_rewrite(&skips, first + i, &entry);
+        len = driver_entry_is_command(r->driver, first + i) ? entry.len : 0;
         if (i > 0 && data.len + sizeof head + len > read->max_bytes) {
             break;
         }
@@ -48,12 +53,13 @@ static void on_read(void *ctx, uint64_t first, const struct slice *payloads,
         bytes_put_u32(head + 8, len);
         op_buffer_append(&data, head, sizeof head);
         if (len > 0) {
-            op_buffer_append(&data, payloads[i].data, len);
+            op_buffer_append(&data, entry.data, len);
         }
     }
     reply.data = slice_of(data.data, data.len);
     r->exports.log_reads--;
-    read->done(read->ctx, data.failed ? HF_E_MEMORY_LOW : HF_OK, &reply);
+    read->done(read->ctx, data.failed ? HF_E_MEMORY_LOW : rc, &reply);
+    skip_list_done(&skips);
     op_buffer_done(&data);
     free(read);
 }
@@ -82,7 +88,7 @@ int raftlog_read(struct raftlog *r, uint64_t first, uint32_t max_bytes,
     }
     *read =
         (struct log_read){.node = r, .max_bytes = max_bytes, .done = done, .ctx = ctx};
-    rc = driver_read(r->driver, first, on_read, read);
+    rc = driver_read(r->driver, first, reply.commit, on_read, read);
     if (rc != HF_OK) {
         free(read);
         return rc;

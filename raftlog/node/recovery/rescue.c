@@ -9,6 +9,8 @@
 #include "raftlog/log/identity.h"
 #include "raftlog/consensus/journal.h"
 #include "raftlog/machine/machine.h"
+#include "raftlog/machine/skip.h"
+#include "raftlog/node/halt/failure_file.h"
 #include "raftlog/raftlog.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/log/roster.h"
@@ -39,6 +41,8 @@ struct rescue {
     uint64_t state; /* number of the state in force */
     struct raftlog_rescue *about;
     struct machine *machine; /* of the copy */
+    struct failure_file failures;
+    struct skip_list skips;
     char *why;
     size_t size;
 };
@@ -284,35 +288,101 @@ static int check_room(struct rescue *r, const char *state)
 
 /* A record of the log that is above the state and still the one at its index. Those
  * come in the order of their indexes. */
+static bool is_to_apply(const struct rescue *r, const struct record *record)
+{
+    return record->type != RECORD_SEGMENT && record->index > machine_applied(r->machine) &&
+           record->term == wal_term(r->journal.wal, record->index);
+}
+
+static struct slice commands_of(const struct record *record)
+{
+    return record->type == RECORD_COMMAND ? slice_of(record->payload, record->len)
+                                          : slice_of(NULL, 0);
+}
+
+static int find_skip(void *ctx, uint64_t position, const struct record *record, char *why,
+                     size_t size)
+{
+    struct rescue *r = ctx;
+    struct skip skip;
+
+    (void)position;
+    if (is_to_apply(r, record) && skip_of_entry(commands_of(record), &skip) &&
+        skip_list_add(&r->skips, &skip) != HF_OK) {
+        (void)snprintf(why, size, "out of memory: free some memory");
+        return HF_E_MEMORY_LOW;
+    }
+    return HF_OK;
+}
+
+/* No other node takes part in a rescue, so this one decides. It skips a command that it has failed to
+ * apply twice, as a node or in an earlier rescue. */
+static int skip_failures(struct rescue *r)
+{
+    struct raftlog_rescue *about = r->about;
+
+    for (uint32_t i = 0; i < FAILURE_FILE_SLOTS; i++) {
+        const struct failure *f = &r->failures.records[i].failure;
+        const struct skip skip = skip_for_failure(f, false);
+        const size_t len = strlen(about->skipped);
+        char description[FAILURE_TEXT_BYTES];
+        char effect[SKIP_EFFECT_BYTES];
+
+        if (!f->in_command || f->index <= machine_applied(r->machine) ||
+            f->index > about->last || failure_file_count(&r->failures, f) < 2 ||
+            skip_list_has(&r->skips, f->index, f->command)) {
+            continue;
+        }
+        if (skip_list_add(&r->skips, &skip) != HF_OK) {
+            return refuse(r, HF_E_MEMORY_LOW, "out of memory: free some memory");
+        }
+        failure_describe(f, description);
+        skip_describe(&skip, effect);
+        (void)snprintf(about->skipped + len, sizeof about->skipped - len,
+                       "Twice, %s.\nThe rescue %s\n", description, effect);
+    }
+    return HF_OK;
+}
+
+static int refuse_entry(struct rescue *r, uint64_t index, int rc, char *why, size_t size)
+{
+    const struct failure *f = machine_failure(r->machine);
+    char description[FAILURE_TEXT_BYTES];
+
+    if (rc == HF_E_VERSION_UNSUPPORTED) {
+        (void)snprintf(why, size, "the entry %" PRIu64 " of the log was " LATER_VERSION, index);
+    } else if (f->kind == FAILURE_NONE) {
+        (void)snprintf(why, size,
+                       "the entry %" PRIu64 " of the log cannot be applied: %s: check the disk",
+                       index, status_text(rc));
+    } else {
+        failure_describe(f, description);
+        (void)snprintf(why, size, "the log cannot be applied: %s: %s", description,
+                       f->in_command && !f->in_skip && f->kind != FAILURE_LOCAL
+                           ? RAFTLOG_AFTER_RESCUE_FAILURE
+                           : "check the disk");
+    }
+    return rc;
+}
+
 static int apply_record(void *ctx, uint64_t position, const struct record *record,
                         char *why, size_t size)
 {
     struct rescue *r = ctx;
-    bool command = record->type == RECORD_COMMAND;
+    struct slice entry = commands_of(record);
     int rc;
 
     (void)position;
-    if (record->type == RECORD_SEGMENT ||
-        record->index <= machine_applied(r->machine) ||
-        record->term != wal_term(r->journal.wal, record->index)) {
+    if (!is_to_apply(r, record)) {
         return HF_OK;
     }
     rc = record->index == machine_applied(r->machine) + 1
-             ? machine_apply(r->machine, record->index, record->term,
-                             command ? slice_of(record->payload, record->len)
-                                     : slice_of(NULL, 0),
-                             NULL, NULL)
+             ? skip_list_rewrite(&r->skips, record->index, &entry)
              : HF_E_CORRUPT;
-    if (rc == HF_E_VERSION_UNSUPPORTED) {
-        (void)snprintf(why, size, "the entry %" PRIu64 " of the log was " LATER_VERSION,
-                       record->index);
-    } else if (rc != HF_OK) {
-        (void)snprintf(why, size,
-                       "the entry %" PRIu64
-                       " of the log cannot be applied: %s: check the disk",
-                       record->index, status_text(rc));
+    if (rc == HF_OK) {
+        rc = machine_apply(r->machine, record->index, record->term, entry, NULL, NULL);
     }
-    return rc;
+    return rc == HF_OK ? HF_OK : refuse_entry(r, record->index, rc, why, size);
 }
 
 static int apply_log(struct rescue *r)
@@ -322,7 +392,7 @@ static int apply_log(struct rescue *r)
         .log_id = r->identity.disk_id,
         .segment = r->journal.mark.segment > 0 ? r->journal.mark.segment : 1,
         .may_be_empty = true,
-        .record = apply_record,
+        .record = find_skip,
         .ctx = r,
     };
     uint64_t end;
@@ -332,6 +402,14 @@ static int apply_log(struct rescue *r)
         return HF_OK;
     }
     rc = scan_run(&scan, &end, r->why, r->size);
+    if (rc == HF_OK) {
+        rc = skip_failures(r);
+    }
+    if (rc == HF_OK) {
+        scan.record = apply_record;
+        rc = scan_run(&scan, &end, r->why, r->size);
+    }
+    skip_list_done(&r->skips);
     if (rc == HF_OK && machine_applied(r->machine) != r->about->last) {
         return refuse(r, HF_E_CORRUPT, "replaying the log did not reach its last "
                                        "entry");
@@ -360,12 +438,21 @@ static int seal_state(struct rescue *r)
     return HF_OK;
 }
 
+static void record_failure(void *ctx, const struct failure *f)
+{
+    struct rescue *r = ctx;
+
+    failure_file_write(&r->failures, f);
+}
+
 /* Open the copy, bring it up to the end of the log, make it durable. */
 static int finish_state(struct rescue *r, const char *path)
 {
-    struct machine_config config = {.dir = path};
-    int rc = machine_open(&config, &r->machine, r->why, r->size);
+    struct machine_config config = {.dir = path, .record_failure = record_failure, .ctx = r};
+    int rc;
 
+    failure_file_open(&r->failures, r->dir);
+    rc = machine_open(&config, &r->machine, r->why, r->size);
     if (rc != HF_OK) {
         return rc;
     }

@@ -9,7 +9,8 @@
  *             between
  *   4 keep    rescue.ready/old/ becomes dir/before-rescue-N/, rescue.ready/ goes
  *
- * Until step 2 nothing of the old directory has changed. Between 2 and 4 a node refuses
+ * Until step 2 nothing of the old directory has changed, except that a command which cannot be
+ * applied is recorded in its file of failures (halt/failure_file.h). Between 2 and 4 a node refuses
  * to start on it. The log's entries above the state are all applied: some of them may
  * never have been confirmed, but any of them may have been. */
 #ifndef HF_RAFTLOG_RESCUE_H

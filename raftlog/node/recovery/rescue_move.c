@@ -3,6 +3,7 @@
 #include "raftlog/node/recovery/rescue.h"
 
 #include "proto/status.h"
+#include "raftlog/node/halt/failure_file.h"
 #include "raftlog/store/roots.h"
 
 #include <dirent.h>
@@ -134,7 +135,7 @@ struct move {
 static bool is_old(const char *name)
 {
     static const char *const names[] = {"identity.", "vote.", "snapshot.", "witness.",
-                                        "state-"};
+                                        "state-", FAILURE_FILE_NAME};
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strncmp(name, names[i], strlen(names[i])) == 0) {

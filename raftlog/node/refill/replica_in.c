@@ -173,6 +173,7 @@ static int in_swap(void *ctx)
         return rc;
     }
     space_open(r);
+    halt_refilled(r);
     r->due.applied = true;
     return HF_OK;
 }

@@ -33,6 +33,8 @@ static const char *const action_texts[NODE_ACTIONS] = {
     [MAY_TICK_RAFT] = "tick its Raft driver",
     [MAY_VOTE] = "vote, campaign and send heartbeats",
     [MAY_APPLY] = "apply entries",
+    [MAY_PASS_FAILURE] = "apply the entry at which it failed, and later ones",
+    [MAY_RECOVER] = "log an operator's decision to skip a failing command",
     [MAY_SERVE] = "propose commands and answer reads as the leader",
     [MAY_READ_STALE] = "answer stale reads",
     [MAY_EXPORT] = "give out a backup or its log",
@@ -109,7 +111,7 @@ static void a_damaged_state_reaches_nobody(void **state)
     (void)state;
     for (unsigned number = 0; number < LIVES; number++) {
         become(number);
-        if (node_is_damaged(&node)) {
+        if (node_is_damaged(&node) || node_is_halted(&node)) {
             assert_false(node_may(&node, MAY_SERVE));
             assert_false(node_may(&node, MAY_READ_STALE));
             assert_false(node_may(&node, MAY_EXPORT));
@@ -126,7 +128,7 @@ only_a_checked_member_votes_and_a_rolled_back_disk_confirms_nothing(void **state
         become(number);
         if (node_may(&node, MAY_VOTE)) {
             assert_int_equal(node.life.membership, NODE_MEMBER);
-            assert_false(node_is_damaged(&node));
+            assert_int_not_equal(node.life.trust, NODE_DIVERGED);
         }
         assert_false(node_is_rolled_back(&node) && node_may(&node, MAY_REPLICATE));
     }
@@ -139,7 +141,7 @@ static void a_node_without_a_driver_may_do_nothing_that_needs_one(void **state)
 {
     static const enum node_action actions[] = {
         MAY_USE_LOG,    MAY_TICK_RAFT,        MAY_SERVE,         MAY_EXPORT,
-        MAY_CHECKPOINT, MAY_RECEIVE_SNAPSHOT, MAY_WATCH_MEMBERS,
+        MAY_CHECKPOINT, MAY_RECEIVE_SNAPSHOT, MAY_WATCH_MEMBERS, MAY_RECOVER,
     };
 
     (void)state;

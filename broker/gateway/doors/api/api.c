@@ -320,6 +320,7 @@ bool api_has(enum op_code op)
     case OP_BACKUP:
     case OP_BACKUP_READ:
     case OP_LOG_READ:
+    case OP_CLUSTER_RECOVER:
         return false;
     default:
         return record_of_request(op) != NULL;

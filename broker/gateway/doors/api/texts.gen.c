@@ -837,6 +837,16 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "\n"
         "Permission: `cluster`.\n",
     },
+    [OP_CLUSTER_RECOVER] = {
+        "Cluster",
+        "[Recover](operations/bugs.md) a cluster that a bug has halted",
+        "All nodes skip the failing command, and freeze its queue\n"
+        "or topic. Any halted voter accepts the request, and responds when the decision is committed. Fails with Unavailable\n"
+        "while it is too early, for example because a node is still restarting: repeat the request. Fails with Conflict if the\n"
+        "command must not be skipped.\n"
+        "\n"
+        "Permission: `cluster`.\n",
+    },
     [OP_FROZEN_LIST] = {
         "Frozen",
         "List what is frozen: first the queues, then the topics, then the features, each in the order of their names",

@@ -109,10 +109,11 @@ static json_t *describe(const struct survey *s, const struct op_node_status_repl
         {"limit", n->files_max},
     };
     json_t *node = json_pack(
-        "{s:s, s:o*, s:o*, s:o*, s:o*, s:o, s:o}", "digest",
+        "{s:s, s:o*, s:o*, s:o*, s:o*, s:o*, s:o*, s:o, s:o}", "digest",
         arena_print(s->arena, "%016" PRIx64, n->digest), "cluster",
         console_text(n->cluster), "program", console_text(n->version), "node_state",
-        console_text(n->state), "disk_low", console_text(n->disk_low), "members",
+        console_text(n->state), "disk_low", console_text(n->disk_low), "failure",
+        console_text(n->failure), "advice", console_text(n->advice), "members",
         members_of(n), "samples", samples_of(n->samples, samples));
 
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {

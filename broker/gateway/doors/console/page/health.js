@@ -9,7 +9,12 @@ const WATCH_MS = 5000;
 const LOW_DISK_BYTES = 2 ** 30; // these two as in deploy/monitoring/alerts.yml
 const ARCHIVE_LAG_MS = 60000;
 
+const isHalted = (own) => own?.node_state === "halted" || Boolean(own?.failure);
+
 function stateOf(member, leader) {
+  if (isHalted(member.own)) {
+    return ["halted", "bad"];
+  }
   if (member.condition) {
     const state = member.condition.split(":")[0];
     return [member.node === leader?.node ? `leader, ${state}` : state, state === "stuck" ? "bad" : "warn"];
@@ -30,6 +35,10 @@ function stateOf(member, leader) {
 }
 
 function findingsOf({ node, role, works, own, full, state, condition }) {
+  if (isHalted(own)) {
+    const cause = own.failure ? `: ${own.failure}` : " after a failure. An administrator can see why";
+    return [["bad", `Node ${node} is halted${cause}.`]];
+  }
   return [
     !role && works && ["warn", `Node ${node} is running but is not a member. Add it or stop it.`],
     role &&
@@ -66,9 +75,12 @@ function judge(answers) {
   const archived = Math.max(...answers.map(({ archived_at }) => archived_at ?? 0));
   const archiveLag = archived > 0 ? Math.max(0, view.cluster_ms - archived) : undefined;
   const findings = [
+    ...[...new Set(answers.map(({ advice }) => advice))].map((advice) => advice && ["bad", advice]),
     !leader && [
       "bad",
-      `The cluster has no leader and cannot serve requests. ${majority} of the ${voters.length} voting nodes must be running and able to reach each other.`,
+      answers.some(isHalted)
+        ? "The cluster is halted and cannot serve requests."
+        : `The cluster has no leader and cannot serve requests. ${majority} of the ${voters.length} voting nodes must be running and able to reach each other.`,
     ],
     differ && ["bad", "The states of the nodes differ. Run holdfast cluster status to see which node to replace."],
     ...members.flatMap(findingsOf),
@@ -87,8 +99,10 @@ export async function nodeHealth() {
   const troubles = [
     !health.leader && "The cluster has no leader.",
     ...health.members
-      .filter(({ role, works }) => role && !works)
-      .map(({ node, condition }) => `Node ${node} is ${condition?.split(":")[0] ?? "down"}.`),
+      .filter(({ role, works, own }) => role && (!works || isHalted(own)))
+      .map(({ node, condition, own }) => {
+        return `Node ${node} is ${isHalted(own) ? "halted" : (condition?.split(":")[0] ?? "down")}.`;
+      }),
   ].filter(Boolean);
   patch(
     document.getElementById("nodes"),

@@ -687,6 +687,16 @@ public final class Ops {
     }
 
     /**
+     * Recover a cluster that a bug has halted. All nodes skip the failing command, and freeze its queue or
+     * topic. Any halted voter accepts the request, and responds when the decision is committed. Fails with
+     * Unavailable while it is too early, for example because a node is still restarting: repeat the request.
+     * Fails with Conflict if the command must not be skipped.
+     */
+    public Wire.ClusterRecoverReply clusterRecover(Wire.ClusterRecoverRequest request) {
+        return caller.call(request);
+    }
+
+    /**
      * List what is frozen: first the queues, then the topics, then the features, each in the order of their
      * names.
      */

@@ -5856,6 +5856,40 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record cluster_recover. */
+    public static final class ClusterRecoverRequest extends Request<ClusterRecoverReply> {
+        Boolean force;
+        /** Do not wait for voters that are down or have not reached the failure. */
+        public boolean force() { return force == null ? false : force; }
+        public ClusterRecoverRequest force(boolean value) { force = value; return this; }
+
+        Boolean allQueues;
+        /** Freeze the failing operation or timer, and not the queue or topic. */
+        public boolean allQueues() { return allQueues == null ? false : allQueues; }
+        public ClusterRecoverRequest allQueues(boolean value) { allQueues = value; return this; }
+
+        @Override public int operation() { return 99; }
+        @Override public ClusterRecoverReply newReply() { return new ClusterRecoverReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return false;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {force, allQueues});
+            out.bool(34, force);
+            out.bool(664, allQueues);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 34 -> force = in.bool();
+                case 664 -> allQueues = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record frozen_list. */
     public static final class FrozenListRequest extends Request<FrozenListReply> {
         byte[] cursor;
@@ -6390,7 +6424,7 @@ public final class Wire {
         public NodeStatusReply program(String value) { program = value; return this; }
 
         String nodeState;
-        /** Blank, joining, follower, candidate, leader or stopping. */
+        /** Blank, joining, follower, candidate, leader, halted or stopping. */
         public String nodeState() { return nodeState == null ? "" : nodeState; }
         public NodeStatusReply nodeState(String value) { nodeState = value; return this; }
 
@@ -6519,11 +6553,34 @@ public final class Wire {
         public Instant archivedAt() { return archivedAt; }
         public NodeStatusReply archivedAt(Instant value) { archivedAt = value; return this; }
 
+        String failure;
+        /**
+         * If the node is halted: what failed, and where in the program. This field and the next three need the
+         * permission cluster.
+         */
+        public String failure() { return failure == null ? "" : failure; }
+        public NodeStatusReply failure(String value) { failure = value; return this; }
+
+        Long failedEntry;
+        /** The log index of the failing command; absent if the failure was not in a command. */
+        public long failedEntry() { return failedEntry == null ? 0 : failedEntry; }
+        public NodeStatusReply failedEntry(long value) { failedEntry = value; return this; }
+
+        Long failedCommand;
+        /** The position of that command in its entry, from 1. */
+        public long failedCommand() { return failedCommand == null ? 0 : failedCommand; }
+        public NodeStatusReply failedCommand(long value) { failedCommand = value; return this; }
+
+        String advice;
+        /** What the operator should do about the failure. */
+        public String advice() { return advice == null ? "" : advice; }
+        public NodeStatusReply advice(String value) { advice = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {node, leader, leaderId, term, cluster, program, nodeState, applied, commit,
                 lastIndex, firstIndex, digestIndex, digest, clusterMs, members, clusterId, diskFree, diskLow,
                 refillBytes, refillTotal, refillRate, refillSeconds, level, levelHighest, startedAt, memory, count,
-                files, limit, samples, bytes, archivedAt});
+                files, limit, samples, bytes, archivedAt, failure, failedEntry, failedCommand, advice});
             out.unsigned(35, node);
             out.text(54, leader);
             out.unsigned(55, leaderId);
@@ -6556,6 +6613,10 @@ public final class Wire {
             out.records(227, samples);
             out.unsigned(76, bytes);
             out.time(641, archivedAt);
+            out.text(660, failure);
+            out.unsigned(661, failedEntry);
+            out.unsigned(662, failedCommand);
+            out.text(663, advice);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6592,6 +6653,10 @@ public final class Wire {
                 case 227 -> samples = in.records(NodeSample::new);
                 case 76 -> bytes = in.unsigned();
                 case 641 -> archivedAt = in.time();
+                case 660 -> failure = in.text();
+                case 661 -> failedEntry = in.unsigned();
+                case 662 -> failedCommand = in.unsigned();
+                case 663 -> advice = in.text();
                 default -> in.skip();
             }
         }
@@ -10012,6 +10077,47 @@ public final class Wire {
                 case 165 -> skipped = in.unsigned();
                 case 490 -> explanation = in.text();
                 case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record cluster_recover_reply. */
+    public static final class ClusterRecoverReply extends Fields {
+        String failure;
+        /** What failed, and where in the program. */
+        public String failure() { return failure == null ? "" : failure; }
+        public ClusterRecoverReply failure(String value) { failure = value; return this; }
+
+        Long failedEntry;
+        /** The log index of the skipped command; absent if none is skipped. */
+        public long failedEntry() { return failedEntry == null ? 0 : failedEntry; }
+        public ClusterRecoverReply failedEntry(long value) { failedEntry = value; return this; }
+
+        Long failedCommand;
+        /** The position of that command in its entry, from 1. */
+        public long failedCommand() { return failedCommand == null ? 0 : failedCommand; }
+        public ClusterRecoverReply failedCommand(long value) { failedCommand = value; return this; }
+
+        String advice;
+        /** What was skipped and frozen. */
+        public String advice() { return advice == null ? "" : advice; }
+        public ClusterRecoverReply advice(String value) { advice = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {failure, failedEntry, failedCommand, advice});
+            out.text(660, failure);
+            out.unsigned(661, failedEntry);
+            out.unsigned(662, failedCommand);
+            out.text(663, advice);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 660 -> failure = in.text();
+                case 661 -> failedEntry = in.unsigned();
+                case 662 -> failedCommand = in.unsigned();
+                case 663 -> advice = in.text();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,147 @@
+/* activity.c: see activity.h. Everything here may run in a signal handler, on a state that is half
+ * changed, so it reads only the request and the table of queues. */
+#include "raftlog/machine/activity.h"
+
+#include "proto/slice_ops.h"
+#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/state.h"
+
+#include <stdio.h>
+
+static _Thread_local struct machine *watched;
+
+struct machine *activity_watch(struct machine *m)
+{
+    struct machine *before = watched;
+
+    watched = m;
+    return before;
+}
+
+struct activity_scope activity_begin(struct machine *m,
+                                     const struct op_request *request)
+{
+    const struct activity_scope scope = {activity_watch(m), m->activity};
+
+    m->activity = (struct activity){.in_entry = scope.outer.in_entry,
+                                    .type = (uint8_t)request->op,
+                                    .request = request};
+    return scope;
+}
+
+void activity_end(struct machine *m, const struct activity_scope *scope)
+{
+    m->activity = scope->outer;
+    (void)activity_watch(scope->watched);
+}
+
+static void set_subject(struct failure *f, enum failure_subject kind, struct slice name)
+{
+    if (queue_name_valid(name)) {
+        f->subject_kind = kind;
+        slice_copy_text(f->subject, sizeof f->subject, name);
+    }
+}
+
+static void set_feature(struct failure *f, const char *name)
+{
+    (void)snprintf(f->feature, sizeof f->feature, "%s", name);
+}
+
+static void blame_subject(struct machine *m, struct failure *f)
+{
+    const struct activity *a = &m->activity;
+    const struct queue *q =
+        a->queue != 0 ? queue_find_number(&m->queues, a->queue) : NULL;
+
+    if (a->creates) {
+        return;
+    }
+    if (q != NULL && (q->flags & QUEUE_DELETED) == 0) {
+        set_subject(f, queue_is_holding(q) ? FAILURE_OF_TOPIC : FAILURE_OF_QUEUE,
+                    slice_of(q->name, q->name_len));
+    } else if (a->request != NULL) {
+        struct slice name = {0};
+        const enum failure_subject kind = failure_subject_of(a->request, &name);
+
+        set_subject(f, kind, name);
+    }
+}
+
+/* Fill in everything except the kind, the source and the cause. */
+static void describe(struct machine *m, struct failure *f)
+{
+    const struct activity *a = &m->activity;
+
+    f->index = a->in_entry ? m->applied : machine_applied(m) + 1;
+    f->in_command = a->in_command;
+    f->in_skip = a->in_skip;
+    f->command = a->in_command ? m->commands_begun - 1 : 0;
+    if (command_name(a->type) == NULL) {
+        return;
+    }
+    (void)snprintf(f->operation, sizeof f->operation, "%s", command_name(a->type));
+    if (a->type == COMMAND_FIRE) {
+        set_feature(f,
+                    a->timer != NULL ? a->timer : frozen_timer_name(FROZEN_TIMER_ALL));
+    } else if (op_name(a->type) != NULL && op_is_logged((enum op_code)a->type)) {
+        set_feature(f, f->operation);
+    }
+    blame_subject(m, f);
+}
+
+static enum failure_kind kind_of_status(int status)
+{
+    switch (status) {
+    case HF_E_CORRUPT:
+        return FAILURE_DEFECT;
+    case HF_E_MEMORY_LOW:
+        return FAILURE_DOUBTFUL;
+    default:
+        return FAILURE_LOCAL;
+    }
+}
+
+void activity_on_store_failure(void *machine, int status)
+{
+    struct machine *m = machine;
+    struct failure *f = &m->failure;
+    int line;
+    const char *file = store_failure_source(m->store, &line);
+
+    f->kind = kind_of_status(status);
+    (void)failure_set_source(f, file, line);
+    (void)snprintf(f->cause, sizeof f->cause, "%s",
+                   status == HF_E_CORRUPT ? "the state is inconsistent"
+                                          : status_text(status));
+    describe(m, f);
+    if (m->record_failure != NULL) {
+        m->record_failure(m->owner, f);
+    }
+    if (m->failed != NULL) {
+        m->failed(m->owner, status);
+    }
+}
+
+const struct failure *machine_failure(const struct machine *m)
+{
+    return &m->failure;
+}
+
+bool machine_crashed(struct failure *f)
+{
+    struct machine *m = watched;
+
+    if (m == NULL) {
+        return false;
+    }
+    describe(m, f);
+    /* Such a crash has changed nothing that a restart would find. */
+    if (!f->in_command) {
+        f->kind = FAILURE_LOCAL;
+    }
+    if (m->record_failure != NULL) {
+        m->record_failure(m->owner, f);
+    }
+    return true;
+}

@@ -1,0 +1,74 @@
+/* activity.h: what the machine is working on, so that a failure can say it (raftlog/failure.h).
+ *
+ * A failure can happen on any line, also as a signal, and nothing can be looked up in the store
+ * afterwards. So the machine notes the running command in a few words of memory, and builds the
+ * description only when it fails.
+ *
+ * The description names the queue or topic whose freezing would avoid the failing code. By default
+ * that is the one which the request names. Code that turns to a queue by any other way, such as a
+ * timer, a subscription or a dead letter, says so with BLAME. */
+#ifndef HF_RAFTLOG_ACTIVITY_H
+#define HF_RAFTLOG_ACTIVITY_H
+
+#include "proto/op.h"
+#include "raftlog/failure.h"
+
+struct machine;
+
+struct activity {
+    bool in_entry;   /* machine_apply_step is running. */
+    bool in_command; /* It is applying the command number `commands_begun - 1`. */
+    bool in_skip;    /* That command replaces one that failed. */
+    /* The request creates its queue or topic, so there would be nothing to freeze. */
+    bool creates;
+    uint8_t type; /* Of the command or the request; 0 = none is running. */
+    const struct op_request *request; /* NULL until it is decoded. */
+    uint32_t queue;    /* The number from the innermost BLAME; 0 = none. */
+    const char *timer; /* The name of the running timer (frozen.h), or NULL. */
+};
+
+/* Tell a signal handler on this thread which machine is running. Pass the result to the same
+ * function afterwards. */
+struct machine *activity_watch(struct machine *m);
+
+/* What activity_end restores. A request may be checked while an outcome is reported. */
+struct activity_scope {
+    struct machine *watched;
+    struct activity outer;
+};
+
+/* A check or a read begins and ends. `request` is borrowed in between. */
+struct activity_scope activity_begin(struct machine *m,
+                                     const struct op_request *request);
+void activity_end(struct machine *m, const struct activity_scope *scope);
+
+/* The store's callback for its first failure. */
+void activity_on_store_failure(void *machine, int status);
+
+struct blame {
+    struct activity *activity;
+    uint32_t outer;
+};
+
+static inline struct blame blame_begin(struct activity *activity, uint32_t queue)
+{
+    const struct blame blame = {activity, activity->queue};
+
+    activity->queue = queue;
+    /* Only a signal handler may read the number, which the compiler does not know. */
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+    return blame;
+}
+
+static inline void blame_end(const struct blame *blame)
+{
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
+    blame->activity->queue = blame->outer;
+}
+
+/* Until the end of the enclosing block, a failure is blamed on the queue with this number. */
+#define BLAME(m, queue_number)                                                         \
+    __attribute__((cleanup(blame_end), unused)) const struct blame blame =             \
+        blame_begin(&(m)->activity, queue_number)
+
+#endif

@@ -1,0 +1,105 @@
+/* halt.h: what a node does after its state machine has failed.
+ *
+ * The process ends at once, so that nobody is answered from a half-changed state. It first records the
+ * failure (failure_file.h). The next process cannot tell whether the cause was this machine or a bug
+ * that every node has, so it *halts*: it applies the log up to the failing entry and no further. It
+ * still stores entries, votes, and can be the Raft leader, but it serves no client. Nodes report their
+ * failures to each other, and the halt ends in one of three ways:
+ *
+ *   - Another voter has applied the entry. Then this node is *overtaken*, and is refilled as any
+ *     damaged node is (report.c).
+ *   - All voters have halted, which means a bug. An operator runs `holdfast cluster recover`, and the
+ *     Raft leader logs a SKIP (recover.c, machine/skip.h). Each node goes on when it finds that entry
+ *     committed.
+ *   - Another program is started, which tries the entry again.
+ *
+ * The SKIP lies later in the log than the entry that it changes. So a node that has failed scans the
+ * committed log ahead of its state, and applies no entry at which it once failed before it has scanned
+ * all that its log held at the start. A node that has not failed does not scan. If it comes to the
+ * entry later, it either fails there too and then finds the SKIP, or gets past and fails at the SKIP.
+ * No node ever skips a command without a committed SKIP, so the nodes cannot diverge unnoticed. */
+#ifndef HF_RAFTLOG_HALT_H
+#define HF_RAFTLOG_HALT_H
+
+#include "raftlog/machine/skip.h"
+#include "raftlog/node/halt/failure_file.h"
+#include "raftlog/raftlog.h"
+
+/* What a node tells its peers (report.c). */
+struct halt_report {
+    uint64_t term;
+    uint64_t commit;
+    bool wants_to_lead;     /* It has an operator's request to recover. */
+    struct failure failure; /* Its kind is FAILURE_NONE unless the node is halted. */
+};
+
+struct halt {
+    struct failure_file file;
+    struct failure failure;  /* The latest one, until a checkpoint lies beyond it. */
+    uint64_t resolved_index; /* A checkpoint at this entry makes the file useless. */
+
+    uint64_t guarded_index; /* The first entry that may be replaced; 0 = none. */
+    uint64_t start_index;   /* The end of the log when the process started. */
+    uint64_t scanned_index;
+    bool is_scanning; /* A read of the log is under way. */
+    struct skip_list skips;
+    /* Evidence in the log that the failing entry was applied by an earlier process. */
+    int64_t failing_stamp_ms;
+    bool was_applied_before;
+
+    /* A voter is past the failure. Unless the log has a SKIP up to this entry, it did not need one. */
+    uint64_t overtaken_commit;
+    int64_t
+        transfer_ms; /* The earliest time of the next attempt to hand over leadership. */
+    int64_t wants_to_lead_until_ms;
+    int64_t advice_ms;   /* The earliest time of the next advice in the node's log. */
+    uint32_t advice_crc; /* Of the last one. */
+
+    /* The operator's request whose SKIP is not committed yet (recover.c). */
+    struct {
+        raftlog_recover_fn done; /* NULL = there is none. */
+        void *ctx;
+        uint64_t index;
+        uint64_t term;
+        struct raftlog_failure result;
+    } recovery;
+};
+
+/* ---- halt.c ---- */
+
+/* At a start, after the driver was opened, if there is one. */
+void halt_open(struct raftlog *r);
+void halt_done(struct halt *h);
+void halt_tick(struct raftlog *r, int64_t now);
+/* Returns false if this entry must wait. halt_tick resumes applying. */
+bool halt_admits(const struct raftlog *r, uint64_t index);
+/* The node has installed a snapshot, so its own state no longer matters. */
+void halt_refilled(struct raftlog *r);
+
+void halt_write_report(const struct raftlog *r, struct bytes_writer *out);
+/* Returns whether the peer has halted or resumed with this report. */
+bool halt_read_report(struct halt_report *report, struct bytes_reader *in);
+/* The failure of this node or of a peer that reported lately; NULL unless that node is halted. */
+const struct failure *halt_failure_of(const struct raftlog *r, uint64_t raft_id);
+/* A sound voter that has applied what this node could not; 0 = none. */
+uint64_t halt_overtaker(const struct raftlog *r);
+
+/* ---- advice.c ---- */
+
+/* End the process because the store has failed with HF_E_CORRUPT. */
+void advice_fail_inconsistent(struct raftlog *r, const char *description);
+/* Fill in everything except the advice. */
+void advice_describe(const struct failure *f, struct raftlog_failure *out);
+/* What the operator should know and do while this node is halted. */
+void advice_for_halt(const struct raftlog *r, char text[RAFTLOG_ADVICE_BYTES]);
+
+/* ---- recover.c ---- */
+
+/* The failure that a recovery would get past: the latest one among the voters. */
+const struct failure *recover_target(const struct raftlog *r);
+/* Answer the operator once the outcome of the SKIP is known. */
+void recover_tick(struct raftlog *r);
+/* The node stops, so the outcome stays unknown. */
+void recover_abandon(struct raftlog *r);
+
+#endif
