@@ -254,12 +254,15 @@ add_cluster_test(other_systems ${CMAKE_SOURCE_DIR}/tests/install/other_systems.s
 # Real Kubernetes, Docker and systemd.
 if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
     foreach(step kubernetes.Chart kubernetes.Restarts kubernetes.Certificates kubernetes.Disasters kubernetes.Upgrade
-                 kubernetes.Outside kubernetes.Manifest docker.Machine docker.Hosts systemd.Hosts)
+                 kubernetes.Outside kubernetes.Manifest docker.Machine docker.Hosts systemd.Hosts
+                 kubernetes.Bug docker.Bug systemd.Bug)
         string(REPLACE . _ name ${step})
         string(TOLOWER ${name} name)
         string(REPLACE . ";" step ${step})
         add_cluster_test(${name} "${CMAKE_SOURCE_DIR}/tests/install/lab/run;${step}" slow)
     endforeach()
+    set_tests_properties(kubernetes_bug docker_bug systemd_bug PROPERTIES
+                         REQUIRED_FILES ${CMAKE_BINARY_DIR}/holdfastd_buggy)
     set_tests_properties(kubernetes_outside PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/client_driver)
 endif()
 # Alarms and dashboard.

@@ -4,6 +4,7 @@ import re
 import unittest
 from pathlib import Path
 
+import bug
 import commands
 import msgpack
 from support import ROOT
@@ -82,6 +83,22 @@ class Hosts(unittest.TestCase):
         self.recover((2, 3), page("Restore or rescue", 2), "first", "second")
         self.recover((1, 2, 3), page("Restore or rescue", 3).replace("NAME", backup), "first")
         self.recover((1, 2, 3), page("Restore or rescue", 3).replace("NAME", "archive"), "first", "second")
+
+
+class Bug(unittest.TestCase):
+    def test_on_one_machine(self) -> None:
+        self.addCleanup(sh, 1, f"{COMPOSE} logs --tail 10 >&2; {COMPOSE} down --volumes; docker rmi holdfast")
+        sh(1, f"sed -i '/^x-options:/a\\  HOLDFAST_BUG: {bug.BUG}' deploy/compose.yaml")
+        sh(1, page("One machine", 1))
+        bug.recover(lambda script: sh(1, script), "docker machine")
+
+    def test_on_three_hosts(self) -> None:
+        sh(1, page("Three hosts", 1))
+        commands.sh("for i in 2 3; do mv m1/clone/holdfast-$i.tar m$i/clone; done")
+        for host in 1, 2, 3:
+            sh(host, f"echo 'ENV HOLDFAST_BUG=\"{bug.BUG}\"' >>deploy/Dockerfile")
+            sh(host, page("Holdfast in containers", 1) + page("Three hosts", *((3,) if host == 1 else (2, 3))))
+        bug.recover(lambda script: sh(2, script), "docker hosts")
 
 
 if __name__ == "__main__":

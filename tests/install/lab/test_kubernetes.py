@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+import bug
 import commands
 import holdfast_client as holdfast
 from driver import Driver
@@ -163,6 +164,13 @@ class Restarts(Installation):
     def test_the_loss_of_the_leaders_volume(self) -> None:
         with load("lost-volume"):
             lose_volumes(leader() - 1)
+
+
+class Bug(Installation):
+    def test_a_halted_cluster_is_recovered(self) -> None:
+        sh(f"kubectl set env statefulset/holdfast 'HOLDFAST_BUG={bug.BUG}'; kubectl rollout status statefulset/holdfast")
+        bug.recover(sh, "kubernetes")
+        await_health()
 
 
 class Certificates(Installation):

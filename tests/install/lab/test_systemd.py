@@ -2,13 +2,14 @@
 
 import unittest
 
+import bug
 from commands import Page, sh
 
 page = Page("deploy/README.md", "deploy/monitoring/README.md")
 HEALTHY = ". /etc/holdfast/admin.env; until holdfast cluster status --check; do sleep 1; done"
 
 
-class Hosts(unittest.TestCase):
+class Installation(unittest.TestCase):
     def set_up(self, hosts: str) -> None:
         for host in 1, 2, 3:
             remove = "systemctl disable --now holdfastd; rm -rf /etc/holdfast /var/lib/holdfast*"
@@ -18,6 +19,20 @@ class Hosts(unittest.TestCase):
             sh(page("Three hosts, one command on each", 3), host)
         sh(f"{HEALTHY}; holdfast queue create mail", 1)
 
+
+class Bug(Installation):
+    def test_a_halted_cluster_is_recovered(self) -> None:
+        folder = "/etc/systemd/system/holdfastd.service.d"
+        unit = f"[Service]\nEnvironment=\"HOLDFAST_BUG={bug.BUG}\""
+        for host in 1, 2, 3:
+            sh(f"mkdir -p {folder}; echo '{unit}' >{folder}/bug.conf; systemctl daemon-reload", host)
+        self.set_up("10.0.0.{1,2,3}")
+        sh(f"{HEALTHY}; holdfast queue delete mail", 1)
+        bug.recover(lambda script: sh(script, 2), "systemd")
+        self.assertIn("this is a bug in Holdfast", sh("journalctl -u holdfastd", 3))
+
+
+class Hosts(Installation):
     def test_behind_nat(self) -> None:
         for host in 1, 2, 3:
             sh(f"iptables -t nat -A PREROUTING -d 10.0.1.{host} -j DNAT --to 10.0.0.{host}")

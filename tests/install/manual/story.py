@@ -17,7 +17,9 @@ sys.dont_write_bytecode = True
 from pages import TREE, Pages
 from shell import Shell
 
-PAGES = Pages("deploy/README.md", "docs/operations.md", *sorted(TREE.glob("docs/operations/*.md")))
+# The page on bugs needs nodes that have one, so tests/install/lab/bug.py runs its commands.
+OPERATIONS = sorted(path for path in TREE.glob("docs/operations/*.md") if path.name != "bugs.md")
+PAGES = Pages("deploy/README.md", "docs/operations.md", *OPERATIONS)
 
 
 class Host(Shell):
