@@ -349,6 +349,7 @@
     X(FAILED_ENTRY, 661, "failed_entry", "uint") \
     X(FAILED_COMMAND, 662, "failed_command", "uint") \
     X(ADVICE, 663, "advice", "text") \
-    X(ALL_QUEUES, 664, "all_queues", "bool")
+    X(ALL_QUEUES, 664, "all_queues", "bool") \
+    X(ACCEPT_LOSS, 665, "accept_loss", "bool")
 
 #endif

@@ -1145,8 +1145,9 @@ struct hf_failure {
 HF_API int hf_node_failure(struct hf_client *client, const char *address,
                            struct hf_failure *out, struct hf_error *error);
 
-#define HF_RECOVER_FORCE      1U /* Do not wait for voters that have not halted. */
-#define HF_RECOVER_ALL_QUEUES 2U /* Freeze the operation or timer, and not one queue. */
+#define HF_RECOVER_FORCE       1U /* Do not wait for voters that have not halted. */
+#define HF_RECOVER_ALL_QUEUES  2U /* Freeze the operation or timer, and not one queue. */
+#define HF_RECOVER_ACCEPT_LOSS 4U /* Skip the command although some process has applied it. */
 
 /* Ask the halted voter at this address to let all nodes skip the failing command, and to freeze what
  * is to blame. Repeat the call after HF_E_UNAVAILABLE, which means that it is too early. */

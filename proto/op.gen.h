@@ -1536,6 +1536,9 @@ struct op_thaw {
 struct op_cluster_recover {
     /* do not wait for voters that are down or have not reached the failure */
     bool force;
+    /* skip the command although an earlier process has applied it, which can undo
+     * confirmed requests */
+    bool accept_loss;
     /* freeze the failing operation or timer, and not the queue or topic */
     bool all_queues;
 };

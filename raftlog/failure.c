@@ -48,10 +48,6 @@ enum failure_subject failure_subject_of(const struct op_request *request,
 {
     const struct record *record = record_of_request(request->op);
 
-    if (request->op == OP_RECEIVE && request->receive.queue_count > 0) {
-        *name = request->receive.queues[0];
-        return FAILURE_OF_QUEUE;
-    }
     for (uint32_t i = 0; record != NULL && i < record->count; i++) {
         const struct field *field = &record->fields[i];
 

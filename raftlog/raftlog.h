@@ -401,6 +401,7 @@ bool raftlog_failure(const struct raftlog *r, struct raftlog_failure *out);
 
 struct raftlog_recovery {
     bool force;         /* Do not wait for voters that have not halted. */
+    bool accept_loss;   /* Skip the command although some process has applied it. */
     bool whole_feature; /* Freeze the operation or timer for all queues. */
 };
 

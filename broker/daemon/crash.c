@@ -49,8 +49,8 @@ static struct failure failure_of_signal(int number, const siginfo_t *info)
     return f;
 }
 
-/* The failure is recorded with its address first, so that a second crash cannot lose it. Returns
- * whether the state machine was running. */
+/* The failure is recorded before each step of the search, which can crash again on a damaged stack.
+ * Returns whether the state machine was running. */
 static bool locate(struct failure *f)
 {
     bool in_machine;
@@ -58,10 +58,15 @@ static bool locate(struct failure *f)
     if (check_file != NULL && failure_set_source(f, check_file, check_line)) {
         return machine_crashed(f);
     }
-    crash_site_find_address(f);
+    (void)snprintf(f->source, sizeof f->source, "an unknown address");
     in_machine = machine_crashed(f);
     (void)alarm(HANDLER_SECONDS);
-    return crash_site_find_line(f) ? machine_crashed(f) : in_machine;
+    crash_site_find_address(f);
+    (void)machine_crashed(f);
+    if (crash_site_find_line(f)) {
+        (void)machine_crashed(f);
+    }
+    return in_machine;
 }
 
 static const char *remedy_for(int number, const struct failure *f)

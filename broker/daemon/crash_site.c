@@ -78,7 +78,6 @@ void crash_site_find_address(struct failure *f)
             return;
         }
     }
-    (void)snprintf(f->source, sizeof f->source, "an unknown address");
 }
 
 #if READS_DEBUG_INFORMATION

@@ -137,6 +137,8 @@ static const struct tool_flag cluster_status_flags[] = {
 static const struct tool_flag cluster_recover_flags[] = {
     {"all-queues", NULL, false, "turn the failing operation or timer off for all queues, instead of "
                                 "freezing one queue"},
+    {"accept-loss", NULL, false, "skip the command although a node applied it earlier, which can "
+                                 "undo confirmed requests"},
     {"force", NULL, false, "do not wait for nodes that are down or have not reached the failure"},
     {NULL, NULL, false, NULL},
 };
@@ -1009,7 +1011,7 @@ const struct tool_command tool_commands[] = {
      NULL, tool_cluster_upgrade},
     {"cluster recover", "", 0, 0, "bring back a cluster that a bug has halted",
      "Run this when 'holdfast cluster status' advises it. All nodes skip the one command "
-     "at which they failed, which was never confirmed, and freeze its queue or topic. The "
+     "at which they failed, and freeze its queue or topic. The "
      "frozen messages are kept, and all other queues work again. If no single queue is to "
      "blame, the failing operation or timer is turned off. The command does nothing to a "
      "cluster that serves. Without --timeout, it waits 30s for the nodes to restart.",

@@ -84,6 +84,7 @@ static int try_once(struct recovery *r)
 {
     const unsigned flags =
         (tool_flag(r->tool, "force") != NULL ? HF_RECOVER_FORCE : 0U) |
+        (tool_flag(r->tool, "accept-loss") != NULL ? HF_RECOVER_ACCEPT_LOSS : 0U) |
         (tool_flag(r->tool, "all-queues") != NULL ? HF_RECOVER_ALL_QUEUES : 0U);
     const struct hf_node *node;
 
@@ -126,12 +127,15 @@ static int decide(struct recovery *r)
 /* A node that failed at an earlier entry is only waiting to be refilled. */
 static bool has_halted_again(struct recovery *r, struct hf_failure *next)
 {
-    const struct hf_node *node = halted_voter(r);
-
-    return node != NULL &&
-           hf_node_failure(r->client, node->address, next, NULL) == HF_OK &&
-           r->result.entry != 0 && next->entry >= r->result.entry &&
-           (next->entry != r->result.entry || next->command > r->result.command);
+    for (size_t i = 0; i < r->health.members && r->result.entry != 0; i++) {
+        if (tool_health_is_halted(&r->nodes[i]) &&
+            hf_node_failure(r->client, r->nodes[i].address, next, NULL) == HF_OK &&
+            (next->entry > r->result.entry ||
+             (next->entry == r->result.entry && next->command > r->result.command))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static int await_service(struct recovery *r)

@@ -85,6 +85,8 @@ int hf_cluster_recover(struct hf_client *c, const char *address, unsigned flags,
 
     if (call != NULL) {
         call->request.cluster_recover.force = (flags & HF_RECOVER_FORCE) != 0;
+        call->request.cluster_recover.accept_loss =
+            (flags & HF_RECOVER_ACCEPT_LOSS) != 0;
         call->request.cluster_recover.all_queues = (flags & HF_RECOVER_ALL_QUEUES) != 0;
     }
     return ask(c, address, call, out, error);

@@ -48,6 +48,35 @@ static void set_feature(struct failure *f, const char *name)
     (void)snprintf(f->feature, sizeof f->feature, "%s", name);
 }
 
+/* Freezing a queue helps only if it exists and is not frozen yet. A delete may have just freed the name. */
+static bool can_freeze_queue(struct machine *m, const struct op_request *request,
+                             struct slice name)
+{
+    const struct queue *q = queue_find(&m->queues, name);
+
+    return q != NULL ? !queue_is_frozen(q) : request->op == OP_QUEUE_DELETE;
+}
+
+static void blame_request(struct machine *m, const struct op_request *request,
+                          struct failure *f)
+{
+    struct slice name = {0};
+    const enum failure_subject kind = failure_subject_of(request, &name);
+
+    if (kind == FAILURE_OF_TOPIC ||
+        (kind == FAILURE_OF_QUEUE && can_freeze_queue(m, request, name))) {
+        set_subject(f, kind, name);
+    }
+    for (uint32_t i = 0;
+         request->op == OP_RECEIVE && i < request->receive.queue_count &&
+         f->subject_kind == FAILURE_OF_NOTHING;
+         i++) {
+        if (can_freeze_queue(m, request, request->receive.queues[i])) {
+            set_subject(f, FAILURE_OF_QUEUE, request->receive.queues[i]);
+        }
+    }
+}
+
 static void blame_subject(struct machine *m, struct failure *f)
 {
     const struct activity *a = &m->activity;
@@ -61,10 +90,7 @@ static void blame_subject(struct machine *m, struct failure *f)
         set_subject(f, queue_is_holding(q) ? FAILURE_OF_TOPIC : FAILURE_OF_QUEUE,
                     slice_of(q->name, q->name_len));
     } else if (a->request != NULL) {
-        struct slice name = {0};
-        const enum failure_subject kind = failure_subject_of(a->request, &name);
-
-        set_subject(f, kind, name);
+        blame_request(m, a->request, f);
     }
 }
 
@@ -81,6 +107,9 @@ static void describe(struct machine *m, struct failure *f)
         return;
     }
     (void)snprintf(f->operation, sizeof f->operation, "%s", command_name(a->type));
+    if (a->type == OP_FREEZE) {
+        return; /* A recovery that froze something would run the failing code again. */
+    }
     if (a->type == COMMAND_FIRE) {
         set_feature(f,
                     a->timer != NULL ? a->timer : frozen_timer_name(FROZEN_TIMER_ALL));

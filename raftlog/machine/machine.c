@@ -17,6 +17,7 @@
 #include "raftlog/machine/push/target.h"
 #include "raftlog/machine/lease/attempt.h"
 #include "raftlog/machine/lease/redrive.h"
+#include "raftlog/machine/skip.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/rules/refuse.h"
@@ -236,6 +237,9 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
     }
     if (rc == HF_OK) {
         rc = frozen_load(m);
+    }
+    if (rc == HF_OK) {
+        rc = skip_load(m);
     }
     if (rc == HF_OK) {
         rc = pause_load(m);

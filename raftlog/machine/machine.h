@@ -46,7 +46,7 @@ struct machine_config {
      * answer of this machine may be used any more. May be NULL. */
     void (*failed)(void *ctx, int status);
     /* Called before `failed`, and from a signal handler after a crash (machine_crashed). It may be
-     * called twice for one failure, and may be NULL. */
+     * called several times for one failure, and may be NULL. */
     void (*record_failure)(void *ctx, const struct failure *failure);
     /* A command has cost more than its worst case (cost.h), which is a bug. Its result is right,
      * and the machine goes on. `text` is borrowed. May be NULL. */

@@ -116,9 +116,42 @@ bool skip_is_sound(struct slice key, struct slice value)
 {
     struct skip skip;
 
+    if (key.len == 1) {
+        return value.len == sizeof(uint64_t);
+    }
     return key.len == KEY_BYTES && decode(value, &skip) &&
            skip.index == bytes_get_u64(key.data + 1) &&
            skip.command == bytes_get_u32(key.data + 9);
+}
+
+static const uint8_t decision_key = SKIP_TAG;
+
+uint64_t skip_last_decision(const struct machine *m)
+{
+    return m->skip_decision;
+}
+
+int skip_load(struct machine *m)
+{
+    struct slice value;
+
+    if (store_get(m->store, TREE_META, slice_of(&decision_key, 1), &value)) {
+        if (value.len != sizeof(uint64_t)) {
+            return HF_E_CORRUPT;
+        }
+        m->skip_decision = bytes_get_u64(value.data);
+    }
+    return store_status(m->store);
+}
+
+static void note_decision(struct machine *m)
+{
+    uint8_t value[sizeof(uint64_t)];
+
+    m->skip_decision = m->applied;
+    bytes_put_u64(value, m->applied);
+    store_put(m->store, TREE_META, slice_of(&decision_key, 1),
+              slice_of(value, sizeof value));
 }
 
 /* Returns false if there is no such queue, topic or feature. */
@@ -173,6 +206,7 @@ void skip_apply(struct machine *m, struct slice body, struct cost *worst)
         store_put(m->store, TREE_META, key, body);
     } else {
         store_expect(m->store, store_get(m->store, TREE_META, key, &value));
+        note_decision(m);
     }
 }
 

@@ -15,7 +15,8 @@
  *     8  u32 position of the command   12  u8 enum failure_subject
  *    13  the texts subject, feature, reason
  *
- * `meta`, key 'X', u64 index, u32 position. Value: the body. It is never removed. */
+ * `meta`, key 'X', u64 index, u32 position. Value: the body. It is never removed.
+ * `meta`, key 'X'. Value: u64 index of the latest entry that decided on a replacement. */
 #ifndef HF_RAFTLOG_SKIP_H
 #define HF_RAFTLOG_SKIP_H
 
@@ -67,6 +68,11 @@ bool skip_list_has(const struct skip_list *list, uint64_t index, uint32_t comman
  * next call. Returns HF_E_MEMORY_LOW. */
 int skip_list_rewrite(struct skip_list *list, uint64_t index, struct slice *entry);
 void skip_list_done(struct skip_list *list);
+
+/* The latest entry in which this state has met the decision for a replacement; 0 = none. */
+uint64_t skip_last_decision(const struct machine *m);
+/* Read that index after a start. Returns the status of the store. */
+int skip_load(struct machine *m);
 
 /* Apply a SKIP, and set `worst` to its worst case. */
 void skip_apply(struct machine *m, struct slice body, struct cost *worst);

@@ -106,6 +106,7 @@ struct machine {
     uint32_t consumers;
     int64_t consumer_due_ms;
     uint64_t users_changed; /* memory only: machine_position of the last change of users or rights */
+    uint64_t skip_decision; /* see skip_last_decision */
     uint16_t shard;
 
     machine_lease_fn on_lease; /* memory only; may be NULL */

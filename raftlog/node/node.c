@@ -106,7 +106,7 @@ static bool node_on_admits(void *ctx, uint64_t index, struct slice data)
 
     /* After a failure nothing is preloaded, because the entry may hold a command that is skipped. */
     return halt_admits(r, index) && applier_admits(r) &&
-           (r->halt.failure.kind != FAILURE_NONE || preloader_admits(r, index, data));
+           (halt_is_wary(&r->halt) || preloader_admits(r, index, data));
 }
 
 static void node_on_role(void *ctx)

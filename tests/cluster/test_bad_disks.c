@@ -380,7 +380,7 @@ static void a_queue_that_lacks_messages_is_noticed(void **state)
     c = start_flipped(3, &node, &k);
     cluster_transfer(c, node);
     assert_int_equal(queue_drain(&k, "flipped", 1000, 10000, NULL, NULL), 1000);
-    assert_true(node_log_contains(c, node, "it is inconsistent"));
+    assert_true(node_log_contains(c, node, "the state is inconsistent"));
     rot_mend(c, node, &wiped);
     assert_false(wiped);
     caller_done(&k);
@@ -436,7 +436,7 @@ static void a_damaged_entry_is_not_skipped(void **state)
     rot_entry(c->node[node].data);
     assert_true(rot_mend_under(c, node, l, &wiped) > 0);
     assert_false(wiped);
-    assert_true(node_log_contains(c, node, "it is inconsistent"));
+    assert_true(node_log_contains(c, node, "the state is inconsistent"));
     load_stop(l);
     load_check(l);
     caller_done(&k);

@@ -625,10 +625,12 @@ static void a_later_client_is_told_so(void **state)
 }
 
 /* What has no version of its own: records of the state follow the level of the cluster,
- * and libraft's structures stay in memory. */
+ * and libraft's structures stay in memory. A failure that a later release recorded is ignored and not
+ * refused, because going back to this release is one cure for it. */
 static bool has_none(const char *source)
 {
     return strcmp(source, "raftlog/machine/once.c") == 0 ||
+           strcmp(source, "raftlog/node/halt/failure_file.c") == 0 ||
            strcmp(source, "raftlog/consensus/core.c") == 0;
 }
 

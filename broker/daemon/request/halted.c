@@ -49,9 +49,10 @@ static void on_recovered(void *ctx, int status, const struct raftlog_failure *re
 void halted_recover(struct dispatch *d, struct dispatch_session *s,
                     const struct op_request *request, uint64_t start_ns)
 {
-    const struct raftlog_recovery how = {.force = request->cluster_recover.force,
-                                         .whole_feature =
-                                             request->cluster_recover.all_queues};
+    const struct raftlog_recovery how = {
+        .force = request->cluster_recover.force,
+        .accept_loss = request->cluster_recover.accept_loss,
+        .whole_feature = request->cluster_recover.all_queues};
     struct request *r = request_new(d, s, request, start_ns);
 
     if (r != NULL) {

@@ -4768,6 +4768,8 @@ func (r *ThawRequest) decode(d *decoder) {
 type ClusterRecoverRequest struct {
 	// Force: do not wait for voters that are down or have not reached the failure.
 	Force bool
+	// AcceptLoss: skip the command although an earlier process has applied it, which can undo confirmed requests.
+	AcceptLoss bool
 	// AllQueues: freeze the failing operation or timer, and not the queue or topic.
 	AllQueues bool
 }
@@ -4777,6 +4779,10 @@ func (r *ClusterRecoverRequest) encode(e *encoder) {
 	if r.Force {
 		e.field(&m, 34)
 		e.bool(r.Force)
+	}
+	if r.AcceptLoss {
+		e.field(&m, 665)
+		e.bool(r.AcceptLoss)
 	}
 	if r.AllQueues {
 		e.field(&m, 664)
@@ -4790,6 +4796,8 @@ func (r *ClusterRecoverRequest) decode(d *decoder) {
 		switch d.field() {
 		case 34:
 			r.Force = d.bool()
+		case 665:
+			r.AcceptLoss = d.bool()
 		case 664:
 			r.AllQueues = d.bool()
 		default:

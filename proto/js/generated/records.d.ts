@@ -1180,6 +1180,8 @@ export interface ThawInput {
 export interface ClusterRecoverInput {
   /** do not wait for voters that are down or have not reached the failure */
   force?: boolean;
+  /** skip the command although an earlier process has applied it, which can undo confirmed requests */
+  acceptLoss?: boolean;
   /** freeze the failing operation or timer, and not the queue or topic */
   allQueues?: boolean;
 }

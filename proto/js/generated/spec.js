@@ -798,6 +798,7 @@ const thawRecord = {
 /** @type {Table} */
 const clusterRecoverRecord = {
   force: { number: 34, type: "bool" },
+  acceptLoss: { number: 665, type: "bool" },
   allQueues: { number: 664, type: "bool" },
 };
 

@@ -1865,6 +1865,7 @@ def cluster_recover(
     /,
     *,
     force: bool | None = None,
+    accept_loss: bool | None = None,
     all_queues: bool | None = None,
 ) -> Plan[records.ClusterRecoverReply]:
     """Recover a cluster that a bug has halted. All nodes skip the failing command, and freeze its queue or topic. Any
@@ -1874,6 +1875,8 @@ def cluster_recover(
     fields: Fields = {}
     if force is not None:
         fields[34] = force
+    if accept_loss is not None:
+        fields[665] = accept_loss
     if all_queues is not None:
         fields[664] = all_queues
     return records.ClusterRecoverReply.decode((yield Request(Op.CLUSTER_RECOVER, fields)).fields)

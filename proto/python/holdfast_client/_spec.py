@@ -452,6 +452,7 @@ class Field:
     FAILED_COMMAND: Final = 662
     ADVICE: Final = 663
     ALL_QUEUES: Final = 664
+    ACCEPT_LOSS: Final = 665
 
 
 class Limit:

@@ -255,6 +255,15 @@ static uint64_t finish(struct examination *x)
     return x->reads.ticket;
 }
 
+/* A crash here is recorded, so that the next process applies the entry without preloading it. */
+static void examine_watched(struct examination *x, struct machine *m, const struct command *command)
+{
+    struct machine *watched = activity_watch(m);
+
+    examine(x, command);
+    (void)activity_watch(watched);
+}
+
 uint64_t preload_plan_command(struct preload_plan *p, struct machine *m,
                               const struct command *command, int64_t now_ms)
 {
@@ -263,7 +272,7 @@ uint64_t preload_plan_command(struct preload_plan *p, struct machine *m,
     if (!begin(&x, p, m, now_ms, true)) {
         return 0;
     }
-    examine(&x, command);
+    examine_watched(&x, m, command);
     return finish(&x);
 }
 
@@ -279,7 +288,7 @@ uint64_t preload_plan_entry(struct preload_plan *p, struct machine *m,
         return 0;
     }
     while (reader.count > 0 && entry_next(&reader, &command) == HF_OK) {
-        examine(&x, &command);
+        examine_watched(&x, m, &command);
     }
     return finish(&x);
 }

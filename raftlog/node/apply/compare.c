@@ -146,6 +146,9 @@ static int digest_admit(const struct raftlog *r)
     if (!node_may(r, MAY_BEGIN_WORK) || r->machine == NULL) {
         return HF_E_UNAVAILABLE;
     }
+    if (node_is_halted(r) && machine_is_in_entry(r->machine)) {
+        return HF_E_UNAVAILABLE; /* A digest would wait for the end of an entry that does not end. */
+    }
     return r->compare.digest != NULL || replica_staged(r) ? HF_E_CONFLICT : HF_OK;
 }
 

@@ -150,14 +150,26 @@ void advice_for_halt(const struct raftlog *r, char text[RAFTLOG_ADVICE_BYTES])
             text, RAFTLOG_ADVICE_BYTES,
             "Another node got past that place. This node is reading the log to find "
             "out how. Keep its data directory.");
+    } else if (target->in_skip && w.same * 2 > w.voters) {
+        (void)snprintf(
+            text, RAFTLOG_ADVICE_BYTES,
+            "The recovery itself has failed, which is a bug in Holdfast. Do not wipe "
+            "any node. Install a release that corrects it, or restore the archive.");
+    } else if (recover_may_lose(r, target)) {
+        (void)snprintf(
+            text, RAFTLOG_ADVICE_BYTES,
+            "An earlier process applied that entry, and may have confirmed it. Do not "
+            "wipe any node. Start every node that is down. If the nodes were upgraded, "
+            "the new version has a bug: stop all of them, and start the previous one.");
     } else if (w.same > 1 || w.halted == w.voters) {
         advise_recovery(target, &w, text);
     } else {
-        (void)snprintf(
-            text, RAFTLOG_ADVICE_BYTES,
-            "It is not known yet whether the cause is this machine or a bug in "
-            "Holdfast, because no other node has reached that place. Start all nodes, "
-            "and do not wipe any.");
+        (void)snprintf(text, RAFTLOG_ADVICE_BYTES,
+                       "It is not known yet whether the cause is this machine or a bug "
+                       "in Holdfast, "
+                       "because no other node has reached that place. Start all nodes, "
+                       "and do not wipe any. "
+                       "If most disks are lost for good, see 'holdfastd --rescue'.");
     }
 }
 

@@ -40,7 +40,7 @@ const struct failure_record *failure_file_latest(const struct failure_file *file
 /* How often the running program has failed like this: in that command, or else at that line. */
 uint32_t failure_file_count(const struct failure_file *file, const struct failure *f);
 
-/* Durably record the failure that ends this process. A second call replaces the first. A signal
+/* Durably record the failure that ends this process. A later call replaces the first. A signal
  * handler may call it. */
 void failure_file_write(struct failure_file *file, const struct failure *f);
 /* Durably record that this process halts because of the latest failure. */

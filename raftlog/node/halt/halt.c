@@ -12,7 +12,10 @@
 /* The advice changes while the other nodes restart, so the log gets it only when they had the time. */
 #define ADVICE_PAUSE_MS 1000
 /* A leader logs for a moment after an entry that it then fails to apply, but not for this long. */
-#define APPLIED_BEFORE_MS 10000
+#define APPLIED_BEFORE_MS 5000
+
+#define FLAG_WANTS_TO_LEAD      1U
+#define FLAG_WAS_APPLIED_BEFORE 2U
 
 /* ---- the start ---- */
 
@@ -33,7 +36,7 @@ static bool must_halt(const struct raftlog *r, const struct failure_record *late
     }
     switch (latest->failure.kind) {
     case FAILURE_DEFECT:
-        return has_other_voters(r) || count > 1;
+        return has_other_voters(r) || (count > 1 && latest->failure.in_command);
     case FAILURE_DOUBTFUL:
         return count > 1 && !latest->waited;
     default:
@@ -87,6 +90,7 @@ void halt_open(struct raftlog *r)
         return;
     }
     h->failure = latest->failure;
+    h->resolved_index = h->failure.index;
     h->scanned_index = machine_applied(r->machine);
     h->start_index = driver_last_index(r->driver);
     h->advice_ms = node_mono(r) + ADVICE_PAUSE_MS;
@@ -119,9 +123,18 @@ static bool has_scanned_start(const struct raftlog *r)
            MIN(r->halt.start_index, driver_last_index(r->driver));
 }
 
+bool halt_is_wary(const struct halt *h)
+{
+    return h->failure.kind != FAILURE_NONE || h->announced_index != 0;
+}
+
 bool halt_admits(const struct raftlog *r, uint64_t index)
 {
     const struct halt *h = &r->halt;
+
+    if (h->scanned_index < h->announced_index) {
+        return false;
+    }
 
     if (!node_may(r, MAY_PASS_FAILURE) && index >= h->failure.index) {
         return false;
@@ -144,6 +157,7 @@ static void forget(struct raftlog *r)
     skip_list_done(&h->skips);
     h->failure = (struct failure){0};
     h->guarded_index = 0;
+    h->announced_index = 0;
 }
 
 /* The snapshot may end before the failing entry, which is then tried again. */
@@ -178,6 +192,7 @@ static void take_skip(struct raftlog *r, const struct skip *skip, uint64_t index
                    "free some memory, then restart the node: nothing is lost");
         return;
     }
+    h->found_index = MAX(h->found_index, skip->index != 0 ? index : 0);
     if (skip->index > machine_applied(r->machine)) {
         h->resolved_index = MAX(h->resolved_index, skip->index);
     }
@@ -218,7 +233,7 @@ static void on_scanned(void *ctx, uint64_t first, const struct slice *payloads,
     struct halt *h = &r->halt;
 
     h->is_scanning = false;
-    for (uint32_t i = 0; i < count && h->failure.kind != FAILURE_NONE; i++) {
+    for (uint32_t i = 0; i < count && halt_is_wary(h); i++) {
         const uint64_t index = first + i;
         struct skip skip;
 
@@ -249,22 +264,44 @@ static void scan(struct raftlog *r)
 
 void halt_write_report(const struct raftlog *r, struct bytes_writer *out)
 {
+    const struct halt *h = &r->halt;
+    const bool wants_to_lead = node_mono(r) < h->wants_to_lead_until_ms;
+
     bytes_write_u64(out, r->driver != NULL ? driver_term(r->driver) : 0);
-    bytes_write_u64(out, r->driver != NULL ? driver_commit(r->driver) : 0);
-    bytes_write_u8(out, node_mono(r) < r->halt.wants_to_lead_until_ms);
     if (node_is_halted(r)) {
-        failure_encode(&r->halt.failure, out);
+        bytes_write_u64(out, h->scanned_index);
+    } else {
+        bytes_write_u64(out, r->driver != NULL ? driver_commit(r->driver) : 0);
+    }
+    bytes_write_u64(out, MAX(h->found_index,
+                             r->machine != NULL ? skip_last_decision(r->machine) : 0));
+    bytes_write_u8(out,
+                   (uint8_t)((wants_to_lead ? FLAG_WANTS_TO_LEAD : 0) |
+                             (h->was_applied_before ? FLAG_WAS_APPLIED_BEFORE : 0)));
+    if (node_is_halted(r)) {
+        failure_encode(&h->failure, out);
     }
 }
 
-bool halt_read_report(struct halt_report *report, struct bytes_reader *in)
+void halt_read_report(struct raftlog *r, struct halt_report *report,
+                      struct bytes_reader *in)
 {
     const bool was_halted = report->failure.kind != FAILURE_NONE;
+    uint8_t flags;
 
     report->term = bytes_read_u64(in);
     report->commit = bytes_read_u64(in);
-    report->wants_to_lead = bytes_read_u8(in) != 0;
-    return failure_decode(in, &report->failure) != was_halted;
+    report->decision_index = bytes_read_u64(in);
+    flags = bytes_read_u8(in);
+    report->wants_to_lead = (flags & FLAG_WANTS_TO_LEAD) != 0;
+    report->was_applied_before = (flags & FLAG_WAS_APPLIED_BEFORE) != 0;
+    if (failure_decode(in, &report->failure) != was_halted) {
+        r->leader_seen =
+            0; /* Clients are sent to the leader only while it is not halted. */
+    }
+    if (r->machine != NULL && report->decision_index > machine_applied(r->machine)) {
+        r->halt.announced_index = MAX(r->halt.announced_index, report->decision_index);
+    }
 }
 
 const struct failure *halt_failure_of(const struct raftlog *r, uint64_t raft_id)
@@ -287,7 +324,11 @@ uint64_t halt_overtaker(const struct raftlog *r)
     for (uint32_t i = 0; i < m->count; i++) {
         const uint64_t raft_id = m->members[i].raft_id;
         const struct peer_report *p = report_fresh(r, raft_id);
+        const struct peer_link *link = peer_net_find(r->net, PURPOSE_RAFT, raft_id);
 
+        if (link != NULL && report_refuses(r, link)) {
+            continue;
+        }
         if (m->members[i].role == MEMBER_VOTER && raft_id != r->raft_id && p != NULL &&
             !p->damaged && p->halt.failure.kind == FAILURE_NONE &&
             p->applied >= needed) {
@@ -318,6 +359,7 @@ static void judge(struct raftlog *r, int64_t now)
     }
     if (r->life.trust == NODE_HALTED && h->scanned_index >= h->overtaken_commit) {
         h->advice_ms = now;
+        h->was_applied_before = h->failure.in_command;
         set_trust(r, NODE_OVERTAKEN);
     }
 }
@@ -376,7 +418,7 @@ void halt_tick(struct raftlog *r, int64_t now)
 {
     struct halt *h = &r->halt;
 
-    if (h->failure.kind == FAILURE_NONE || !node_may(r, MAY_USE_LOG)) {
+    if (!halt_is_wary(h) || !node_may(r, MAY_USE_LOG)) {
         return;
     }
     if (node_is_halted(r)) {
@@ -386,7 +428,7 @@ void halt_tick(struct raftlog *r, int64_t now)
     }
     recover_tick(r);
     if (!node_is_halted(r) && h->recovery.done == NULL &&
-        machine_durable(r->machine) >= h->resolved_index) {
+        machine_durable(r->machine) >= MAX(h->resolved_index, h->announced_index)) {
         forget(r);
     } else {
         scan(r);

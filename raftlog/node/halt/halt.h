@@ -15,9 +15,11 @@
  *
  * The SKIP lies later in the log than the entry that it changes. So a node that has failed scans the
  * committed log ahead of its state, and applies no entry at which it once failed before it has scanned
- * all that its log held at the start. A node that has not failed does not scan. If it comes to the
- * entry later, it either fails there too and then finds the SKIP, or gets past and fails at the SKIP.
- * No node ever skips a command without a committed SKIP, so the nodes cannot diverge unnoticed. */
+ * all that its log held at the start. A node that was down or empty meanwhile learns from the reports
+ * of the others where the latest SKIP is, and scans up to there before it applies anything. If it comes
+ * to the entry without such a report, it either fails there too and then finds the SKIP, or gets past
+ * and fails at the SKIP. No node ever skips a command without a committed SKIP, so the nodes cannot
+ * diverge unnoticed. */
 #ifndef HF_RAFTLOG_HALT_H
 #define HF_RAFTLOG_HALT_H
 
@@ -28,8 +30,11 @@
 /* What a node tells its peers (report.c). */
 struct halt_report {
     uint64_t term;
-    uint64_t commit;
-    bool wants_to_lead;     /* It has an operator's request to recover. */
+    uint64_t commit;    /* A halted node counts only the entries that it has scanned. */
+    bool wants_to_lead; /* It has an operator's request to recover. */
+    bool was_applied_before; /* As in struct halt. */
+    uint64_t
+        decision_index; /* The latest committed SKIP that the node knows; 0 = none. */
     struct failure failure; /* Its kind is FAILURE_NONE unless the node is halted. */
 };
 
@@ -41,9 +46,12 @@ struct halt {
     uint64_t guarded_index; /* The first entry that may be replaced; 0 = none. */
     uint64_t start_index;   /* The end of the log when the process started. */
     uint64_t scanned_index;
-    bool is_scanning; /* A read of the log is under way. */
+    uint64_t
+        announced_index; /* A peer has reported a SKIP there, ahead of this state; 0 = none. */
+    uint64_t found_index; /* The latest SKIP that the scan has found. */
+    bool is_scanning;     /* A read of the log is under way. */
     struct skip_list skips;
-    /* Evidence in the log that the failing entry was applied by an earlier process. */
+    /* Whether the log or a peer has shown that some process applied the failing entry. */
     int64_t failing_stamp_ms;
     bool was_applied_before;
 
@@ -71,14 +79,16 @@ struct halt {
 void halt_open(struct raftlog *r);
 void halt_done(struct halt *h);
 void halt_tick(struct raftlog *r, int64_t now);
+/* Whether entries ahead of the state may hold a command that fails, or that is replaced. */
+bool halt_is_wary(const struct halt *h);
 /* Returns false if this entry must wait. halt_tick resumes applying. */
 bool halt_admits(const struct raftlog *r, uint64_t index);
 /* The node has installed a snapshot, so its own state no longer matters. */
 void halt_refilled(struct raftlog *r);
 
 void halt_write_report(const struct raftlog *r, struct bytes_writer *out);
-/* Returns whether the peer has halted or resumed with this report. */
-bool halt_read_report(struct halt_report *report, struct bytes_reader *in);
+void halt_read_report(struct raftlog *r, struct halt_report *report,
+                      struct bytes_reader *in);
 /* The failure of this node or of a peer that reported lately; NULL unless that node is halted. */
 const struct failure *halt_failure_of(const struct raftlog *r, uint64_t raft_id);
 /* A sound voter that has applied what this node could not; 0 = none. */
@@ -97,6 +107,8 @@ void advice_for_halt(const struct raftlog *r, char text[RAFTLOG_ADVICE_BYTES]);
 
 /* The failure that a recovery would get past: the latest one among the voters. */
 const struct failure *recover_target(const struct raftlog *r);
+/* Whether a node that has halted at `target` knows that some process has applied that entry. */
+bool recover_may_lose(const struct raftlog *r, const struct failure *target);
 /* Answer the operator once the outcome of the SKIP is known. */
 void recover_tick(struct raftlog *r);
 /* The node stops, so the outcome stays unknown. */

@@ -37,6 +37,23 @@ const struct failure *recover_target(const struct raftlog *r)
     return target;
 }
 
+bool recover_may_lose(const struct raftlog *r, const struct failure *target)
+{
+    const struct membership *m = driver_membership(r->driver);
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        const uint64_t raft_id = m->members[i].raft_id;
+        const struct failure *f = halt_failure_of(r, raft_id);
+
+        if (f != NULL && failure_is_same_command(f, target) &&
+            (raft_id == r->raft_id ? r->halt.was_applied_before
+                                   : report_of(r, raft_id)->halt.was_applied_before)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* HF_E_UNAVAILABLE means that waiting may help, and HF_E_CONFLICT that it does not. */
 static int check_voter(const struct raftlog *r, uint64_t raft_id, bool force, char *why)
 {
@@ -51,8 +68,10 @@ static int check_voter(const struct raftlog *r, uint64_t raft_id, bool force, ch
                        node);
         return HF_E_CONFLICT;
     }
+    /* The voter's word on whether the entry was applied before counts once it has scanned the log. */
     if (force || (halt_failure_of(r, raft_id) != NULL &&
-                  p->halt.term == driver_term(r->driver))) {
+                  p->halt.term == driver_term(r->driver) &&
+                  p->halt.commit >= driver_commit(r->driver))) {
         return HF_OK;
     }
     (void)snprintf(
@@ -111,34 +130,65 @@ static int check_self(struct raftlog *r, char *why)
     return HF_E_UNAVAILABLE;
 }
 
-static int check_log(const struct raftlog *r, const struct failure *target, bool force,
-                     char *why)
+/* A halted node sends no snapshot, so voters that need one cannot help to commit anything. */
+static bool lacks_majority_for_good(const struct raftlog *r)
+{
+    const struct membership *m = driver_membership(r->driver);
+    uint32_t able = 0;
+    uint32_t lacking = 0;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        const uint64_t raft_id = m->members[i].raft_id;
+
+        if (m->members[i].role != MEMBER_VOTER) {
+            continue;
+        }
+        if (raft_id != r->raft_id && driver_lacks_state(r->driver, raft_id)) {
+            lacking++;
+        } else if (raft_id == r->raft_id || report_fresh(r, raft_id) != NULL) {
+            able++;
+        }
+    }
+    return lacking > 0 && able <= membership_voters(m) / 2;
+}
+
+static int check_log(const struct raftlog *r, const struct failure *target,
+                     bool accept_loss, char *why)
 {
     const struct halt *h = &r->halt;
 
+    if (lacks_majority_for_good(r)) {
+        (void)snprintf(
+            why, RAFTLOG_ADVICE_BYTES,
+            "too few of the running nodes have the log up to the failure: start the "
+            "others; if their disks are lost, see 'holdfastd --rescue'");
+        return HF_E_UNAVAILABLE;
+    }
     if (h->recovery.done != NULL || h->scanned_index < driver_last_index(r->driver)) {
         (void)snprintf(why, RAFTLOG_ADVICE_BYTES,
                        "the log is not committed and read to its end yet: try again");
         return HF_E_UNAVAILABLE;
     }
-    if (target->in_command &&
-        skip_list_has(&h->skips, target->index, target->command)) {
-        (void)snprintf(
-            why, RAFTLOG_ADVICE_BYTES, "%s",
-            target->in_skip
-                ? "the recovery itself has failed: install a release that corrects "
-                  "the bug, or restore the archive"
-                : "the cluster was already recovered, and the nodes are going on");
-        return target->in_skip ? HF_E_CONFLICT : HF_E_UNAVAILABLE;
-    }
-    if (h->was_applied_before && failure_is_same_command(target, &h->failure) &&
-        !force) {
+    if (target->in_skip) {
         (void)snprintf(
             why, RAFTLOG_ADVICE_BYTES,
-            "the log shows that an earlier process applied entry %" PRIu64
-            ". If the nodes were upgraded, start the previous version, which loses "
-            "nothing. With --force, confirmed requests for what is frozen may be "
-            "undone",
+            "the recovery itself has failed: install a release that corrects the "
+            "bug, or restore the archive");
+        return HF_E_CONFLICT;
+    }
+    if (target->in_command &&
+        skip_list_has(&h->skips, target->index, target->command)) {
+        (void)snprintf(why, RAFTLOG_ADVICE_BYTES,
+                       "the cluster was already recovered, and the nodes are going on");
+        return HF_E_UNAVAILABLE;
+    }
+    if (recover_may_lose(r, target) && !accept_loss) {
+        (void)snprintf(
+            why, RAFTLOG_ADVICE_BYTES,
+            "an earlier process applied entry %" PRIu64
+            ", so skipping it can undo confirmed requests. Start every node that is "
+            "down. If the nodes were upgraded, start the previous version. Only if "
+            "neither helps, add --accept-loss",
             target->index);
         return HF_E_CONFLICT;
     }
@@ -178,9 +228,9 @@ static int begin(struct raftlog *r, struct raftlog_recovery how,
         return rc;
     }
     target = recover_target(r);
-    rc = check_voters(r, how.force, result->advice);
+    rc = check_log(r, target, how.accept_loss, result->advice);
     if (rc == HF_OK) {
-        rc = check_log(r, target, how.force, result->advice);
+        rc = check_voters(r, how.force, result->advice);
     }
     if (rc != HF_OK) {
         return rc;

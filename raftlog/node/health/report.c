@@ -28,8 +28,9 @@
  *      .  i32  its worst recent wait in ms, for each of enum pace_wait
  *      .  u8   1 if it is making room by repacking
  *      .  u8   1 if it has repacked lately
- *      .  u64  its term, u64 its commit index, u8 1 if it asks for the leadership of a halted cluster,
- *              and its failure (failure.h) if it is halted, else a zero. Later than release 0.5.0
+ *      .  u64  its term, u64 its commit index, u64 the latest SKIP that it knows, u8 flags (1 it asks
+ *              for the leadership of a halted cluster, 2 its failing entry was once applied), and its
+ *              failure (failure.h) if it is halted, else a zero. Later than release 0.5.0
  *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
  *              entries, so it shall carry no reports either, even in an idle cluster
  *
@@ -488,9 +489,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         pace_read(r, p, reached_ms, &tail);
         p->repacks = bytes_read_u8(&tail) != 0;
         p->repacked = bytes_read_u8(&tail) != 0;
-        if (halt_read_report(&p->halt, &tail)) {
-            r->leader_seen = 0; /* Clients are sent to the leader only while it is not halted. */
-        }
+        halt_read_report(r, &p->halt, &tail);
         if (p->disk_full && p->repacks && !raftlog_disk_low(r)) {
             space_judge(r);
         }

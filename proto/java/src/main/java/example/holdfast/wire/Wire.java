@@ -5863,6 +5863,11 @@ public final class Wire {
         public boolean force() { return force == null ? false : force; }
         public ClusterRecoverRequest force(boolean value) { force = value; return this; }
 
+        Boolean acceptLoss;
+        /** Skip the command although an earlier process has applied it, which can undo confirmed requests. */
+        public boolean acceptLoss() { return acceptLoss == null ? false : acceptLoss; }
+        public ClusterRecoverRequest acceptLoss(boolean value) { acceptLoss = value; return this; }
+
         Boolean allQueues;
         /** Freeze the failing operation or timer, and not the queue or topic. */
         public boolean allQueues() { return allQueues == null ? false : allQueues; }
@@ -5876,14 +5881,16 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {force, allQueues});
+            out.begin(new Object[] {force, acceptLoss, allQueues});
             out.bool(34, force);
+            out.bool(665, acceptLoss);
             out.bool(664, allQueues);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
             switch (field) {
                 case 34 -> force = in.bool();
+                case 665 -> acceptLoss = in.bool();
                 case 664 -> allQueues = in.bool();
                 default -> in.skip();
             }
