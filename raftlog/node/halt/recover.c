@@ -69,7 +69,7 @@ static int check_voter(const struct raftlog *r, uint64_t raft_id, bool force, ch
         return HF_E_CONFLICT;
     }
     /* The voter's word on whether the entry was applied before counts once it has scanned the log. */
-    if (force || (halt_failure_of(r, raft_id) != NULL &&
+    if (force || (p != NULL && halt_failure_of(r, raft_id) != NULL &&
                   p->halt.term == driver_term(r->driver) &&
                   p->halt.commit >= driver_commit(r->driver))) {
         return HF_OK;

@@ -350,7 +350,7 @@ static void begin_anew(struct raftlog *r)
             "it was restored from a copy, or the disk lost synced writes",
             "restart the node: it will resync from the others");
     } else if (node_is_halted(r)) {
-        node_fatal(r, "the state is given up", "another node got past this node's failure",
+        node_fatal(r, "this node discards its state", "another node got past this node's failure",
                    "restart the node: it will resync from the others");
     } else {
         node_fatal(r, "the state is damaged",
