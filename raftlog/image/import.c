@@ -18,6 +18,7 @@
 #include "raftlog/store/key_order.h"
 #include "raftlog/store/page_cache.h"
 #include "raftlog/store/roots.h"
+#include "raftlog/machine/owner.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -54,6 +55,7 @@ struct import {
     uint8_t last_key[STORE_KEY_MAX + 1];
     /* Without a store. */
     uint64_t digest;
+    bool has_frozen; /* the stream has a frozen queue */
     uint32_t summed; /* trees that are in the digest */
 };
 
@@ -203,6 +205,31 @@ static int sum_record(struct import *i, const struct stream_record *r)
     return HF_OK;
 }
 
+/* A stream has the queues before their indexes. Without a store, it is only known whether any of them
+ * is frozen. */
+static bool is_of_frozen_queue(struct import *i, enum store_tree tree, struct slice key)
+{
+    uint8_t number[4];
+    struct slice hot;
+
+    if (i->store == NULL) {
+        return i->has_frozen;
+    }
+    bytes_put_u32(number, owner_of_index_key(tree, key));
+    return store_get(i->store, TREE_QUEUE, slice_of(number, sizeof number), &hot) &&
+           queue_record_is_frozen(hot);
+}
+
+static bool is_sound(struct import *i, const struct stream_record *r)
+{
+    const enum store_tree tree = (enum store_tree)r->tree;
+
+    i->has_frozen |= tree == TREE_QUEUE && queue_record_is_frozen(r->value);
+    return shape_is_sound(tree, r->key, r->value) ||
+           (shape_is_sound_if_frozen(tree, r->key) &&
+            is_of_frozen_queue(i, tree, r->key));
+}
+
 static int import_record(struct import *i, const struct stream_record *r)
 {
     int rc;
@@ -210,8 +237,7 @@ static int import_record(struct import *i, const struct stream_record *r)
     if ((r->tree & STREAM_KEEP) != 0) {
         return keep_records(i, r->tree & ~STREAM_KEEP, r->key, r->value);
     }
-    if (!is_next(i, r->tree, r->key) ||
-        !shape_is_sound((enum store_tree)r->tree, r->key, r->value)) {
+    if (!is_next(i, r->tree, r->key) || !is_sound(i, r)) {
         return HF_E_CORRUPT;
     }
     rc = i->store != NULL ? store_record(i, r) : sum_record(i, r);

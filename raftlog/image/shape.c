@@ -25,6 +25,7 @@
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/retrying.h"
+#include "raftlog/machine/owner.h"
 
 #define ANY UINT32_MAX
 
@@ -149,6 +150,12 @@ static bool attempt_key_is_sound(struct slice key)
                ? key.len == ATTEMPT_KEY_BYTES
                : key.len == ATTEMPT_NUMBERED_KEY_BYTES && word > ATTEMPT_NUMBERED &&
                      word <= ATTEMPT_NUMBERED + ATTEMPT_SERIAL_MAX;
+}
+
+bool shape_is_sound_if_frozen(enum store_tree tree, struct slice key)
+{
+    return owner_key_of(tree) == OWNER_BY_QUEUE &&
+           is_within(key.len, lengths[tree].key_min, lengths[tree].key_max);
 }
 
 bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)

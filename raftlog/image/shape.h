@@ -12,5 +12,8 @@
 #include "raftlog/store/store.h"
 
 bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value);
+/* The weaker test for an index entry of a frozen queue, whose value nothing reads. The cursors of other
+ * queues can still meet its key. */
+bool shape_is_sound_if_frozen(enum store_tree tree, struct slice key);
 
 #endif

@@ -21,6 +21,7 @@
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/routing/publisher.h"
+#include "raftlog/machine/owner.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -69,6 +70,7 @@ struct tally {
 struct verify {
     struct machine *m;
     struct store_view *view;
+    bool any_frozen; /* Then the copies of an original cannot all be counted. */
     enum store_tree tree; /* whose shapes are looked at */
     char *why;
     size_t size;
@@ -844,6 +846,16 @@ static bool holds_for_topic(struct verify *v, const struct queue *q)
 
 static int compare_queue(struct verify *v, const struct queue *q, const struct tally *t)
 {
+    struct frozen_record frozen;
+
+    if (q->name_len != 0 &&
+        queue_is_frozen(q) != frozen_find(v->m, queue_is_holding(q) ? FROZEN_TOPIC : FROZEN_QUEUE,
+                                          slice_of(q->name, q->name_len), &frozen)) {
+        return wrong(v, "queue %u and the record of its freeze disagree", q->number); /* I31 */
+    }
+    if (queue_is_frozen(q)) {
+        return HF_OK;
+    }
     if (q->ready != t->ready || q->leased != t->leased ||
         q->scheduled != t->scheduled || q->parked != t->parked ||
         q->bytes != t->bytes) {
@@ -926,8 +938,8 @@ static int compare(struct verify *v)
             continue;
         }
         if (seen->original) {
-            if (seen->places != 0 || seen->references == 0 ||
-                seen->references != seen->shared) {
+            if (seen->places != 0 || seen->references > seen->shared ||
+                (!v->any_frozen && (seen->references == 0 || seen->references != seen->shared))) {
                 return wrong(v, "message %llu has %u copies, %u are counted",
                              (unsigned long long)seen->id, seen->references,
                              seen->shared);
@@ -1025,7 +1037,7 @@ static int read_all(struct verify *v)
     };
 
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
-        int rc = store_view_each(v->view, steps[i].tree, steps[i].each, v);
+        int rc = owner_each_unfrozen(v->m, v->view, steps[i].tree, steps[i].each, v);
 
         if (rc != HF_OK) {
             return rc;
@@ -1044,7 +1056,7 @@ static int prepare(struct verify *v)
         int rc;
 
         v->tree = (enum store_tree)tree;
-        rc = store_view_each(v->view, v->tree, see_shape, v);
+        rc = owner_each_unfrozen(v->m, v->view, v->tree, see_shape, v);
         if (rc != HF_OK) {
             return rc;
         }
@@ -1070,7 +1082,7 @@ static int prepare(struct verify *v)
 
 int machine_verify(struct machine *m, char *why, size_t size)
 {
-    struct verify v = {.m = m, .why = why, .size = size};
+    struct verify v = {.m = m, .any_frozen = owner_any_frozen(m), .why = why, .size = size};
     int rc = machine_commit(m);
 
     (void)snprintf(why, size, "the state cannot be read");

@@ -25,6 +25,9 @@
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
+#include "raftlog/machine/deferred.h"
+#include "raftlog/machine/discard.h"
+#include "raftlog/machine/routing/timers.h"
 
 static int refuse_different(struct machine *m, const struct queue *q,
                             const struct queue_config *wanted, struct op_error *error)
@@ -120,7 +123,7 @@ void apply_queue_create(struct machine *m, const struct apply *a)
     if (!ensured && check_create(m, op, &config, &a->reply->error) != HF_OK) {
         return;
     }
-    if (q != NULL) {
+    if (q != NULL && !queue_is_frozen(q)) {
         unused_renew(m, q);
     }
     if (ensured || q != NULL) {
@@ -362,11 +365,19 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
     if (!queue_is_holding(q)) {
         policy_table_count_queue(&m->policies, slice_of(q->name, q->name_len), -1);
     }
+    if (queue_is_frozen(q) && !queue_is_holding(q)) {
+        frozen_forget(m, FROZEN_QUEUE, slice_of(q->name, q->name_len));
+    }
     queue_unname(&m->queues, m->store, q);
     topic_forget_queue(m, q->number);
     pause_forget(m, q);
     count = raise_floor(m, q, UINT64_MAX);
     m->chain = machine_mix(m->chain, count);
+    if (queue_is_frozen(q)) {
+        discard_begin(m, q);
+        deferred_review(m);
+        timers_wake(m);
+    }
     if (q->rate.group_due_ms != 0) {
         q->flags |= QUEUE_SWEEPING;
         sweep_expect(m, q);

@@ -1,6 +1,7 @@
 /* deferred.c: see deferred.h. */
 #include "raftlog/machine/deferred.h"
 
+#include "proto/bytes.h"
 #include "raftlog/machine/displace.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/removal.h"
@@ -14,13 +15,44 @@ void deferred_put(struct machine *m, struct slice key, struct slice value)
     }
 }
 
+/* The queue whose thaw the record with this key must wait for, or NULL. */
+static const struct queue *frozen_owner(const struct machine *m, struct slice key)
+{
+    const struct queue *q;
+
+    if (m->frozen.count[FROZEN_QUEUE] == 0 || key.len < 5 ||
+        (key.data[0] != DEFERRED_RUN && key.data[0] != DEFERRED_DISPLACE)) {
+        return NULL;
+    }
+    q = queue_find_number(&m->queues, bytes_get_u32(key.data + 1));
+    return q != NULL && (q->flags & (QUEUE_FROZEN | QUEUE_DELETED)) == QUEUE_FROZEN
+               ? q
+               : NULL;
+}
+
+/* Find the first record of this kind or a later one that can be worked on.
+ *
+ * WEAK: it takes a seek for each frozen queue with such records, which no worst case declares. A queue
+ * has them only if it was frozen within the few milliseconds that its deferred work takes. */
+static bool seek_unfrozen(struct machine *m, enum deferred_kind kind, struct slice *key,
+                          struct slice *value)
+{
+    uint8_t from[5] = {(uint8_t)kind};
+    bool found = store_seek(m->store, TREE_DEFERRED, slice_of(from, 1), key, value);
+
+    while (found && frozen_owner(m, *key) != NULL) {
+        from[0] = key->data[0];
+        bytes_put_u32(from + 1, frozen_owner(m, *key)->number + 1);
+        found = store_seek(m->store, TREE_DEFERRED, slice_of(from, sizeof from), key,
+                           value);
+    }
+    return found;
+}
+
 bool deferred_first(struct machine *m, enum deferred_kind kind, struct slice *key,
                     struct slice *value)
 {
-    const uint8_t from = (uint8_t)kind;
-
-    if (!store_seek(m->store, TREE_DEFERRED, slice_of(&from, 1), key, value) ||
-        key->data[0] != kind) {
+    if (!seek_unfrozen(m, kind, key, value) || key->data[0] != kind) {
         return false;
     }
     store_expect(m->store, kind == DEFERRED_RECORD || deferred_is_sound(*key, *value));
@@ -29,12 +61,10 @@ bool deferred_first(struct machine *m, enum deferred_kind kind, struct slice *ke
 
 void deferred_review(struct machine *m)
 {
-    const uint8_t from = DEFERRED_RUN;
     struct slice key;
     struct slice value;
 
-    m->has_deferred =
-        store_seek(m->store, TREE_DEFERRED, slice_of(&from, 1), &key, &value);
+    m->has_deferred = seek_unfrozen(m, DEFERRED_RUN, &key, &value);
 }
 
 uint32_t deferred_fire(struct machine *m, uint32_t limit)

@@ -12,6 +12,8 @@
  *   DEFERRED_PARTS      removal.h            the parts of a large message are deleted
  *   DEFERRED_RECORD     removal.h            a message is deleted if its transaction succeeds
  *
+ * The records of a frozen queue wait for its thaw, and do not make queue 0 due.
+ *
  * I30: whatever waits for deferred work has a record here. */
 #ifndef HF_RAFTLOG_DEFERRED_H
 #define HF_RAFTLOG_DEFERRED_H

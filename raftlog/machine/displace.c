@@ -386,7 +386,8 @@ uint32_t displace_step(struct machine *m, uint32_t most)
     }
     number = bytes_get_u32(key.data + 1);
     q = queue_find_number(&m->queues, number);
-    if (q != NULL) {
+    /* A frozen queue comes here only when it is deleted. */
+    if (q != NULL && !queue_is_frozen(q)) {
         BLAME(m, number);
 
         left = pay(m, q, debt_decode(value), most, &seen);

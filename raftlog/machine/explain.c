@@ -487,6 +487,9 @@ int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_
     if (x.q == NULL) {
         return refuse_queue(arena, error, op->queue);
     }
+    if (queue_is_frozen(x.q)) {
+        return frozen_refuse_queue(m, x.q, arena, error);
+    }
     /* The daemon takes the further steps. */
     (void)STEP_HIT(DEAD_COUNTED, machine_count_dead_letters(m, STEP(DEAD_COUNTED)));
     *out = (struct explanation){.queue = x.q->number,

@@ -6,6 +6,7 @@
 #include "raftlog/machine/deferred.h"
 #include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/machine/lease/stranded.h"
+#include "raftlog/machine/routing/timers.h"
 #include "raftlog/machine/routing/topic.h"
 
 #include <stdio.h>
@@ -322,6 +323,7 @@ static void take_effect(struct machine *m, struct subject subject, bool frozen)
     if (subject.kind == FROZEN_QUEUE) {
         mark_queue(m, queue_find(&m->queues, subject.name), frozen);
         dead_count_restart(m);
+        timers_wake(m);
     } else if (subject.kind == FROZEN_TOPIC) {
         mark_queue(m, queue_find_holding(&m->queues, subject.name, QUEUE_TIMERS),
                    frozen);
@@ -368,7 +370,7 @@ void apply_thaw(struct machine *m, const struct apply *a)
     }
 }
 
-/* ---- FROZEN_LIST ---- */
+/* ---- reads ---- */
 
 static bool copy_text(struct arena *arena, struct slice text, struct slice *out)
 {
@@ -376,6 +378,18 @@ static bool copy_text(struct arena *arena, struct slice text, struct slice *out)
         *out = slice_of(arena_copy(arena, text.data, text.len), text.len);
     }
     return text.len == 0 || out->data != NULL;
+}
+
+bool frozen_describe(struct machine *m, enum frozen_kind kind, struct slice name,
+                     struct arena *arena, int64_t *since_ms, struct slice *reason)
+{
+    struct frozen_record record;
+
+    if (!frozen_find(m, kind, name, &record)) {
+        return true;
+    }
+    *since_ms = record.since_ms;
+    return copy_text(arena, record.reason, reason);
 }
 
 /* Returns false if the arena is full. */

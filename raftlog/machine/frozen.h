@@ -9,6 +9,10 @@
  * as a receipt, a subscription or a `dead_letter`, asks queue_is_frozen. FREEZE itself reads none of
  * the queue's messages or indexes. A frozen topic freezes the queues in which it holds messages.
  *
+ * Only three things touch those records: a backup, a digest or a transfer copies them as they are,
+ * FROZEN_EXPORT reads them, and a deletion discards them (discard.h). machine_verify skips them
+ * (owner.h). The tests of the model fail at any other access (tests/machine/frozen_guard.c).
+ *
  * If no single queue is to blame, a feature is frozen instead. A feature is a logged operation,
  * which is then rejected, or one of the timers below, which then does not fire.
  *
@@ -91,6 +95,12 @@ uint32_t frozen_count(const struct machine *m, enum frozen_kind kind);
 /* Answer FROZEN_LIST. */
 void frozen_list(struct machine *m, const struct op_frozen_list *op,
                  struct arena *arena, struct op_reply *reply);
+/* Answer FROZEN_EXPORT. */
+void frozen_export(struct machine *m, const struct op_frozen_export *op,
+                   struct arena *arena, struct op_reply *reply);
+/* Fill in `frozen_at` and `frozen_reason` of a response. Returns false if the arena is full. */
+bool frozen_describe(struct machine *m, enum frozen_kind kind, struct slice name,
+                     struct arena *arena, int64_t *since_ms, struct slice *reason);
 
 /* ---- rejecting requests ---- */
 
@@ -99,6 +109,9 @@ int frozen_check(struct machine *m, const struct op_request *request,
                  struct arena *arena, struct op_error *error);
 /* Fill `error` for a queue that is frozen, and return HF_E_FROZEN. */
 int frozen_refuse_queue(struct machine *m, const struct queue *q, struct arena *arena,
+                        struct op_error *error);
+/* The same for the queue of this number. Returns HF_OK if it is gone or not frozen. */
+int frozen_check_number(struct machine *m, uint32_t queue, struct arena *arena,
                         struct op_error *error);
 
 /* ---- the records ---- */

@@ -55,7 +55,7 @@ static int check_name(struct machine *m, enum frozen_kind kind, struct slice nam
         (const char *)record.reason.data, record.reason.len > 0 ? ")" : "",
         is_feature ? "" : "its messages are kept, and ",
         is_feature ? "cluster" : nouns[kind], (int)name.len, (const char *)name.data,
-        is_feature ? "" : ", export its messages, or delete it");
+        is_feature ? "" : ", export its messages, or delete it with force");
     error->status = HF_E_FROZEN;
     error->element = slice_text(is_feature ? "operation" : nouns[kind]);
     error->retry_after_ms = RETRY_AFTER_MS;
@@ -71,6 +71,16 @@ int frozen_refuse_queue(struct machine *m, const struct queue *q, struct arena *
                      slice_of(q->name, q->name_len), arena, error);
     error->status = HF_E_FROZEN;
     return HF_E_FROZEN;
+}
+
+int frozen_check_number(struct machine *m, uint32_t queue, struct arena *arena,
+                        struct op_error *error)
+{
+    const struct queue *q = queue_find_number(&m->queues, queue);
+
+    return q != NULL && queue_is_frozen(q) && (q->flags & QUEUE_DELETED) == 0
+               ? frozen_refuse_queue(m, q, arena, error)
+               : HF_OK;
 }
 
 /* ---- what a request needs ---- */
@@ -156,6 +166,13 @@ static int check_names(struct machine *m, const struct op_request *r,
     /* This is meant for what is frozen. */
     case OP_FROZEN_EXPORT:
         return HF_OK;
+    /* Without `force`, a deletion would depend on counters that cannot be trusted. */
+    case OP_QUEUE_DELETE:
+        return r->queue_delete.force && r->queue_delete.if_use == 0
+                   ? HF_OK
+                   : check_fields(m, r, arena, error);
+    case OP_TOPIC_DELETE:
+        return r->topic_delete.force ? HF_OK : check_fields(m, r, arena, error);
     /* A topic must be able to drop a frozen subscriber, which blocks its publishes. */
     case OP_TOPIC_UNSUBSCRIBE:
         return check_name(m, FROZEN_TOPIC, r->topic_unsubscribe.topic, arena, error);

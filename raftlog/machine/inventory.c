@@ -56,6 +56,9 @@ static void walk_lane(const struct walk *w, enum message_state state, enum lane 
 
 static void walk_queue(const struct walk *w)
 {
+    if (queue_is_frozen(w->q)) {
+        return;
+    }
     walk_tree(w, MESSAGE_READY, w->q->number);
     walk_tree(w, MESSAGE_READY, w->q->number | GROUPED_BIT);
     walk_tree(w, MESSAGE_PARKED, w->q->number);
@@ -157,6 +160,7 @@ int machine_outlook(struct machine *m, int64_t now_ms, struct machine_outlook *o
 
         if ((q->flags & QUEUE_DELETED) == 0) {
             out->queues += !queue_is_holding(q);
+            out->messages += queue_is_frozen(q) ? queue_messages(q) : 0;
             out->push_targets += q->push_version != 0;
             walk_queue(&(struct walk){
                 .m = m, .q = q, .visit = count, .now_ms = now_ms, .outlook = out});

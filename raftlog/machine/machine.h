@@ -124,6 +124,7 @@ struct machine_queue {
     /* A lower bound of the earliest deadline of any kind; INT64_MAX = none. */
     int64_t next_due_ms;
     bool deleted; /* nothing to wait for; fire it while it has a deadline, then it is gone */
+    bool frozen; /* nothing to wait for until it is thawed: see frozen.h */
     bool purged; /* it is empty, and the records of purged messages are still being removed */
     bool prompt; /* a plain message that is sent now can be received at once */
     bool routes; /* it holds a topic's timers, so firing it takes space */

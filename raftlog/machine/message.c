@@ -438,7 +438,7 @@ void message_put_copy(struct store *s, uint64_t id, uint32_t queue, int64_t sent
                              at + HEADER_BYTES, ORIGINAL_BYTES + notice.len));
 }
 
-static bool header_decode(struct slice value, struct message *m)
+bool message_decode_header(struct slice value, struct message *m)
 {
     const uint8_t *at = value.data;
 
@@ -493,7 +493,7 @@ bool message_peek(struct store *s, uint64_t id, struct message *m)
     if (!get_record(s, id, &value)) {
         return false;
     }
-    if (!header_decode(value, m)) {
+    if (!message_decode_header(value, m)) {
         store_fail(s, HF_E_CORRUPT);
         return false;
     }
@@ -563,7 +563,7 @@ static int read_verified(struct store *s, uint64_t id, struct arena *arena,
     if (!get_record(s, id, &value)) {
         return store_status(s) != HF_OK ? store_status(s) : HF_E_MESSAGE_NOT_FOUND;
     }
-    if (!header_decode(value, m)) {
+    if (!message_decode_header(value, m)) {
         return HF_E_CORRUPT;
     }
     if (m->cut) {
@@ -692,6 +692,26 @@ uint32_t message_delete_parts(struct store *s, uint64_t id, uint32_t first, uint
         more = store_next(s, TREE_BLOB, &key, &value);
     }
     return deleted;
+}
+
+void message_discard(struct store *s, uint64_t id)
+{
+    struct message copy;
+    struct slice value;
+    uint8_t key[8];
+    uint64_t unused_id = 0;
+
+    if (get_record(s, id, &value) && message_decode_header(value, &copy) && copy.original != 0 &&
+        message_checksum_holds(slice_of(value.data, HEADER_BYTES), copy.payload) &&
+        store_get(s, TREE_SHARED, id_key(key, copy.original), &value) && value.len == 4 &&
+        bytes_get_u32(value.data) != 0) {
+        (void)message_delete_copy(s, id, &unused_id);
+    } else {
+        (void)message_delete_record(s, id);
+    }
+    if (unused_id != 0) {
+        (void)message_delete_record(s, unused_id);
+    }
 }
 
 bool message_delete_copy(struct store *s, uint64_t id, uint64_t *unused_id)

@@ -183,6 +183,8 @@ void message_put_copy(struct store *s, uint64_t id, uint32_t queue, int64_t sent
                       struct slice notice, const struct op_send_entry *e);
 /* Only the header: cheap, unverified. False when there is no such message. */
 bool message_peek(struct store *s, uint64_t id, struct message *m);
+/* The same from the value of a record. False if it is damaged; the store does not fail. */
+bool message_decode_header(struct slice value, struct message *m);
 /* All of it, verified; slices are borrowed until the next write, or from the arena
  * when it was cut. HF_E_MESSAGE_NOT_FOUND; HF_E_CORRUPT: the checksum does not hold;
  * HF_E_MEMORY_LOW. */
@@ -200,6 +202,9 @@ uint32_t message_parts(const struct message *m);
 bool message_delete_record(struct store *s, uint64_t id);
 /* Delete up to `most` parts, from the number `first` on. Returns how many there were. */
 uint32_t message_delete_parts(struct store *s, uint64_t id, uint32_t first, uint32_t most);
+/* Delete a record that may be damaged, and its original if it was the last copy. Parts stay, and the
+ * store does not fail. For discard.h. */
+void message_discard(struct store *s, uint64_t id);
 /* Delete a copy and its reference. `unused_id` becomes the id of its original if that has no other
  * copy, and otherwise 0. False: the copy was not there, or the store has failed. */
 bool message_delete_copy(struct store *s, uint64_t id, uint64_t *unused_id);

@@ -89,7 +89,7 @@ int oldest_verify(struct machine *m, char *why, size_t size)
         int64_t ignored = 0;
 
         if (q->front.priority != 0 &&
-            (q->flags & (QUEUE_SWEEPING | QUEUE_DELETED)) == 0 &&
+            (q->flags & (QUEUE_SWEEPING | QUEUE_DELETED | QUEUE_FROZEN)) == 0 &&
             search_plain(m, q, &ignored, &front) &&
             (front.priority != q->front.priority ||
              front.position_ms != q->front.position_ms)) {
@@ -161,8 +161,8 @@ int64_t oldest_deletion_ms(struct machine *m, const struct queue *q)
     int64_t oldest = INT64_MAX;
     struct slice key;
 
-    if (q->config.value[QUEUE_retention] == 0 || (q->flags & QUEUE_DELETED) != 0 ||
-        place_keeps_expired(m, q)) {
+    if (q->config.value[QUEUE_retention] == 0 ||
+        (q->flags & (QUEUE_DELETED | QUEUE_FROZEN)) != 0 || place_keeps_expired(m, q)) {
         return INT64_MAX;
     }
     (void)oldest_ready(m, q, &oldest); /* none: INT64_MAX stays */

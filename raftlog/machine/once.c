@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/planted.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/owner.h"
 
 #include <stdio.h>
 
@@ -411,7 +412,7 @@ static int see_look(void *ctx, struct slice key, struct slice value)
 int once_verify(struct machine *m, struct store_view *view, char *why, size_t size)
 {
     struct once_check c = {.m = m, .why = why, .size = size};
-    int rc = store_view_each(view, TREE_ONCE, see_record, &c);
+    int rc = owner_each_unfrozen(m, view, TREE_ONCE, see_record, &c);
 
-    return rc == HF_OK ? store_view_each(view, TREE_ONCE_LOOK, see_look, &c) : rc;
+    return rc == HF_OK ? owner_each_unfrozen(m, view, TREE_ONCE_LOOK, see_look, &c) : rc;
 }

@@ -500,6 +500,19 @@ struct place place_guess(struct machine *m, uint64_t id, const struct message *m
     return (struct place){.state = moved.state, .due_ms = moved.due_ms};
 }
 
+struct place place_guess_leniently(struct machine *m, uint64_t id, const struct message *message,
+                                   struct slot *slot)
+{
+    uint8_t key[8];
+    struct slice value;
+
+    if (store_get(m->store, TREE_MOVED, moved_key(key, id), &value) && value.len != MOVED_BYTES) {
+        slot->priority = message->priority;
+        return (struct place){.state = MESSAGE_DELETED};
+    }
+    return place_guess(m, id, message, slot);
+}
+
 struct queue *place_queue(struct machine *m, uint64_t id)
 {
     struct message message;
@@ -512,16 +525,19 @@ struct queue *place_queue(struct machine *m, uint64_t id)
     q = queue_find_number(&m->queues, read_moved(m, id, &moved) && moved.queue != 0
                                           ? moved.queue
                                           : message.queue);
-    return q != NULL && (q->flags & QUEUE_DELETED) == 0 && !queue_is_holding(q) ? q : NULL;
+    return q != NULL && (q->flags & (QUEUE_DELETED | QUEUE_FROZEN)) == 0 && !queue_is_holding(q)
+               ? q
+               : NULL;
 }
 
 struct queue *place_moved_to(struct machine *m, uint64_t id)
 {
     struct moved moved;
+    struct queue *q = read_moved(m, id, &moved) && moved.queue != 0
+                          ? queue_find_number(&m->queues, moved.queue)
+                          : NULL;
 
-    return read_moved(m, id, &moved) && moved.queue != 0
-               ? queue_find_number(&m->queues, moved.queue)
-               : NULL;
+    return q != NULL && !queue_is_frozen(q) ? q : NULL;
 }
 
 enum gone_reason place_gone(struct machine *m, struct queue *q, uint64_t id,
@@ -537,7 +553,8 @@ enum gone_reason place_gone(struct machine *m, struct queue *q, uint64_t id,
     *moved_to = 0;
     if (read_moved(m, id, &moved) && moved.queue != 0 && moved.queue != q->number) {
         other = queue_find_number(&m->queues, moved.queue);
-        if (other != NULL && place_find(m, other, id, &slot, &place)) {
+        if (other != NULL && (queue_is_frozen(other) ? (other->flags & QUEUE_DELETED) == 0
+                                                     : place_find(m, other, id, &slot, &place))) {
             *moved_to = moved.queue;
             return GONE_DEAD_LETTERED;
         }

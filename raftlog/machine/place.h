@@ -108,10 +108,15 @@ bool place_find(struct machine *m, struct queue *q, uint64_t id, struct slot *sl
 struct place place_guess(struct machine *m, uint64_t id, const struct message *message,
                          struct slot *slot);
 
-/* The only queue in which place_find can find the message; NULL if there is none, or a topic
- * holds it. */
+/* The same, but a damaged `moved` record does not fail the store. */
+struct place place_guess_leniently(struct machine *m, uint64_t id, const struct message *message,
+                                   struct slot *slot);
+
+/* The only queue in which place_find can find the message; NULL if there is none, if it is frozen,
+ * or if a topic holds the message. */
 struct queue *place_queue(struct machine *m, uint64_t id);
-/* The queue that a message has last moved to, without reading its record; NULL: none. */
+/* The queue that a message has last moved to, without reading its record; NULL if there is none,
+ * or if it is frozen. */
 struct queue *place_moved_to(struct machine *m, uint64_t id);
 
 /* Why the message is not in this queue. *epoch is that of an ack, else 0; *moved_to the

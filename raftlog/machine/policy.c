@@ -181,7 +181,7 @@ static void change_queue(struct machine *m, const struct op_policy_set *op,
     BLAME(m, q->number);
     struct queue_config config;
 
-    if (!changed_config(m, op, q, &config)) {
+    if (queue_is_frozen(q) || !changed_config(m, op, q, &config)) {
         reply->skipped++;
     } else if (queue_config_differs(&q->config, &config) != QUEUE_ATTRIBUTES) {
         q->flags |= QUEUE_OF_POLICY;

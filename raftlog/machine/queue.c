@@ -101,6 +101,11 @@ static void hot_decode(struct queue *q, const uint8_t at[QUEUE_HOT_BYTES])
     q->unpark_id = bytes_get_u64(at + 248);
 }
 
+bool queue_record_is_frozen(struct slice hot)
+{
+    return queue_is_hot_length(hot.len) && (bytes_get_u32(hot.data + 152) & QUEUE_FROZEN) != 0;
+}
+
 /* Returns the length of the hot record: without a rate limit it keeps its older form. */
 static size_t rate_encode(const struct queue_rate *rate, uint8_t at[QUEUE_HOT_RATE_BYTES])
 {

@@ -105,6 +105,7 @@ struct queue {
     bool dirty;
     bool touched;
     bool stalled; /* see machine_queue; no command may decide by it */
+    bool waits_for_thaw; /* routing/timers.h; it only tells the leader not to fire */
     struct queue_front front; /* nor by this */
     uint64_t redelivered; /* of `received`, since the state was loaded */
     uint64_t dead_away; /* its messages in its dead-letter queue: lease/dead_count.h */
@@ -152,6 +153,9 @@ static inline bool queue_is_frozen(const struct queue *q)
 {
     return (q->flags & QUEUE_FROZEN) != 0;
 }
+
+/* The same from a hot record. */
+bool queue_record_is_frozen(struct slice hot);
 
 static inline bool queue_has_rate(const struct queue *q)
 {

@@ -49,6 +49,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->ends_unused = unused_is_watched(q);
     out->next_due_ms = due_next_ms(m, q);
     out->deleted = (q->flags & QUEUE_DELETED) != 0;
+    out->frozen = queue_is_frozen(q) && !out->deleted;
     out->purged = (q->flags & QUEUE_SWEEPING) != 0 && queue_messages(q) == 0;
     out->single = q->config.value[QUEUE_single_active_consumer] != 0;
     out->prompt = q->config.value[QUEUE_delay] == 0 && limit == 0 && !out->single &&
@@ -298,6 +299,10 @@ static bool describe(struct machine *m, const struct queue *q, int64_t now_ms,
         return false;
     }
     read_figures(m, q, now_ms, false, info);
+    if (queue_is_frozen(q) && !frozen_describe(m, FROZEN_QUEUE, info->name, arena,
+                                               &info->frozen_at, &info->frozen_reason)) {
+        return false;
+    }
     if (pause_holds(m, q, PAUSE_BOTH)) {
         const void *reason = arena_copy(arena, q->pause_reason, q->pause_reason_len);
 
@@ -932,9 +937,8 @@ static void answer_read(struct machine *m, const struct op_request *request, int
         ROW(GRANT_DEPENDENTS, machine_grant_dependents, &request->grant_dependents);
         ROW(PUSH_LIST, machine_push_list, &request->push_list, now_ms);
         ROW(FROZEN_LIST, frozen_list, &request->frozen_list);
+        ROW(FROZEN_EXPORT, frozen_export, &request->frozen_export);
 #undef ROW
-    case OP_FROZEN_EXPORT:
-        break;
     case OP_POLICY_LIST:
         machine_policy_list(m, &request->policy_list, arena, reply);
         return;

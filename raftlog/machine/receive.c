@@ -491,7 +491,11 @@ void apply_receive(struct machine *m, const struct apply *a)
     if (count == 0) {
         t.claims = claims;
         for (uint32_t i = 0; i < op->queue_count && may_go_on(&t); i++) {
-            take(&t, queue_find(&m->queues, op->queues[i]));
+            struct queue *q = queue_find(&m->queues, op->queues[i]);
+
+            if (!queue_is_frozen(q)) {
+                take(&t, q);
+            }
         }
         count = t.count;
         if (op->attempt.data != NULL && count > 0) {
@@ -570,7 +574,8 @@ bool machine_may_continue(struct machine *m, const struct op_receive *op)
         struct queue *q = queue_find(&m->queues, op->queues[i]);
         struct group g;
 
-        if (q != NULL && q->ready > 0 && free_leases(q) > 0 && !pause_holds(m, q, PAUSE_RECEIVE) &&
+        if (q != NULL && !queue_is_frozen(q) && q->ready > 0 && free_leases(q) > 0 &&
+            !pause_holds(m, q, PAUSE_RECEIVE) &&
             partition_find_run(m, q, op->receipt, &g) && (g.ready > 0 || q->ready > q->grouped)) {
             return true;
         }
@@ -581,8 +586,11 @@ bool machine_may_continue(struct machine *m, const struct op_receive *op)
 bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter,
                          bool whole)
 {
-    const struct queue *q = whole ? queue_find_number(&m->queues, queue) : NULL;
+    const struct queue *q = queue_find_number(&m->queues, queue);
 
-    return filter_is_open(filter) || (q != NULL && q->heads > 0) ||
+    if (q != NULL && queue_is_frozen(q)) {
+        return false;
+    }
+    return filter_is_open(filter) || (whole && q != NULL && q->heads > 0) ||
            tags_any(m, queue, filter);
 }

@@ -85,6 +85,9 @@ void machine_report_removable(struct machine *m, const struct op_request *reques
     struct reporter reporter = {m, report, ctx};
     struct queue *q = queue_of(m, request);
 
+    if (q != NULL && queue_is_frozen(q)) {
+        return;
+    }
     machine_observe_purges(m, pass_on, &reporter);
     if (q != NULL && request->op == OP_FAILED_DELETE) {
         report_failed(m, q, &request->failed_delete);

@@ -27,7 +27,7 @@
  * `meta`, key 'T': topic.h; key 'R': redrive.h; key 'U': user.h; keys 'P...': policy.h
  * `meta`, keys 'X...': skip.h
  * `meta`, key 'H': push/target.h; keys 'F...': frozen.h
- * `meta`, key 'S', queue u32: where the sweep of that queue goes on (sweep.c). */
+ * `meta`, key 'S', queue u32: where the sweep of that queue goes on (sweep.c, discard.h). */
 #ifndef HF_RAFTLOG_STATE_H
 #define HF_RAFTLOG_STATE_H
 
@@ -93,7 +93,8 @@ struct machine {
     int64_t recur_due_ms;
     uint64_t next_recur;
     uint32_t recurs;
-    bool has_deferred;      /* memory only: false if the tree of deferred.h is empty */
+    bool has_deferred;      /* memory only: false if deferred.h has no work */
+    bool timers_wait;       /* memory only: false if no queue has `waits_for_thaw` */
     int64_t redrive_due_ms; /* memory only: reckoned anew at a start */
     /* Memory only, for the operator: messages that were parked since this process began
      * because their dead-letter queue did not take them, and the last such queue. */

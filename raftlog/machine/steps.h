@@ -77,6 +77,7 @@
     X(PEEK_SKIPPED, LIMIT_FIRE, 1, "entries that a peek skips")                        \
     X(GET_KEYED, LIMIT_FIRE, 1, "messages with one key that a get visits")             \
     X(CONTENTS_RECORDS, LIMIT_CONTENTS, 1, "entries that QUEUE_CONTENTS visits")       \
+    X(EXPORT_VISITED, LIMIT_CONTENTS, 1, "messages that FROZEN_EXPORT visits")         \
     X(FAILED_LISTED, LIMIT_CONTENTS, 1, "messages that FAILED_LIST visits")            \
     X(DEAD_KEYED, LIMIT_CONTENTS, 1, "dead letters that are searched for a key")       \
     X(DEAD_COUNTED, LIMIT_FIRE, 1, "dead letters that a read counts after a start")    \

@@ -42,7 +42,7 @@ struct walk {
     uint8_t from[SWEEP_KEY_MAX]; /* the next key is not less than this */
 };
 
-static struct slice walk_key(uint8_t key[5], uint32_t queue)
+struct slice sweep_record_key(uint8_t key[SWEEP_RECORD_KEY_BYTES], uint32_t queue)
 {
     key[0] = 'S';
     bytes_put_u32(key + 1, queue);
@@ -70,7 +70,7 @@ static void walk_load(struct machine *m, const struct queue *q, struct walk *w)
     uint8_t key[5];
     struct slice value;
 
-    if (store_get(m->store, TREE_META, walk_key(key, q->number), &value) &&
+    if (store_get(m->store, TREE_META, sweep_record_key(key, q->number), &value) &&
         value.len == 2 + sizeof w->from && value.data[0] < PHASES &&
         value.data[1] <= SWEEP_KEY_MAX) {
         w->phase = value.data[0];
@@ -89,7 +89,7 @@ static void walk_store(struct machine *m, const struct queue *q, const struct wa
     value[0] = w->phase;
     value[1] = w->len;
     memcpy(value + 2, w->from, sizeof w->from);
-    store_put(m->store, TREE_META, walk_key(key, q->number),
+    store_put(m->store, TREE_META, sweep_record_key(key, q->number),
               slice_of(value, sizeof value));
 }
 
@@ -98,7 +98,7 @@ void sweep_restart(struct machine *m, struct queue *q)
     uint8_t key[5];
 
     (void)store_delete(m->store, TREE_META,
-                       walk_key(key, q->number)); /* absent at a first purge */
+                       sweep_record_key(key, q->number)); /* absent at a first purge */
 }
 
 void sweep_expect(struct machine *m, struct queue *q)

@@ -29,4 +29,8 @@ void sweep_retention(struct machine *m, struct queue *q, uint32_t *budget);
 bool sweep_position(struct machine *m, const struct queue *q, enum store_tree *tree,
                     uint8_t key[SWEEP_KEY_MAX], struct slice *out);
 
+/* The key in `meta` under which the progress of a queue's sweep is stored. */
+#define SWEEP_RECORD_KEY_BYTES 5u
+struct slice sweep_record_key(uint8_t key[SWEEP_RECORD_KEY_BYTES], uint32_t queue);
+
 #endif

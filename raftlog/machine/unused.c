@@ -55,8 +55,9 @@ static bool must_stay(struct machine *m, const struct queue *q)
     bool with_messages = q->config.value[QUEUE_delete_unused_after] != 0 &&
                          q->config.value[QUEUE_delete_unused] == UNUSED_WITH_MESSAGES;
 
-    return q->leased > 0 || q->paused != PAUSE_NONE || q->push_version != 0 ||
-           (!with_messages && !is_empty(m, q)) || !may_be_deleted(m, q) ||
+    return queue_is_frozen(q) || q->leased > 0 || q->paused != PAUSE_NONE ||
+           q->push_version != 0 || (!with_messages && !is_empty(m, q)) ||
+           !may_be_deleted(m, q) ||
            queue_find_source(&m->queues, slice_of(q->name, q->name_len)) != NULL;
 }
 

@@ -340,8 +340,9 @@ struct due_list {
 static void collect_due(void *ctx, const struct machine_queue *q)
 {
     struct due_list *list = ctx;
+    const bool is_swept = q->deleted && q->next_due_ms != INT64_MAX; /* not if that is frozen */
 
-    if ((q->deleted || q->next_due_ms <= list->now_ms) && list->count < 4096) {
+    if ((is_swept || q->next_due_ms <= list->now_ms) && list->count < 4096) {
         list->numbers[list->count++] = q->number;
     }
 }

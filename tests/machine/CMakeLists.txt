@@ -1,6 +1,14 @@
+# Both random tests end at any access to the indexes of a frozen queue.
+add_library(frozen_guard OBJECT frozen_guard.c)
+target_link_libraries(frozen_guard PRIVATE raftlog)
+foreach(call machine_open machine_close frozen_export store_get store_seek store_seek_within store_put store_insert
+             store_delete)
+    target_link_options(frozen_guard INTERFACE -Wl,--wrap=${call})
+endforeach()
+
 # Random commands against a small reference model; see runner.h for its options.
 add_executable(test_model test_model.c runner.c)
-target_link_libraries(test_model PRIVATE episode testlib)
+target_link_libraries(test_model PRIVATE frozen_guard episode testlib)
 set(fresh_model ${SEEDED} 0 $<TARGET_FILE:test_model> --seed SEED)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some five times slower
     add_layer_test(machine test_model "${fresh_model};--episodes;10" full)
@@ -33,7 +41,7 @@ foreach(source ${RAFTLOG_SOURCES})
 endforeach()
 add_executable(test_steps runner.c ${steps_sources})
 target_compile_definitions(test_steps PRIVATE STEPS_VARIABLE)
-target_link_libraries(test_steps PRIVATE episode testlib)
+target_link_libraries(test_steps PRIVATE frozen_guard episode testlib)
 set(fresh_steps ${SEEDED} 0 $<TARGET_FILE:test_steps> --seed SEED)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
     add_layer_test(machine test_steps "${fresh_steps};--episodes;10" full)

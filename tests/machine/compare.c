@@ -212,6 +212,10 @@ static bool compare_id(struct episode *e)
                             : slice_text(e->model.queues[msg->queue].name);
     op.id.low = msg->id;
     here = slice_equal(op.queue, slice_text(e->model.queues[msg->queue].name));
+    if (model_queue_of(&e->model, op.queue) >= 0 &&
+        e->model.queues[model_queue_of(&e->model, op.queue)].frozen) {
+        return true;
+    }
     machine_get(e->rig.machine, &op, &e->rig.arena, reply);
     return (here ? reply->error.status == HF_OK && reply->receive.count == 1 &&
                        model_check_delivery(&e->model, msg, &reply->receive.messages[0])
@@ -260,6 +264,9 @@ static bool compare_held(struct episode *e)
         e, model_held_count(&e->model, e->model.topics[topic].holder[op.prepared], 0));
     struct op_reply *page;
 
+    if (e->model.topics[topic].frozen) {
+        return true;
+    }
     do {
         page = arena_get(&e->rig.arena, sizeof *page);
         CHECK(page != NULL);
@@ -301,6 +308,12 @@ bool episode_compare(struct episode *e)
         }
         if (!model_check_stats(&e->model, i, rig_stats(&e->rig, name))) {
             return episode_fail(e, "stats");
+        }
+        if (e->model.queues[i].frozen) {
+            if (!compare_recurs(e, i) || !compare_attributes(e, i) || !compare_export(e, i)) {
+                return false;
+            }
+            continue;
         }
         if (!compare_schedule(e, i) || !compare_key(e, i) || !compare_recurs(e, i) ||
             !compare_attributes(e, i) ||

@@ -4,6 +4,7 @@
 #include "proto/pack.h"
 #include "tests/machine/episode_inside.h"
 #include "tests/machine/model_simple.h"
+#include "tests/machine/model_frozen.h"
 
 #define BODY_MAX 300000u
 
@@ -559,6 +560,9 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
     model_config_defaults(config, e->model.level);
     if (!e->model.queues[0].exists && !e->model.queues[1].exists) {
         dice = one_in(e, 2) ? 925 : dice; /* there is little to do without */
+    }
+    if (e->model.level >= 7 && draw_frozen(e, q)) {
+        return;
     }
     if (e->model.level >= 4 && one_in(e, 8)) {
         draw_group(e, q, config);

@@ -5,6 +5,7 @@
 #include "raftlog/level.h"
 #include "raftlog/machine/preload/plan.h"
 #include "tests/machine/episode_inside.h"
+#include "tests/machine/model_frozen.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -166,7 +167,7 @@ static bool do_request(struct episode *e)
     if (!do_one(e, q, &config, &reply)) {
         return false;
     }
-    return q.op != OP_TX || !reply->error.has_item ||
+    return q.op != OP_TX || !reply->error.has_item || reply->error.status == HF_E_FROZEN ||
            model_tx_content(&e->model, &q.tx, &item) != HF_OK ||
            do_refused(e, &q.tx, &reply->error);
 }
@@ -189,8 +190,10 @@ static void fire_all(struct episode *e)
     for (int i = 0; i < MODEL_TOPICS; i++) {
         for (int k = 0; k < 2; k++) {
             uint32_t holder = e->model.topics[i].holder[k];
+            /* Timers that wait for a thaw spend a part of each FIRE that names them. */
+            const bool waits = k == 0 && model_has_frozen_subscriber(&e->model, &e->model.topics[i]);
 
-            while (holder != 0 && rig_fire(&e->rig, holder) > 0) {
+            while (holder != 0 && rig_fire(&e->rig, holder) > 0 && !waits) {
             }
         }
         model_held_fire(&e->model, i);

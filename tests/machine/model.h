@@ -25,6 +25,7 @@
 #define MODEL_HASHES    6
 #define MODEL_SCOPES    5
 #define MODEL_KEYS      6 /* k0, k1, ... */
+#define MODEL_FEATURES  11 /* model_frozen.h */
 #define MODEL_GROUPS    5 /* [0]: none */
 
 struct model_config {
@@ -165,6 +166,7 @@ struct model_push {
 
 struct model_queue {
     struct model_push push;
+    bool frozen;
     bool of_policy;
     bool unparking; /* the next FIRE moves its stranded dead letters on */
     bool exists;
@@ -278,6 +280,7 @@ struct model_recur {
 
 struct model_topic {
     bool exists;
+    bool frozen;
     int filter[MODEL_QUEUES]; /* 0 = it does not subscribe; else 1 + model_filters */
     bool fallback[MODEL_QUEUES];
     int where[MODEL_QUEUES]; /* in model_wheres */
@@ -384,6 +387,7 @@ struct model {
     struct model_redrive *redrives;
     uint32_t redrive_count;
     struct model_user users[MODEL_USERS];
+    bool frozen_features[MODEL_FEATURES];
     uint64_t push_version; /* of the set of all targets */
     uint64_t next_id;
     uint32_t next_queue;

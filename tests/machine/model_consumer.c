@@ -86,7 +86,8 @@ static struct model_message *current(struct model *m, const struct model_lent *l
 
 void model_consumer_fire(struct model *m)
 {
-    bool waits = m->level >= 2 && m->grace_ms > m->now_ms;
+    bool waits = (m->level >= 2 && m->grace_ms > m->now_ms) ||
+                 model_timer_is_frozen(m, "consumer-sessions");
 
     for (int i = 0; i < MODEL_CONSUMERS && !waits; i++) {
         struct model_consumer *c = &m->consumers[i];
@@ -102,8 +103,9 @@ void model_consumer_fire(struct model *m)
         while ((l = next_lent(m, i, 0, 0)) != NULL) {
             const struct model_message *msg = current(m, l);
 
-            if (!l->told && msg != NULL && msg->state == MESSAGE_LEASED &&
-                msg->due_ms > m->now_ms) {
+            if (!l->told && (model_number_is_frozen(m, l->queue) ||
+                             (msg != NULL && msg->state == MESSAGE_LEASED &&
+                              msg->due_ms > m->now_ms))) {
                 break;
             }
             lent_drop(m, l);
@@ -184,7 +186,7 @@ bool model_heartbeat(struct model *m, const struct op_heartbeat *op,
             lent_drop(m, l);
             continue;
         }
-        if (!is_asked_for(m, op, l->queue) ||
+        if (!is_asked_for(m, op, l->queue) || (!l->told && model_number_is_frozen(m, l->queue)) ||
             (!l->told && msg != NULL && extend(m, op, msg, &extended, &first_ms))) {
             continue;
         }

@@ -47,7 +47,7 @@ static uint32_t victims(const struct model *m, int queue, uint64_t bytes,
 bool model_can_displace(const struct model *m, int queue, uint64_t bytes)
 {
     const struct model_config *c = &m->queues[queue].config;
-    int to = model_queue_of(m, slice_text(c->dead_letter));
+    int to = model_dead_letter_queue(m, queue);
     uint64_t freed = 0;
     uint32_t count = c->on_full != REFUSES ? victims(m, queue, bytes, &freed) : 0;
 
@@ -63,7 +63,7 @@ bool model_can_displace(const struct model *m, int queue, uint64_t bytes)
 void model_displace(struct model *m, int queue, uint64_t bytes)
 {
     struct model_queue *q = &m->queues[queue];
-    int to = model_queue_of(m, slice_text(q->config.dead_letter));
+    int to = model_dead_letter_queue(m, queue);
     uint64_t freed;
 
     if (q->config.on_full == REFUSES || !model_is_full(m, queue, bytes) ||

@@ -165,7 +165,7 @@ static bool is_stranded(const struct model_config *c, const struct model_message
 void model_stranded_fire(struct model *m, int queue)
 {
     struct model_queue *q = &m->queues[queue];
-    int to = model_queue_of(m, slice_text(q->config.dead_letter));
+    int to = model_dead_letter_queue(m, queue);
     struct model_message last = {.position_ms = -1};
 
     while (q->unparking) {

@@ -11,7 +11,7 @@
 
 static int target_of(const struct model *m, int queue)
 {
-    return model_queue_of(m, slice_text(m->queues[queue].config.dead_letter));
+    return model_dead_letter_queue(m, queue);
 }
 
 /* Its error, or NULL if it is not a dead letter of this queue. */

@@ -31,7 +31,7 @@ void model_dead_letter(struct model *m, struct model_message *msg, int to, bool 
 bool model_give_up(struct model *m, struct model_message *msg, enum model_cause cause)
 {
     struct model_queue *q = &m->queues[msg->queue];
-    int to = model_queue_of(m, slice_text(q->config.dead_letter));
+    int to = model_dead_letter_queue(m, msg->queue);
     bool blocks =
         msg->group != 0 && q->config.on_group_dead != 0 && cause != MODEL_EXPIRED;
 
@@ -128,7 +128,7 @@ static struct model_message *first_lapsed(struct model *m, uint32_t queue_number
 static void fire_chores(struct model *m)
 {
     for (int i = 0; i < MODEL_SESSIONS; i++) {
-        if (m->sessions[i].exists &&
+        if (m->sessions[i].exists && !model_timer_is_frozen(m, "producer-sessions") &&
             m->sessions[i].used_ms + LIMIT_SESSION_IDLE_MS <= m->now_ms) {
             memset(&m->sessions[i], 0, sizeof m->sessions[i]);
         }
@@ -140,6 +140,9 @@ void model_fire(struct model *m, uint32_t queue_number)
 {
     if (queue_number == 0) {
         fire_chores(m);
+        return;
+    }
+    if (model_number_is_frozen(m, queue_number) || model_timer_is_frozen(m, "timers")) {
         return;
     }
     for (struct model_message *msg = first_lapsed(m, queue_number); msg != NULL;

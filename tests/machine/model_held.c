@@ -246,7 +246,7 @@ static void fire_timers(struct model *m, struct model_topic *t)
 {
     struct model_held *h;
 
-    while ((h = first(m, t, NULL)) != NULL) {
+    while (!model_has_frozen_subscriber(m, t) && (h = first(m, t, NULL)) != NULL) {
         (void)route(m, t, h);
     }
 }
@@ -255,6 +255,9 @@ void model_held_fire(struct model *m, int topic)
 {
     struct model_topic *t = &m->topics[topic];
 
+    if (t->frozen || model_timer_is_frozen(m, "timers")) {
+        return;
+    }
     fire_timers(m, t);
     for (uint32_t i = 0; i < m->held_count; i++) {
         struct model_held *h = &m->held[i];
@@ -352,6 +355,9 @@ static bool decide(struct model *m, struct model_topic *t,
     }
     if (!already && !may_act(t, h, op->user)) {
         return model_same_status(m, reply->error.status, HF_E_ACCESS_DENIED);
+    }
+    if (!already && op->kind == DECISION_COMMIT && model_has_frozen_subscriber(m, t)) {
+        return model_same_status(m, reply->error.status, HF_E_FROZEN);
     }
     if (!already && op->kind == DECISION_COMMIT) {
         queues = route(m, t, h);

@@ -17,6 +17,7 @@
  *   model_push.c    push targets
  *   model_failed.c  the dead letters of a queue
  *   model_pause.c   queues that rest
+ *   model_frozen.c  frozen queues, topics and features
  *   model_acked.c   messages that are kept after their ack
  *   model_expire.c  what is over its time, what is purged
  *   model_once.c    dedup ids
@@ -29,6 +30,7 @@
 #define HF_TESTS_MACHINE_MODEL_INSIDE_H
 
 #include "tests/machine/model.h"
+#include "tests/machine/model_frozen.h"
 
 /* Why a message is given up. */
 enum model_cause { MODEL_USED_UP, MODEL_REJECTED, MODEL_EXPIRED };

@@ -126,6 +126,9 @@ static bool check_gone(struct model *m, int queue, const struct op_modify *op,
     if (!model_same_status(m, reply->error.status, HF_E_MESSAGE_NOT_FOUND)) {
         return false;
     }
+    if (msg == NULL && model_may_be_in_frozen_queue(m, reply->error.gone)) {
+        return true;
+    }
     if (msg != NULL && msg->moved) {
         reason = GONE_DEAD_LETTERED;
     } else if (reason == GONE_DEAD_LETTERED && word == m->queues[queue].number) {

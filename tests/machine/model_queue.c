@@ -69,7 +69,7 @@ bool model_policy_set(struct model *m, const struct op_policy_set *op, int64_t l
         struct slice name = slice_text(q->name);
         int64_t wanted = policy_lease(m, name, true, policy_lease(m, name, false, 0));
 
-        if (lease != 0 && (op->existing || op->override) && q->exists &&
+        if (lease != 0 && (op->existing || op->override) && q->exists && !q->frozen &&
             policy_fits(m, p, name) && q->config.lease != wanted) {
             q->config.lease = wanted;
             q->of_policy = true;
@@ -190,7 +190,7 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
     }
     if (m->queues[i].config.dead_letter[0] != '\0' &&
         strcmp(m->queues[i].config.dead_letter, config->dead_letter) != 0 &&
-        model_queue_of(m, slice_text(m->queues[i].config.dead_letter)) < 0) {
+        model_dead_letter_queue(m, i) < 0) {
         model_stranded_begin(m, i);
     }
     fair = config->fair != 0 && m->queues[i].config.fair == 0;
@@ -299,6 +299,7 @@ bool model_queue_delete(struct model *m, const struct op_queue_delete *op,
     n = empty(m, i);
     model_once_drop(m, i);
     m->queues[i].exists = false;
+    m->queues[i].frozen = false;
     model_pause_end(&m->queues[i]);
     model_push_drop(m, i);
     model_recur_drop(m, i);
@@ -321,6 +322,9 @@ bool model_check_stats(struct model *m, int queue, const struct op_queue_info *i
         const struct model_message *msg = &m->messages[i];
 
         retrying += msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry && msg->listed;
+    }
+    if ((info->frozen_at != 0) != q->frozen) {
+        return model_differ(m, "%s is wrongly shown as frozen, or as not frozen", q->name);
     }
     if (info->retrying != retrying) {
         return model_differ(m, "%s counts %llu retries, should be %llu", q->name,

@@ -37,7 +37,7 @@ static bool attempt_holds(struct model *m, const struct model_attempt *a, uint32
     for (uint32_t i = 0; i < a->count; i++) {
         const struct model_message *msg = model_find(m, a->entries[i].id);
 
-        if (msg == NULL || msg->state != MESSAGE_LEASED ||
+        if (msg == NULL || msg->state != MESSAGE_LEASED || m->queues[msg->queue].frozen ||
             msg->epoch != a->entries[i].epoch) {
             return false;
         }
@@ -83,7 +83,7 @@ static struct model_attempt salvage(struct model *m, const struct model_attempt 
          i++) {
         struct model_message *msg = model_find(m, a->entries[i].id);
 
-        if (msg == NULL || msg->epoch != a->entries[i].epoch ||
+        if (msg == NULL || msg->epoch != a->entries[i].epoch || m->queues[msg->queue].frozen ||
             m->queues[msg->queue].number != a->entries[i].queue) {
             continue;
         }
@@ -188,7 +188,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
     const bool continues = op->partitioned && op->receipt.data != NULL;
     bool assigned = false;
 
-    if (op->partitioned && *n > 0) {
+    if (q->frozen || (op->partitioned && *n > 0)) {
         return true;
     }
     if (!continues && q->config.single && model_count_state(m, queue, MESSAGE_LEASED) > 0 &&

@@ -318,7 +318,7 @@ static void step(struct model *m, struct model_recur *r)
 
 void model_recur_fire(struct model *m)
 {
-    for (;;) {
+    while (!model_timer_is_frozen(m, "recurring")) {
         struct model_recur *first = NULL;
 
         for (uint32_t i = 0; i < m->recur_count; i++) {

@@ -185,7 +185,7 @@ static void bring(struct model *m, struct model_redrive *r, struct model_message
     int to = queue_numbered(m, r->target != 0 ? r->target : msg->letters[0].queue);
 
     r->matched++;
-    if (to < 0 || to == msg->queue ||
+    if (to < 0 || to == msg->queue || m->queues[to].frozen ||
         (int64_t)msg->bytes > m->queues[to].config.max_message_bytes ||
         model_paused(m, to, PAUSE_SEND) || model_is_full(m, to, msg->bytes) ||
         (r->whole && is_too_old(m, msg, to))) {
@@ -242,6 +242,10 @@ static void step(struct model *m, struct model_redrive *r)
         end(m, r, REDRIVE_FAILED);
         return;
     }
+    if (model_number_is_frozen(m, r->source) || model_number_is_frozen(m, r->target)) {
+        r->state = REDRIVE_PAUSED;
+        return;
+    }
     r->credit += (m->now_ms - r->paced_ms < 1000 ? m->now_ms - r->paced_ms : 1000) *
                  (int64_t)r->rate;
     most = most < 1000 ? 1000 : most;
@@ -295,7 +299,7 @@ static void step(struct model *m, struct model_redrive *r)
 void model_redrive_fire(struct model *m)
 {
     for (uint32_t i = 0; i < m->redrive_count; i++) {
-        if (m->redrives[i].state == REDRIVE_RUNNING &&
+        if (m->redrives[i].state == REDRIVE_RUNNING && !model_timer_is_frozen(m, "redrive") &&
             m->redrives[i].due_ms <= m->now_ms) {
             step(m, &m->redrives[i]);
         }

@@ -72,7 +72,7 @@ int model_send_verdict(const struct model *m, int queue, const struct op_send_en
                        int64_t *due_ms)
 {
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
-    int rc = model_when(m, queue, e, due_ms);
+    int rc = m->queues[queue].frozen ? HF_E_FROZEN : model_when(m, queue, e, due_ms);
 
     if (rc != HF_OK) {
         return rc;

@@ -308,7 +308,7 @@ static bool reaches_dead_letter(struct model *m, int queue,
     const struct model_config *c = &m->queues[queue].config;
     const struct model_letter *last = &msg->letters[0];
 
-    if (last->queue != m->queues[queue].number || !last->used_up ||
+    if (m->queues[msg->queue].frozen || last->queue != m->queues[queue].number || !last->used_up ||
         msg->state != MESSAGE_READY || msg->deliveries != 0 ||
         msg->position_ms != last->at_ms || msg->redriven_ms >= last->at_ms ||
         epoch + sure_deliveries(c, msg, last->deliveries) <= msg->epoch) {
@@ -379,6 +379,9 @@ bool model_settle_one(struct model *m, int queue, const struct op_settle *op,
     if (any && msg != NULL && msg->queue != queue &&
         reaches_dead_letter(m, queue, msg, w.epoch, lease)) {
         return settle_dead_letter(m, queue, msg, op, lease, got);
+    }
+    if (msg == NULL && model_may_be_in_frozen_queue(m, got->error.gone)) {
+        return expect_settle(m, got, HF_E_MESSAGE_NOT_FOUND, 0, 0, 0, MESSAGE_DELETED, 0);
     }
     if (msg == NULL || msg->queue != queue) {
         reason = model_recall(m, w.id, &epoch);

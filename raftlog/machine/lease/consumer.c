@@ -351,6 +351,9 @@ static void visit(struct machine *m, const struct apply *a, struct consumer *c,
         lent_drop(m, c->number, h);
         return;
     }
+    if (q != NULL && queue_is_frozen(q) && !h->told) {
+        return; /* The lease neither ends nor is extended until the thaw. */
+    }
     if (!is_asked_for(op, q) || (!h->told && q != NULL && extend(m, a, q, h, reply))) {
         return;
     }
@@ -429,6 +432,9 @@ static bool is_alive(struct machine *m, const struct lent *h)
 
     if (h->told || q == NULL || (q->flags & QUEUE_DELETED) != 0) {
         return false;
+    }
+    if (queue_is_frozen(q)) {
+        return true;
     }
     lease_locate(m, q, &receipt, &hold);
     return hold.kind == HOLD_CURRENT && hold.place.state == MESSAGE_LEASED &&

@@ -39,7 +39,9 @@ static struct slice target_of(const struct queue_config *c)
 
 struct queue *dead_letter_queue(const struct machine *m, const struct queue *q)
 {
-    return queue_find(&m->queues, target_of(&q->config));
+    struct queue *to = queue_find(&m->queues, target_of(&q->config));
+
+    return to != NULL && !queue_is_frozen(to) ? to : NULL;
 }
 
 /* "a -> b -> a" for the message of a refusal; cut when it is long. */
@@ -330,7 +332,7 @@ bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
                       struct slot *slot, enum dead_reason reason)
 {
     struct slice target = target_of(&q->config);
-    struct queue *to = queue_find(&m->queues, target);
+    struct queue *to = dead_letter_queue(m, q);
 
     if (to == NULL || to == q || queue_is_full(to, slot->bytes)) {
         if (m->level >= 4 && to == NULL && target.len != 0) {
@@ -366,7 +368,7 @@ struct queue *dead_letter_untouched(struct machine *m, const struct queue *q,
     const struct dead_letter *last = &letters[count > 0 ? count - 1 : 0];
     struct place place;
 
-    if (to == NULL || count == 0 || last->queue != q->number ||
+    if (to == NULL || queue_is_frozen(to) || count == 0 || last->queue != q->number ||
         (last->reason != DEAD_FAILURES && last->reason != DEAD_DELIVERIES) ||
         !place_find(m, to, id, slot, &place) || place.state != MESSAGE_READY ||
         slot->deliveries != 0 || slot->position_ms != last->at_ms ||

@@ -44,6 +44,7 @@ struct dead_letter {
 };
 
 /* The dead-letter queue of q; NULL: it has none, or that queue does not exist. */
+/* A frozen dead-letter queue counts as missing. */
 struct queue *dead_letter_queue(const struct machine *m, const struct queue *q);
 
 /* May `queue` have this dead_letter? HF_OK, or HF_E_INVALID_ARGUMENT: it is the queue

@@ -141,7 +141,11 @@ void machine_failed_list(struct machine *m, const struct op_failed_list *op,
 struct slice machine_dead_letter_queue(struct machine *m, struct slice name)
 {
     const struct queue *q = queue_find(&m->queues, name);
-    const struct queue *to = q != NULL ? dead_letter_queue(m, q) : NULL;
+    /* A frozen one counts, because it may be thawed before the request is applied. */
+    const struct queue *to =
+        q != NULL
+            ? queue_find(&m->queues, queue_config_text(&q->config, QUEUE_dead_letter))
+            : NULL;
 
     return to != NULL ? slice_of(to->name, to->name_len) : (struct slice){0};
 }

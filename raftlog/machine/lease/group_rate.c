@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/owner.h"
 
 #include <stdio.h>
 
@@ -330,13 +331,17 @@ int group_rate_verify(struct machine *m, struct store_view *view, char *why,
                       size_t size)
 {
     struct check c = {.m = m};
-    int rc = store_view_each(view, TREE_GROUP_RATE, check_record, &c);
+    int rc = owner_each_unfrozen(m, view, TREE_GROUP_RATE, check_record, &c);
 
     for (uint32_t i = 0; i < m->queues.count && rc == HF_OK; i++) {
         const struct queue *q = m->queues.all[i];
         struct slice key;
-        int64_t due_ms = first_timer(m, q, &key);
+        int64_t due_ms;
 
+        if (queue_is_frozen(q)) {
+            continue;
+        }
+        due_ms = first_timer(m, q, &key);
         c.queue = q->number;
         c.waiting -= q->rate.groups_waiting * machine_mix(1, q->number);
         if (due_ms != q->rate.group_due_ms &&

@@ -13,8 +13,8 @@ uint64_t machine_leased_message(struct machine *m, uint32_t queue, struct slice 
     struct receipt read;
     struct hold hold;
 
-    if (q == NULL || receipt_unpack(receipt, q->salt, &read) != HF_OK ||
-        read.queue != queue) {
+    if (q == NULL || queue_is_frozen(q) ||
+        receipt_unpack(receipt, q->salt, &read) != HF_OK || read.queue != queue) {
         return 0;
     }
     lease_locate(m, q, &read, &hold);

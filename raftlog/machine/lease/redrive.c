@@ -527,6 +527,11 @@ static uint32_t take(struct machine *m, struct redrive *r, struct queue *q,
                   slice_of(to->name, to->name_len));
         to = NULL;
     }
+    if (to != NULL && queue_is_frozen(to)) {
+        set_error(r, "queue %s is frozen: redrive again when it is thawed",
+                  slice_of(to->name, to->name_len));
+        to = NULL;
+    }
     if (to != NULL && pause_holds(m, to, PAUSE_SEND)) {
         set_error(r, "queue %s is paused: redrive again when it is resumed",
                   slice_of(to->name, to->name_len));
@@ -768,6 +773,13 @@ static uint32_t walk(struct machine *m, struct redrive *r, uint32_t budget)
         finish(m, r, REDRIVE_FAILED);
         return spent;
     }
+    if (queue_is_frozen(q) || (to != NULL && queue_is_frozen(to))) {
+        set_error(r, "queue %s was frozen: resume the redrive when it is thawed",
+                  queue_is_frozen(q) ? slice_of(q->name, q->name_len)
+                                     : slice_of(to->name, to->name_len));
+        r->state = REDRIVE_PAUSED;
+        return spent;
+    }
     earn(m, r);
     while (spent < budget && step(m, r, q, &cost, &end)) {
         spent += cost;
@@ -819,7 +831,7 @@ bool redrive_next_step(struct machine *m, int64_t now_ms, struct redrive_step *s
     const struct queue *q = NULL;
     uint8_t key[READY_KEY_BYTES];
 
-    while (q == NULL || r.state != REDRIVE_RUNNING || r.due_ms > now_ms) {
+    while (q == NULL || queue_is_frozen(q) || r.state != REDRIVE_RUNNING || r.due_ms > now_ms) {
         if (m->redrive_due_ms > now_ms || !redrive_next(m, r.number, &r)) {
             return false;
         }
@@ -896,8 +908,9 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
     struct arena no_text; /* No command runs, so nothing would reset the machine's arena. */
 
     arena_init(&no_text, 0);
-    if (q == NULL || filter_check(&no_text, filter, &(struct op_error){0}) != HF_OK) {
-        return true; /* check_redrive_start rejects it */
+    if (q == NULL || queue_is_frozen(q) ||
+        filter_check(&no_text, filter, &(struct op_error){0}) != HF_OK) {
+        return true; /* machine_check rejects it */
     }
     r.source = q->number;
     if (!filter_is_open(filter)) {

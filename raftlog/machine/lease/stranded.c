@@ -44,7 +44,7 @@ void stranded_reconfigure(struct machine *m, struct queue *q,
     struct slice old = target_of(&q->config);
 
     if (old.len != 0 && !slice_equal(old, target_of(config)) &&
-        queue_find(&m->queues, old) == NULL) {
+        dead_letter_queue(m, q) == NULL) {
         begin(m, q);
     }
 }
@@ -76,7 +76,7 @@ static enum dead_reason reason_of(const struct queue *q, const struct slot *slot
 static void move_on(struct machine *m, struct queue *q, uint64_t id, struct slot *slot)
 {
     const struct place ready = {.state = MESSAGE_READY};
-    struct queue *to = queue_find(&m->queues, target_of(&q->config));
+    struct queue *to = dead_letter_queue(m, q);
     enum dead_reason reason = reason_of(q, slot);
 
     if (reason == DEAD_NOT || place_is_purged(q, id, slot)) {

@@ -1,4 +1,4 @@
-/* stranded.h: dead letters that were parked because their dead-letter queue was missing.
+/* stranded.h: dead letters that were parked because their dead-letter queue was missing or frozen.
  *
  * From level 4 on they move as soon as there is such a queue again. If their queue has
  * stopped giving messages up (no `dead_letter` and no `max_failures`), they are ready again.
@@ -10,7 +10,7 @@
 
 #include "raftlog/machine/state.h"
 
-/* `to` was just created: begin a walk in each queue that sends its dead letters there. */
+/* `to` was just created or thawed: begin a walk in each queue that sends its dead letters there. */
 void stranded_target_created(struct machine *m, const struct queue *to);
 
 /* Call it before q gets this configuration. Begins a walk if it replaces a dead-letter

@@ -106,7 +106,7 @@ static void examine_receive(struct examination *x, const struct op_receive *op)
         const struct queue *q = queue_find(&x->reads.m->queues, op->queues[i]);
         struct demand *d;
 
-        if (q == NULL || q->ready == 0) {
+        if (q == NULL || queue_is_frozen(q) || q->ready == 0) {
             continue;
         }
         d = demand_of(x, q, op->filter);
@@ -126,7 +126,7 @@ static void examine_settle(struct examination *x, struct slice queue,
     const struct queue *q =
         is_cached(x->plan, queue, 0) ? NULL : queue_find(&x->reads.m->queues, queue);
 
-    for (uint32_t i = 0; q != NULL && i < count; i++) {
+    for (uint32_t i = 0; q != NULL && !queue_is_frozen(q) && i < count; i++) {
         reads_of_settle(&x->reads, q, entries[i].receipt);
     }
 }
@@ -154,7 +154,7 @@ static void examine_other(struct examination *x, const struct op_request *r)
                           ? queue_find_holding(queues, name, QUEUE_TIMERS)
                           : queue_find(queues, name);
 
-    if (q != NULL && !is_cached(x->plan, name, r->op)) {
+    if (q != NULL && !queue_is_frozen(q) && !is_cached(x->plan, name, r->op)) {
         reads_of_request(&x->reads, q, r);
         note_examined(x, q, r->op);
     }
@@ -212,7 +212,7 @@ static void examine_fire(struct examination *x, const struct command *c)
 
         if (queues[i] == 0) {
             reads_of_redrives(&x->reads, limit);
-        } else if (q != NULL &&
+        } else if (q != NULL && !queue_is_frozen(q) &&
                    !is_cached(x->plan, slice_of(q->name, q->name_len), 0)) {
             const uint32_t met = reads_of_fire(&x->reads, q, limit);
 

@@ -139,19 +139,31 @@ static void answer_gone(struct machine *m, const struct queue *q,
     }
 }
 
-static uint32_t commit(struct machine *m, struct queue *q,
-                       const struct op_topic_decide *op, const struct slot *slot)
+/* Load the subscribers for a commit. Returns false if one is frozen, or the store has failed. */
+static bool may_commit(struct machine *m, struct slice topic, struct audience *audience,
+                       struct op_error *error)
 {
-    struct audience audience;
+    const struct queue *frozen;
+
+    if (!publish_audience(m, topic, audience)) {
+        return false;
+    }
+    frozen = publish_frozen_subscriber(audience);
+    return frozen == NULL || frozen_refuse_queue(m, frozen, &m->arena, error) == HF_OK;
+}
+
+static uint32_t commit(struct machine *m, struct queue *q,
+                       const struct op_topic_decide *op,
+                       const struct audience *audience, const struct slot *slot)
+{
     struct topic topic;
     uint32_t cost = 0;
     uint32_t queues;
 
-    if (!topic_find(m, op->topic, &topic) ||
-        !publish_audience(m, op->topic, &audience)) {
+    if (!topic_find(m, op->topic, &topic)) {
         return 0; /* the store has failed */
     }
-    queues = publish_held(m, q, &audience, &topic, op->id.low, slot, &cost);
+    queues = publish_held(m, q, audience, &topic, op->id.low, slot, &cost);
     topic_store(m, op->topic, &topic);
     return queues;
 }
@@ -161,6 +173,7 @@ void apply_topic_decide(struct machine *m, const struct apply *a)
     const struct op_topic_decide *op = &a->request->topic_decide;
     struct queue *q = queue_find_holding(&m->queues, op->topic, QUEUE_PREPARED);
     struct op_error missing = {0};
+    struct audience audience;
     struct lookup found;
 
     if (check_topic_decide(m, op, &a->reply->error) != HF_OK) {
@@ -179,10 +192,14 @@ void apply_topic_decide(struct machine *m, const struct apply *a)
         (void)publisher_refuse(m, &a->reply->error);
         return;
     }
+    if (op->kind == DECISION_COMMIT &&
+        !may_commit(m, op->topic, &audience, &a->reply->error)) {
+        return;
+    }
     place_drop(m, q, found.place.state);
     if (op->kind == DECISION_COMMIT) {
         gone_put_marked(m, op->id.low, GONE_ROUTED, mark_of(q, op->id));
-        a->reply->topic_decide.queues = commit(m, q, op, &found.slot);
+        a->reply->topic_decide.queues = commit(m, q, op, &audience, &found.slot);
     } else {
         gone_put_marked(m, op->id.low, GONE_ROLLED_BACK, mark_of(q, op->id));
         (void)place_forget(m, q, op->id.low, &found.slot);

@@ -86,6 +86,11 @@ static int find_targets(struct machine *m, const struct topic_subscription *subs
         }
         t->queue = subs[i].queue;
         t->notice = subs[i].notice;
+        if (error != NULL && queue_is_frozen(t->queue)) {
+            (void)frozen_refuse_queue(m, t->queue, &m->arena, error);
+            error->element = slice_of(t->queue->name, t->queue->name_len);
+            return -1;
+        }
         if (error != NULL && send_check_copy(m, t->queue, e, &t->due_ms, error) != HF_OK) {
             refuse_printable(slice_of(t->queue->name, t->queue->name_len), shown);
             error->element = slice_of(t->queue->name, t->queue->name_len);
@@ -191,6 +196,16 @@ bool publish_audience(struct machine *m, struct slice topic, struct audience *ou
 }
 
 /* ---- messages that the topic holds ---- */
+
+const struct queue *publish_frozen_subscriber(const struct audience *audience)
+{
+    for (uint32_t i = 0; i < audience->count; i++) {
+        if (queue_is_frozen(audience->subs[i].queue)) {
+            return audience->subs[i].queue;
+        }
+    }
+    return NULL;
+}
 
 void publish_hold(struct machine *m, struct queue *q, const struct audience *audience,
                   const struct op_send_entry *e, struct op_send_result *result)

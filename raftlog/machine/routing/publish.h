@@ -30,4 +30,8 @@ uint32_t publish_held(struct machine *m, struct queue *q,
 /* Send `to` copies of the ready messages of `from`: see `copy_from` of TOPIC_SUBSCRIBE. */
 void publish_backlog(struct machine *m, const struct queue *from, struct queue *to);
 
+/* A subscriber that is frozen, or NULL. Subscribers take a held message whatever their limits say, so
+ * none is routed while there is such a queue. */
+const struct queue *publish_frozen_subscriber(const struct audience *audience);
+
 #endif

@@ -167,6 +167,7 @@ bool machine_may_check(struct machine *m, uint32_t queue,
     if (q != NULL && (q->flags & QUEUE_PUBLISHER_ONLY) != 0) {
         search.user = check->user;
     }
-    return q == NULL || (search.user.data == NULL && check->checker.data == NULL) ||
+    return q == NULL || queue_is_frozen(q) ||
+           (search.user.data == NULL && check->checker.data == NULL) ||
            publisher_find_check(m, q, &search);
 }

@@ -83,6 +83,11 @@ int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
     struct topic topic;
     uint32_t count;
 
+    if (frozen_check(m,
+                     &(struct op_request){.op = OP_TOPIC_RECALL, .topic_recall = *op},
+                     arena, error) != HF_OK) {
+        return error->status;
+    }
     if (!topic_find(m, op->topic, &topic)) {
         return refuse(arena, error, HF_E_NOT_FOUND, "topic", "there is no topic %.*s",
                       (int)op->topic.len, (const char *)op->topic.data);
@@ -93,6 +98,11 @@ int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
         topic_subscriptions(m, op->topic, arena, subscriptions, &count) != HF_OK) {
         error->status = HF_E_MEMORY_LOW;
         return HF_E_MEMORY_LOW;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (queue_is_frozen(subscriptions[i].queue)) {
+            return frozen_refuse_queue(m, subscriptions[i].queue, arena, error);
+        }
     }
     for (int shared = 0; shared < 2; shared++) {
         for (uint32_t i = 0; i < count; i++) {

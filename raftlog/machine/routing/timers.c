@@ -20,7 +20,7 @@ static bool first_due(struct machine *m, const struct queue *q, uint64_t *id,
            due_ms <= m->now_ms && place_slot(m, value, slot);
 }
 
-static void route_due(struct machine *m, struct queue *q, uint32_t *budget)
+static uint32_t route_due(struct machine *m, struct queue *q, uint32_t *budget)
 {
     const struct slice name = slice_of(q->name, q->name_len);
     struct audience audience;
@@ -31,14 +31,19 @@ static void route_due(struct machine *m, struct queue *q, uint32_t *budget)
 
     if (!topic_find(m, name, &topic)) {
         store_fail(m->store, HF_E_CORRUPT); /* I26 */
-        return;
+        return 0;
     }
     if (!publish_audience(m, name, &audience)) {
-        return;
+        return 0;
     }
     cost = 1 + audience.count / 4;
     for (uint32_t i = 0; m->level >= 7 && i < audience.count; i++) {
         cost += match_compile_records(&audience.subs[i]);
+    }
+    q->waits_for_thaw = publish_frozen_subscriber(&audience) != NULL;
+    if (q->waits_for_thaw) {
+        m->timers_wait = true;
+        return cost;
     }
     do {
         const uint64_t work_before = m->match_ahead.work;
@@ -56,14 +61,28 @@ static void route_due(struct machine *m, struct queue *q, uint32_t *budget)
     } while (cost < *budget);
     topic_store(m, name, &topic);
     *budget -= cost < *budget ? cost : *budget;
+    return 0;
 }
 
-void timers_fire(struct machine *m, struct queue *q, uint32_t *budget)
+uint32_t timers_fire(struct machine *m, struct queue *q, uint32_t *budget)
 {
-    if (*budget > 0) {
-        route_due(m, q, budget);
-    }
+    const uint32_t unspent = *budget > 0 ? route_due(m, q, budget) : 0;
+
     due_settle_bound(m, q, LANE_SCHEDULED);
+    return unspent;
+}
+
+void timers_wake(struct machine *m)
+{
+    for (uint32_t i = 0; m->timers_wait && i < m->queues.count; i++) {
+        struct queue *q = m->queues.all[i];
+
+        if (q->waits_for_thaw) {
+            q->waits_for_thaw = false;
+            queue_touch(&m->queues, q);
+        }
+    }
+    m->timers_wait = false;
 }
 
 int check_topic_modify(struct machine *m, const struct op_topic_modify *op,
@@ -101,7 +120,7 @@ void apply_topic_modify(struct machine *m, const struct apply *a)
     change.publisher = publisher_limit(m, op->topic, op->user);
     if (modify_do(m, q, &change, a->command->actor, reply, &a->reply->error) == HF_OK &&
         reply->state == MESSAGE_SCHEDULED && reply->due_ms <= m->now_ms) {
-        timers_fire(m, q, &budget);
+        (void)timers_fire(m, q, &budget);
         (void)STEP_HIT(TIMERS_AT_ONCE, budget == 0);
     }
 }

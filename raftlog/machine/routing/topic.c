@@ -10,6 +10,7 @@
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/rules/labels.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/routing/timers.h"
 
 #include <stdlib.h>
 
@@ -314,8 +315,12 @@ int check_topic_create(struct machine *m, const struct op_topic_create *op,
 int check_topic_delete(struct machine *m, const struct op_topic_delete *op,
                        struct op_error *error)
 {
+    struct frozen_record frozen;
     struct topic topic;
 
+    if (frozen_find(m, FROZEN_TOPIC, op->topic, &frozen)) {
+        return HF_OK; /* frozen_check has demanded `force`. */
+    }
     if (!topic_find(m, op->topic, &topic)) {
         return topic_refuse(m, op->topic, error);
     }
@@ -522,6 +527,7 @@ void apply_topic_delete(struct machine *m, const struct apply *a)
         more = store_next(m->store, TREE_TOPICSUB, &key, &value);
     }
     holding_delete(m, op->topic);
+    frozen_forget(m, FROZEN_TOPIC, op->topic);
     store_delete(m->store, TREE_TOPIC, op->topic);
     set_count(m, count_topics(m) - 1);
 }
@@ -535,6 +541,7 @@ static void unsubscribe(struct machine *m, struct slice name, struct topic *topi
     if (store_delete(m->store, TREE_TOPICSUB, sub_key(key, name, q->number))) {
         store_delete(m->store, TREE_QUEUESUB, back_key(key, q->number, name));
         topic->subscriptions--;
+        timers_wake(m);
     }
 }
 
@@ -635,7 +642,7 @@ static int by_queue_name(const void *a, const void *b)
 }
 
 /* False: the arena is full. */
-static bool show_topic(const struct machine *m, struct slice name, const struct topic *topic, struct arena *arena,
+static bool show_topic(struct machine *m, struct slice name, const struct topic *topic, struct arena *arena,
                        struct op_topic_info *info)
 {
     const void *copy = arena_copy(arena, name.data, name.len);
@@ -650,7 +657,8 @@ static bool show_topic(const struct machine *m, struct slice name, const struct 
     info->unrouted = topic->unrouted;
     info->subscribers = topic->subscriptions;
     holding_describe(m, info);
-    return true;
+    return frozen_describe(m, FROZEN_TOPIC, info->name, arena, &info->frozen_at,
+                           &info->frozen_reason);
 }
 
 /* Nothing stays nothing. False: the arena is full. */

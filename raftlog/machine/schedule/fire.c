@@ -8,6 +8,7 @@
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/deferred.h"
+#include "raftlog/machine/discard.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "proto/planted.h"
@@ -171,17 +172,26 @@ static void fire_ttl(struct machine *m, struct queue *q, uint32_t *budget)
     due_settle_bound(m, q, LANE_EXPIRE);
 }
 
+/* Returns true when the deleted queue has no records left. */
+static bool sweep_deleted(struct machine *m, struct queue *q, uint32_t *budget)
+{
+    if (queue_is_frozen(q)) {
+        return recur_sweep(m, q, budget) && discard_step(m, q, budget);
+    }
+    return group_rate_fire(m, q, budget) && plan_sweep(m, q, budget) &&
+           recur_sweep(m, q, budget) && sweep_step(m, q, budget) && once_drop(m, q, budget);
+}
+
 static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
                        uint32_t *budget)
 {
     BLAME(m, q->number);
+    uint32_t unspent = 0;
 
     m->activity.timer = NULL;
     if ((q->flags & QUEUE_DELETED) != 0) {
         m->activity.timer = frozen_timer_name(FROZEN_TIMER_SWEEP);
-        if (group_rate_fire(m, q, budget) && plan_sweep(m, q, budget) &&
-            recur_sweep(m, q, budget) &&
-            sweep_step(m, q, budget) && once_drop(m, q, budget)) {
+        if (sweep_deleted(m, q, budget)) {
             numbering_release(m, q);
         } else {
             queue_touch(&m->queues, q);
@@ -198,8 +208,10 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
     if (age_is_due(m, q)) {
         age_begin(m, q);
     }
-    if (q->earliest_ms[LANE_SCHEDULED] <= m->now_ms) {
-        ((q->flags & QUEUE_TIMERS) != 0 ? timers_fire : fire_scheduled)(m, q, budget);
+    if (q->earliest_ms[LANE_SCHEDULED] <= m->now_ms && (q->flags & QUEUE_TIMERS) != 0) {
+        unspent = timers_fire(m, q, budget);
+    } else if (q->earliest_ms[LANE_SCHEDULED] <= m->now_ms) {
+        fire_scheduled(m, q, budget);
     }
     if (q->earliest_ms[LANE_EXPIRE] <= m->now_ms) {
         fire_ttl(m, q, budget);
@@ -214,6 +226,7 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
         sweep_retention(m, q, budget);
         sweep_expect(m, q);
     }
+    spend(budget, unspent);
     /* Also when there was nothing to do, as in a grace: the leader, which thought that
      * there was, is told when there will be. */
     queue_touch(&m->queues, q);

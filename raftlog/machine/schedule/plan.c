@@ -6,6 +6,7 @@
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/steps.h"
+#include "raftlog/machine/owner.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -271,10 +272,10 @@ static int compare_lists(struct plan_check *c, const struct plan_list *wanted,
 int plan_verify(struct machine *m, struct store_view *view, char *why, size_t size)
 {
     struct plan_check c = {.m = m, .why = why, .size = size};
-    int rc = store_view_each(view, TREE_DUE, see_scheduled, &c);
+    int rc = owner_each_unfrozen(m, view, TREE_DUE, see_scheduled, &c);
 
     if (rc == HF_OK) {
-        rc = store_view_each(view, TREE_PLAN, see_count, &c);
+        rc = owner_each_unfrozen(m, view, TREE_PLAN, see_count, &c);
     }
     for (int unit = PLAN_MINUTE; unit < PLAN_UNITS; unit++) {
         if (rc == HF_OK) {

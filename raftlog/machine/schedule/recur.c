@@ -506,7 +506,7 @@ static void fire_one(struct machine *m, struct queue *q, struct recur *r,
     struct op_send_result result;
 
     memset(&result, 0, sizeof result);
-    if (pause_holds(m, q, PAUSE_SEND) ||
+    if (queue_is_frozen(q) || pause_holds(m, q, PAUSE_SEND) ||
         (op->overlap == OVERLAP_SKIP && is_there(m, q, r))) {
         r->skipped++;
         return;

@@ -1,6 +1,7 @@
 /* queues.c: scenarios for the commands that manage queues, policies and push targets. */
 #include "proto/pack.h"
 #include "raftlog/rules/attribute.h"
+#include "proto/check.h"
 #include "raftlog/machine/frozen.h"
 #include "tests/bench/cost/scene.h"
 
@@ -140,7 +141,7 @@ static void pause_queues(void)
 
 static void create_many_queues(const char *settings)
 {
-    for (uint32_t i = 0; i < 100000; i++) {
+    for (uint32_t i = 0; i + 1 < LIMIT_QUEUES; i++) {
         (void)scene_queue(scene_name("q", i), settings);
     }
 }
@@ -162,6 +163,20 @@ static void thaw_dead_letter_queue(void)
     create_many_queues("dead_letter=dead");
     (void)scene_apply(REQUEST(FREEZE, freeze, .queue = dead));
     scene_add(REQUEST(THAW, thaw, .queue = dead));
+}
+
+/* The first FIRE after the deletion drops index entries. */
+static void discard_frozen_queue(void)
+{
+    const struct slice queue = scene_queue(scene_name("q", 0), "");
+    struct machine_queue found;
+
+    (void)scene_send(queue, 4 * LIMIT_FIRE, (struct shape){.indexed = true});
+    CHECK(machine_find_queue(scene.rig.machine, queue, &found) == HF_OK);
+    (void)scene_apply(REQUEST(FREEZE, freeze, .queue = queue));
+    (void)scene_apply(
+        REQUEST(QUEUE_DELETE, queue_delete, .queue = queue, .force = true));
+    scene_add_fire_numbers(&found.number, 1);
 }
 
 static void add_policies(const char *settings, uint32_t queues_max)
@@ -265,6 +280,7 @@ const struct scenario queue_scenarios[] = {
     {OP_PAUSE, "many queues", pause_queues},
     {OP_FREEZE, "features, 100,000 queues", freeze_features},
     {OP_THAW, "the dead-letter queue of 100,000 queues", thaw_dead_letter_queue},
+    {COMMAND_FIRE, "a deleted frozen queue", discard_frozen_queue},
     {OP_POLICY_SET, "a limit for 100,000 queues", policy_with_limit},
     {OP_POLICY_SET, "256 queues, 256 policies", policy_among_policies},
     {OP_POLICY_SET, "256 queues with labels", policy_on_labels},

@@ -114,7 +114,7 @@ static void do_jump(struct machine *m, const struct jump *jump)
         }
         break;
     default:
-        if (q != NULL) {
+        if (q != NULL && !queue_is_frozen(q)) {
             jump_message(m, q, jump, COUNTER_LAST - distance);
         }
     }

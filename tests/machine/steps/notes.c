@@ -3,6 +3,8 @@
 
 #include "proto/check.h"
 #include "proto/field.h"
+#include "raftlog/machine/frozen.h"
+#include "tests/machine/model_frozen.h"
 
 #include <stdlib.h>
 
@@ -284,6 +286,7 @@ void notes_refresh(struct run *run)
     struct machine *machine = e->rig.machine;
     struct model *m = &e->model;
     struct machine_queue touched[16];
+    struct frozen_record frozen;
 
     m->level = machine_level(machine);
     m->now_ms = machine_cluster_ms(machine);
@@ -296,6 +299,17 @@ void notes_refresh(struct run *run)
         noted->number = noted->exists ? q.number : 0;
         noted->push.version =
             noted->exists ? machine_push_version(machine, q.number) : 0;
+        noted->frozen = noted->exists && q.frozen;
+    }
+    for (int i = 0; i < MODEL_TOPICS; i++) {
+        const char name[] = {'t', (char)('0' + i), 0};
+
+        m->topics[i].frozen =
+            frozen_find(machine, FROZEN_TOPIC, slice_text(name), &frozen);
+    }
+    for (int i = 0; i < MODEL_FEATURES; i++) {
+        m->frozen_features[i] = frozen_find(machine, FROZEN_FEATURE,
+                                            slice_text(model_features[i]), &frozen);
     }
     /* The draw starts a redrive only if the last one has ended. Here several may run. */
     m->redrives[0].ended_ms = (int64_t)(e->rig.index % 2);

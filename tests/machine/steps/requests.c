@@ -37,6 +37,7 @@ static void choose_rare(struct run *run)
         h->rare[h->favorites[i]] = false;
     }
     h->rare[OP_SEND] = h->rare[OP_QUEUE_CREATE] = h->rare[OP_TOPIC_CREATE] = false;
+    h->rare[OP_THAW] = false;
     h->rare[OP_RECEIVE] = one_in(e, 6);
     h->rare[OP_SETTLE] = one_in(e, 6);
 }

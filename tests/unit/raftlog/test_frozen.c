@@ -26,7 +26,7 @@ static void the_error_says_what_is_frozen_since_when_and_why(void **state)
         reply->error.message,
         slice_text("queue q has been frozen since 2023-11-14 22:13:20 UTC (a bug): its "
                    "messages are kept, and an administrator can thaw it with 'holdfast "
-                   "queue thaw q', export its messages, or delete it")));
+                   "queue thaw q', export its messages, or delete it with force")));
     assert_int_equal(send_to(r, "p")->error.status, HF_OK);
     THAW(r, queue, "q");
     assert_int_equal(send_to(r, "q")->error.status, HF_OK);
@@ -128,6 +128,46 @@ static void the_list_pages_through_all_that_is_frozen(void **state)
                             slice_text("Deleted queues do not free their space.")));
 }
 
+static void the_timers_of_a_topic_wait_for_a_frozen_subscriber(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry entry = {.body = slice_text("x"), .delay = {true, 1000}};
+    const struct slice topic = slice_text("t");
+    struct op_reply *reply;
+
+    MUST(r, TOPIC_CREATE, topic_create, .topic = topic);
+    MUST(r, TOPIC_SUBSCRIBE, topic_subscribe, .topic = topic, .queue = slice_text("q"));
+    MUST(r, TOPIC_SUBSCRIBE, topic_subscribe, .topic = topic, .queue = slice_text("p"));
+    MUST(r, PUBLISH, publish, .topic = topic, .entries = &entry, .count = 1,
+         .route_when_due = true);
+    FREEZE(r, queue, "q");
+    reply = rig_apply(
+        r, REQUEST(PUBLISH, publish, .topic = topic, .entries = &entry, .count = 1));
+    assert_int_equal(reply->publish.results[0].error.status, HF_E_FROZEN);
+    r->now_ms += 1000;
+    rig_fire_due(r); /* It ends, so the leader is not told to fire them again. */
+    expect_state(r, "p", 0, 0, 0, 0);
+    MUST(r, TOPIC_UNSUBSCRIBE, topic_unsubscribe, .topic = topic,
+         .queue = slice_text("q"));
+    rig_fire_due(r);
+    expect_state(r, "p", 1, 0, 0, 0);
+}
+
+static void dead_letters_for_a_frozen_queue_move_on_after_the_thaw(void **state)
+{
+    struct rig *r = *state;
+
+    rig_set_text(r, "p", "dead_letter", "q");
+    rig_send(r, "p", "dead");
+    FREEZE(r, queue, "q");
+    rig_settle(r, "p", SETTLE_REJECT, take_next(r, "p"), -1);
+    expect_state(r, "p", 0, 0, 0, 1);
+    THAW(r, queue, "q");
+    rig_fire_due(r);
+    expect_state(r, "p", 0, 0, 0, 0);
+    expect_state(r, "q", 1, 0, 0, 0);
+}
+
 #define CASE(name)                                                                     \
     cmocka_unit_test_setup_teardown(name, setup_frozen, rig_teardown_sound)
 
@@ -139,6 +179,8 @@ int main(void)
         CASE(a_frozen_operation_is_rejected_for_every_queue),
         CASE(the_way_to_thaw_cannot_be_frozen),
         CASE(frozen_timers_do_not_fire_and_are_not_due),
+        CASE(the_timers_of_a_topic_wait_for_a_frozen_subscriber),
+        CASE(dead_letters_for_a_frozen_queue_move_on_after_the_thaw),
         CASE(the_list_pages_through_all_that_is_frozen),
     };
 

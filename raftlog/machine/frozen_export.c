@@ -1,0 +1,193 @@
+/* frozen_export.c: FROZEN_EXPORT, the only read of the messages of a frozen queue.
+ *
+ * It goes through the records of all messages in the order of their ids, and picks those of the queue
+ * (owner.h). An index entry only adds the state and the counts, if it is where the message's own
+ * records say. A message whose checksum does not hold is skipped and counted. Nothing here fails the
+ * store, so this file does not use the functions of place.h that find a message. */
+#include "raftlog/machine/frozen.h"
+
+#include "proto/bytes.h"
+#include "raftlog/machine/delivery.h"
+#include "raftlog/machine/owner.h"
+#include "raftlog/machine/schedule/due.h"
+#include "raftlog/rules/refuse.h"
+
+/* What a message takes in a response beside its body and fields, at most. */
+#define DESCRIPTION_BYTES (LIMIT_ERROR + 1024U)
+
+struct export_page {
+    struct machine *m;
+    const struct queue *queues[2]; /* A topic has two. Either may be NULL. */
+    struct arena *arena;
+    struct op_frozen_export_reply *reply;
+    uint64_t bytes;
+};
+
+static bool find_slot(struct machine *m, enum store_tree tree, struct slice key,
+                      struct slot *slot)
+{
+    struct slice value;
+    struct slot found;
+
+    if (!store_get(m->store, tree, key, &value) ||
+        slot_decode(value, &found) != HF_OK) {
+        return false;
+    }
+    *slot = found;
+    return true;
+}
+
+/* Without an index entry, `slot` has only the priority, and the state may be unknown. That is also so
+ * for most leased messages, and for ready ones in groups, whose keys cannot be derived. */
+static struct place find_place(struct machine *m, const struct queue *q, uint64_t id,
+                               const struct message *message, struct slot *slot)
+{
+    const struct place guess = place_guess_leniently(m, id, message, slot);
+    const enum lane lane = guess.state == MESSAGE_LEASED ? LANE_LEASE : LANE_SCHEDULED;
+    uint8_t key[READY_KEY_BYTES];
+    struct slice value;
+
+    bytes_put_u32(key, q->number);
+    bytes_put_u64(key + 4, id);
+    if (store_get(m->store, TREE_ACKED_AT, slice_of(key, 12), &value)) {
+        return (struct place){.state = MESSAGE_ACKED};
+    }
+    if (find_slot(m, TREE_READY,
+                  ready_key(key, q->number, slot->priority, slot->position_ms, id),
+                  slot)) {
+        return (struct place){.state = MESSAGE_READY};
+    }
+    if (find_slot(m, TREE_PARKED, parked_key(key, q->number, slot->position_ms, id),
+                  slot)) {
+        return (struct place){.state = MESSAGE_PARKED};
+    }
+    if (guess.due_ms >= 0 &&
+        find_slot(m, TREE_DUE, due_key(key, q->number, lane, guess.due_ms, id), slot)) {
+        return (struct place){.state = lane == LANE_LEASE ? MESSAGE_LEASED
+                                                          : MESSAGE_SCHEDULED,
+                              .due_ms = guess.due_ms};
+    }
+    return (struct place){.state = MESSAGE_DELETED};
+}
+
+/* A purged message only waits for the sweep. One that has moved here may have come after the purge,
+ * which only its slot tells. */
+static bool is_purged(const struct queue *q, uint64_t id, const struct message *message,
+                      const struct slot *slot)
+{
+    const bool may_have_moved =
+        message->queue != q->number || (slot->flags & SLOT_MOVED) != 0;
+
+    return place_is_purged(q, id, slot) && (slot->bytes != 0 || !may_have_moved);
+}
+
+/* Returns HF_E_CONFLICT if the message belongs on the next page. */
+static int add_message(struct export_page *page, const struct queue *q, uint64_t id,
+                       struct slice record)
+{
+    struct op_message *out = &page->reply->messages[page->reply->count];
+    struct message message;
+    struct place place;
+    struct slot slot;
+    int rc;
+
+    if (!message_decode_header(record, &message)) {
+        return HF_E_CORRUPT;
+    }
+    slot_init(&slot);
+    place = find_place(page->m, q, id, &message, &slot);
+    if (is_purged(q, id, &message, &slot)) {
+        return HF_OK;
+    }
+    page->bytes +=
+        (uint64_t)message.body_bytes + message.fields_bytes + DESCRIPTION_BYTES;
+    if (page->reply->count > 0 && page->bytes > STEP(RESPONSE_BYTES)) {
+        return HF_E_CONFLICT;
+    }
+    slot.arrival = 0; /* Reading a damaged history of moves would fail the store. */
+    *out = (struct op_message){0};
+    rc = delivery_describe(page->m, q, id, &slot, place, page->arena, out);
+    page->reply->count += rc == HF_OK;
+    return rc;
+}
+
+static int visit(struct export_page *page, uint64_t id, struct slice record)
+{
+    const uint32_t owner = owner_of_message(page->m->store, id, record);
+
+    for (size_t i = 0; i < 2; i++) {
+        if (page->queues[i] != NULL && page->queues[i]->number == owner) {
+            return add_message(page, page->queues[i], id, record);
+        }
+    }
+    return HF_OK;
+}
+
+/* The cursor is the id of the next message to visit. */
+static int fill_page(struct export_page *page, const struct op_frozen_export *op)
+{
+    uint8_t from[8] = {[7] = 1};
+    struct slice key;
+    struct slice value;
+
+    if (op->cursor.data != NULL && bytes_get_u64(op->cursor.data) != 0) {
+        memcpy(from, op->cursor.data, sizeof from);
+    }
+    for (uint32_t seen = 0;
+         store_seek(page->m->store, TREE_MSG, slice_of(from, sizeof from), &key,
+                    &value) &&
+         key.len == sizeof from && bytes_get_u64(key.data) < page->m->next_id;
+         seen++) {
+        const uint64_t id = bytes_get_u64(key.data);
+        const bool is_full = page->reply->count == op->limit ||
+                             (seen > 0 && page->bytes > STEP(RESPONSE_BYTES)) ||
+                             STEP_REACHED(EXPORT_VISITED, seen);
+        const int rc = is_full ? HF_E_CONFLICT : visit(page, id, value);
+
+        if (rc == HF_E_CONFLICT) {
+            bytes_put_u64(from, id);
+            page->reply->cursor =
+                slice_of(arena_copy(page->arena, from, sizeof from), sizeof from);
+            return page->reply->cursor.data != NULL ? HF_OK : HF_E_MEMORY_LOW;
+        }
+        if (rc == HF_E_MEMORY_LOW) {
+            return rc;
+        }
+        page->reply->skipped += rc != HF_OK;
+        bytes_put_u64(from, id + 1);
+    }
+    return HF_OK;
+}
+
+void frozen_export(struct machine *m, const struct op_frozen_export *op,
+                   struct arena *arena, struct op_reply *reply)
+{
+    const bool is_queue = op->queue.data != NULL;
+    struct export_page page = {.m = m, .arena = arena, .reply = &reply->frozen_export};
+    struct frozen_record record;
+
+    if (is_queue && queue_find(&m->queues, op->queue) == NULL) {
+        (void)refuse_queue(arena, &reply->error, op->queue);
+        return;
+    }
+    if (!frozen_find(m, is_queue ? FROZEN_QUEUE : FROZEN_TOPIC,
+                     is_queue ? op->queue : op->topic, &record)) {
+        (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT,
+                     is_queue ? "queue" : "topic",
+                     "only a frozen %s can be exported: freeze it first, or peek at "
+                     "its messages",
+                     is_queue ? "queue" : "topic");
+        return;
+    }
+    if (op->cursor.data != NULL && op->cursor.len != 8) {
+        (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT, "cursor",
+                     "the cursor is not valid for this request");
+        return;
+    }
+    page.queues[0] = is_queue ? queue_find(&m->queues, op->queue)
+                              : queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS);
+    page.queues[1] = queue_find_holding(&m->queues, op->topic, QUEUE_PREPARED);
+    page.reply->messages = arena_get(arena, op->limit * sizeof *page.reply->messages);
+    reply->error.status =
+        page.reply->messages != NULL ? fill_page(&page, op) : HF_E_MEMORY_LOW;
+}
