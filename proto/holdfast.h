@@ -292,6 +292,9 @@ HF_API uint64_t hf_queue_displaced(const struct hf_queues *queues, size_t which)
 HF_API uint64_t hf_queue_dead(const struct hf_queues *queues, size_t which);
 /* How many of its scheduled messages wait for a retry. */
 HF_API uint64_t hf_queue_retrying(const struct hf_queues *queues, size_t which);
+/* Unix ms when it was frozen; 0 = it is not frozen. The reason lives as long as the answer. */
+HF_API int64_t hf_queue_frozen_at(const struct hf_queues *queues, size_t which);
+HF_API struct hf_bytes hf_queue_frozen_reason(const struct hf_queues *queues, size_t which);
 /* Unix ms when `rate` allows the next delivery; 0 = the queue is not at its rate limit. */
 HF_API int64_t hf_queue_rate_limited_until(const struct hf_queues *queues, size_t which);
 /* The total time in ms that the queue has spent at the limit of `rate`. */
@@ -521,6 +524,9 @@ HF_API int hf_topic_is_fallback(const struct hf_topics *shown, size_t which);
 HF_API struct hf_bytes hf_topic_where(const struct hf_topics *shown, size_t which);
 /* Messages published to topics->items[which] that no queue took. */
 HF_API uint64_t hf_topic_unrouted(const struct hf_topics *topics, size_t which);
+/* As hf_queue_frozen_at and hf_queue_frozen_reason. */
+HF_API int64_t hf_topic_frozen_at(const struct hf_topics *topics, size_t which);
+HF_API struct hf_bytes hf_topic_frozen_reason(const struct hf_topics *topics, size_t which);
 HF_API void hf_topics_free(struct hf_topics *topics);
 
 /* As hf_send_batch, to every queue that subscribes and whose filter takes the message:

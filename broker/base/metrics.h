@@ -120,7 +120,10 @@ struct metrics {
     X(disk_free_bytes, "disk_free_bytes", "Free space on the data directory's disk")   \
     X(disk_low, "disk_low", "1 while sends are rejected for lack of space")            \
     X(letters_parked, "dead_letters_parked_total",                                     \
-      "Dead letters parked because their dead-letter queue is full or gone")           \
+      "Dead letters parked because their dead-letter queue is full, frozen or gone")   \
+    X(frozen_queues, "frozen_queues", "Queues that are frozen")                        \
+    X(frozen_topics, "frozen_topics", "Topics that are frozen")                        \
+    X(frozen_features, "frozen_features", "Operations and timers that are frozen")     \
     X(entries, "log_entries_total", "Entries proposed here")                           \
     X(commands, "log_commands_total", "Commands proposed here")                        \
     X(log_writes, "log_writes_total", "Synced writes of the log")                      \

@@ -27,6 +27,7 @@
 #include "broker/base/log.h"
 #include "broker/base/service_manager.h"
 #include "proto/check.h"
+#include "raftlog/machine/frozen.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -412,6 +413,13 @@ static uint64_t server_letters_parked(const struct server *s, char *queue, size_
     return m != NULL ? machine_letters_parked(m, queue, size) : 0;
 }
 
+static int64_t server_frozen_count(const struct server *s, enum frozen_kind kind)
+{
+    const struct machine *m = raftlog_machine(s->log);
+
+    return m != NULL ? frozen_count(m, kind) : 0;
+}
+
 /* The alarm of a dead-letter queue that takes nothing: whoever leads tells, once a
  * minute at most. What comes out of the log of old is not news. */
 static void server_tell_parked(struct server *s)
@@ -634,6 +642,9 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .disk_free_bytes = (int64_t)status->disk_free_bytes,
         .disk_low = raftlog_disk_low(s->log),
         .letters_parked = (int64_t)server_letters_parked(s, queue, sizeof queue),
+        .frozen_queues = server_frozen_count(s, FROZEN_QUEUE),
+        .frozen_topics = server_frozen_count(s, FROZEN_TOPIC),
+        .frozen_features = server_frozen_count(s, FROZEN_FEATURE),
         .entries = (int64_t)status->entries,
         .commands = (int64_t)status->commands,
         .log_writes = (int64_t)status->log_writes,

@@ -496,6 +496,11 @@ static const struct tool_flag queue_purge_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+static const struct tool_flag freeze_flags[] = {
+    {"reason", "TEXT", false, "a note that callers get in their errors"},
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag queue_pause_flags[] = {
     {"mode", "MODE", false, "what to pause: receive, send or both (default: both)"},
     {"until", "TIME", false, "resume automatically at this time"},
@@ -666,6 +671,21 @@ const struct tool_command tool_commands[] = {
      "with Paused. Existing leases are not affected.",
      queue_pause_flags, tool_queue_pause},
     {"queue resume", "QUEUE", 1, 1, "resume a paused queue", NULL, NULL, tool_queue_resume},
+    {"queue freeze", "QUEUE", 1, 1, "stop all requests and timers of a queue",
+     "A frozen queue keeps its messages, but nothing reads or changes them, and requests "
+     "for it fail with Frozen. This protects the cluster from a queue whose data triggers "
+     "a bug. To stop deliveries or sends for a while, use 'queue pause'.",
+     freeze_flags, tool_freeze},
+    {"queue thaw", "QUEUE", 1, 1, "put a frozen queue back into service",
+     "If the queue was frozen because of a bug, first upgrade all nodes to a version that "
+     "fixes it. Messages whose ttl or retention ended meanwhile expire at once.",
+     NULL, tool_thaw},
+    {"queue export", "QUEUE", 1, 1, "print all messages of a frozen queue",
+     "Prints one line of JSON for each message, as 'peek --json' does, oldest first. It "
+     "works even if the queue's indexes are damaged, and it changes nothing. The state is "
+     "\"unknown\" where it cannot be found without them. Exits with 1 if a message was "
+     "skipped because its own record is damaged.",
+     NULL, tool_export_frozen},
     GENERATED_QUEUE_COMMANDS
     {"send", "QUEUE [BODY]", 1, 2, "send a message, or one per line with --lines",
      "Prints the message ID once a majority of the nodes has the message on disk. If "
@@ -829,6 +849,13 @@ const struct tool_command tool_commands[] = {
      "Also deletes the topic's subscriptions. Messages that are already in queues "
      "are kept.",
      topic_delete_flags, tool_topic_delete},
+    {"topic freeze", "TOPIC", 1, 1, "stop all requests and timers of a topic",
+     "As 'queue freeze', for a topic and the timers and prepared messages that it holds. "
+     "The queues that subscribe to it keep working.",
+     freeze_flags, tool_freeze},
+    {"topic thaw", "TOPIC", 1, 1, "put a frozen topic back into service", NULL, NULL, tool_thaw},
+    {"topic export", "TOPIC", 1, 1, "print the messages that a frozen topic holds",
+     "As 'queue export', for its timers and prepared messages.", NULL, tool_export_frozen},
     {"topic label", "TOPIC NAME=TEXT...", 2, 65, "set labels on a topic",
      "Labels are for your own use and do not affect delivery. 'topic show' prints "
      "them. NAME= removes a label.",
@@ -1016,6 +1043,16 @@ const struct tool_command tool_commands[] = {
      "blame, the failing operation or timer is turned off. The command does nothing to a "
      "cluster that serves. Without --timeout, it waits 30s for the nodes to restart.",
      cluster_recover_flags, tool_cluster_recover},
+    {"cluster frozen", "", 0, 0, "list the frozen queues, topics and features", NULL, NULL,
+     tool_cluster_frozen},
+    {"cluster freeze", "FEATURE", 1, 1, "turn off an operation or a timer in all queues",
+     "FEATURE is a logged operation, such as USER_SET, or one of these timers: deferred-work, "
+     "tombstones, attempts, producer-sessions, consumer-sessions, recurring, redrive, sweep, "
+     "or timers for all of them. This protects the cluster from a bug for which no single "
+     "queue is to blame.",
+     freeze_flags, tool_freeze},
+    {"cluster thaw", "FEATURE", 1, 1, "turn a frozen operation or timer on again", NULL, NULL,
+     tool_thaw},
     {"cluster backup", "FILE", 1, 1, "back up the cluster to a file",
      "Writes a consistent snapshot of all queues, messages, schedules and users, "
      "including every change confirmed before the backup started. The cluster stays "

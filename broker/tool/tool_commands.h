@@ -115,6 +115,12 @@ int tool_failed_list(struct tool *t);
 int tool_failed_retry(struct tool *t);
 int tool_failed_delete(struct tool *t);
 
+/* tool_frozen.c. The first three serve the commands of queues, topics and features. */
+int tool_freeze(struct tool *t);
+int tool_thaw(struct tool *t);
+int tool_export_frozen(struct tool *t);
+int tool_cluster_frozen(struct tool *t);
+
 /* tool_tx.c */
 int tool_tx(struct tool *t);
 

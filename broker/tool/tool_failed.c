@@ -2,6 +2,7 @@
 #include "proto/client/client.h" /* first: its statuses replace those of holdfast.h */
 
 #include "broker/base/progress.h"
+#include "broker/tool/tool_ask.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_task.h"
@@ -52,24 +53,6 @@ static bool turn_page(struct selection *s, struct slice cursor)
     return s->cursor.data != NULL;
 }
 
-/* Returns an exit code. */
-static int ask(struct selection *s, const struct op_request *request,
-               client_convert_fn convert, struct client_answer **answer)
-{
-    struct client_call *call = client_call_new(request->op);
-    struct hf_error error;
-
-    if (call == NULL) {
-        (void)tool_failed(s->t, "out of memory", "try again");
-        return TOOL_REFUSED;
-    }
-    call->request = *request;
-    call->read = op_is_read(request->op);
-    return client_ask(tool_client(s->t), call, convert, answer, &error) == HF_OK
-               ? TOOL_DONE
-               : tool_refused(s->t, s->t->words[0], &error);
-}
-
 static struct op_request list_request(const struct selection *s, bool by_error,
                                       int64_t limit)
 {
@@ -101,7 +84,7 @@ static int list_messages(struct selection *s, int64_t limit)
         struct op_request request =
             list_request(s, false, s->task != NULL ? LIMIT_LIST : left);
         struct client_answer *answer = NULL;
-        int rc = ask(s, &request, convert_page, &answer);
+        int rc = tool_ask(s->t, &request, convert_page, &answer);
 
         if (rc != TOOL_DONE) {
             return rc;
@@ -231,7 +214,7 @@ static int list_errors(struct selection *s, int64_t limit)
         struct op_request request = list_request(s, true, LIMIT_LIST);
         struct client_answer *answer = NULL;
 
-        rc = ask(s, &request, NULL, &answer);
+        rc = tool_ask(s->t, &request, NULL, &answer);
         if (rc == TOOL_DONE) {
             const struct op_failed_list_reply *page = &answer->reply.failed_list;
 
@@ -253,7 +236,7 @@ static int hint_at_sources(struct selection *s)
     const struct op_request request = {.op = OP_QUEUE_SHOW,
                                        .queue_show.queue = slice_text(s->t->words[0])};
     struct client_answer *answer = NULL;
-    int rc = ask(s, &request, NULL, &answer);
+    int rc = tool_ask(s->t, &request, NULL, &answer);
 
     if (rc != TOOL_DONE) {
         return rc;
@@ -323,7 +306,7 @@ static int change_page(struct selection *s, enum op_code op,
         request.failed_delete = (struct op_failed_delete){FIELDS};
     }
 #undef FIELDS
-    rc = ask(s, &request, NULL, &answer);
+    rc = tool_ask(s->t, &request, NULL, &answer);
     if (rc != TOOL_DONE) {
         return rc;
     }
@@ -364,7 +347,7 @@ static int find_tasks(struct selection *s, FILE *found)
     for (bool more = true; more;) {
         struct op_request request = list_request(s, false, LIMIT_LIST);
         struct client_answer *answer = NULL;
-        int rc = ask(s, &request, convert_page, &answer);
+        int rc = tool_ask(s->t, &request, convert_page, &answer);
 
         if (rc != TOOL_DONE) {
             return rc;

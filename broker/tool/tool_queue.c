@@ -1,6 +1,7 @@
 /* tool_queue.c: queue create, set, show, list, delete, purge; stats. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_frozen.h"
 #include "broker/tool/tool_ineffective.h"
 #include "broker/tool/tool_retention.h"
 #include "proto/clock.h"
@@ -142,6 +143,7 @@ static json_t *json_of(const struct hf_queues *queues, size_t i, bool attributes
                         json_integer((json_int_t)hf_queue_rate_limited_ms(queues, i)));
     json_object_set_new(json, "rate_limited_groups",
                         json_integer((json_int_t)hf_queue_rate_limited_groups(queues, i)));
+    tool_add_frozen(json, hf_queue_frozen_at(queues, i), hf_queue_frozen_reason(queues, i));
     return json;
 }
 
@@ -188,6 +190,7 @@ static void print_counters(const struct hf_queues *queues, size_t i)
         printf("  dead letters: %" PRIu64 " (see 'holdfast failed list')\n", hf_queue_dead(queues, i));
     }
     print_rate_limits(queues, i);
+    tool_print_frozen(hf_queue_frozen_at(queues, i), hf_queue_frozen_reason(queues, i));
     if (q->paused != HF_PAUSE_NONE) {
         char until[FORMAT_TIME] = "it is resumed";
 
@@ -257,6 +260,11 @@ static int each_page(struct tool *t, bool counters)
                 tool_print(json_of(queues, i, false));
             } else {
                 print_name(q);
+            }
+            if (!t->json && !counters && hf_queue_frozen_at(queues, i) != 0) {
+                /* On stderr, because scripts read one name from each line. */
+                format_print(stderr, "holdfast: queue %.*s is frozen\n", (int)q->name.len,
+                             (const char *)q->name.data);
             }
             if (!t->json && counters) {
                 print_counters(queues, i);

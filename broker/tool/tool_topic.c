@@ -3,6 +3,7 @@
 
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_frozen.h"
 #include "proto/limits.h"
 
 #include <inttypes.h>
@@ -211,11 +212,11 @@ static void print_held(const struct hf_topics *shown)
     }
 }
 
-/* `shown`: the whole of it; NULL: it is one of a list. */
-static void print_topic(const struct tool *t, const struct hf_topic *topic,
-                        struct hf_topics *shown)
+/* `whole`: it is the answer to a show, and not one of a list. */
+static void print_topic(const struct tool *t, struct hf_topics *shown, size_t which, bool whole)
 {
-    const bool whole = shown != NULL;
+    const struct hf_topic *topic = &shown->items[which];
+    const int64_t frozen_at = hf_topic_frozen_at(shown, which);
     char text[FORMAT_TIME];
     json_t *json;
 
@@ -231,11 +232,16 @@ static void print_topic(const struct tool *t, const struct hf_topic *topic,
                                 json_integer((json_int_t)hf_topic_unrouted(shown, 0)));
             add_held(json, shown);
         }
+        tool_add_frozen(json, frozen_at, hf_topic_frozen_reason(shown, which));
         tool_print(json);
         return;
     }
     if (!whole) {
         printf("%.*s\n", (int)topic->name.len, (const char *)topic->name.data);
+        if (frozen_at != 0) { /* On stderr, because scripts read one name from each line. */
+            format_print(stderr, "holdfast: topic %.*s is frozen\n", (int)topic->name.len,
+                         (const char *)topic->name.data);
+        }
         return;
     }
     format_time(topic->created_ms, text);
@@ -245,6 +251,7 @@ static void print_topic(const struct tool *t, const struct hf_topic *topic,
     if (hf_topic_unrouted(shown, 0) > 0) {
         printf("  %" PRIu64 " taken by no queue\n", hf_topic_unrouted(shown, 0));
     }
+    tool_print_frozen(frozen_at, hf_topic_frozen_reason(shown, which));
     print_held(shown);
     print_labels(shown, 0);
     for (size_t i = 0; i < topic->subscription_count; i++) {
@@ -273,7 +280,7 @@ int tool_topic_show(struct tool *t)
     if (hf_topic_show(client, t->words[0], &topics, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
-    print_topic(t, &topics->items[0], topics);
+    print_topic(t, topics, 0, true);
     hf_topics_free(topics);
     return TOOL_DONE;
 }
@@ -295,7 +302,7 @@ int tool_topic_list(struct tool *t)
             return tool_refused(t, NULL, &error);
         }
         for (size_t i = 0; i < topics->count; i++) {
-            print_topic(t, &topics->items[i], NULL);
+            print_topic(t, topics, i, false);
         }
         more = topics->more && topics->count > 0;
         if (more) {

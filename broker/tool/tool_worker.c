@@ -553,7 +553,7 @@ static void on_error(void *ctx, const struct hf_error *error)
     tell_trouble(w, source->queue, error);
     if (hf_consumer_is_stuck(source->consumer) ||
         (!may_pass(error) && error->status != HF_E_TOO_MANY_WAITERS &&
-         error->status != HF_E_PAUSED)) {
+         error->status != HF_E_PAUSED && error->status != HF_E_FROZEN)) {
         stop(w);
         w->code = TOOL_REFUSED;
     }

@@ -73,6 +73,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.member }} has not caught up with the leader"
+      - alert: HoldfastFrozen
+        expr: max(holdfast_frozen_queues + holdfast_frozen_topics + holdfast_frozen_features) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Frozen queues, topics or features: {{ $value }}"
       - alert: HoldfastDeadLetters
         expr: max by (queue) (increase(holdfast_queue_dead_lettered_total[10m])) > 0
         labels: {severity: warning}

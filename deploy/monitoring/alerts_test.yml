@@ -151,6 +151,20 @@ tests:
             exp_annotations: {summary: "The oldest ready message of slow has waited for 30m 0s"}
           - exp_labels: {severity: warning, queue: closed}
             exp_annotations: {summary: "The oldest ready message of closed has waited for 30m 0s"}
+  - name: a queue is frozen and thawed
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_frozen_queues{instance="a"}', values: "0x4 1x4 0x5"}
+      - {series: 'holdfast_frozen_topics{instance="a"}', values: "0x15"}
+      - {series: 'holdfast_frozen_features{instance="a"}', values: "0x15"}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: HoldfastFrozen, exp_alerts: []}
+      - eval_time: 7m
+        alertname: HoldfastFrozen
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "Frozen queues, topics or features: 1"}
+      - {eval_time: 14m, alertname: HoldfastFrozen, exp_alerts: []}
   - name: queues with and without consumers
     interval: 1m
     input_series:

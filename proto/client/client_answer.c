@@ -23,7 +23,8 @@ static int64_t answer_reserve_ms(const struct hf_client *c, const struct client_
 /* Only a consumer or an operator ends these conditions, which can take any time. */
 static bool is_lasting(int status)
 {
-    return status == HF_E_QUEUE_FULL || status == HF_E_PAUSED || status == HF_E_DISK_LOW;
+    return status == HF_E_QUEUE_FULL || status == HF_E_PAUSED || status == HF_E_DISK_LOW ||
+           status == HF_E_FROZEN;
 }
 
 /* Try again later; false: its time will be over by then, or its caller does not wait. */

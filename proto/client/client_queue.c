@@ -500,3 +500,13 @@ uint64_t hf_queue_rate_limited_groups(const struct hf_queues *queues, size_t whi
 {
     return info_of(queues, which)->rate_limited_groups;
 }
+
+int64_t hf_queue_frozen_at(const struct hf_queues *queues, size_t which)
+{
+    return info_of(queues, which)->frozen_at;
+}
+
+struct hf_bytes hf_queue_frozen_reason(const struct hf_queues *queues, size_t which)
+{
+    return client_bytes(info_of(queues, which)->frozen_reason);
+}

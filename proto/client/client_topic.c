@@ -150,6 +150,21 @@ uint64_t hf_topic_unrouted(const struct hf_topics *topics, size_t which)
     return which < topics->count ? kept->reply.topic_list.topics[which].unrouted : 0;
 }
 
+int64_t hf_topic_frozen_at(const struct hf_topics *topics, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)topics;
+
+    return which < topics->count ? kept->reply.topic_list.topics[which].frozen_at : 0;
+}
+
+struct hf_bytes hf_topic_frozen_reason(const struct hf_topics *topics, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)topics;
+
+    return client_bytes(which < topics->count ? kept->reply.topic_list.topics[which].frozen_reason
+                                              : (struct slice){0});
+}
+
 const struct hf_attribute *hf_topic_labels(struct hf_topics *shown, size_t which,
                                            size_t *count)
 {

@@ -202,6 +202,7 @@ static void greet(struct finder *f, struct finder_node *n, int64_t now_ms)
     request.hello.release_on_close = f->release_on_close;
     request.hello.stale_reads = f->stale_reads;
     request.hello.queue_wait = true;
+    request.hello.knows_frozen = true;
     request.hello.relay = n->relay;
     if (f->actor != NULL && f->actor[0] != '\0') {
         request.hello.actor = slice_text(f->actor);

@@ -53,7 +53,8 @@ func (d *dialer) dial(ctx context.Context, address string, relay bool) (*conn, e
 	c := newConn(socket)
 	c.relay = relay
 	var hello wire.HelloReply
-	err = c.ask(ctx, &wire.HelloRequest{VersionLow: 1, VersionHigh: 1, Actor: d.options.Name, Relay: relay}, &hello)
+	request := wire.HelloRequest{VersionLow: 1, VersionHigh: 1, Actor: d.options.Name, Relay: relay, KnowsFrozen: true}
+	err = c.ask(ctx, &request, &hello)
 	if err == nil && hello.Auth != "" {
 		err = d.login(ctx, c)
 	}

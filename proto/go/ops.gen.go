@@ -540,7 +540,8 @@ func (o Ops) FailedDelete(ctx context.Context, request wire.FailedDeleteRequest)
 }
 
 // Freeze: Freeze a queue, a topic or a feature. Give exactly one of the three. The messages of a frozen queue
-// are kept, no command or timer touches them, and requests for it fail with Frozen.
+// are kept, no command or timer touches them, and requests for it fail with Frozen. If it is frozen already, its
+// time and reason stay as they are.
 func (o Ops) Freeze(ctx context.Context, request wire.FreezeRequest) (*wire.ExistedReply, error) {
 	return ask[wire.ExistedReply](ctx, o.client, &request)
 }

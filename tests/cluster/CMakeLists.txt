@@ -197,6 +197,7 @@ add_cluster_test(cold_backlog_bulk "${CMAKE_SOURCE_DIR}/tests/cluster/cold_backl
 add_cluster_test(read_bursts ${CMAKE_SOURCE_DIR}/tests/cluster/read_bursts.py unsanitized)
 add_cluster_test(read_bursts_long ${CMAKE_SOURCE_DIR}/tests/cluster/read_bursts.py slow HOLDFAST_LONG=1)
 add_cluster_test(held ${CMAKE_SOURCE_DIR}/tests/cluster/held.py)
+add_cluster_test(frozen ${CMAKE_SOURCE_DIR}/tests/cluster/frozen.py)
 add_cluster_test(definitions ${CMAKE_SOURCE_DIR}/tests/cluster/definitions.py)
 # The archive, and what can be restored and recovered from it.
 foreach(part Recover Follow Restore)

@@ -269,7 +269,8 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     }
     q->deleted = q->deleted || seen->deleted; /* numbers are never used again */
     q->only_sweeps = q->deleted || seen->purged;
-    if (q->deleted) {
+    q->frozen = seen->frozen;
+    if (q->deleted || q->frozen) {
         leader_serve(l, q);
     }
     leader_look_later(l, q);

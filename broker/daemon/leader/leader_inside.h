@@ -18,6 +18,7 @@ struct leader_queue {
     struct leader *leader;
     uint32_t number;
     bool deleted;
+    bool frozen;
     bool only_sweeps; /* deleted, or purged and still empty */
     bool firing;      /* in a FIRE that is not applied yet */
     bool pending;     /* in the list of queues to look at after the next apply */
@@ -128,7 +129,7 @@ int leader_propose_request(struct leader *l, const struct op_request *request,
 void leader_update_allowance(struct leader_queue *q, const struct machine_queue *seen);
 /* Something may have become ready that those in its line have not looked at. */
 void leader_note_change(struct leader_queue *q);
-/* Offer the ready messages of the queue to its line, or dismiss the line if it is deleted. What
+/* Offer the ready messages of the queue to its line, or dismiss the line if it is deleted or frozen. What
  * finds no time in this turn of the loop follows in later ones. */
 void leader_serve(struct leader *l, struct leader_queue *q);
 bool leader_time_over(struct leader *l, struct waiter *w);

@@ -282,12 +282,12 @@ void leader_serve(struct leader *l, struct leader_queue *q)
     if (turn_waits(&q->turn)) {
         return;
     }
-    while (q->deleted && q->line.count + q->aside.count > 0) {
+    while ((q->deleted || q->frozen) && q->line.count + q->aside.count > 0) {
         (void)turn_switch(l->turn, TURN_WAKEUPS);
         if (!turn_take(l->turn, TURN_WAKEUPS, &q->turn)) {
             break;
         }
-        (void)leader_dismiss(l, q, HF_E_QUEUE_NOT_FOUND);
+        (void)leader_dismiss(l, q, q->deleted ? HF_E_QUEUE_NOT_FOUND : HF_E_FROZEN);
         turn_count(l->turn, 0);
     }
     leader_offer_all(l, q);
@@ -396,6 +396,8 @@ bool leader_dismiss(struct leader *l, struct leader_queue *q, int status)
  */
 static int leader_join(struct leader *l, struct waiter *w, bool returning)
 {
+    int refusal = HF_E_QUEUE_NOT_FOUND;
+
     for (uint32_t i = 0; i < w->want_count; i++) {
         struct waiter_want *want = &w->wants[i];
         struct leader_queue *q = leader_find(l, want->queue);
@@ -410,12 +412,16 @@ static int leader_join(struct leader *l, struct waiter *w, bool returning)
         if (q == NULL || q->deleted) {
             continue;
         }
+        if (q->frozen) {
+            refusal = HF_E_FROZEN;
+            continue;
+        }
         waiter_join(w, &q->line, &l->tickets);
         if (returning) {
             waiter_saw_nothing(w, &q->line, want->version);
         }
     }
-    return w->place_count > 0 ? HF_OK : HF_E_QUEUE_NOT_FOUND;
+    return w->place_count > 0 ? HF_OK : refusal;
 }
 
 int leader_wait(struct leader *l, struct waiter *w, int64_t deadline_ms, bool *parked)
@@ -463,9 +469,11 @@ int leader_stand_aside(struct leader *l, struct waiter *w)
     for (uint32_t i = 0; i < w->want_count; i++) {
         struct leader_queue *q = leader_get(l, w->wants[i].queue);
 
-        if (q == NULL || q->deleted) {
+        if (q == NULL || q->deleted || q->frozen) {
             waiter_leave(w);
-            return q == NULL ? HF_E_MEMORY_LOW : HF_E_QUEUE_NOT_FOUND;
+            return q == NULL    ? HF_E_MEMORY_LOW
+                   : q->deleted ? HF_E_QUEUE_NOT_FOUND
+                                : HF_E_FROZEN;
         }
         waiter_join(w, &q->aside, &l->tickets);
     }

@@ -236,6 +236,7 @@ static int hello(struct dispatch *d, struct dispatch_session *s,
         s->release_on_close = op->release_on_close;
         s->stale_reads = op->stale_reads;
         s->queue_wait = op->queue_wait;
+        s->knows_frozen = op->knows_frozen;
         s->greeted = true;
         snprintf(server, sizeof server, "holdfastd %s", d->config.version);
         raftlog_status(d->log, &status);

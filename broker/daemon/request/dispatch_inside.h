@@ -101,6 +101,8 @@ struct op_reply reply_begin(struct dispatch *d, uint64_t id, enum op_code op);
 void reply_refuse(struct dispatch *d, struct op_reply *reply, int status);
 /* The same for a status that raftlog_propose returned, or passed to its callback. */
 void reply_refuse_proposal(struct dispatch *d, struct op_reply *reply, int status);
+/* Say in the error which of the queues that `w` waits for is frozen, since when and why. */
+void reply_explain_frozen(struct dispatch *d, const struct waiter *w, struct op_reply *reply);
 #define LOG_FULL_TEXT "requests arrive faster than the cluster can write them to its log: try again later"
 /* Send it. Returns the microseconds since the request was read. */
 uint64_t session_send(struct dispatch *d, struct dispatch_session *s,

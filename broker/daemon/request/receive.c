@@ -10,6 +10,7 @@
  * so nothing of it is held or given back. */
 #include "broker/daemon/request/dispatch_inside.h"
 #include "proto/check.h"
+#include "raftlog/machine/frozen.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -60,6 +61,22 @@ static void receive_count_wait(struct receive *r)
     }
 }
 
+/* End a receive that cannot wait, or can wait no longer. */
+static void receive_refuse(struct receive *r, int status)
+{
+    struct dispatch *d = r->request.dispatch;
+    struct op_reply reply;
+
+    if (status != HF_E_FROZEN) {
+        request_refuse(&r->request, status);
+        return;
+    }
+    reply = reply_begin(d, r->request.id, r->request.op);
+    reply_explain_frozen(d, &r->waiter, &reply);
+    reply_refuse(d, &reply, status);
+    (void)request_answer(&r->request, &reply);
+}
+
 /* Put a new receive in line. */
 static void receive_wait(struct dispatch *d, struct receive *r, int64_t deadline_ms)
 {
@@ -67,7 +84,7 @@ static void receive_wait(struct dispatch *d, struct receive *r, int64_t deadline
     int rc = leader_wait(d->leader, &r->waiter, deadline_ms, &parked);
 
     if (rc != HF_OK) {
-        request_refuse(&r->request, rc);
+        receive_refuse(r, rc);
     } else if (parked && deadline_ms > 0) {
         receive_park(r, true);
         r->parked_ns = r->request.start_ns;
@@ -299,7 +316,7 @@ void receive_on_gone(void *ctx, struct waiter *w, int status)
     if (RECEIVE_OF(w)->request.op == OP_TOPIC_CHECK && status == HF_E_QUEUE_NOT_FOUND) {
         status = HF_E_NOT_FOUND; /* its topic was deleted */
     }
-    request_refuse(&RECEIVE_OF(w)->request, status);
+    receive_refuse(RECEIVE_OF(w), status);
 }
 
 /* Numbers of the queues; what the machine says of them goes to the leader. Refuses into
@@ -380,7 +397,10 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
     int64_t wait_ms;
     int rc;
 
-    rc = check_waiters(d, s, &error);
+    rc = frozen_check(raftlog_machine(d->log), request, &d->arena, &error);
+    if (rc == HF_OK) {
+        rc = check_waiters(d, s, &error);
+    }
     if (rc != HF_OK) {
         session_refuse(d, s, request, rc, &error, start_ns);
         return;

@@ -1,5 +1,6 @@
 /* request.c: responses, and the requests that wait for one. */
 #include "broker/daemon/request/dispatch_inside.h"
+#include "raftlog/machine/frozen.h"
 
 #include <stdlib.h>
 
@@ -118,6 +119,48 @@ void reply_refuse_proposal(struct dispatch *d, struct op_reply *reply, int statu
     reply_refuse(d, reply, status);
 }
 
+void reply_explain_frozen(struct dispatch *d, const struct waiter *w,
+                          struct op_reply *reply)
+{
+    for (uint32_t i = 0; i < w->want_count; i++) {
+        if (frozen_check_number(raftlog_machine(d->log), w->wants[i].queue, &d->arena,
+                                &reply->error) != HF_OK) {
+            return;
+        }
+    }
+}
+
+static void rename_frozen(struct op_error *error)
+{
+    if (error->status == HF_E_FROZEN) {
+        error->status = HF_E_PAUSED;
+    }
+}
+
+/* A client that does not know Frozen would report it as Internal, and its workers would stop. It gets
+ * Paused, which it retries. The results of a batch belong to this reply, and are changed in place. */
+static void send_to_older_client(struct dispatch_session *s,
+                                 const struct op_reply *reply)
+{
+    const bool is_ok = reply->error.status == HF_OK;
+    struct op_reply renamed;
+
+    for (uint32_t i = 0; is_ok && reply->op == OP_PUBLISH && i < reply->publish.count;
+         i++) {
+        rename_frozen(&reply->publish.results[i].error);
+    }
+    for (uint32_t i = 0; is_ok && reply->op == OP_RECOVER && i < reply->recover.count;
+         i++) {
+        rename_frozen(&reply->recover.results[i].error);
+    }
+    if (reply->error.status == HF_E_FROZEN) {
+        renamed = *reply;
+        rename_frozen(&renamed.error);
+        reply = &renamed;
+    }
+    s->reply(s->ctx, reply);
+}
+
 /* Returns the microseconds since the request was read. */
 uint64_t session_send(struct dispatch *d, struct dispatch_session *s,
                       const struct op_reply *reply, uint64_t start_ns)
@@ -128,7 +171,11 @@ uint64_t session_send(struct dispatch *d, struct dispatch_session *s,
     d->audit = NULL;
     metrics_request(d->metrics, reply->op, reply->error.status, us);
     share_answered(&s->account);
-    s->reply(s->ctx, reply);
+    if (s->knows_frozen) {
+        s->reply(s->ctx, reply);
+    } else {
+        send_to_older_client(s, reply);
+    }
     return us;
 }
 

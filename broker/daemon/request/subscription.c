@@ -167,6 +167,9 @@ static void finish(struct subscription *sub, int status)
     if (status == HF_E_NOT_LEADER && handover_hold(&sub->request)) {
         return;
     }
+    if (status == HF_E_FROZEN) {
+        reply_explain_frozen(d, &sub->waiter, &reply);
+    }
     if (status == HF_E_RATE_LIMITED && sub->request.session != NULL &&
         session_is_full(sub->request.session)) {
         reply.error.message = slice_text(SESSION_FULL_TEXT);

@@ -40,6 +40,7 @@ enum error_kind error_kind_of(int status)
         return ERROR_LEASE_LIMIT;
     case HF_E_QUEUE_FULL:
     case HF_E_PAUSED:
+    case HF_E_FROZEN: /* Not "unavailable": proxies and clients would avoid the whole gateway. */
     case HF_E_RATE_LIMITED:
     case HF_E_TOO_MANY_WAITERS:
         return ERROR_THROTTLED;

@@ -109,7 +109,8 @@ static void on_error(void *ctx, const struct hf_error *error)
     if (error->status == HF_E_PUSH_TARGET_CHANGED ||
         error->status == HF_E_QUEUE_NOT_FOUND) {
         f->target->pusher->sync.list_ms = 0;
-    } else if (error->status != HF_E_NO_LEADER && error->status != HF_E_PAUSED) {
+    } else if (error->status != HF_E_NO_LEADER && error->status != HF_E_PAUSED &&
+               error->status != HF_E_FROZEN) {
         log_line(LOG_WARN, "push", "cannot receive queue=%s: %s", f->target->queue,
                  error->sentence);
     }

@@ -2869,7 +2869,8 @@ export interface Ops {
   failedDelete(request: FailedDeleteInput): Promise<FailedReply>;
   /**
    * Freeze a queue, a topic or a feature. Give exactly one of the three. The messages of a frozen queue are kept,
-   * no command or timer touches them, and requests for it fail with Frozen.
+   * no command or timer touches them, and requests for it fail with Frozen. If it is frozen already, its time and
+   * reason stay as they are.
    */
   freeze(request?: FreezeInput): Promise<ExistedReply>;
   /**

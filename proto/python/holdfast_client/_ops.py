@@ -1827,7 +1827,8 @@ def freeze(
     reason: str | None = None,
 ) -> Plan[records.ExistedReply]:
     """Freeze a queue, a topic or a feature. Give exactly one of the three. The messages of a frozen queue are kept, no
-    command or timer touches them, and requests for it fail with Frozen."""
+    command or timer touches them, and requests for it fail with Frozen. If it is frozen already, its time and reason
+    stay as they are."""
     fields: Fields = {}
     if queue is not None:
         fields[1] = queue

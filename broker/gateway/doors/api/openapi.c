@@ -40,7 +40,7 @@ static const struct {
     {"413", "TooLarge", "The request or a message is too large."},
     {"415", "UnsupportedMediaType", "The request is compressed."},
     {"429", "TooManyRequests",
-     "The queue is full or paused, or a rate limit applies. Retry later."},
+     "The queue is full, paused or frozen, or a rate limit applies. Retry later."},
     {"500", "InternalError", "The cluster or the gateway has failed."},
     {"501", "NotImplemented", "The nodes are too old for this request."},
     {"503", "Unavailable",

@@ -826,7 +826,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Frozen",
         "[Freeze](semantics.md#frozen-queues) a queue, a topic or a feature",
         "Give exactly one of the three. The messages of a\n"
-        "frozen queue are kept, no command or timer touches them, and requests for it fail with Frozen.\n"
+        "frozen queue are kept, no command or timer touches them, and requests for it fail with Frozen. If it is frozen\n"
+        "already, its time and reason stay as they are.\n"
         "\n"
         "Permission: `cluster`.\n",
     },

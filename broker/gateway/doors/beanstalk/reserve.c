@@ -154,7 +154,9 @@ static void note_refusal(struct peek_result *s, const struct op_error *error)
 
     s->status = error->status;
     if (!r->failed) {
-        r->failed = !error_is_client(error_kind_of(error->status));
+        /* A frozen tube is left out, so that workers go on with the others. */
+        r->failed = !error_is_client(error_kind_of(error->status)) &&
+                    error->status != HF_E_FROZEN;
         r->refusal.status = error->status;
         r->refusal.message = slice_of(text, text != NULL ? error->message.len : 0);
     }

@@ -49,7 +49,8 @@ class Login {
   /** @param {Link} link */
   async run(link) {
     const { name, user, token = "", tokenFile } = this.#settings;
-    const hello = await ask(link, Op.HELLO, { versionLow: 1, versionHigh: 1, actor: name, relay: link.relay });
+    const greeting = { versionLow: 1, versionHigh: 1, actor: name, relay: link.relay, knowsFrozen: true };
+    const hello = await ask(link, Op.HELLO, greeting);
     if (!hello.auth) {
       return;
     }

@@ -42,7 +42,7 @@ class Login:
     def _exchange(self, link: Link) -> Exchange:
         settings = self._settings
         fields: Fields = {Field.VERSION_LOW: 1, Field.VERSION_HIGH: 1, Field.ACTOR: settings.actor()}
-        hello = yield Request(Op.HELLO, fields | {Field.RELAY: link.relay})
+        hello = yield Request(Op.HELLO, fields | {Field.RELAY: link.relay, Field.KNOWS_FROZEN: True})
         if not hello.get(Field.AUTH):
             return
         if settings.token or settings.token_file:

@@ -8,6 +8,7 @@ import { node } from "./dom.js";
 import { failed } from "./failed.js";
 import { explainQueue, find } from "./find.js";
 import { bytes, count, some, span, time } from "./format.js";
+import { frozenNotice, thawButton } from "./frozen.js";
 import { historyOf, plots, withRates } from "./history.js";
 import { STATES, WHY } from "./message.js";
 import { messages } from "./messages.js";
@@ -120,6 +121,7 @@ const totals = (one) =>
 function notices(one) {
   const { on_full, delete_unused_after, delete_unused } = one.attributes;
   return [
+    frozenNotice("queue", one),
     one.paused &&
       notice(
         "warn",
@@ -144,8 +146,8 @@ function notices(one) {
 }
 
 /** The views that the user may see: name -> function of (queue, view). */
-function viewsOf({ name, parked, retrying, dead_held }, chosen) {
-  const reads = may("receive", name);
+function viewsOf({ name, parked, retrying, dead_held, frozen_at }, chosen) {
+  const reads = may("receive", name) && !frozen_at;
   const all = {
     ready: reads && messages,
     leased: reads && messages,
@@ -159,7 +161,7 @@ function viewsOf({ name, parked, retrying, dead_held }, chosen) {
     clients: may("cluster") && clients,
     recurring: (reads || may("manage", name)) && rules,
     totals,
-    contents,
+    contents: !frozen_at && contents,
     topics: topicsOf,
     settings,
   };
@@ -226,13 +228,16 @@ export async function queue(name, view) {
     title: name,
     still: tab === "topics" || tab === "contents" || Boolean(view.task), // they look at every topic, every message
     actions: [
-      may("send", name) && button("Send", () => send({ queue: name }), "primary"),
-      may("receive", name) && [button("Find", () => find(name)), button(WHY, () => explainQueue(name))],
-      may("manage", name) && [
-        one.paused ? button("Resume", resume) : button("Pause", () => pause(name)),
-        button("Purge", () => purge(name), "danger"),
-        button("Delete queue", () => remove(name), "danger"),
+      !one.frozen_at && [
+        may("send", name) && button("Send", () => send({ queue: name }), "primary"),
+        may("receive", name) && [button("Find", () => find(name)), button(WHY, () => explainQueue(name))],
+        may("manage", name) && [
+          one.paused ? button("Resume", resume) : button("Pause", () => pause(name)),
+          button("Purge", () => purge(name), "danger"),
+        ],
       ],
+      thawButton("queue", one),
+      may("manage", name) && button("Delete queue", () => remove(name), "danger"),
     ],
     content: [
       notices(one),

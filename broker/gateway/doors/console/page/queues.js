@@ -4,6 +4,7 @@ import { clientCounts } from "./connections.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, some, span } from "./format.js";
+import { frozenBadge } from "./frozen.js";
 import { withRates } from "./history.js";
 import { badge, button, choice, filter, link, pager, soft, table } from "./parts.js";
 import { address, go } from "./route.js";
@@ -55,8 +56,9 @@ function create() {
   });
 }
 
-const nameOf = ({ name, paused, dead_held, scheduled }) => [
+const nameOf = ({ name, paused, dead_held, scheduled, frozen_at }) => [
   link("queue", name),
+  frozenBadge({ frozen_at }),
   paused && [" ", badge("paused", "warn")],
   holdsResults({ name }) && [" ", badge(`holds ${some(scheduled, "result")}`)],
   dead_held && [" ", badge(`holds ${some(dead_held, "dead letter")}`)],

@@ -4,6 +4,7 @@ import { send } from "./compose.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, sentence, some, time } from "./format.js";
+import { frozenBadge, frozenNotice, thawButton } from "./frozen.js";
 import { timers, topicSettings, undecided } from "./held.js";
 import { withRates } from "./history.js";
 import { badge, button, card, cards, filter, link, notice, PAGE_ROWS, pager, soft, tabBar, table } from "./parts.js";
@@ -160,7 +161,8 @@ const subscriptions = (one) => [
 export async function topic(name, view) {
   const [one] = withRates("topic", (await show(name)).topics);
   const manages = may("manage", name);
-  const holds = manages && one.check_max; // nodes of release 0.2.0 have no such setting, and hold no messages
+  // Nodes of release 0.2.0 have no `check_max`, and hold no messages.
+  const holds = manages && !one.frozen_at && one.check_max;
   const tabs = { subscriptions, ...(holds && { timers, undecided }), settings: topicSettings };
   const tab = Object.hasOwn(tabs, view.tab ?? "") ? view.tab : "subscriptions";
   const counts = { subscriptions: one.subscribers, timers: one.scheduled, undecided: one.undecided };
@@ -168,10 +170,12 @@ export async function topic(name, view) {
   return {
     title: `Topic ${name}`,
     actions: [
-      may("send", name) && button("Publish", () => send({ topic: name }), "primary"),
+      !one.frozen_at && may("send", name) && button("Publish", () => send({ topic: name }), "primary"),
+      thawButton("topic", one),
       manages && button("Delete topic", () => remove(one), "danger"),
     ],
     content: [
+      frozenNotice("topic", one),
       one.parked &&
         notice("warn", `Undecided messages with no checks left: ${count(one.parked)}. Commit or roll back each one.`),
       cards(
@@ -202,7 +206,7 @@ export async function topics(_, view) {
           ? "No topics have this prefix."
           : "There are no topics. Create one to copy each message to several queues.",
         columns: [
-          ["Topic", ({ name }) => link("topic", name), "long"],
+          ["Topic", (one) => [link("topic", one.name), frozenBadge(one)], "long"],
           ["Queues", ({ subscribers }) => count(subscribers), "number"],
           ["Published", ({ published }) => count(published), "number"],
           ["Published/s", rate, "number"],

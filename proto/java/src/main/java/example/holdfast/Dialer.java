@@ -49,7 +49,8 @@ final class Dialer {
                     && address.equals(RunningNodes.choose(address));
             Socket secured = plain ? socket : handshake(socket, node, timeout);
             Connection connection = new Connection(socket, secured, threads);
-            var hello = new Wire.HelloRequest().versionLow(1).versionHigh(1).actor(settings.name()).relay(relay);
+            var hello = new Wire.HelloRequest().versionLow(1).versionHigh(1).actor(settings.name()).relay(relay)
+                    .knowsFrozen(true);
             if (!connection.ask(hello, deadline).auth().isEmpty()) {
                 logIn(connection, !plain || socket.getInetAddress().isLoopbackAddress(), deadline);
             }

@@ -672,7 +672,8 @@ public final class Ops {
 
     /**
      * Freeze a queue, a topic or a feature. Give exactly one of the three. The messages of a frozen queue are
-     * kept, no command or timer touches them, and requests for it fail with Frozen.
+     * kept, no command or timer touches them, and requests for it fail with Frozen. If it is frozen already,
+     * its time and reason stay as they are.
      */
     public Wire.ExistedReply freeze(Wire.FreezeRequest request) {
         return caller.call(request);

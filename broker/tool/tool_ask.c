@@ -1,0 +1,26 @@
+/* tool_ask.c: see tool_ask.h. */
+#include "broker/tool/tool_ask.h"
+
+#include "broker/tool/tool_command.h"
+
+int tool_ask(struct tool *t, const struct op_request *request,
+             client_convert_fn convert, struct client_answer **answer)
+{
+    struct hf_client *client = tool_client(t);
+    struct client_call *call;
+    struct hf_error error;
+
+    if (client == NULL) {
+        return TOOL_USAGE;
+    }
+    call = client_call_new(request->op);
+    if (call == NULL) {
+        (void)tool_failed(t, "out of memory", "try again");
+        return TOOL_REFUSED;
+    }
+    call->request = *request;
+    call->read = op_is_read(request->op);
+    return client_ask(client, call, convert, answer, &error) == HF_OK
+               ? TOOL_DONE
+               : tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
+}

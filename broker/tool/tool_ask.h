@@ -1,0 +1,14 @@
+/* tool_ask.h: send a request for which the client library has no function. */
+#ifndef HF_BROKER_TOOL_ASK_H
+#define HF_BROKER_TOOL_ASK_H
+
+#include "proto/client/client.h"
+
+struct tool;
+
+/* Returns an exit code, and has printed the error unless that is TOOL_DONE. Then it gives `answer`.
+ * `convert` may be NULL. */
+int tool_ask(struct tool *t, const struct op_request *request,
+             client_convert_fn convert, struct client_answer **answer);
+
+#endif

@@ -1,0 +1,133 @@
+#!/usr/bin/env python3
+"""Frozen queues, topics and features through the CLI, a worker, the HTTP API and the beanstalkd port, on three nodes.
+
+usage: HOLDFAST_BUILD=build tests/cluster/frozen.py [TEST...]
+"""
+
+import concurrent.futures
+import json
+import os
+import re
+import socket
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from support import PATIENCE, api, enter_temporary_folder, node_metrics, start_cluster, until
+
+# [1, HELLO, {version_low: 1, version_high: 1}], which does not say `knows_frozen`.
+OLDER_HELLO = b"\x93\x01\x01\x82\x25\x01\x26\x01"
+PAUSED = 22
+
+
+def setUpModule() -> None:
+    enter_temporary_folder()
+    start_cluster()
+
+
+def tool(line: str, code: int = 0, timeout_s: float = PATIENCE) -> subprocess.CompletedProcess[str]:
+    done = subprocess.run(["holdfast", *line.split(), "--timeout", f"{timeout_s}s"], capture_output=True, text=True)
+    assert done.returncode == code, done
+    return done
+
+
+def rows(line: str) -> list[dict[str, Any]]:
+    return [json.loads(row) for row in tool(line + " --json").stdout.splitlines()]
+
+
+def count_waiters() -> int:
+    return sum(map(int, re.findall(r"^holdfast_waiters (\d+)", node_metrics(), re.M)))
+
+
+def status_for_older_client(node: str, request: bytes) -> int:
+    host, port = node.rsplit(":", 1)
+    with socket.create_connection((host, int(port)), PATIENCE) as connection, connection.makefile("rb") as file:
+        for message in (OLDER_HELLO, request):
+            connection.sendall(len(message).to_bytes(4, "big") + message)
+            reply = file.read(int.from_bytes(file.read(4), "big"))
+        return reply[2]
+
+
+class Frozen(unittest.TestCase):
+    def setUp(self) -> None:
+        self.name = self.id().rsplit(".", 1)[1][:28]
+        tool(f"queue create {self.name}")
+
+    def test_a_queue_is_shown_exported_and_thawed(self) -> None:
+        q = self.name
+        tool(f"send {q} one")
+        tool(f"send {q} two --delay 1h")
+        tool(f"queue export {q}", code=1)
+        tool(f"queue freeze {q} --reason incident")
+        self.assertRegex(tool(f"queue show {q}").stdout, r"FROZEN since .*: incident")
+        self.assertIn(q, [row.get("queue") for row in rows("cluster frozen")])
+        self.assertRegex(node_metrics(), r"(?m)^holdfast_frozen_queues [1-9]")
+        self.assertIn(f"holdfast queue thaw {q}", tool(f"send {q} x", code=1, timeout_s=5).stderr)
+        exported = [(row["body"], row["state"]) for row in rows(f"queue export {q}")]
+        self.assertEqual(exported, [("one", "ready"), ("two", "scheduled")])
+        tool(f"queue thaw {q}")
+        self.assertEqual([row["body"] for row in rows(f"receive {q} --ack")], ["one"])
+
+    def test_a_waiting_receive_gets_the_error(self) -> None:
+        q = self.name
+        until(lambda: count_waiters() == 0)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            waiting = pool.submit(api, "receive", queues=[q], wait=20000)
+            until(count_waiters)
+            tool(f"queue freeze {q}")
+            self.assertIn(f"queue {q} has been frozen", json.dumps(waiting.result()))
+        self.assertIn("Frozen", json.dumps(api("receive", queues=[q])))
+        tool(f"queue delete {q} --force")
+        self.assertNotIn(q, [row.get("queue") for row in rows("cluster frozen")])
+
+    def test_a_worker_goes_on_after_the_thaw(self) -> None:
+        q = self.name
+        until(lambda: count_waiters() == 0)
+        command = ["holdfast", "worker", q, "--", "true"]
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as worker:
+            try:
+                until(count_waiters)
+                tool(f"queue freeze {q}")
+                until(lambda: count_waiters() == 0)
+                tool(f"queue thaw {q}")
+                tool(f"send {q} job")
+                until(lambda: rows(f"queue show {q}")[0]["acked_total"] == 1)
+            finally:
+                worker.terminate()
+
+    def test_an_older_client_gets_paused(self) -> None:
+        q = self.name
+        tool(f"queue freeze {q}")
+        kick = b"\x93\x02\x18\x81\x01" + bytes([0xA0 + len(q)]) + q.encode()
+        nodes = os.environ["HOLDFAST_CLUSTER"].split(",")
+        self.assertIn(PAUSED, [status_for_older_client(node, kick) for node in nodes])
+
+    def test_beanstalkd_workers_keep_their_other_tubes(self) -> None:
+        q = self.name
+        tool(f"queue create {q}2")
+        tool(f"send {q}2 job")
+        tool(f"queue freeze {q}")
+        port = int(os.environ["GATEWAY"].rsplit(":", 1)[1]) + 2
+        with socket.create_connection(("127.0.0.1", port), PATIENCE) as connection, connection.makefile("rb") as file:
+            connection.sendall(f"watch {q}\r\nwatch {q}2\r\nreserve-with-timeout 20\r\n".encode())
+            self.assertEqual([file.readline().split()[0] for _ in range(3)], [b"WATCHING", b"WATCHING", b"RESERVED"])
+
+    def test_a_topic_and_a_feature(self) -> None:
+        t = self.name
+        tool(f"topic create {t}")
+        tool(f"publish {t} timer --delay 1h --route-when-due")
+        tool(f"topic freeze {t}")
+        tool("cluster freeze redrive")
+        self.assertIn("frozen_at", rows(f"topic show {t}")[0])
+        self.assertIn("Redrives move no messages.", tool("cluster frozen").stdout)
+        self.assertEqual([row["body"] for row in rows(f"topic export {t}")], ["timer"])
+        tool("cluster thaw redrive")
+        tool(f"topic delete {t} --force")
+        self.assertEqual([row for row in rows("cluster frozen") if "queue" not in row], [])
+
+
+if __name__ == "__main__":
+    unittest.main()
