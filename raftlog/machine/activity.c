@@ -83,7 +83,8 @@ static void blame_subject(struct machine *m, struct failure *f)
     const struct queue *q =
         a->queue != 0 ? queue_find_number(&m->queues, a->queue) : NULL;
 
-    if (a->creates) {
+    /* A failure on behalf of a queue that is frozen already needs its feature frozen. */
+    if (a->creates || (q != NULL && queue_is_frozen(q))) {
         return;
     }
     if (q != NULL && (q->flags & QUEUE_DELETED) == 0) {

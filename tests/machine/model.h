@@ -276,6 +276,7 @@ struct model_recur {
     uint8_t request[512]; /* that set it: the same again changes nothing */
     size_t request_len;
     int64_t due_ms, last_ms;
+    int64_t postponed_ms; /* until when it waits for a frozen queue; 0 = it does not */
 };
 
 struct model_topic {

@@ -316,6 +316,11 @@ static void step(struct model *m, struct model_recur *r)
     }
 }
 
+static int64_t look_ms(const struct model_recur *r)
+{
+    return r->postponed_ms != 0 ? r->postponed_ms : r->due_ms;
+}
+
 void model_recur_fire(struct model *m)
 {
     while (!model_timer_is_frozen(m, "recurring")) {
@@ -324,16 +329,19 @@ void model_recur_fire(struct model *m)
         for (uint32_t i = 0; i < m->recur_count; i++) {
             struct model_recur *r = &m->recurs[i];
 
-            if (r->due_ms != 0 && r->due_ms <= m->now_ms &&
-                (first == NULL || r->due_ms < first->due_ms ||
-                 (r->due_ms == first->due_ms && r->number < first->number))) {
+            if (r->due_ms != 0 && look_ms(r) <= m->now_ms &&
+                (first == NULL || look_ms(r) < look_ms(first) ||
+                 (look_ms(r) == look_ms(first) && r->number < first->number))) {
                 first = r;
             }
         }
         if (first == NULL) {
             return;
         }
-        step(m, first);
+        first->postponed_ms = m->queues[first->queue].frozen ? m->now_ms + 30000 : 0;
+        if (first->postponed_ms == 0) {
+            step(m, first);
+        }
     }
 }
 

@@ -97,9 +97,9 @@ void reply_refuse(struct dispatch *d, struct op_reply *reply, int status)
                                "confirmed that recently: try again in a moment");
             }
             if (raftlog_is_halted(d->log) && reply->error.message.data == NULL) {
-                reply->error.message =
-                    slice_text("this node is halted after a failure, and knows no leader: "
-                               "'holdfast cluster status' says what to do");
+                reply->error.message = slice_text(
+                    "this node is halted after a failure, and knows no leader: "
+                    "'holdfast cluster status' says what to do");
             }
         }
     }

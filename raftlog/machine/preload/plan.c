@@ -256,7 +256,8 @@ static uint64_t finish(struct examination *x)
 }
 
 /* A crash here is recorded, so that the next process applies the entry without preloading it. */
-static void examine_watched(struct examination *x, struct machine *m, const struct command *command)
+static void examine_watched(struct examination *x, struct machine *m,
+                            const struct command *command)
 {
     struct machine *watched = activity_watch(m);
 

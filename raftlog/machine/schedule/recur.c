@@ -28,6 +28,7 @@ struct recur {
     uint64_t skipped;
     int64_t last_ms;
     uint64_t last_id;
+    int64_t postponed_ms;
 };
 
 /* ---- records ---- */
@@ -62,6 +63,7 @@ static bool recur_decode(struct slice key, struct slice value, struct recur *r)
     r->skipped = bytes_get_u64(value.data + 32);
     r->last_ms = bytes_get_i64(value.data + 40);
     r->last_id = bytes_get_u64(value.data + 48);
+    r->postponed_ms = bytes_get_i64(value.data + 56);
     return true;
 }
 
@@ -94,9 +96,16 @@ static void recur_store(struct machine *m, const struct recur *r)
     bytes_put_u64(value + 32, r->skipped);
     bytes_put_i64(value + 40, r->last_ms);
     bytes_put_u64(value + 48, r->last_id);
+    bytes_put_i64(value + 56, r->postponed_ms);
     store_put(m->store, TREE_RECUR,
               recur_key(at, r->queue, slice_of(r->key, r->key_len)),
               slice_of(value, sizeof value));
+}
+
+/* The time of its record in `due`. */
+static int64_t filed_ms(const struct recur *r)
+{
+    return r->postponed_ms != 0 ? r->postponed_ms : r->due_ms;
 }
 
 static void file_due(struct machine *m, const struct recur *r)
@@ -107,9 +116,9 @@ static void file_due(struct machine *m, const struct recur *r)
     if (r->due_ms == 0) {
         return;
     }
-    store_put(m->store, TREE_DUE, due_key(at, 0, LANE_SCHEDULED, r->due_ms, r->number),
+    store_put(m->store, TREE_DUE, due_key(at, 0, LANE_SCHEDULED, filed_ms(r), r->number),
               recur_key(value, r->queue, slice_of(r->key, r->key_len)));
-    machine_expect_chore(m, &m->recur_due_ms, r->due_ms);
+    machine_expect_chore(m, &m->recur_due_ms, filed_ms(r));
 }
 
 static void unfile_due(struct machine *m, const struct recur *r)
@@ -117,7 +126,7 @@ static void unfile_due(struct machine *m, const struct recur *r)
     struct slice value;
 
     if (r->due_ms != 0 &&
-        due_find(m, 0, LANE_SCHEDULED, r->due_ms, r->number, &value)) {
+        due_find(m, 0, LANE_SCHEDULED, filed_ms(r), r->number, &value)) {
         store_drop(m->store, TREE_DUE);
     }
 }
@@ -506,7 +515,7 @@ static void fire_one(struct machine *m, struct queue *q, struct recur *r,
     struct op_send_result result;
 
     memset(&result, 0, sizeof result);
-    if (queue_is_frozen(q) || pause_holds(m, q, PAUSE_SEND) ||
+    if (pause_holds(m, q, PAUSE_SEND) ||
         (op->overlap == OVERLAP_SKIP && is_there(m, q, r))) {
         r->skipped++;
         return;
@@ -585,11 +594,20 @@ static bool first_due(struct machine *m, struct recur *r)
     }
     memcpy(at, value.data, value.len);
     if (!recur_load(m, bytes_get_u32(at), slice_of(at + 4, value.len - 4), r) ||
-        r->number != number || r->due_ms != due_ms) {
+        r->number != number || filed_ms(r) != due_ms) {
         store_fail(m->store, HF_E_CORRUPT);
         return false;
     }
     return true;
+}
+
+/* The rule itself is not read, because it may be why its queue is frozen. */
+static void postpone(struct machine *m, struct recur *r)
+{
+    unfile_due(m, r);
+    r->postponed_ms = m->now_ms + RECUR_POSTPONED_MS;
+    recur_store(m, r);
+    file_due(m, r);
 }
 
 static uint32_t fire_due(struct machine *m, uint32_t budget)
@@ -610,6 +628,11 @@ static uint32_t fire_due(struct machine *m, uint32_t budget)
             spent++;
             continue;
         }
+        if (queue_is_frozen(q)) {
+            postpone(m, &r);
+            spent++;
+            continue;
+        }
         rc = rule_load(m, r.number, &m->arena, &op);
         if (rc != HF_OK) {
             store_fail(m->store, rc);
@@ -620,6 +643,7 @@ static uint32_t fire_due(struct machine *m, uint32_t budget)
             break;
         }
         unfile_due(m, &r);
+        r.postponed_ms = 0;
         spent += step(m, q, &r, &op, &pace);
         recur_store(m, &r);
         file_due(m, &r);
@@ -870,10 +894,10 @@ static int see_recur(void *ctx, struct slice key, struct slice value)
         return wrong(c, "one has no rule");
     }
     if (r.due_ms != 0 &&
-        !due_find(c->m, 0, LANE_SCHEDULED, r.due_ms, r.number, &record)) {
+        !due_find(c->m, 0, LANE_SCHEDULED, filed_ms(&r), r.number, &record)) {
         return wrong(c, "one is due but not indexed");
     }
-    if (r.due_ms != 0 && r.due_ms < c->m->recur_due_ms) {
+    if (r.due_ms != 0 && filed_ms(&r) < c->m->recur_due_ms) {
         return wrong(c, "one is due before the bound");
     }
     c->recurs++;

@@ -11,7 +11,8 @@
  *     32  u64  skipped
  *     40  i64  last fired (0 = never)
  *     48  u64  id of the last message
- *     56       8 bytes reserved (0)
+ *     56  i64  from level 7 on, if its queue was frozen when it became due: the later time under
+ *              which it stands in `due`; else 0
  *
  * `rule`, key: number u64; value: the field map of the request that set it, its time
  *     zone compiled in it (zone.h).
@@ -31,6 +32,8 @@
 
 /* A firing that is later than this is missed, and catch_up says what becomes of it. */
 #define RECUR_ON_TIME_MS 60000
+/* How often a rule that is due looks whether its queue is still frozen. */
+#define RECUR_POSTPONED_MS 30000
 /* What a rule may take with its template. */
 #define RECUR_RULE_BYTES 65536u
 
