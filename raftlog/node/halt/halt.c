@@ -302,6 +302,27 @@ void halt_read_report(struct raftlog *r, struct halt_report *report,
     if (r->machine != NULL && report->decision_index > machine_applied(r->machine)) {
         r->halt.announced_index = MAX(r->halt.announced_index, report->decision_index);
     }
+    if (r->machine != NULL && report->failure.in_command &&
+        report->failure.index <= machine_applied(r->machine)) {
+        r->halt.has_overtaken = true;
+    }
+}
+
+/* An empty node catches up from the log if that still has its first entry. A node that has failed would
+ * then fail again, and be wiped again. Without that entry it gets a snapshot, which lies past the failure.
+ * The other entries stay, because followers and archives may need them. */
+static void cut_first_entry(struct raftlog *r)
+{
+    const uint64_t durable = machine_durable(r->machine);
+
+    if (node_may(r, MAY_USE_LOG) && node_may(r, MAY_CHECKPOINT) &&
+        driver_first_index(r->driver) == 1 && durable > 1 &&
+        durable <= driver_commit(r->driver)) {
+        /* If the driver is busy, the next tick tries again. */
+        (void)driver_snapshot(r->driver, durable,
+                              driver_bytes_above(r->driver, 1) -
+                                  driver_bytes_above(r->driver, durable - 1));
+    }
 }
 
 const struct failure *halt_failure_of(const struct raftlog *r, uint64_t raft_id)
@@ -418,6 +439,9 @@ void halt_tick(struct raftlog *r, int64_t now)
 {
     struct halt *h = &r->halt;
 
+    if (h->has_overtaken) {
+        cut_first_entry(r);
+    }
     if (!halt_is_wary(h) || !node_may(r, MAY_USE_LOG)) {
         return;
     }

@@ -57,6 +57,7 @@ struct halt {
 
     /* A voter is past the failure. Unless the log has a SKIP up to this entry, it did not need one. */
     uint64_t overtaken_commit;
+    bool has_overtaken; /* This node has applied an entry at which a peer has halted. */
     int64_t
         transfer_ms; /* The earliest time of the next attempt to hand over leadership. */
     int64_t wants_to_lead_until_ms;
