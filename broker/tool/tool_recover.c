@@ -109,10 +109,15 @@ static int try_once(struct recovery *r)
 static int decide(struct recovery *r)
 {
     const int64_t end_ms = clock_mono_ms() + patience_ms(r->tool);
-    int64_t notice_ms = clock_mono_ms() + NOTICE_MS;
+    int64_t notice_ms = 0;
+    char reason[sizeof r->error.sentence] = "";
     int rc = try_once(r);
 
     while (may_pass(rc) && clock_mono_ms() < end_ms) {
+        if (strcmp(reason, r->error.sentence) != 0) {
+            memcpy(reason, r->error.sentence, sizeof reason);
+            notice_ms = clock_mono_ms() + NOTICE_MS;
+        }
         if (clock_mono_ms() >= notice_ms) {
             notice_ms = INT64_MAX;
             format_print(stderr, "holdfast: cluster recover: waiting: %s\n",
