@@ -11,8 +11,9 @@
 
 /* The handler has a stack of its own, because the crash may be an overflow of the usual one. */
 #define HANDLER_STACK_BYTES (256u << 10)
-/* If looking for the source line hangs, SIGALRM ends the process after this time. */
-#define HANDLER_SECONDS 5u
+/* If looking for the source line hangs, SIGALRM ends the process after this time. The message is
+ * then lost, and reading the debug information of the C library can take seconds on a busy machine. */
+#define HANDLER_SECONDS 20u
 
 static const char *remedy_in_command;
 static _Thread_local const char *check_file;
