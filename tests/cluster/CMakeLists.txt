@@ -14,7 +14,15 @@ target_link_options(holdfastd_failing PRIVATE ${LMDB_CALLS})
 # A node with a bug that the environment chooses: bugs.py.
 add_executable(holdfastd_buggy ${CMAKE_SOURCE_DIR}/broker/daemon/main.c planted_bug.c)
 target_link_libraries(holdfastd_buggy PRIVATE daemon)
-target_link_options(holdfastd_buggy PRIVATE -Wl,--wrap=place_put,--wrap=place_drop,--wrap=store_put)
+set(commands ${CMAKE_SOURCE_DIR}/raftlog/command.gen.h)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS planted_bug.c ${commands})
+file(READ planted_bug.c text)
+string(REGEX MATCHALL "\nWRAP_[A-Z_]+\\([a-z_]+" wrapped "${text}")
+list(TRANSFORM wrapped REPLACE ".*\\(" -Wl,--wrap=)
+file(READ ${commands} text)
+string(REGEX MATCHALL "X\\([A-Z_]+, [a-z_]+" wrapped_commands "${text}")
+list(TRANSFORM wrapped_commands REPLACE ".*, " -Wl,--wrap=apply_)
+target_link_options(holdfastd_buggy PRIVATE ${wrapped} ${wrapped_commands})
 
 # A node whose state has one tree more, as one of a later release: test_later_version. All that knows how many there are.
 set(more_sources)
@@ -198,6 +206,21 @@ add_cluster_test(read_bursts ${CMAKE_SOURCE_DIR}/tests/cluster/read_bursts.py un
 add_cluster_test(read_bursts_long ${CMAKE_SOURCE_DIR}/tests/cluster/read_bursts.py slow HOLDFAST_LONG=1)
 add_cluster_test(held ${CMAKE_SOURCE_DIR}/tests/cluster/held.py)
 add_cluster_test(frozen ${CMAKE_SOURCE_DIR}/tests/cluster/frozen.py)
+foreach(part SomeNodes Halted OtherWays)
+    string(TOLOWER ${part} name)
+    add_cluster_test(bugs_${name} "${CMAKE_SOURCE_DIR}/tests/cluster/bugs.py;${part}" unsanitized)
+    set_tests_properties(bugs_${name} PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/holdfastd_buggy)
+endforeach()
+# A sanitizer handles crashes itself, and cannot run on the shim for power cuts.
+if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
+    set(histories ${CMAKE_SOURCE_DIR}/tests/cluster/bugs_histories.py)
+    add_cluster_test(bugs_histories "${histories};--jobs;4;4;28;34;39" unsanitized)
+    add_cluster_test(bugs_histories_long "${histories};--jobs;6;0-199" slow unsanitized)
+    add_cluster_test(bugs_cuts "${histories};--cuts;0-4" unsanitized)
+    add_cluster_test(bugs_cuts_long "${histories};--jobs;6;--cuts;0-59" slow unsanitized)
+    set_tests_properties(bugs_histories bugs_histories_long bugs_cuts bugs_cuts_long PROPERTIES REQUIRED_FILES
+                         "${CMAKE_BINARY_DIR}/holdfastd_buggy;${CMAKE_BINARY_DIR}/power_cut")
+endif()
 add_cluster_test(definitions ${CMAKE_SOURCE_DIR}/tests/cluster/definitions.py)
 # The archive, and what can be restored and recovered from it.
 foreach(part Recover Follow Restore)

@@ -1,87 +1,302 @@
 /* planted_bug.c: goes into holdfastd_buggy, a node whose state machine fails where a test wants it to.
  *
- *     HOLDFAST_BUG="HOW WHEN FUNCTION COMMAND QUEUE"
+ *     HOLDFAST_BUG="HOW COMMAND FUNCTION VICTIM STEP[;...]"
  *
- * HOW is error, assertion or crash. The failure comes before or after (WHEN) a call of FUNCTION, one of
- * those that the linker wraps below, while a command of the type COMMAND works on QUEUE. Both may be *.
- * The bug is active while a queue named "armed" exists. So it depends only on the log, as a real one
- * does, and all nodes that have it fail at the same command. */
+ * The bug lies in FUNCTION, one of those that the linker wraps below, while a command of the type
+ * COMMAND is applied. It depends on VICTIM:
+ *
+ *   - If the function takes a queue, that queue must have this name. "-" is a deleted queue.
+ *   - The function "command" is the whole command, whose bytes must contain the name.
+ *   - A chore, such as session_sweep, has no victim. Its bug begins with its first write.
+ *
+ * Each access to the store within the function has two steps, one before it and one after it. The
+ * failure comes at STEP, or at the end of a function that has fewer steps. Step 0 is its beginning.
+ * HOW is error, assertion or crash.
+ *
+ * A bug is active while a queue named "armed" exists. So it depends only on the log, as a real one
+ * does, and all nodes that have it fail in the same command. Nothing here reads the machine's own
+ * account of what it is doing, because that is what the tests check.
+ *
+ * Two more settings lead to moments that a test could hardly reach. HOLDFAST_CLOCK_BEHIND_S sets the
+ * wall clock back by that many seconds. If the file `stop-in-skip` exists in the current folder, the
+ * next node that submits a SKIP removes it, and gets SIGSTOP after as many microseconds as it says. */
 #include "proto/check.h"
+#include "raftlog/consensus/driver.h"
+#include "raftlog/machine/apply.h"
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/state.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
-static struct {
+#define BUGS_MAX 4
+
+struct bug {
     char how[16];
-    char when[16];
-    char function[32];
     char command[32];
-    char queue[64];
-} bug;
+    char function[32];
+    char victim[64];
+    long step;
+};
 
-__attribute__((constructor)) static void read_bug(void)
+static struct bug bugs[BUGS_MAX];
+static int bug_count;
+static long clock_behind_s;
+
+/* The machine that is applying a command, and the type of that command. */
+static _Thread_local struct machine *machine;
+static _Thread_local const char *command;
+
+/* The call that has a bug, while it runs. */
+static _Thread_local struct {
+    const struct bug *bug;
+    long steps;
+    bool waits_for_write;
+} call;
+
+__attribute__((constructor)) static void read_environment(void)
 {
-    const char *text = getenv("HOLDFAST_BUG");
+    const char *behind = getenv("HOLDFAST_CLOCK_BEHIND_S");
 
-    CHECK(text == NULL || sscanf(text, "%15s %15s %31s %31s %63s", bug.how, bug.when,
-                                 bug.function, bug.command, bug.queue) == 5);
+    clock_behind_s = behind != NULL ? strtol(behind, NULL, 10) : 0;
+    for (char *text = getenv("HOLDFAST_BUG"); text != NULL && *text != '\0';) {
+        struct bug *bug = &bugs[bug_count++];
+        int len = 0;
+
+        CHECK(bug_count <= BUGS_MAX);
+        CHECK(sscanf(text, "%15s %31s %31s %63s %n", bug->how, bug->command,
+                     bug->function, bug->victim, &len) == 4);
+        bug->step = strtol(text + len, &text, 10);
+        text += *text == ';';
+    }
 }
 
-static bool fits(const char *wanted, struct slice name)
-{
-    return strcmp(wanted, "*") == 0 || slice_equal(slice_text(wanted), name);
-}
+/* ---- failing ---- */
 
-/* `m` may be NULL, and `q` is NULL if the function has no queue. */
-static void maybe_fail(struct machine *m, const struct queue *q, const char *function,
-                       const char *when)
+/* The tests find these three lines by their comments. */
+static void fail(void)
 {
     static int *volatile nowhere;
+    const char *how = call.bug->how;
 
-    if (strcmp(bug.function, function) != 0 || strcmp(bug.when, when) != 0 ||
-        m == NULL || !m->activity.in_command || m->activity.type == COMMAND_SKIP ||
-        !fits(bug.command, slice_text(command_name(m->activity.type))) ||
-        !fits(bug.queue, q != NULL ? slice_of(q->name, q->name_len) : slice_text("")) ||
-        queue_find(&m->queues, slice_text("armed")) == NULL) {
+    call.bug = NULL;
+    if (strcmp(how, "error") == 0) {
+        store_fail(machine->store, HF_E_CORRUPT); /* The error. */
         return;
     }
-    if (strcmp(bug.how, "error") == 0) {
-        store_fail(m->store, HF_E_CORRUPT);
-        return;
-    }
-    CHECK(strcmp(bug.how, "assertion") != 0);
-    *nowhere = 1;
+    CHECK(strcmp(how, "assertion") != 0); /* The assertion. */
+    *nowhere = 1;                         /* The crash. */
 }
 
-static struct machine *running_machine(void)
+static void step(bool writes)
 {
-    struct machine *m = activity_watch(NULL);
-
-    (void)activity_watch(m);
-    return m;
+    if (call.bug == NULL || (call.waits_for_write && !writes)) {
+        return;
+    }
+    call.waits_for_write = false;
+    if (++call.steps >= call.bug->step) {
+        fail();
+    }
 }
 
-/* NOLINTBEGIN(bugprone-reserved-identifier): the linker prescribes these names. */
-#define WRAP(function, m, q, parameters, arguments)                                    \
-    void __real_##function parameters;                                                 \
-    void __wrap_##function parameters;                                                 \
-    void __wrap_##function parameters                                                  \
+/* What a call works on. A chore has neither a queue nor a command. */
+struct work {
+    const struct queue *queue;
+    const struct command *command;
+};
+
+static bool is_victim(const char *victim, struct work work)
+{
+    const struct queue *q = work.queue;
+
+    if (work.command != NULL) {
+        return memmem(work.command->body.data, work.command->body.len, victim,
+                      strlen(victim)) != NULL;
+    }
+    if (q == NULL) {
+        return true;
+    }
+    return (q->flags & QUEUE_DELETED) != 0
+               ? strcmp(victim, "-") == 0
+               : slice_equal(slice_text(victim), slice_of(q->name, q->name_len));
+}
+
+/* Returns whether this call has a bug. Pass the result to leave. */
+static bool enter(const char *function, struct work work)
+{
+    if (machine == NULL || call.bug != NULL ||
+        queue_find(&machine->queues, slice_text("armed")) == NULL) {
+        return false;
+    }
+    for (const struct bug *bug = bugs; bug < bugs + bug_count; bug++) {
+        if (strcmp(bug->command, command) == 0 &&
+            strcmp(bug->function, function) == 0 && is_victim(bug->victim, work)) {
+            call.bug = bug;
+            call.steps = 0;
+            call.waits_for_write = work.queue == NULL && work.command == NULL;
+            if (bug->step == 0 && !call.waits_for_write) {
+                fail();
+            }
+            return true;
+        }
+    }
+    return false;
+}
+
+static void leave(bool has_bug)
+{
+    if (has_bug && call.bug != NULL && !call.waits_for_write) {
+        fail();
+    }
+    if (has_bug) {
+        call.bug = NULL;
+    }
+}
+
+/* ---- the wrappers: CMakeLists.txt finds their names in this file ---- */
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,bugprone-macro-parentheses): the linker prescribes
+ * these names, and parameter lists cannot stand in further parentheses. */
+#define DECLARE(type, function, parameters)                                            \
+    type __real_##function parameters;                                                 \
+    type __wrap_##function parameters;                                                 \
+    type __wrap_##function parameters
+
+#define AROUND(function, type, parameters, arguments, before, after)                   \
+    DECLARE(type, function, parameters)                                                \
     {                                                                                  \
-        maybe_fail(m, q, #function, "before");                                         \
-        __real_##function arguments;                                                   \
-        maybe_fail(m, q, #function, "after");                                          \
+        before;                                                                        \
+        type result = __real_##function arguments;                                     \
+        after;                                                                         \
+        return result;                                                                 \
     }
 
-WRAP(place_put, m, q,
-     (struct machine * m, struct queue *q, uint64_t id, struct slot *slot,
-      struct place place),
-     (m, q, id, slot, place))
-WRAP(place_drop, m, q, (struct machine * m, struct queue *q, enum message_state state),
-     (m, q, state))
-WRAP(store_put, running_machine(), NULL,
-     (struct store * s, enum store_tree tree, struct slice key, struct slice value),
-     (s, tree, key, value))
-/* NOLINTEND(bugprone-reserved-identifier) */
+#define AROUND_VOID(function, parameters, arguments, before, after)                    \
+    DECLARE(void, function, parameters)                                                \
+    {                                                                                  \
+        before;                                                                        \
+        __real_##function arguments;                                                   \
+        after;                                                                         \
+    }
+
+#define WRAP_STORE(function, type, writes, parameters, arguments)                      \
+    AROUND(function, type, parameters, arguments, step(writes), step(writes))
+#define WRAP_STORE_VOID(function, parameters, arguments)                               \
+    AROUND_VOID(function, parameters, arguments, step(true), step(true))
+#define WRAP_QUEUE(function, type, parameters, arguments)                              \
+    AROUND(function, type, parameters, arguments,                                      \
+           const bool has_bug = enter(#function, (struct work){.queue = q}),           \
+           leave(has_bug))
+#define WRAP_QUEUE_VOID(function, parameters, arguments)                               \
+    AROUND_VOID(function, parameters, arguments,                                       \
+                const bool has_bug = enter(#function, (struct work){.queue = q}),      \
+                leave(has_bug))
+#define WRAP_CHORE(function)                                                           \
+    AROUND(function, uint32_t, (struct machine * m, uint32_t budget), (m, budget),     \
+           const bool has_bug = enter(#function, (struct work){0}), leave(has_bug))
+#define WRAP_OTHER(function, type, parameters) DECLARE(type, function, parameters)
+
+/* clang-format off */
+#define TREE  struct store *s, enum store_tree tree
+#define QUEUE struct machine *m, struct queue *q
+
+WRAP_STORE(store_get, bool, false, (TREE, struct slice key, struct slice *value),
+           (s, tree, key, value))
+WRAP_STORE(store_seek, bool, false,
+           (TREE, struct slice from, struct slice *key, struct slice *value),
+           (s, tree, from, key, value))
+WRAP_STORE(store_seek_within, bool, false,
+           (TREE, struct slice from, struct slice *key, struct slice *value),
+           (s, tree, from, key, value))
+WRAP_STORE(store_next, bool, false, (TREE, struct slice *key, struct slice *value),
+           (s, tree, key, value))
+WRAP_STORE(store_delete, bool, true, (TREE, struct slice key), (s, tree, key))
+WRAP_STORE(store_put_space, uint8_t *, true, (TREE, struct slice key, size_t len, bool append),
+           (s, tree, key, len, append))
+WRAP_STORE_VOID(store_put, (TREE, struct slice key, struct slice value), (s, tree, key, value))
+WRAP_STORE_VOID(store_insert, (TREE, struct slice key, struct slice value), (s, tree, key, value))
+WRAP_STORE_VOID(store_add, (TREE, struct slice key, int64_t amount), (s, tree, key, amount))
+WRAP_STORE_VOID(store_drop, (TREE), (s, tree))
+
+WRAP_QUEUE_VOID(place_put, (QUEUE, uint64_t id, struct slot *slot, struct place place),
+                (m, q, id, slot, place))
+WRAP_QUEUE_VOID(place_drop, (QUEUE, enum message_state state), (m, q, state))
+WRAP_QUEUE(place_expire, uint32_t, (QUEUE, uint64_t id, const struct slot *slot), (m, q, id, slot))
+WRAP_QUEUE(lease_lapse, struct place, (QUEUE, uint64_t id, struct slot *slot), (m, q, id, slot))
+WRAP_QUEUE(sweep_step, bool, (QUEUE, uint32_t *budget), (m, q, budget))
+WRAP_QUEUE_VOID(timers_fire, (QUEUE, uint32_t *budget), (m, q, budget))
+WRAP_QUEUE_VOID(send_message, (QUEUE, const struct op_send_entry *e, struct op_send_result *result),
+                (m, q, e, result))
+WRAP_QUEUE_VOID(send_copy, (QUEUE, const struct op_send_entry *e, int64_t due_ms,
+                            uint64_t original, bool shared, struct slice notice),
+                (m, q, e, due_ms, original, shared, notice))
+/* clang-format on */
+
+WRAP_CHORE(gone_sweep)
+WRAP_CHORE(attempt_sweep)
+WRAP_CHORE(session_sweep)
+WRAP_CHORE(consumer_sweep)
+WRAP_CHORE(recur_fire)
+WRAP_CHORE(redrive_fire)
+
+/* A SKIP calls apply_freeze without a command. */
+#define X(name, member, ...)                                                           \
+    DECLARE(void, apply_##member, (struct machine * m, const struct apply *a))         \
+    {                                                                                  \
+        bool has_bug;                                                                  \
+                                                                                       \
+        machine = m;                                                                   \
+        command = #name;                                                               \
+        has_bug = a->command != NULL &&                                                \
+                  enter("command", (struct work){.command = a->command});              \
+        __real_apply_##member(m, a);                                                   \
+        leave(has_bug);                                                                \
+        machine = NULL;                                                                \
+    }
+COMMAND_MAP(X)
+#undef X
+
+WRAP_OTHER(apply_fire, uint64_t,
+           (struct machine * m, uint32_t limit, const uint32_t *queues, uint32_t count))
+{
+    uint64_t result;
+
+    machine = m;
+    command = "FIRE";
+    result = __real_apply_fire(m, limit, queues, count);
+    machine = NULL;
+    return result;
+}
+
+WRAP_OTHER(clock_gettime, int, (clockid_t id, struct timespec *now))
+{
+    const int rc = __real_clock_gettime(id, now);
+
+    now->tv_sec -= id == CLOCK_REALTIME ? clock_behind_s : 0;
+    return rc;
+}
+
+/* Only a recovery calls this function. */
+WRAP_OTHER(driver_submit_unapplied, int,
+           (struct driver * d, struct slice data, void (*done)(void *ctx, int status),
+            void *ctx))
+{
+    FILE *file = fopen("stop-in-skip", "re");
+
+    if (file != NULL) {
+        struct sigevent stop = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGSTOP};
+        struct itimerspec when = {0};
+        char text[16];
+        timer_t timer;
+
+        CHECK(fgets(text, sizeof text, file) != NULL);
+        CHECK(fclose(file) == 0 && remove("stop-in-skip") == 0);
+        when.it_value.tv_nsec = strtol(text, NULL, 10) * 1000;
+        CHECK(timer_create(CLOCK_MONOTONIC, &stop, &timer) == 0);
+        CHECK(timer_settime(timer, 0, &when, NULL) == 0);
+    }
+    return __real_driver_submit_unapplied(d, data, done, ctx);
+}
+/* NOLINTEND(bugprone-reserved-identifier,bugprone-macro-parentheses) */

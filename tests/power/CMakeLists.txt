@@ -2,6 +2,9 @@
 # the tests that use it.
 add_library(power_shim MODULE shim.c)
 target_link_libraries(power_shim PRIVATE ${CMAKE_DL_LIBS} Threads::Threads)
+add_executable(power_cut power_cut.c power.c)
+target_link_libraries(power_cut PRIVATE testlib)
+add_dependencies(power_cut power_shim)
 
 # A node that uses its log segments again within the seconds that it lives here: what knows how long one is, compiled
 # for short ones.

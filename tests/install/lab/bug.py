@@ -6,7 +6,7 @@ from collections.abc import Callable
 from commands import Page
 from support import TIMING
 
-BUG = "crash after place_put SEND orders"
+BUG = "crash SEND place_put orders 99"
 PLATFORMS = ("systemd", "docker hosts", "docker machine", "kubernetes")
 RECOVERY_SECONDS = 300
 
