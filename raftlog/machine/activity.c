@@ -87,10 +87,6 @@ static void blame_subject(struct machine *m, struct failure *f)
     if (a->creates || (q != NULL && queue_is_frozen(q))) {
         return;
     }
-    /* A timer such as "recurring" still comes to a frozen queue, and is then to blame itself. */
-    if (q != NULL && queue_is_frozen(q) && a->timer != NULL) {
-        return;
-    }
     if (q != NULL && (q->flags & QUEUE_DELETED) == 0) {
         set_subject(f, queue_is_holding(q) ? FAILURE_OF_TOPIC : FAILURE_OF_QUEUE,
                     slice_of(q->name, q->name_len));
