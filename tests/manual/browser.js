@@ -19,6 +19,7 @@ const TASKS = [
   ["install on Kubernetes", "Kubernetes", "kubectl apply"],
   ["act on a full disk", "Full disks and other problems", "DiskLow"],
   ["undo a purge", "Undo a purge, back up, restore", "archive recover"],
+  ["no leader", "Full disks and other problems", "Do not remove a data directory"],
   ["lost quorum", "Lost disks", "holdfastd --rescue"],
   ["upgrade", "Upgrade", "holdfast cluster upgrade"],
 ];

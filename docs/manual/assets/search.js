@@ -5,6 +5,7 @@ const SYNONYMS = [
   [/\bdowngrade\b/gi, "upgrade roll back"],
   [/\bexactly[ -]once\b/gi, "idempotency"],
   [/\bhigh availability\b/gi, "failover"],
+  [/\bnoleader\b/gi, "no leader"],
   [/\bpoison( (message|pill|job)s?)?\b/gi, "suspects"],
   [/\bpub[ /-]?sub\b/gi, "topics"],
   [/\bquorum\b/gi, "majority"],
