@@ -291,7 +291,8 @@ static void judge_voters(struct tool_health *h, size_t count)
     /* The usual sentence would advise a rescue. */
     if (!health_serves(&h->voters) && count_halted(h) > 0) {
         say(h, true,
-            "NO SERVICE: %zu of %zu nodes are halted after a failure of the state machine: "
+            "NO SERVICE: %zu of %zu nodes are halted after a failure of the state "
+            "machine: "
             "do not wipe any node",
             count_halted(h), h->members);
         return;

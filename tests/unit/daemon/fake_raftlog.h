@@ -391,6 +391,17 @@ void raftlog_raise_level(struct raftlog *r, raftlog_member_fn done, void *ctx)
     raftlog_member_remove(r, 0, done, ctx);
 }
 
+int raftlog_read(struct raftlog *r, uint64_t first, uint32_t max_bytes, raftlog_read_fn done,
+                 void *ctx)
+{
+    (void)r;
+    (void)first;
+    (void)max_bytes;
+    (void)done;
+    (void)ctx;
+    return HF_E_UNAVAILABLE;
+}
+
 bool raftlog_is_halted(const struct raftlog *r)
 {
     (void)r;
