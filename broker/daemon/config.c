@@ -428,6 +428,11 @@ static int finish_peers(struct config *c, struct config_error *error)
     return HF_OK;
 }
 
+bool config_identifies_clients(const struct config *c)
+{
+    return c->auth || strcmp(c->tls_client_auth, "require") == 0;
+}
+
 static int finish_addresses(struct config *c, struct config_error *error)
 {
     const char *const open[] = {c->peer_listen, c->http_listen};
@@ -460,8 +465,8 @@ static int finish_addresses(struct config *c, struct config_error *error)
         }
         memcpy(c->advertise, c->listen, sizeof c->advertise);
     }
-    if (!address_is_loopback(c->listen) && !c->auth && !c->allow_insecure &&
-        strcmp(c->tls_client_auth, "require") != 0) {
+    if (!address_is_loopback(c->listen) && !config_identifies_clients(c) &&
+        !c->allow_insecure) {
         SAY(error->what, "listening on %s", c->listen);
         SAY(error->why, "other machines could connect to this node without logging in");
         SAY(error->remedy,

@@ -200,6 +200,8 @@ enum config_action {
 
 /* The TLS options of a node. The result borrows its strings from config. */
 struct certificate_paths config_certificates(const struct config *config);
+/* Must every client prove who it is, with a login or a certificate? */
+bool config_identifies_clients(const struct config *c);
 
 /* The table; *count entries. */
 const struct option_row *config_options(size_t *count);

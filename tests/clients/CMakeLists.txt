@@ -57,5 +57,6 @@ set(run_c ${CMAKE_CURRENT_SOURCE_DIR}/run c)
 set(other_host unshare -rn sh -c "ip link set lo up && ip address add 192.0.2.1 dev lo && exec \"$@\"" sh)
 add_cluster_test(relay_all_clients "${run_c};all_clients_at_a_follower_with_tls" slow)
 add_cluster_test(relay_plain_peers "${other_host};${run_c};a_token_is_not_relayed_in_plain_text" slow)
-set_tests_properties(clients_c clients_c_relayed relay_all_clients relay_plain_peers
+add_cluster_test(relay_rules "${other_host};${run_c};a_relay_keeps_the_rules_of_both_nodes" slow)
+set_tests_properties(clients_c clients_c_relayed relay_all_clients relay_plain_peers relay_rules
                      PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/client_driver)

@@ -31,6 +31,7 @@ class Cluster:
         self.peers = {node: f"{peer_host}:{next(ports)}" for node in self.nodes}
         self.addresses = {n: proxy.listen(self.network, n, functools.partial(self.route, n)) for n in self.nodes}
         self.programs, self.node_flags, self.tls = {}, {}, {}  # by node; `tls` has SSLContexts for direct calls
+        self.listen = {}  # by node, if it differs from `direct`
         self.environment = dict(os.environ)
         self.processes, self.frozen = {}, set()
         folder.mkdir()
@@ -44,7 +45,8 @@ class Cluster:
     def start(self, node):
         command = [self.programs.get(node, BUILD / "holdfastd"), *self.node_flags.get(node, ())]
         command += ["--node-id", str(node), "--data", self.folder / f"n{node}", "--bootstrap"]
-        command += ["--listen", "{}:{}".format(*self.direct[node]), "--advertise", self.addresses[node]]
+        listen = self.listen.get(node, "{}:{}".format(*self.direct[node]))
+        command += ["--listen", listen, "--advertise", self.addresses[node]]
         command += ["--peer-listen", self.peers[node], "--http-listen", "off"]
         command += ["--peers", ",".join(f"{other}@{address}" for other, address in self.peers.items())]
         with open(self.folder / f"n{node}.log", "a") as log:

@@ -118,6 +118,12 @@ if(TARGET cluster_costly_entries)
     endforeach()
 endif()
 
+# Its relays do not compare the rules of the two nodes.
+set(other_host unshare -rn sh -c "ip link set lo up && ip address add 192.0.2.1 dev lo && exec \"$@\"" sh)
+release_test(upgrade_relay_rules holdfastd
+             "${other_host};${CMAKE_SOURCE_DIR}/tests/clients/run;c;a_relay_keeps_the_rules_beside_older_nodes" slow)
+set_tests_properties(upgrade_relay_rules PROPERTIES REQUIRED_FILES ${build}/client_driver)
+
 # This release stops when a queue is purged on full disks.
 set(version 0.4.0)
 set(level 5)

@@ -64,6 +64,7 @@ static void conn_on_closed(uv_handle_t *handle)
     op_buffer_done(&c->out);
     op_buffer_done(&c->sending);
     op_buffer_done(&c->chain);
+    op_buffer_done(&c->first_reply);
     free(c);
     set->count--;
     if (set->count == 0 && set->empty != NULL) {
@@ -158,7 +159,8 @@ static bool conn_throttled(const struct conn *c)
 {
     return c->session.in_flight >= LIMIT_REQUESTS_IN_FLIGHT || c->session.in_doubt > 0 ||
            share_waits(&c->session.account) || turn_waits(&c->turn) ||
-           conn_unsent(c) > LIMIT_OUT_SOFT_BYTES || c->tunnel_full;
+           conn_unsent(c) > LIMIT_OUT_SOFT_BYTES || c->tunnel_full ||
+           (c->checks_leader && c->unscreened == 0);
 }
 
 /* Count its read buffer if it is large; shrink it first if memory is short. */

@@ -48,10 +48,12 @@ struct conn {
     enum conn_kind kind;
     struct conn_origin origin;
     struct tunnel *tunnel;
-    bool tunnel_full;  /* CONN_RELAYING: bytes wait in the reader */
-    bool screens;      /* CONN_RELAYING: see screen_login */
-    size_t unscreened; /* CONN_RELAYING: bytes of the hello still to forward */
-    bool input_ended;  /* CONN_RELAYED: the client has closed its side */
+    bool tunnel_full;   /* CONN_RELAYING: bytes wait in the reader */
+    bool screens;       /* CONN_RELAYING: see screen_login */
+    size_t unscreened;  /* CONN_RELAYING: bytes of the hello still to forward */
+    bool checks_leader; /* CONN_RELAYING: see check_leader */
+    struct op_buffer first_reply; /* CONN_RELAYING: what check_leader has collected */
+    bool input_ended;             /* CONN_RELAYED: the client has closed its side */
     char tls_version[16], tls_cipher[48]; /* CONN_RELAYED */
     struct op_buffer
         chain;       /* CONN_RELAYED: the client's certificates, until verified */

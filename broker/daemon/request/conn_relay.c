@@ -8,12 +8,23 @@
  *
  *     text  the client's IP address, then u32 its port, and u8 whether that is loopback
  *     text  TLS version, then text cipher; both empty without TLS
- *           the client's certificates (tls_peer_chain), which the leader verifies again */
+ *           the client's certificates (tls_peer_chain), which the leader verifies again
+ *
+ * A relayed client must satisfy both nodes, whose options may differ. The follower has checked TLS
+ * in its handshake. The leader checks TLS and the client's address against the greeting. Only the
+ * leader can check a login, so a follower that requires one forwards nothing but the HELLO until
+ * the leader's response shows that it requires one too. */
 #include "broker/daemon/request/conn_inside.h"
+#include "broker/base/address.h"
 #include "proto/bytes.h"
 #include "proto/client/link.h"
+#include "proto/slice_ops.h"
 
 #include <stdio.h>
+
+#define LOCAL_ONLY                                                                     \
+    "the leader has no logins and accepts only local clients: set auth = yes on all "  \
+    "nodes"
 
 static bool is_private(const struct tunnel *t)
 {
@@ -58,6 +69,7 @@ bool conn_relay_begin(void *ctx, struct slice hello)
     c->reader.start -= FRAME_HEADER_BYTES + hello.len; /* The leader answers it. */
     c->unscreened = FRAME_HEADER_BYTES + hello.len;
     c->screens = c->session.private && !is_private(c->tunnel);
+    c->checks_leader = dispatch_requires_login(c->set->dispatch) || !c->origin.loopback;
     c->set->metrics->connections_relayed++;
     return true;
 }
@@ -92,9 +104,73 @@ static size_t forward(struct conn *c, size_t len)
 void conn_relay_forward(struct conn *c)
 {
     c->unscreened -= forward(c, c->unscreened);
-    if (c->unscreened == 0 && (!c->screens || screen_login(c))) {
+    if (c->unscreened == 0 && !c->checks_leader && (!c->screens || screen_login(c))) {
         (void)forward(c, c->reader.end - c->reader.start);
     }
+}
+
+/* A leader of release 0.5.0 does not look at the address of a relayed client. If it advertises a
+ * loopback address, it is presumably meant for local clients only. */
+static bool is_old_and_local(const struct op_hello_reply *leader)
+{
+    char address[LIMIT_ADDRESS + 1];
+
+    slice_copy_text(address, sizeof address, leader->leader);
+    return slice_starts_with(leader->server, slice_text("holdfastd 0.5.")) &&
+           address_is_loopback(address);
+}
+
+/* Returns NULL if the client may use the leader that has sent this response to its HELLO. */
+static const char *objection_to(const struct conn *c,
+                                const struct op_hello_reply *leader)
+{
+    if (leader->auth.len > 0) {
+        return NULL;
+    }
+    if (dispatch_requires_login(c->set->dispatch)) {
+        return "this node requires a login and the leader does not, so it relays no "
+               "client: set auth = yes on all nodes";
+    }
+    return !c->origin.loopback && is_old_and_local(leader) ? LOCAL_ONLY : NULL;
+}
+
+/* Collects the leader's first response, and passes it on unless this node objects to it. */
+static void check_leader(struct conn *c, struct slice data)
+{
+    struct op_buffer *held = &c->first_reply;
+    const char *objection = "the leader's response to the hello is invalid";
+    struct op_reply reply;
+    struct arena arena;
+    bool accepted = false;
+
+    op_buffer_append(held, data.data, data.len);
+    if (held->failed) {
+        conn_close(c, "out of memory");
+        return;
+    }
+    if (held->len < FRAME_HEADER_BYTES ||
+        held->len - FRAME_HEADER_BYTES < bytes_get_u32(held->data)) {
+        return;
+    }
+    arena_init(&arena, CONN_HELLO_BYTES);
+    if (op_decode_reply(
+            slice_of(held->data + FRAME_HEADER_BYTES, bytes_get_u32(held->data)),
+            OP_HELLO, &arena, &reply) == HF_OK) {
+        accepted = reply.error.status == HF_OK;
+        objection = accepted ? objection_to(c, &reply.hello) : NULL;
+    }
+    arena_done(&arena);
+    if (objection != NULL) {
+        reject(c, objection);
+    } else {
+        op_buffer_append(&c->out, held->data, held->len);
+        c->checks_leader = !accepted;
+        if (!accepted) {
+            conn_drain(c); /* The leader has told the client why. */
+        }
+    }
+    op_buffer_done(held);
+    conn_mark(c);
 }
 
 /* ---- the leader ---- */
@@ -133,7 +209,14 @@ static void on_opened(void *ctx, struct tunnel *t, struct slice greeting)
         /* It runs on the follower's host, and must not pass for a program on this one. */
         memcpy(c->origin.host, conn_origin_of(&follower).host, sizeof c->origin.host);
     }
-    if (!conn_admit(c) || c->set->tls == NULL) {
+    if (!conn_admit(c)) {
+        return;
+    }
+    if (c->set->local_only && !c->origin.loopback) {
+        reject(c, LOCAL_ONLY);
+        return;
+    }
+    if (c->set->tls == NULL) {
         return;
     }
     if (c->session.tls_version == NULL) {
@@ -208,7 +291,9 @@ static void on_data(void *owner, struct slice data)
 {
     struct conn *c = owner;
 
-    if (c->kind == CONN_RELAYING) {
+    if (c->checks_leader) {
+        check_leader(c, data);
+    } else if (c->kind == CONN_RELAYING) {
         op_buffer_append(&c->out, data.data, data.len);
         conn_mark(c);
     } else if (c->state == CONN_OPEN) {

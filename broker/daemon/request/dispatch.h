@@ -141,6 +141,7 @@ bool dispatch_session_from(struct dispatch *d, struct dispatch_session *s,
  * if it asked for that. */
 void dispatch_session_close(struct dispatch *d, struct dispatch_session *s);
 
+bool dispatch_requires_login(const struct dispatch *d);
 /* It has said hello, and who it is if that is wanted. */
 bool dispatch_session_is_in(const struct dispatch *d, const struct dispatch_session *s);
 /* False: the user is not who it was, or lost the right to what it waits for: end the

@@ -326,6 +326,11 @@ static bool may_wait(struct dispatch *d, struct dispatch_session *s,
                         &error) == HF_OK;
 }
 
+bool dispatch_requires_login(const struct dispatch *d)
+{
+    return d->rules.config.required;
+}
+
 bool dispatch_session_is_in(const struct dispatch *d, const struct dispatch_session *s)
 {
     return s->greeted && (!d->rules.config.required || s->auth.known);
