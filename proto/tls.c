@@ -7,7 +7,7 @@
  *
  * A verification that fails is told by the callback that sees the certificate; what
  * else goes wrong is told from OpenSSL's queue of errors. */
-#include "proto/tls.h"
+#include "proto/tls_inside.h"
 
 #include "proto/check.h"
 #include "proto/crc32c.h"
@@ -32,40 +32,12 @@
 #define CHAIN_DEPTH      8
 #define OWN_DAY_S        86400l
 #define OWN_DAYS         3650
-#define NAME_BYTES       96u
 #define RECORD_ALERT     21
 #define RECORD_HANDSHAKE 22
 #define RECORD_OVERHEAD  29u /* at most: header, nonce and tag */
 /* OpenSSL has no names for these reasons: an alert that came is this plus its number.
  */
 #define REASON_ALERT SSL_AD_REASON_OFFSET
-
-struct tls_context {
-    SSL_CTX *ssl;
-    BIO_METHOD *ends;
-    int64_t expires;
-    struct tls_options options; /* with `paths` */
-    char *paths[3];
-    uid_t ca_owner;
-    uint32_t stamp;
-    atomic_uint refs; /* the owner's and one per connection */
-};
-
-struct tls {
-    SSL *ssl;
-    struct tls_context *context;
-    enum tls_end end;
-    bool established;
-    bool heard; /* the first byte was looked at */
-    bool plain;
-    int status; /* how it ended */
-    unsigned key_updates;
-    struct slice in;
-    struct op_buffer out;
-    size_t before_bytes; /* fed before it was established */
-    char name[NAME_BYTES];
-    char why[TLS_WHY];
-};
 
 /* ---- our BIO ---- */
 
@@ -179,9 +151,9 @@ static void names_text(const X509 *cert, char *out, size_t size)
     }
 }
 
-static void say_refusal(struct tls *t, int error, const X509 *cert, int depth)
+void tls_say_refusal(struct tls *t, int error, const X509 *cert, int depth)
 {
-    char whose[NAME_BYTES + 32], subject[NAME_BYTES] = "", text[NAME_BYTES] = "";
+    char whose[TLS_NAME_BYTES + 32], subject[TLS_NAME_BYTES] = "", text[TLS_NAME_BYTES] = "";
 
     if (cert == NULL) {
         (void)snprintf(t->why, sizeof t->why, "the peer's certificate was rejected: "
@@ -190,9 +162,8 @@ static void say_refusal(struct tls *t, int error, const X509 *cert, int depth)
         return;
     }
     name_text(X509_get_subject_name(cert), subject, sizeof subject);
-    (void)snprintf(whose, sizeof whose, "%s (%s)",
-                   depth > 0 ? "the peer's CA certificate" : "the peer's certificate",
-                   subject);
+    (void)snprintf(whose, sizeof whose, "the %s%scertificate (%s)",
+                   t->trial == NULL ? "peer's " : "", depth > 0 ? "CA " : "", subject);
     switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
         date_text(X509_get0_notAfter(cert), text, sizeof text);
@@ -237,9 +208,9 @@ static int on_verified(int ok, X509_STORE_CTX *store)
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
 
     if (ok == 0) {
-        say_refusal(SSL_get_app_data(ssl), X509_STORE_CTX_get_error(store),
-                    X509_STORE_CTX_get_current_cert(store),
-                    X509_STORE_CTX_get_error_depth(store));
+        tls_say_refusal(SSL_get_app_data(ssl), X509_STORE_CTX_get_error(store),
+                        X509_STORE_CTX_get_current_cert(store),
+                        X509_STORE_CTX_get_error_depth(store));
     }
     return ok;
 }
@@ -552,21 +523,28 @@ static uid_t owner_of(const char *path)
     return path != NULL && stat(path, &st) == 0 ? st.st_uid : 0;
 }
 
-uint32_t tls_context_changes(const struct tls_context *c)
+/* Identifies the present versions of the files, of which some may be missing. */
+static uint32_t stamp_of(const struct tls_context *c)
 {
     uint32_t stamp = 0;
 
-    for (size_t i = 0; c != NULL && i < sizeof c->paths / sizeof c->paths[0]; i++) {
-        struct stat st = {.st_mode = S_IFREG};
+    for (size_t i = 0; i < sizeof c->paths / sizeof c->paths[0]; i++) {
+        struct stat st = {0};
 
-        /* A pipe cannot be read twice. */
-        if ((c->paths[i] != NULL && stat(c->paths[i], &st) != 0) || !S_ISREG(st.st_mode)) {
-            return 0;
+        if (c->paths[i] != NULL && stat(c->paths[i], &st) == 0 && !S_ISREG(st.st_mode)) {
+            return 0; /* A pipe cannot be read twice. */
         }
         stamp = crc32c(stamp, (int64_t[]){(int64_t)st.st_ino, st.st_size, st.st_ctim.tv_sec, st.st_ctim.tv_nsec},
                        4 * sizeof(int64_t));
     }
-    return c != NULL && stamp != c->stamp ? stamp : 0;
+    return stamp;
+}
+
+uint32_t tls_context_changes(const struct tls_context *c)
+{
+    const uint32_t stamp = c != NULL && c->stamp != 0 ? stamp_of(c) : 0;
+
+    return stamp != 0 && stamp != c->stamp ? stamp : 0;
 }
 
 int tls_context_open(const struct tls_options *options, struct tls_context **out,
@@ -587,7 +565,7 @@ int tls_context_open(const struct tls_options *options, struct tls_context **out
     if (c->ends == NULL || c->ssl == NULL || !set_rules(c->ssl) || !keep_paths(c)) {
         goto fail;
     }
-    c->stamp = tls_context_changes(c); /* before the reads, so that no change is missed */
+    c->stamp = stamp_of(c); /* before the reads, so that no change is missed */
     c->ca_owner = owner_of(options->ca);
     rc = load_own(c, options, why, size);
     if (rc == HF_OK) {
@@ -637,31 +615,12 @@ int64_t tls_context_expires(const struct tls_context *c)
     return c->expires;
 }
 
-const char *tls_context_untimely(const struct tls_context *c)
+static bool is_valid_now(const struct tls_context *c)
 {
-    const X509 *cert = c != NULL ? SSL_CTX_get0_certificate(c->ssl) : NULL;
+    const X509 *cert = SSL_CTX_get0_certificate(c->ssl);
 
-    if (cert != NULL && c->expires <= time(NULL)) {
-        return "a new certificate has already expired";
-    }
-    if (cert != NULL && X509_cmp_current_time(X509_get0_notBefore(cert)) > 0) {
-        return "a new certificate is not valid yet";
-    }
-    return NULL;
-}
-
-bool tls_context_trusts_itself(const struct tls_context *c)
-{
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
-    STACK_OF(X509) *chain = NULL;
-    bool trusted = check != NULL && SSL_CTX_get0_chain_certs(c->ssl, &chain) == 1 &&
-                   X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(c->ssl),
-                                       SSL_CTX_get0_certificate(c->ssl), chain) == 1 &&
-                   X509_verify_cert(check) == 1;
-
-    X509_STORE_CTX_free(check);
-    ERR_clear_error();
-    return trusted;
+    return cert == NULL || (c->expires > time(NULL) &&
+                            X509_cmp_current_time(X509_get0_notBefore(cert)) <= 0);
 }
 
 void tls_context_refresh(struct tls_context *c)
@@ -673,7 +632,7 @@ void tls_context_refresh(struct tls_context *c)
         return;
     }
     /* If the CA was in a temporary file, another user could have taken its name. */
-    if (tls_context_untimely(fresh) == NULL &&
+    if (is_valid_now(fresh) &&
         (fresh->ca_owner == c->ca_owner || fresh->ca_owner == 0 || fresh->ca_owner == geteuid())) {
         SSL_CTX *old = c->ssl; /* Open connections hold references to it. */
 

@@ -79,13 +79,9 @@ void tls_context_speak(struct tls_context *c, const char *protocol);
 /* Unix seconds when the own certificate expires; 0: there is none. */
 int64_t tls_context_expires(const struct tls_context *c);
 
-/* 0 unless the files have changed since they were read, and can be read again. Otherwise a number
+/* 0 unless a file has changed or vanished since it was read, and none is a pipe. Otherwise a number
  * that identifies their present versions. Accepts NULL. */
 uint32_t tls_context_changes(const struct tls_context *c);
-/* NULL, or why the dates of its certificate forbid it to replace another. Accepts NULL. */
-const char *tls_context_untimely(const struct tls_context *c);
-/* Do its CAs verify its own certificate? */
-bool tls_context_trusts_itself(const struct tls_context *c);
 /* For clients, before they connect: read changed files again, and keep the old contents if the new
  * cannot be used. No other thread may use the context. */
 void tls_context_refresh(struct tls_context *c);

@@ -146,7 +146,7 @@ while IFS=: read -r file line text; do
         raft.h|raft/*)
             [ "$file" = raftlog/consensus/core.c ] || refuse "$where" "<$target> belongs to raftlog/consensus/core.c" ;;
         openssl/ssl.h|openssl/x509*|openssl/bio.h|openssl/pem.h|openssl/err.h)
-            case "$file" in proto/tls.c|broker/gateway/push/mns_key.c|broker/gateway/push/tls_watch.c) ;;
+            case "$file" in proto/tls.c|proto/tls_check.c|proto/tls_inside.h|broker/gateway/push/mns_key.c|broker/gateway/push/tls_watch.c) ;;
                 *) refuse "$where" "<$target> belongs to proto/tls.c" ;;
             esac ;;
         nghttp2/*)

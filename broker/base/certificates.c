@@ -1,6 +1,9 @@
 /* certificates.c: which files belong together, and who may read them. */
 #include "broker/base/certificates.h"
 
+#include "broker/base/log.h"
+#include "proto/host_port.h"
+#include "proto/limits.h"
 #include "proto/status.h"
 
 #include <limits.h>
@@ -104,8 +107,106 @@ static const char *or_empty(const char *value)
     return value != NULL ? value : "";
 }
 
-int certificates_load(struct certificate_paths paths, struct certificates *out,
-                      struct config_error *error)
+static void check(struct certificates *c, const char *advertise,
+                  const struct certificates *old)
+{
+    char host[LIMIT_ADDRESS + 1];
+    uint16_t port;
+    const bool named = host_port_split(or_empty(advertise), 0, host, sizeof host, &port);
+
+    if (c->client != NULL) {
+        tls_check(c->client,
+                  (struct tls_use){.name = named ? host : NULL,
+                                   .more_cas = c->peer,
+                                   .replaces = old != NULL ? &old->of_client : NULL},
+                  &c->of_client);
+    }
+    if (c->peer != NULL) {
+        tls_check(c->peer, (struct tls_use){.mutual = true}, &c->of_peer);
+    }
+}
+
+/* Returns false if that certificate has no such fault. */
+static bool describe(const struct certificates *c, bool peer, enum tls_fault fault,
+                     struct config_error *error)
+{
+    static const char *const remedies[TLS_FAULTS] = {
+        [TLS_FAULT_DATES] = "install a valid certificate, or correct the clock",
+        [TLS_FAULT_CA_DATES] = "renew the CA's certificate",
+        [TLS_FAULT_ISSUER] = "append the intermediate certificates to the file",
+        [TLS_FAULT_USAGE] = "issue a certificate that allows this use",
+        [TLS_FAULT_NAME] = "issue a certificate that includes the host of advertise",
+        [TLS_FAULT_OTHER] = "issue a new certificate, as in docs/operations/tls.md"};
+    const char *why = (peer ? &c->of_peer : &c->of_client)->faults[fault];
+
+    if (why[0] == '\0') {
+        return false;
+    }
+    SAY(error->what, "%s", peer ? "TLS between nodes" : "TLS for clients");
+    SAY(error->why, "%s: %s",
+        peer ? "other nodes would reject peer-tls-cert" : "clients would reject tls-cert",
+        why);
+    SAY(error->remedy, "%s%s", remedies[fault],
+        peer && fault == TLS_FAULT_ISSUER ? ", or add its CA to peer-tls-ca" : "");
+    return true;
+}
+
+/* A fault that the old certificate had too is evidently tolerated, so it must not prevent a
+ * renewal. That does not hold for the dates, which a renewal is meant to repair. */
+static int judge(const struct certificates *c, const struct certificates *old,
+                 struct config_error *error)
+{
+    for (int peer = 1; peer >= 0; peer--) {
+        for (enum tls_fault fault = 0; fault < TLS_FAULTS; fault++) {
+            const bool tolerated =
+                old != NULL && fault != TLS_FAULT_DATES &&
+                (peer ? &old->of_peer : &old->of_client)->faults[fault][0] != '\0';
+
+            if (!tolerated && describe(c, peer, fault, error)) {
+                return HF_E_INVALID_ARGUMENT;
+            }
+        }
+    }
+    return HF_OK;
+}
+
+int certificates_verify(const struct certificates *c, struct config_error *error)
+{
+    return judge(c, NULL, error);
+}
+
+void certificates_warn(const struct certificates *c)
+{
+    struct config_error error;
+
+    for (int peer = 1; peer >= 0; peer--) {
+        for (enum tls_fault fault = 0; fault < TLS_FAULTS; fault++) {
+            if (describe(c, peer, fault, &error)) {
+                log_line(LOG_WARN, "tls", "%s: %s", error.why, error.remedy);
+            }
+        }
+        if ((peer ? &c->of_peer : &c->of_client)->has_crl) {
+            log_line(LOG_WARN, "tls",
+                     "the revocation list in %stls-ca has no effect, so revoked "
+                     "certificates are accepted: replace the CA to withdraw one",
+                     peer ? "peer-" : "");
+        }
+    }
+}
+
+unsigned certificates_faults(const struct certificates *c)
+{
+    unsigned count = 0;
+
+    for (enum tls_fault fault = 0; fault < TLS_FAULTS; fault++) {
+        count += c->of_client.faults[fault][0] != '\0';
+        count += c->of_peer.faults[fault][0] != '\0';
+    }
+    return count;
+}
+
+int certificates_load(struct certificate_paths paths, const struct certificates *old,
+                      struct certificates *out, struct config_error *error)
 {
     const struct files client = {.port = "for clients",
                                  .prefix = "",
@@ -127,6 +228,10 @@ int certificates_load(struct certificate_paths paths, struct certificates *out,
     if (rc == HF_OK) {
         rc = load(&peer, true, &fresh.peer, error);
     }
+    if (rc == HF_OK) {
+        check(&fresh, paths.advertise, old);
+        rc = old != NULL ? judge(&fresh, old, error) : HF_OK;
+    }
     if (rc != HF_OK) {
         certificates_done(&fresh);
         return rc;
@@ -135,38 +240,15 @@ int certificates_load(struct certificate_paths paths, struct certificates *out,
     return HF_OK;
 }
 
-/* Open links would hide such a fault until the next restart. */
-static const char *fault_of(const struct certificates *fresh, const struct certificates *old)
-{
-    const char *fault = tls_context_untimely(fresh->client);
-
-    if (fault == NULL) {
-        fault = tls_context_untimely(fresh->peer);
-    }
-    if (fault == NULL && old->peer != NULL && tls_context_trusts_itself(old->peer) &&
-        !tls_context_trusts_itself(fresh->peer)) {
-        fault = "peer-tls-ca no longer has the CA of peer-tls-cert";
-    }
-    return fault;
-}
-
 int certificates_reload(struct certificate_paths paths, struct certificates *c,
                         struct config_error *error)
 {
     struct certificates fresh;
-    int rc = certificates_load(paths, &fresh, error);
-    const char *fault;
+    int rc = certificates_load(paths, c, &fresh, error);
 
     if (rc != HF_OK) {
+        c->rejected = true;
         return rc;
-    }
-    fault = fault_of(&fresh, c);
-    if (fault != NULL) {
-        certificates_done(&fresh);
-        SAY(error->what, "TLS");
-        SAY(error->why, "%s", fault);
-        SAY(error->remedy, "install a valid certificate");
-        return HF_E_INVALID_ARGUMENT;
     }
     certificates_done(c);
     *c = fresh;
@@ -177,6 +259,9 @@ bool certificates_changed(struct certificates *c)
 {
     uint64_t changes = (uint64_t)tls_context_changes(c->client) << 32 | tls_context_changes(c->peer);
 
+    if (changes == 0 && c->changes != 0) {
+        c->rejected = false; /* The files in use are back in place. */
+    }
     c->looks = changes == c->changes ? c->looks + 1 : 0;
     c->changes = changes;
     return changes != 0 && c->looks % RETRY_LOOKS == 1;
@@ -191,8 +276,8 @@ void certificates_done(struct certificates *c)
 
 int64_t certificates_expire(const struct certificates *c)
 {
-    int64_t client = c->client != NULL ? tls_context_expires(c->client) : 0;
-    int64_t peer = c->peer != NULL ? tls_context_expires(c->peer) : 0;
+    int64_t client = c->of_client.expires;
+    int64_t peer = c->of_peer.expires;
 
     if (client == 0 || peer == 0) {
         return client != 0 ? client : peer;

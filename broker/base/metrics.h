@@ -176,7 +176,13 @@ struct metrics {
     X(archived_s, "archive_complete_seconds",                                          \
       "Unix time up to which an archive that reads from this node is complete, 0 = none") \
     X(certificate_expires_s, "tls_certificate_expires_seconds",                        \
-      "Unix time when the first of the node's own certificates expires, 0 = none")
+      "Unix time when the first of the node's certificates or their CAs expires, "     \
+      "0 = none")                                                                      \
+    X(certificate_faults, "tls_certificate_faults",                                    \
+      "Reasons for which clients or nodes may reject the certificates in use; the "    \
+      "log names them")                                                                \
+    X(certificate_rejected, "tls_reload_failed",                                       \
+      "1 while the TLS files cannot be used, and the node keeps its old certificates")
 
 struct metrics_gauges {
 #define X(field, name, help) int64_t field;

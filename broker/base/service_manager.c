@@ -32,3 +32,14 @@ void service_manager_tell(const char *lines)
                  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len));
     (void)close(fd);
 }
+
+/* Child processes inherit both variables. SYSTEMD_EXEC_PID exists from systemd 248 on. */
+bool service_manager_is_parent(void)
+{
+    const char *pid = getenv("SYSTEMD_EXEC_PID");
+
+    if (pid != NULL) {
+        return strtol(pid, NULL, 10) == getpid();
+    }
+    return getenv("INVOCATION_ID") != NULL && getppid() == 1;
+}

@@ -698,5 +698,6 @@ struct certificate_paths config_certificates(const struct config *config)
                                       .client_auth = config->tls_client_auth,
                                       .peer_cert = config->peer_tls_cert,
                                       .peer_key = config->peer_tls_key,
-                                      .peer_ca = config->peer_tls_ca};
+                                      .peer_ca = config->peer_tls_ca,
+                                      .advertise = config->advertise};
 }

@@ -7,6 +7,7 @@
 #include "broker/daemon/dev_ports.h"
 #include "broker/base/heap.h"
 #include "broker/base/log.h"
+#include "broker/base/service_manager.h"
 #include "broker/daemon/offline.h"
 #include "broker/daemon/server.h"
 #include "broker/base/streams.h"
@@ -17,10 +18,29 @@
 #include <string.h>
 #include <unistd.h>
 
+/* The systemd units of all releases run --check-config before each start. A node whose clients
+ * tolerate a fault of its certificate must still start, so that check only warns. */
+static int check_certificates(const struct config *config, struct config_error *error)
+{
+    struct certificates certificates;
+    int rc = certificates_load(config_certificates(config), NULL, &certificates, error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    if (!service_manager_is_parent()) {
+        rc = certificates_verify(&certificates, error);
+    }
+    if (rc == HF_OK) {
+        certificates_warn(&certificates);
+    }
+    certificates_done(&certificates);
+    return rc;
+}
+
 int main(int argc, char **argv)
 {
     static struct config config;
-    struct certificates certificates;
     struct config_error error;
     enum config_action action;
     int rc;
@@ -60,7 +80,7 @@ int main(int argc, char **argv)
                  : config_finish(&config, &error);
     }
     if (rc == HF_OK && action == CONFIG_CHECK) {
-        rc = certificates_load(config_certificates(&config), &certificates, &error);
+        rc = check_certificates(&config, &error);
     }
     if (rc != HF_OK) {
         log_fatal(error.what, error.why, error.remedy);
@@ -70,7 +90,6 @@ int main(int argc, char **argv)
         if (config.temporary_data) {
             rmdir(config.data);
         }
-        certificates_done(&certificates);
         printf("holdfastd: the configuration is valid\n");
         config_tell(&config, stdout);
         return 0;

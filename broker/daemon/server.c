@@ -275,7 +275,7 @@ static void server_tell_expiry(struct server *s)
     if (certificates_expire(&s->certificates) != 0 && left_s < SERVER_EXPIRY_S) {
         log_line(LOG_WARN, "server",
                  "a certificate of this node %s hours=%" PRId64
-                 ": replace its file",
+                 ": renew it, or its CA if that ends first",
                  left_s > 0 ? "expires soon" : "has expired",
                  (left_s > 0 ? left_s : -left_s) / 3600);
     }
@@ -299,6 +299,7 @@ static void server_reload_certificates(struct server *s)
     raftlog_set_peer_tls(s->log, s->certificates.peer);
     log_line(LOG_INFO, "server", "certificates reloaded days=%" PRId64,
              (certificates_expire(&s->certificates) - (int64_t)time(NULL)) / 86400);
+    certificates_warn(&s->certificates);
     server_tell_expiry(s);
 }
 
@@ -678,6 +679,8 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .buffer_bytes = (int64_t)conn_set_bytes(&s->conns),
         .archived_s = dispatch_archived_ms(s->dispatch) / 1000,
         .certificate_expires_s = certificates_expire(&s->certificates),
+        .certificate_faults = certificates_faults(&s->certificates),
+        .certificate_rejected = s->certificates.rejected,
     };
 }
 
@@ -976,12 +979,14 @@ static void server_raise_limits(struct server *s)
 static int server_open_certificates(struct server *s)
 {
     struct config_error error;
-    int rc = certificates_load(config_certificates(s->config), &s->certificates, &error);
+    int rc = certificates_load(config_certificates(s->config), NULL, &s->certificates,
+                               &error);
 
     if (rc != HF_OK) {
         server_fail(error.what, error.why, error.remedy);
         return rc;
     }
+    certificates_warn(&s->certificates);
     server_tell_expiry(s);
     return HF_OK;
 }

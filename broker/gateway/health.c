@@ -165,7 +165,8 @@ static void answer_metrics(const struct gateway *g, struct http_request *request
         .waiting = (int64_t)http.waiting,
         .streams = (int64_t)http.streams,
         .logins = (int64_t)logins_count(g->logins),
-        .certificate_expires_s = server_tls_expires()};
+        .certificate_expires_s = server_tls_expires(),
+        .certificate_rejected = server_tls_rejected()};
     struct op_buffer body = {0};
 
     gateway_metrics_text(&g->metrics, &gauges, &body);

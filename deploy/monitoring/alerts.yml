@@ -171,6 +171,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires within two weeks"
+      - alert: HoldfastCertificateRejected
+        expr: holdfast_tls_reload_failed == 1 or holdfast_gateway_tls_reload_failed == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its new TLS files"
       - alert: HoldfastArchiveBehind
         # Only the nodes that the archiver has read from know its position.
         expr: time() - max(holdfast_archive_complete_seconds > 0) > 60

@@ -246,6 +246,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "The certificate of a expires within two weeks"}
+  - name: a renewed certificate is rejected
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_tls_reload_failed{instance="a"}', values: "1x40"}
+      - {series: 'holdfast_tls_reload_failed{instance="b"}', values: "0x40"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: HoldfastCertificateRejected
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "a cannot use its new TLS files"}
   - name: all nodes are gone
     interval: 5s
     input_series:

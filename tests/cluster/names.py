@@ -231,7 +231,7 @@ class Certificates(Case):
         until(lambda: "keeping the current certificate" in gateway.log())
         self.assertEqual(shown(gateway.address), self.first)
         second = issue("node", "new")
-        self.await_log(1, "peer-tls-ca no longer has the CA of peer-tls-cert")
+        self.await_log(1, "other nodes would reject peer-tls-cert")
         self.assertEqual(shown("n1.test:7400"), self.first)
         trust("new")
         for address in "n1.test:7400", "n2.test:7400", gateway.address, gateway.grpc:

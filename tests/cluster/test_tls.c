@@ -520,7 +520,7 @@ static void certificates_are_renewed_under_load(void **state)
     wait_log(c, leader, "keeping the current certificates: TLS for clients");
     (void)authority_issue(pki.clients, "port", &old);
     kill(c->node[leader].pid, SIGHUP);
-    wait_log(c, leader, "a new certificate has already expired");
+    wait_log(c, leader, "the certificate (CN=port) expired on");
     cluster_cli_expect(address_of(c->ports[leader - 1]), 0, "renewal", fresh_name);
 
     (void)authority_issue(pki.clients, "port", NULL);

@@ -34,7 +34,11 @@ enum gateway_door {
       "Connections to the cluster, one for each "                                      \
       "login")                                                                         \
     X(certificate_expires_s, "gateway_tls_certificate_expires_seconds",                \
-      "Unix time when the certificate of the HTTP port expires, 0 = no certificate")
+      "Unix time when the certificate of the HTTP port or its chain expires, 0 = no "  \
+      "certificate")                                                                   \
+    X(certificate_rejected, "gateway_tls_reload_failed",                               \
+      "1 while the TLS files cannot be used, and the gateway keeps its old "           \
+      "certificate")
 
 struct gateway_gauges {
 #define X(field, name, help) int64_t field;

@@ -93,18 +93,19 @@ int server_tls_load(const char *cert, const char *key, struct config_error *erro
     if (cert == NULL) {
         rc = tls_context_open(&self_signed, &fresh.client, error->why,
                               sizeof error->why);
-    } else if (credentials == NULL) {
-        rc = certificates_load(paths, &fresh, error);
     } else {
-        rc = certificates_reload(paths, &fresh, error); /* rejects an expired one */
+        rc = certificates_load(paths, credentials != NULL ? &certificates : NULL,
+                               &fresh, error);
     }
     if (rc == HF_OK && cert != NULL) {
         rc = load_credential(cert, key, error);
     }
     if (rc != HF_OK) {
         certificates_done(&fresh);
+        certificates.rejected = true;
         return rc;
     }
+    certificates_warn(&fresh);
     tls_context_speak(fresh.client, "h2"); /* only gRPC has streams with TLS */
     certificates_done(&certificates);
     certificates = fresh;
@@ -114,6 +115,11 @@ int server_tls_load(const char *cert, const char *key, struct config_error *erro
 bool server_tls_changed(void)
 {
     return certificates_changed(&certificates);
+}
+
+bool server_tls_rejected(void)
+{
+    return certificates.rejected;
 }
 
 struct tls_context *server_tls_context(void)

@@ -17,6 +17,8 @@
  * HF_E_INVALID_ARGUMENT, HF_E_MEMORY_LOW: `error` says why, and the old one stays in use. */
 int server_tls_load(const char *cert, const char *key, struct config_error *error);
 void server_tls_unload(void);
+/* Did the last reload fail? */
+bool server_tls_rejected(void);
 /* See certificates_changed. */
 bool server_tls_changed(void);
 
