@@ -350,6 +350,7 @@
     X(FAILED_COMMAND, 662, "failed_command", "uint") \
     X(ADVICE, 663, "advice", "text") \
     X(ALL_QUEUES, 664, "all_queues", "bool") \
-    X(ACCEPT_LOSS, 665, "accept_loss", "bool")
+    X(ACCEPT_LOSS, 665, "accept_loss", "bool") \
+    X(SECURITY, 680, "security", "uint")
 
 #endif

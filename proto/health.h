@@ -17,6 +17,16 @@ struct health {
     uint32_t lagging; /* the ones that run, but are stuck or catching up */
 };
 
+/* What a node tells the others about its client port and its certificates. */
+enum health_security {
+    SECURITY_REPORTED = 1, /* Releases before 0.6.0 report nothing. */
+    SECURITY_LOGINS = 2,
+    SECURITY_TLS = 4,
+    SECURITY_CLIENT_CERTIFICATES = 8,
+    SECURITY_OPEN = 16, /* Remote clients need neither a login nor a certificate. */
+    SECURITY_BAD_CERTIFICATE = 32 /* A restart would load one that cannot be used. */
+};
+
 /* In rising order of severity. A slow node still confirms sends, so it counts as working. */
 enum health_grade { HEALTH_OK, HEALTH_SLOW, HEALTH_CATCHING_UP, HEALTH_STUCK };
 

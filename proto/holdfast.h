@@ -1085,6 +1085,7 @@ struct hf_member {
     int role; /* enum hf_role */
     char peer_address[HF_ADDRESS_BYTES];
     char client_address[HF_ADDRESS_BYTES];
+    unsigned char security; /* 0 = unknown; see NODE_STATUS in docs/protocol.md */
     uint64_t match; /* as the leader knows it, else 0 */
     int reachable;  /* it works, as the node that answered knows; release 0.1.0: as the
                        leader knows */

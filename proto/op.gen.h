@@ -1607,6 +1607,11 @@ struct op_member {
     /* of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5
      * links; stuck in 6 a sync, 7 applying, 8 a checkpoint, 9 replication */
     enum condition condition;
+    /* of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires
+     * logins; 4 it requires TLS; 8 it requires client certificates; 16 it admits
+     * remote clients without a login or certificate; 32 a restart would leave it
+     * with a certificate that cannot be used */
+    uint32_t security;
 };
 
 /* Figures of a node's process at one time. */

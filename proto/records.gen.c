@@ -1938,6 +1938,9 @@ static const struct field op_member_fields[] = {
      .offset = offsetof(struct op_member, condition), .high = UINT32_MAX,
      .enumeration = &condition_names,
      .meaning = "of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync, 7 applying, 8 a checkpoint, 9 replication"},
+    {.number = FIELD_SECURITY, .kind = KIND_U32,
+     .offset = offsetof(struct op_member, security), .high = UINT32_MAX,
+     .meaning = "of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it requires client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave it with a certificate that cannot be used"},
 };
 
 static const struct record op_member_record = RECORD(op_member);

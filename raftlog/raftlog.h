@@ -109,6 +109,8 @@ int raftlog_open(uv_loop_t *loop, const struct raftlog_config *config,
 /* Connections between nodes to come use this one. Borrowed until the next call or
  * raftlog_close; not for switching TLS on or off. */
 void raftlog_set_peer_tls(struct raftlog *r, struct tls_context *tls);
+/* What the other nodes are told from now on: a sum of enum health_security. */
+void raftlog_set_security(struct raftlog *r, uint8_t security);
 
 /* A member that this node reaches by name, but that has not connected to this node; 0: none. Its
  * name server probably still has this node's old address. */

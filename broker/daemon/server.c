@@ -281,6 +281,32 @@ static void server_tell_expiry(struct server *s)
     }
 }
 
+/* Lets `cluster status` compare the nodes. Open links outlive an expired peer certificate. */
+static void server_report_security(struct server *s)
+{
+    const struct config *c = s->config;
+    const struct certificates *tls = &s->certificates;
+    const bool expired = tls->peer != NULL && tls->of_peer.expires <= time(NULL);
+    unsigned security = SECURITY_REPORTED;
+
+    if (c->auth) {
+        security |= SECURITY_LOGINS;
+    }
+    if (tls->client != NULL) {
+        security |= SECURITY_TLS;
+    }
+    if (strcmp(c->tls_client_auth, "require") == 0) {
+        security |= SECURITY_CLIENT_CERTIFICATES;
+    }
+    if (!config_identifies_clients(c) && !s->conns.local_only) {
+        security |= SECURITY_OPEN;
+    }
+    if (tls->rejected || expired) {
+        security |= SECURITY_BAD_CERTIFICATE;
+    }
+    raftlog_set_security(s->log, (uint8_t)security);
+}
+
 /* New files count for connections to come. */
 static void server_reload_certificates(struct server *s)
 {
@@ -523,6 +549,7 @@ static void server_on_sweep(uv_timer_t *timer)
     if (certificates_changed(&s->certificates)) {
         server_reload_certificates(s);
     }
+    server_report_security(s);
     if (uv_hrtime() - s->expiry_told_ns > SERVER_EXPIRY_NS) {
         server_tell_expiry(s);
     }
@@ -1012,6 +1039,7 @@ static int server_start(struct server *s)
     }
     dispatch_attach(s->dispatch, s->log, s->leader);
     conn_set_relay(&s->conns, s->log);
+    server_report_security(s);
     if (s->admin != NULL &&
         admin_attach(s->admin, &s->loop, dispatch_turn(s->dispatch), &server_admin_calls,
                      s) != HF_OK) {

@@ -419,6 +419,61 @@ static void judge_pair(const struct hf_node *nodes, struct tool_health *h,
     }
 }
 
+/* Writes "1, 3": the members whose `setting` has this value. Returns how many there are. */
+static size_t list_members(const struct hf_node *view, unsigned setting, bool is_on,
+                           char out[HEALTH_FINDING])
+{
+    size_t count = 0;
+    size_t len = 0;
+
+    for (size_t i = 0; i < view->member_count && len < HEALTH_FINDING; i++) {
+        const struct hf_member *m = &view->members[i];
+
+        if (m->security != 0 && ((m->security & setting) != 0) == is_on) {
+            len += (size_t)snprintf(out + len, HEALTH_FINDING - len, "%s%" PRIu64,
+                                    count++ > 0 ? ", " : "", m->node);
+        }
+    }
+    return count;
+}
+
+/* The nodes tell each other their settings, because the CLI often cannot log in to a node
+ * whose settings differ. */
+static void judge_security(struct tool_health *h)
+{
+    static const struct {
+        enum health_security bit;
+        const char *name;
+    } settings[] = {{SECURITY_LOGINS, "auth"},
+                    {SECURITY_TLS, "TLS for clients (tls-cert)"},
+                    {SECURITY_CLIENT_CERTIFICATES, "tls-client-auth = require"},
+                    {SECURITY_OPEN, "remote access without a login (allow-insecure)"}};
+    char on[HEALTH_FINDING];
+    char off[HEALTH_FINDING];
+
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        const size_t with = list_members(h->best, settings[i].bit, true, on);
+        const size_t without = list_members(h->best, settings[i].bit, false, off);
+
+        if (with > 0 && without > 0) {
+            say(h, true,
+                "SECURITY SETTINGS DIFFER: %s is on for node%s %s and off for node%s "
+                "%s: "
+                "give all nodes the same setting",
+                settings[i].name, with > 1 ? "s" : "", on, without > 1 ? "s" : "", off);
+        }
+    }
+    for (size_t i = 0; i < h->best->member_count; i++) {
+        if ((h->best->members[i].security & SECURITY_BAD_CERTIFICATE) != 0) {
+            say(h, true,
+                "node %" PRIu64
+                " has TLS files that cannot be used: repair them before "
+                "it restarts; its log names the fault",
+                h->best->members[i].node);
+        }
+    }
+}
+
 /* Nodes that are no members: what is sent to another leader is lost to this cluster. */
 static void judge_stranger(struct tool_health *h, const struct hf_node *n)
 {
@@ -467,6 +522,7 @@ void tool_health_judge(struct hf_node *nodes, size_t count, struct tool_health *
             judge_pair(nodes, out, &out->best->members[k], &out->best->members[i]);
         }
     }
+    judge_security(out);
     for (size_t i = out->members; i < count; i++) {
         judge_stranger(out, &nodes[i]);
     }

@@ -35,6 +35,7 @@ static void convert_member(const struct op_member *from, struct hf_member *to)
     to->role = (int)from->role;
     slice_copy_text(to->peer_address, sizeof to->peer_address, from->peer_address);
     slice_copy_text(to->client_address, sizeof to->client_address, from->client_address);
+    to->security = (unsigned char)from->security;
     to->match = from->match;
     to->reachable = from->reachable;
     to->condition = (int)from->condition;

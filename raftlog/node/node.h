@@ -110,6 +110,7 @@ struct peer_report {
     bool repacks;   /* see repacker_makes_room */
     bool repacked;  /* see repacker_ran_lately */
     bool shrinks;
+    uint8_t security; /* see raftlog_set_security */
     int64_t heard_ms;
     uint64_t digest_index; /* of its newest digest; 0 = none, or of another program */
     uint64_t digest;
@@ -295,6 +296,7 @@ struct raftlog {
 
     /* report.c */
     struct peer_report reports[MEMBERS_MAX];
+    uint8_t security; /* see raftlog_set_security */
     struct witness witness;
     struct standing standing; /* of this disk, as the process started */
     int64_t begun_ms;

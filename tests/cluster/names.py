@@ -7,10 +7,12 @@ DRIVER chooses the client of the class Library; see tests/clients/README.md.
 """
 
 import contextlib
+import datetime
 import ipaddress
 import itertools
 import os
 import shlex
+import signal
 import socket
 import ssl
 import struct
@@ -18,6 +20,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import unittest
 import urllib.error
 from pathlib import Path
@@ -94,6 +97,35 @@ def issue(name, ca):
     extensions = "-addext subjectAltName=DNS:n1.test,DNS:n2.test,DNS:n3.test -addext basicConstraints=CA:FALSE"
     run(f"{request} -subj /CN={name} {extensions} -CA {ca}.crt -CAkey {ca}.key -keyout {name}.key -out {name}.crt")
     return ssl.PEM_cert_to_DER_cert(Path(f"{name}.crt").read_text())
+
+
+def sign(name, ca=None, *extensions, days=(-1, 300), curve="P-256"):
+    """Write NAME.crt and NAME.key, valid between these days from now. Without `ca`, it signs itself."""
+    Path("index").write_text("")
+    Path("extensions").write_text("\n".join(extensions))
+    Path("ca.cnf").write_text(
+        "[ca]\ndefault_ca=a\n[a]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\npolicy=p\n"
+        "[p]\ncommonName=supplied\n"
+    )
+    key = f"-newkey ec -pkeyopt ec_paramgen_curve:{curve} -nodes -keyout {name}.key"
+    run(f"openssl req {key} -subj /CN={name} -out request")
+    start, end = (f"{datetime.datetime.now(datetime.UTC) + datetime.timedelta(day):%Y%m%d%H%M%SZ}" for day in days)
+    signer = f"-cert {ca}.crt -keyfile {ca}.key" if ca else f"-selfsign -keyfile {name}.key"
+    options = f"-config ca.cnf -extfile extensions -startdate {start} -enddate {end}"
+    run(f"openssl ca -batch -notext {options} {signer} -in request -out {name}.crt")
+    return name
+
+
+def install(port, name, *chain):
+    """Make that certificate the one of a port."""
+    Path(f"{port}.crt").write_text("".join(Path(f"{each}.crt").read_text() for each in (name, *chain)))
+    Path(f"{port}.key").touch(0o600)
+    Path(f"{port}.key").write_text(Path(f"{name}.key").read_text())
+
+
+def metric(address, name):
+    with OPENER.open(f"http://{address}/metrics", timeout=PATIENCE) as response:
+        return next(float(line.split()[1]) for line in response if line.startswith(f"holdfast_{name} ".encode()))
 
 
 def trust(*authorities, file="ca.crt"):
@@ -215,6 +247,123 @@ class Names(Case):
         self.await_log(1, "this machine does not have that address")
         run("ip address add 10.8.0.1/32 dev lo")
         self.await_ready(1, "10.8.0.1")
+
+
+class UnusableCertificates(Case):
+    """The certificates that OpenSSL loads, but that no other end would accept."""
+
+    CA = "basicConstraints=CA:TRUE"
+    NAMES = "subjectAltName=DNS:n1.test,DNS:n2.test,DNS:n3.test"
+    FLAGS = (
+        "--tls-cert port.crt --tls-key port.key --peer-tls-cert peer.crt --peer-tls-key peer.key --peer-tls-ca root.crt"
+    )
+
+    def setUp(self):
+        super().setUp()
+        sign("root", None, self.CA, days=(-1, 100))
+        sign("middle", "root", self.CA)
+        sign("good", "middle", self.NAMES)
+        self.repair()
+
+    def repair(self):
+        for port in "port", "peer":
+            install(port, "good", "middle")
+
+    def check_config(self, prefix=""):
+        line = f"holdfastd --node-id 1 --data data1 --peers 1@n1.test:7401 --advertise n1.test:7400 {self.FLAGS}"
+        return subprocess.run(f"{prefix} {line} --check-config", shell=True, capture_output=True, text=True)
+
+    def reload(self, failed):
+        self.nodes[1].send_signal(signal.SIGHUP)
+        until(lambda: metric("n1.test:7402", "tls_reload_failed") == failed, f"tls_reload_failed = {failed}")
+
+    def status_check(self):
+        line = f"holdfast --cluster n1.test:7400 --tls-ca root.crt --timeout {PATIENCE}s cluster status --check"
+        return subprocess.run(line.split(), capture_output=True, text=True)
+
+    def test_each_is_refused_and_named(self):
+        names, both = self.NAMES, ("port", "peer")
+        sign("stranger", None, self.CA)
+        sign("lapsed", "root", self.CA, days=(-9, -1))
+        sign("no-ca", "root", "basicConstraints=CA:FALSE")
+        sign("for-servers", "root", self.CA, "extendedKeyUsage=serverAuth")
+        unusable = [
+            (["peer"], [sign("a", "root", names, "extendedKeyUsage=serverAuth")], "cannot be used by a client"),
+            (both, [sign("b", "root", names, "extendedKeyUsage=clientAuth")], "cannot be used by a server"),
+            (both, [sign("c", "root", names, "keyUsage=cRLSign")], "(CN=c) cannot be used by a"),
+            (["peer"], [sign("d", "for-servers", names), "for-servers"], "(CN=for-servers) cannot be used by a client"),
+            (["port"], [sign("e", "root", "subjectAltName=DNS:other.test")], "is not valid for n1.test"),
+            (["peer"], [sign("f", "stranger", names)], "untrusted CA (CN=stranger)"),
+            (both, [sign("g", "root", names, days=(-9, -1))], "(CN=g) expired on"),
+            (both, [sign("h", "root", names, days=(1, 9))], "(CN=h) is not valid until"),
+            (both, [sign("i", "lapsed", names), "lapsed"], "CA certificate (CN=lapsed) expired on"),
+            (both, [sign("j", "no-ca", names), "no-ca"], "CA certificate (CN=no-ca)"),
+            (both, [sign("k", "root", names, "1.2.3.4=critical,ASN1:NULL")], "unhandled critical extension"),
+            (both, [sign("l", "root", names, curve="secp256k1")], "no handshake succeeds"),
+            (["peer"], ["good"], "untrusted CA (CN=middle)"),
+            (["port"], ["good", "stranger"], "none of the other certificates"),
+        ]
+        self.start(1, self.FLAGS)
+        first = shown("n1.test:7400")
+        for ports, chain, reason in unusable:
+            for port in ports:
+                with self.subTest(port=port, reason=reason):
+                    install(port, *chain)
+                    checked = self.check_config()
+                    self.assertEqual(checked.returncode, 2)
+                    self.assertIn(reason, checked.stderr)
+                    self.reload(failed=1)
+                    self.assertEqual(shown("n1.test:7400"), first)
+                self.repair()
+                self.reload(failed=0)
+        self.await_log(1, "other nodes would reject peer-tls-cert: the certificate (CN=a) cannot be used by a client")
+
+    def test_the_status_check_fails_before_a_restart_would(self):
+        self.start(3, self.FLAGS)
+        install("peer", sign("server", "root", "extendedKeyUsage=serverAuth"))
+        until(lambda: "node 3 has TLS files that cannot be used" in self.status_check().stdout, interval=0.2)
+        self.assertEqual(self.status_check().returncode, 1)
+        self.repair()
+        until(lambda: self.status_check().returncode == 0, "a passing check", interval=0.2)
+
+    def test_servers_notice_what_is_missing(self):
+        self.start(1, self.FLAGS)
+        gateway = self.gateway("--tls-cert port.crt --tls-key port.key --cluster-tls-ca root.crt")
+        install("port", "good")
+        self.await_log(1, "lacks the intermediate certificate")
+        until(lambda: "lacks the intermediate certificate" in gateway.log())
+        Path("port.key").unlink()
+        self.await_log(1, "port.key: No such file")
+
+    def test_a_fault_that_clients_tolerate_stops_no_start_and_no_renewal(self):
+        install("port", sign("unnamed", "root", "subjectAltName=DNS:other.test"))
+        self.assertEqual(self.check_config().returncode, 2)
+        by_systemd = self.check_config("SYSTEMD_EXEC_PID=$$ exec")
+        self.assertEqual(by_systemd.returncode, 0)
+        self.assertIn("is not valid for n1.test", by_systemd.stderr)
+        self.start(1, self.FLAGS)
+        self.await_log(1, "is not valid for n1.test")
+        self.assertEqual(metric("n1.test:7402", "tls_certificate_faults"), 1)
+        install("port", sign("renewed", "root", "subjectAltName=DNS:other.test"))
+        self.await_log(1, "certificates reloaded")
+        install("port", sign("worse", "root", "subjectAltName=DNS:other.test", "extendedKeyUsage=clientAuth"))
+        self.reload(failed=1)
+
+    def test_expiry_is_that_of_the_whole_chain(self):
+        self.start(1, self.FLAGS)
+
+        def days_left():
+            return round((metric("n1.test:7402", "tls_certificate_expires_seconds") - time.time()) / 86400)
+
+        self.assertEqual(days_left(), 100)
+        install("port", sign("long", sign("short", "root", self.CA, days=(-1, 3)), self.NAMES), "short")
+        self.await_log(1, "expires soon")
+        self.assertEqual(days_left(), 3)
+
+    def test_a_revocation_list_is_said_to_have_no_effect(self):
+        revoked = run("openssl ca -config ca.cnf -gencrl -crldays 1 -cert root.crt -keyfile root.key")
+        Path("root.crt").write_text(Path("root.crt").read_text() + revoked)
+        self.assertIn("the revocation list in peer-tls-ca has no effect", self.check_config().stderr)
 
 
 class Certificates(Case):

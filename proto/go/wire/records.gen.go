@@ -5109,6 +5109,10 @@ type Member struct {
 	// Condition: of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync,
 	// 7 applying, 8 a checkpoint, 9 replication.
 	Condition Condition
+	// Security: of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires
+	// TLS; 8 it requires client certificates; 16 it admits remote clients without a login or certificate; 32 a
+	// restart would leave it with a certificate that cannot be used.
+	Security uint32
 }
 
 func (r *Member) encode(e *encoder) {
@@ -5141,6 +5145,10 @@ func (r *Member) encode(e *encoder) {
 		e.field(&m, 577)
 		e.uint(uint64(r.Condition))
 	}
+	if r.Security != 0 {
+		e.field(&m, 680)
+		e.uint(uint64(r.Security))
+	}
 	e.endRecord(m)
 }
 
@@ -5161,6 +5169,8 @@ func (r *Member) decode(d *decoder) {
 			r.Reachable = d.bool()
 		case 577:
 			r.Condition = Condition(d.uint())
+		case 680:
+			r.Security = uint32(d.uint())
 		default:
 			d.skip()
 		}

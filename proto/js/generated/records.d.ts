@@ -1278,6 +1278,12 @@ export interface Member {
    * applying, 8 a checkpoint, 9 replication (see `Condition`)
    */
   condition: number;
+  /**
+   * of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it
+   * requires client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would
+   * leave it with a certificate that cannot be used
+   */
+  security: number;
 }
 
 export interface NodeSample {

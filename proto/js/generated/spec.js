@@ -856,6 +856,7 @@ const memberRecord = {
   match: { number: 116, type: "uint" },
   reachable: { number: 117, type: "bool" },
   condition: { number: 577, type: "uint" },
+  security: { number: 680, type: "uint" },
 };
 
 /** @type {Table} */

@@ -453,6 +453,7 @@ class Field:
     ADVICE: Final = 663
     ALL_QUEUES: Final = 664
     ACCEPT_LOSS: Final = 665
+    SECURITY: Final = 680
 
 
 class Limit:

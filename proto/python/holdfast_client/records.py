@@ -649,6 +649,10 @@ class Member:
     condition: Condition
     """of a running member: 1 catching up; slow in 2 syncs, 3 applying, 4 CPU, 5 links; stuck in 6 a sync, 7 applying, 8
     a checkpoint, 9 replication"""
+    security: int
+    """of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it
+    requires client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave
+    it with a certificate that cannot be used"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -660,6 +664,7 @@ class Member:
             match=fields.get(116, 0),
             reachable=fields.get(117, False),
             condition=Condition(fields.get(577, 0)),
+            security=fields.get(680, 0),
         )
 
 

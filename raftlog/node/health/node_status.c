@@ -111,6 +111,16 @@ static const char *state_name(const struct raftlog *r)
     return "follower";
 }
 
+static uint8_t security_of(const struct raftlog *r, uint64_t raft_id)
+{
+    const struct peer_report *p = report_fresh(r, raft_id);
+
+    if (raft_id == r->raft_id) {
+        return r->security;
+    }
+    return p != NULL ? p->security : 0;
+}
+
 static void status_members(const struct raftlog *r, struct raftlog_status *out)
 {
     /* The addresses that are lent out are kept in the node. */
@@ -135,6 +145,7 @@ static void status_members(const struct raftlog *r, struct raftlog_status *out)
         member->match = leads ? driver_match(r->driver, e->raft_id) : 0;
         member->reachable = member_works((struct raftlog *)(uintptr_t)r, &m->members[i]);
         member->condition = member_condition((struct raftlog *)(uintptr_t)r, &m->members[i]);
+        member->security = security_of(r, e->raft_id);
         out->member_count++;
     }
 }

@@ -28,6 +28,7 @@
  *      .  i32  its worst recent wait in ms, for each of enum pace_wait
  *      .  u8   1 if it is making room by repacking
  *      .  u8   1 if it has repacked lately
+ *      .  u8   its security settings (enum health_security). Later than release 0.5.0
  *      .  u64  its term, u64 its commit index, u64 the latest SKIP that it knows, u8 flags (1 it asks
  *              for the leadership of a halted cluster, 2 its failing entry was once applied), and its
  *              failure (failure.h) if it is halted, else a zero. Later than release 0.5.0
@@ -238,6 +239,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
     pace_write(r, p, &tail);
     bytes_write_u8(&tail, repacker_makes_room(r));
     bytes_write_u8(&tail, repacker_ran_lately(r));
+    bytes_write_u8(&tail, r->security);
     halt_write_report(r, &tail);
     welcome_send_copy(l, FRAME_REPORT, payload,
                       PLANTED(reports_unpadded) ? REPORT_BYTES + tail.len : sizeof payload);
@@ -255,6 +257,11 @@ void report_all(struct raftlog *r)
     if (r->net != NULL) {
         peer_net_each(r->net, PURPOSE_RAFT, report_over, r);
     }
+}
+
+void raftlog_set_security(struct raftlog *r, uint8_t security)
+{
+    r->security = security;
 }
 
 void report_begin(struct raftlog *r)
@@ -480,6 +487,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
                      ? (int64_t)bytes_get_u64(payload.data + 86)
                      : 0;
     p->refill_index = 0;
+    p->security = 0;
     if (payload.len > REPORT_BYTES) {
         struct bytes_reader tail = {.data = payload.data + REPORT_BYTES,
                                     .len = payload.len - REPORT_BYTES};
@@ -489,6 +497,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         pace_read(r, p, reached_ms, &tail);
         p->repacks = bytes_read_u8(&tail) != 0;
         p->repacked = bytes_read_u8(&tail) != 0;
+        p->security = bytes_read_u8(&tail);
         halt_read_report(r, &p->halt, &tail);
         if (p->disk_full && p->repacks && !raftlog_disk_low(r)) {
             space_judge(r);

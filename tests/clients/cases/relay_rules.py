@@ -1,8 +1,8 @@
 """Through a relay, no client can do what either node would refuse it.
 
 One cluster has a node for every mix of logins, TLS and listening address. Each node leads in turn, and every kind of
-client tries to create a queue through every other node. The cases need a network namespace in which REMOTE is a local
-address.
+client tries to create a queue through every other node. Those cases need a network namespace in which REMOTE is a
+local address.
 """
 
 import contextlib
@@ -11,13 +11,14 @@ import itertools
 import secrets
 import socket
 import ssl
+import subprocess
 from collections.abc import Sequence
 
 from cases.login import certificate
-from cases.relay_nodes import tls_client
+from cases.relay_nodes import command, tls_client
 from cluster import BUILD, HOST
 from context import Context, case
-from support import PATIENCE
+from support import PATIENCE, until
 from wire import OK, Frame, read_frame
 
 REMOTE = "192.0.2.1"
@@ -136,3 +137,26 @@ def a_relay_keeps_the_rules_beside_older_nodes(t: Context) -> None:
     ports = ("off", False), ("off", True), ("require", True)
     mixes = itertools.product((False, True), ports, (False, True))
     try_every_pair(t, [Node(auth, tls, public, old) for auth, (tls, public), old in mixes])
+
+
+@case("c", "direct")
+def logins_are_turned_on_node_by_node(t: Context) -> None:
+    tls = start(t, {1: Node(False, "off", False), 2: Node(False, "off", False), 3: Node(True, "off", False)})[False]
+    t.cluster.lead(1)
+    t.cluster.call("QUEUE_LIST")
+    stranger = Client(remote=False, tls=False, certificate=False, token="wrong" * 9)
+    assert not try_to_create(t.cluster.direct[3][1], stranger, tls, "refused")
+    assert try_to_create(t.cluster.direct[2][1], stranger, tls, "allowed")
+    assert [row["name"] for row in t.cluster.call("QUEUE_LIST")["queue_infos"]] == ["allowed"]
+
+    def check() -> subprocess.CompletedProcess[str]:
+        line = command(t.cluster.addresses[1], f"cluster status --check --token-file {t.folder}/root-token")
+        return subprocess.run(line, capture_output=True, text=True, check=False)
+
+    until(lambda: "auth is on for node 3 and off for nodes 1, 2" in check().stdout, "the difference is named")
+    assert check().returncode == 1
+    for node in 2, 1:
+        t.cluster.kill(node)
+        t.cluster.node_flags[node] = ["--auth"]
+        t.cluster.heal()
+    until(lambda: check().returncode == 0, "a passing check")

@@ -6211,8 +6211,17 @@ public final class Wire {
         public Condition condition() { return Condition.of(condition == null ? 0 : condition); }
         public Member condition(Condition value) { condition = value.number(); return this; }
 
+        Long security;
+        /**
+         * Of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires
+         * TLS; 8 it requires client certificates; 16 it admits remote clients without a login or certificate; 32 a
+         * restart would leave it with a certificate that cannot be used.
+         */
+        public long security() { return security == null ? 0 : security; }
+        public Member security(long value) { security = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {node, role, peerAddress, clientAddress, match, reachable, condition});
+            out.begin(new Object[] {node, role, peerAddress, clientAddress, match, reachable, condition, security});
             out.unsigned(35, node);
             out.unsigned(113, role);
             out.text(114, peerAddress);
@@ -6220,6 +6229,7 @@ public final class Wire {
             out.unsigned(116, match);
             out.bool(117, reachable);
             out.unsigned(577, condition);
+            out.unsigned(680, security);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6231,6 +6241,7 @@ public final class Wire {
                 case 116 -> match = in.unsigned();
                 case 117 -> reachable = in.bool();
                 case 577 -> condition = in.unsigned();
+                case 680 -> security = in.unsigned();
                 default -> in.skip();
             }
         }
