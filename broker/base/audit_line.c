@@ -35,19 +35,19 @@ static bool is_plain(uint8_t c)
 }
 
 /* Append `name` and the escaped value. Returns the new end of the text. */
-static char *put_field(char *out, const char *name, struct slice value,
-                       bool keep_equals)
+static char *put_field(char *out, const char *name, struct slice value, bool is_change)
 {
     static const char digits[] = "0123456789ABCDEF";
+    const uint32_t most = is_change ? AUDIT_CHANGE_BYTES : AUDIT_VALUE_BYTES;
 
     out = stpcpy(out, name);
     if (value.len == 0) {
         return stpcpy(out, "-");
     }
-    for (uint32_t i = 0; i < value.len && i < AUDIT_VALUE_BYTES; i++) {
+    for (uint32_t i = 0; i < value.len && i < most; i++) {
         uint8_t c = value.data[i];
 
-        if (is_plain(c) || (c == '=' && keep_equals)) {
+        if (is_plain(c) || (c == '=' && is_change)) {
             *out++ = (char)c;
         } else {
             *out++ = '%';
@@ -55,7 +55,7 @@ static char *put_field(char *out, const char *name, struct slice value,
             *out++ = digits[c & 15u];
         }
     }
-    return stpcpy(out, value.len > AUDIT_VALUE_BYTES ? "..." : "");
+    return stpcpy(out, value.len > most ? "..." : "");
 }
 
 void audit_line_fields(const struct audit_event *event, char out[AUDIT_FIELDS_BYTES])

@@ -7,14 +7,17 @@
  * repeat. Single spaces separate the fields, and a field's name ends at its first `=`.
  * In a value, `%XX` stands for `%`, `=`, quotes, backslashes, spaces and all bytes outside
  * printable ASCII, so no value can add a field or a line. An unknown value is `-`. A value
- * of more than AUDIT_VALUE_BYTES is cut and ends in `...`; no valid name is that long. */
+ * of more than AUDIT_VALUE_BYTES is cut and ends in `...`; no valid name is that long.
+ * `change` may have AUDIT_CHANGE_BYTES. */
 #ifndef HF_BROKER_BASE_AUDIT_LINE_H
 #define HF_BROKER_BASE_AUDIT_LINE_H
 
 #include "proto/op.h"
 
 #define AUDIT_VALUE_BYTES  256u
-#define AUDIT_FIELDS_BYTES (8u * (3u * AUDIT_VALUE_BYTES + 16u))
+#define AUDIT_CHANGE_BYTES 2048u
+#define AUDIT_FIELDS_BYTES                                                             \
+    (7u * (3u * AUDIT_VALUE_BYTES + 16u) + 3u * AUDIT_CHANGE_BYTES + 16u)
 
 /* Any member may be empty, and may hold any bytes. */
 struct audit_event {

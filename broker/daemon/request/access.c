@@ -495,3 +495,8 @@ uint64_t access_number(const struct op_request *r)
 
     return number != 0 ? *(const uint64_t *)(const void *)((const char *)r + number) : 0;
 }
+
+bool access_has_target(enum op_code op)
+{
+    return rows[op].name != 0 || rows[op].number != 0;
+}

@@ -16,6 +16,8 @@ void access_narrow(struct slice viewer, struct op_request *request);
 struct slice access_target(const struct op_request *request);
 /* The same of what has a number and no name, as a node; 0 = nothing. */
 uint64_t access_number(const struct op_request *request);
+/* Does the operation have such a name or number at all? */
+bool access_has_target(enum op_code op);
 
 /* Whether the request is a QUEUE_CREATE with `ensure` of a queue that exists. */
 bool access_only_ensures(struct machine *m, const struct op_request *r);

@@ -2,6 +2,8 @@
 #include "broker/daemon/request/audit.h"
 
 #include "broker/daemon/request/access.h"
+#include "broker/daemon/request/audit.gen.h"
+#include "proto/field.h"
 #include "proto/pack.h"
 #include "proto/push_settings.h"
 #include "proto/push_url.h"
@@ -12,36 +14,51 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* How one field of a request is shown: see "The audit log" in proto/spec/README.md. */
+struct part {
+    enum op_code op;
+    uint16_t field;
+    const char *present; /* "{}" stands for the value. */
+    const char *absent;
+};
+
+static const struct part parts[] = {AUDIT_ROWS};
+
 struct words {
     char *out;
     size_t len;
+    bool joined; /* The next item needs no comma. */
 };
 
-static void put_bytes(struct words *w, struct slice bytes)
+static void put_raw(struct words *w, const char *text, size_t len)
 {
-    for (uint32_t i = 0; i < bytes.len && w->len + 1 < AUDIT_CHANGE; i++) {
-        uint8_t c = bytes.data[i];
-
-        w->out[w->len++] = c > ' ' && c < 0x7f && c != '=' && c != ',' ? (char)c : '?';
+    for (size_t i = 0; i < len && w->len + 1 < AUDIT_CHANGE; i++) {
+        w->out[w->len++] = text[i];
     }
     w->out[w->len] = '\0';
 }
 
 static void put(struct words *w, const char *text)
 {
-    for (; *text != '\0' && w->len + 1 < AUDIT_CHANGE; text++) {
-        w->out[w->len++] = *text;
-    }
-    w->out[w->len] = '\0';
+    put_raw(w, text, strlen(text));
 }
 
-/* One of several. */
-static void next(struct words *w, const char *text)
+static void put_bytes(struct words *w, struct slice bytes)
 {
-    if (w->len > 0 && w->out[w->len - 1] != ':') {
-        put(w, ",");
+    for (uint32_t i = 0; i < bytes.len && i < AUDIT_VALUE_BYTES; i++) {
+        const char c = (char)bytes.data[i];
+
+        put_raw(w, c > ' ' && c < 0x7f && c != '=' && c != ',' ? &c : "?", 1);
     }
-    put(w, text);
+    put(w, bytes.len > AUDIT_VALUE_BYTES ? "..." : "");
+}
+
+/* Begin an item with the part of `form` that comes before its value. */
+static void next(struct words *w, const char *form)
+{
+    put(w, w->len > 0 && !w->joined ? "," : "");
+    w->joined = false;
+    put_raw(w, form, strcspn(form, "{"));
 }
 
 static void put_scalar(struct words *w, const struct pack_scalar *s)
@@ -64,245 +81,210 @@ static void put_scalar(struct words *w, const struct pack_scalar *s)
     }
 }
 
-static void put_attributes(struct words *w, struct slice attributes)
-{
-    struct pack_reader r;
-    struct slice name;
-    struct pack_scalar value;
-    uint32_t count;
-
-    pack_reader_init(&r, attributes);
-    if (attributes.data == NULL || pack_read_map(&r, &count) != HF_OK) {
-        return; /* what is malformed is refused */
-    }
-    for (uint32_t i = 0; i < count && pack_read_bytes(&r, &name) == HF_OK &&
-                         pack_read_scalar(&r, &value) == HF_OK;
-         i++) {
-        next(w, "");
-        put_bytes(w, name);
-        put(w, "=");
-        put_scalar(w, &value);
-    }
-}
-
-static void put_grant(struct words *w, const struct op_grant_set *grant)
-{
-    static const char *const names[] = {"send", "receive", "manage", "cluster",
-                                        "schedule"};
-
-    put_bytes(w, grant->scope);
-    put(w, ":");
-    for (unsigned i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if ((grant->rights >> i & 1u) != 0) {
-            next(w, names[i]);
-        }
-    }
-    if (grant->rights == 0) {
-        put(w, "none");
-    }
-}
-
-static void put_user(struct words *w, const struct op_user_set *user)
-{
-    next(w, user->disabled ? "disabled" : "enabled");
-    if (user->stored_key.data != NULL) {
-        next(w, "password");
-    }
-}
-
-static void put_number(struct words *w, const char *name, uint64_t number)
-{
-    next(w, name);
-    put_scalar(w, &(struct pack_scalar){.type = PACK_INT, .number.value = number});
-}
-
-static void put_text(struct words *w, const char *name, struct slice text)
-{
-    if (text.len > 0) {
-        next(w, name);
-        put_bytes(w, text);
-    }
-}
-
-static void put_flag(struct words *w, const char *name, bool is_set)
-{
-    if (is_set) {
-        next(w, name);
-    }
-}
-
-static void put_id(struct words *w, bool has_id, struct message_id id)
-{
-    char text[MESSAGE_ID_TEXT];
-
-    if (has_id) {
-        message_id_format(id, text);
-        put_text(w, "id=", slice_text(text));
-    }
-}
-
-static void put_modify(struct words *w, const struct op_modify *op)
-{
-    static const char *const kinds[] = {"",     "cancel",   "reschedule",
-                                        "fire", "priority", "take"};
-
-    put(w, op->kind <= MODIFY_TAKE ? kinds[op->kind] : "");
-    put_id(w, op->has_id, op->id);
-    put_text(w, "key=", op->key);
-}
-
-static void put_cancel(struct words *w, const struct op_cancel *cancel)
-{
-    put(w, "cancel");
-    put_id(w, cancel->has_id, cancel->id);
-    put_text(w, "key=", cancel->key);
-}
-
 /* A URL may hold a secret in its query, and a rejected request anywhere. So only the names of
  * settings are written, the values that are not text, and a valid URL without its query. */
-static void put_push_set(struct words *w, const struct op_push_set *op)
+static void put_push_setting(struct words *w, struct slice name,
+                             const struct pack_scalar *value)
+{
+    const enum push_setting setting = push_setting_find(name);
+
+    put(w, setting < PUSH_SETTINGS ? push_setting_info(setting)->name : "unknown");
+    if (value->type != PACK_TEXT) {
+        put(w, "=");
+        put_scalar(w, value);
+    } else if (setting == PUSH_SETTING_url && push_url_problem(value->bytes) == NULL) {
+        put(w, "=");
+        put_bytes(w, slice_of(value->bytes.data, push_url_public_len(value->bytes)));
+    }
+}
+
+/* Labels may hold anything, such as an endpoint with its secret. So a map shows its values only
+ * if its form is "{}". A malformed map is refused, and needs no full account. */
+static void put_map(struct words *w, const struct part *part, struct slice map)
 {
     struct pack_reader r;
     struct slice name;
     struct pack_scalar value;
-    uint32_t count;
+    uint32_t count = 0;
 
-    put_flag(w, "rotate", op->rotate);
-    pack_reader_init(&r, op->attributes);
-    if (op->attributes.len == 0 || pack_read_map(&r, &count) != HF_OK) {
+    pack_reader_init(&r, map);
+    if (pack_read_map(&r, &count) != HF_OK) {
         return;
     }
     for (uint32_t i = 0; i < count && pack_read_bytes(&r, &name) == HF_OK &&
                          pack_read_scalar(&r, &value) == HF_OK;
          i++) {
-        const enum push_setting setting = push_setting_find(name);
-
-        next(w, setting < PUSH_SETTINGS ? push_setting_info(setting)->name : "unknown");
-        if (value.type != PACK_TEXT) {
+        next(w, part->present);
+        if (part->op == OP_PUSH_SET) {
+            put_push_setting(w, name, &value);
+            continue;
+        }
+        put_bytes(w, name);
+        if (strcmp(part->present, "{}") == 0) {
             put(w, "=");
             put_scalar(w, &value);
-        } else if (setting == PUSH_SETTING_url &&
-                   push_url_problem(value.bytes) == NULL) {
-            put(w, "=");
-            put_bytes(w, slice_of(value.bytes.data, push_url_public_len(value.bytes)));
         }
     }
 }
 
-static void put_selection(struct words *w, const struct op_failed_entry *entries,
-                          uint32_t count, bool all, struct slice cursor)
+static void put_number(struct words *w, uint64_t number, bool is_signed)
 {
-    if (count == 1) {
-        put_id(w, true, entries[0].id);
-    } else if (count > 1) {
-        put_number(w, "messages", count);
+    char text[24];
+
+    if (is_signed) {
+        (void)snprintf(text, sizeof text, "%" PRId64, (int64_t)number);
     } else {
-        next(w, all ? "all" : "by_error");
+        (void)snprintf(text, sizeof text, "%" PRIu64, number);
     }
-    put_flag(w, "continued", cursor.len > 0);
+    put(w, text);
 }
 
-#define PUT_SELECTION(w, op)                                                           \
-    put_selection((w), (op)->entries, (op)->count, (op)->all, (op)->cursor)
-
-void audit_change(const struct op_request *r, char out[AUDIT_CHANGE])
+/* The word of a number, or the words of a sum. */
+static void put_words(struct words *w, const struct field *f, uint64_t number)
 {
-    static const char *const pauses[] = {"resume", "receive", "send", "both"};
-    static const char *const controls[] = {"", "pause", "resume", "cancel"};
+    const bool is_sum = (f->flags & FIELD_SUM) != 0;
+    uint64_t value = is_sum && f->low == 0 ? 1 : (uint64_t)f->low;
+    bool found = false;
+
+    for (const char *word = f->words; *word != '\0'; value += is_sum ? value : 1) {
+        const size_t len = strcspn(word, "|");
+
+        if (is_sum ? (number & value) != 0 : number == value) {
+            put(w, found ? "," : "");
+            put_raw(w, word, len);
+            found = true;
+        }
+        word += len + (word[len] == '|');
+    }
+    if (!found) {
+        put_number(w, number, false);
+    }
+}
+
+static void put_id(struct words *w, const struct message_id *id)
+{
+    char text[MESSAGE_ID_TEXT];
+
+    message_id_format(*id, text);
+    put(w, text);
+}
+
+/* The value of a number, or the length of a list; `absent` for every other kind. */
+static uint64_t number_of(const struct field *f, const char *record)
+{
+    const void *at = record + f->offset;
+
+    switch (f->kind) {
+    case KIND_U32:
+        return *(const uint32_t *)at;
+    case KIND_U64:
+    case KIND_I64:
+    case KIND_BOUND:
+        return *(const uint64_t *)at;
+    case KIND_OPTIONAL_MS:
+        return (uint64_t)((const struct optional_ms *)at)->value;
+    case KIND_TEXTS:
+    case KIND_RECORDS:
+        return *(const uint32_t *)(const void *)(record + f->offset_more);
+    default:
+        return (uint64_t)f->absent;
+    }
+}
+
+static bool is_set(const struct part *part, const struct field *f, const char *record)
+{
+    const void *at = record + f->offset;
+
+    switch (f->kind) {
+    case KIND_BOOL:
+        return *(const bool *)at;
+    case KIND_OPTIONAL_MS:
+        return ((const struct optional_ms *)at)->set;
+    case KIND_BOUND:
+    case KIND_OPTIONAL_ID:
+        return *(const bool *)(record + f->offset_more);
+    case KIND_ID:
+        return memcmp(at, &(struct message_id){0}, sizeof(struct message_id)) != 0;
+    case KIND_TEXT:
+    case KIND_BYTES:
+    case KIND_MAP:
+    case KIND_TEXTS_RAW:
+        return ((const struct slice *)at)->len > 0;
+    case KIND_RECORD:
+        return *(const void *const *)at != NULL;
+    default: /* In a field that every request has, the default is a value like any other. */
+        return number_of(f, record) != (uint64_t)f->absent ||
+               ((f->flags & (FIELD_REQUIRED | FIELD_ALWAYS)) != 0 &&
+                part->absent[0] == '\0');
+    }
+}
+
+static void put_value(struct words *w, const struct field *f, const char *record)
+{
+    const void *at = record + f->offset;
+
+    if (f->kind == KIND_TEXT || f->kind == KIND_TEXTS_RAW) {
+        put_bytes(w, *(const struct slice *)at);
+    } else if (f->kind == KIND_ID || f->kind == KIND_OPTIONAL_ID) {
+        put_id(w, at);
+    } else if (f->words != NULL) {
+        put_words(w, f, number_of(f, record));
+    } else {
+        put_number(w, number_of(f, record), f->kind != KIND_U64);
+    }
+}
+
+/* A list of a single message is shown as that message's id. NULL for every other field. */
+static const struct message_id *only_id(const struct field *f, const char *record)
+{
+    const char *item;
+
+    if (f->kind != KIND_RECORDS || number_of(f, record) != 1 ||
+        f->record->fields[0].number != FIELD_ID) {
+        return NULL;
+    }
+    memcpy((void *)&item, record + f->offset, sizeof item);
+    return (const void *)(item + f->record->fields[0].offset);
+}
+
+static void put_part(struct words *w, const struct part *part, const struct field *f,
+                     const char *record)
+{
+    const char *value = strstr(part->present, "{}");
+
+    if (!is_set(part, f, record)) {
+        if (part->absent[0] != '\0') {
+            next(w, part->absent);
+        }
+    } else if (f->kind == KIND_MAP) {
+        put_map(w, part, *(const struct slice *)(const void *)(record + f->offset));
+    } else if (only_id(f, record) != NULL) {
+        next(w, "id=");
+        put_id(w, only_id(f, record));
+    } else {
+        next(w, part->present);
+        if (value != NULL) {
+            put_value(w, f, record);
+            put(w, value + 2);
+            w->joined = value[2] != '\0';
+        }
+    }
+}
+
+void audit_change(const struct op_request *request, char out[AUDIT_CHANGE])
+{
+    const struct record *record = record_of_request(request->op);
+    const char *values =
+        (const char *)&request->hello; /* All requests share a union. */
     struct words w = {.out = out};
 
     out[0] = '\0';
-    switch (r->op) {
-    case OP_QUEUE_CREATE:
-        put_attributes(&w, r->queue_create.attributes);
-        break;
-    case OP_QUEUE_SET:
-        put_attributes(&w, r->queue_set.attributes);
-        break;
-    case OP_POLICY_SET:
-        put_attributes(&w, r->policy_set.attributes);
-        put_number(&w, "limit=", r->policy_set.queues_max);
-        if (r->policy_set.override || r->policy_set.existing) {
-            next(&w, r->policy_set.override ? "override" : "existing");
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        for (uint32_t k = 0; parts[i].op == request->op && k < record->count; k++) {
+            if (record->fields[k].number == parts[i].field) {
+                put_part(&w, &parts[i], &record->fields[k], values);
+            }
         }
-        break;
-    case OP_PUSH_SET:
-        put_push_set(&w, &r->push_set);
-        break;
-    case OP_PUSH_CONTROL:
-        put(&w, r->push_control.kind == PUSH_CONTROL_STOP ? "stop" : "resume");
-        break;
-    case OP_USER_LIMIT:
-        put_number(&w, "limit=", r->user_limit.connections);
-        break;
-    case OP_PAUSE:
-        put(&w, pauses[r->pause.mode & 3u]);
-        break;
-    case OP_USER_SET:
-        put_user(&w, &r->user_set);
-        break;
-    case OP_GRANT_SET:
-        put_grant(&w, &r->grant_set);
-        break;
-    case OP_TOKEN_CREATE:
-        put_bytes(&w, r->token_create.name);
-        break;
-    case OP_TOKEN_REVOKE:
-        put_bytes(&w, r->token_revoke.name);
-        break;
-    case OP_TOPIC_SUBSCRIBE:
-        put_bytes(&w, r->topic_subscribe.queue);
-        break;
-    case OP_TOPIC_UNSUBSCRIBE:
-        put_bytes(&w, r->topic_unsubscribe.queue);
-        break;
-    case OP_RECUR_SET:
-        put_bytes(&w, r->recur_set.key);
-        break;
-    case OP_RECUR_REMOVE:
-        put_bytes(&w, r->recur_remove.key);
-        break;
-    case OP_REDRIVE_START:
-        put_bytes(&w, r->redrive_start.target);
-        put_flag(&w, "dry_run", r->redrive_start.dry_run);
-        break;
-    case OP_RECLAIM:
-        put_bytes(&w, r->reclaim.consumer);
-        put_id(&w, r->reclaim.has_id, r->reclaim.id);
-        put_flag(&w, "continued", r->reclaim.cursor.len > 0);
-        break;
-    case OP_FAILED_RETRY:
-        PUT_SELECTION(&w, &r->failed_retry);
-        break;
-    case OP_FAILED_DELETE:
-        PUT_SELECTION(&w, &r->failed_delete);
-        break;
-    case OP_QUEUE_PURGE:
-        put_flag(&w, "continued", r->queue_purge.cursor.len > 0);
-        break;
-    case OP_REDRIVE_CONTROL:
-        put(&w, controls[r->redrive_control.kind & 3u]);
-        break;
-    case OP_TOPIC_RECALL:
-        put_text(&w, "key=", r->topic_recall.key);
-        break;
-    case OP_KICK:
-        put_id(&w, r->kick.has_id, r->kick.id);
-        if (r->kick.count > 0) {
-            put_number(&w, "count=", r->kick.count);
-        }
-        break;
-    case OP_TOPIC_MODIFY: {
-        const struct op_modify modify = op_as_modify(&r->topic_modify);
-
-        put_modify(&w, &modify);
-        break;
-    }
-    case OP_MODIFY:
-        put_modify(&w, &r->modify);
-        break;
-    default:
-        break;
     }
 }
 
@@ -329,8 +311,20 @@ static char *add_cancels(struct audit_event event, const struct op_tx *tx)
     char *lines = NULL;
 
     for (uint32_t i = 0; i < tx->count; i++) {
-        if (tx->items[i].cancel != NULL) {
-            put_cancel(&(struct words){.out = change}, tx->items[i].cancel);
+        const struct op_cancel *cancel = tx->items[i].cancel;
+
+        if (cancel != NULL) {
+            const struct op_request modify = {
+                .op = OP_MODIFY,
+                .modify = {.kind = MODIFY_CANCEL,
+                           .has_id = cancel->has_id,
+                           .id = cancel->id,
+                           .key = cancel->key,
+                           .include_ready = cancel->include_ready,
+                           .revoke = cancel->revoke,
+                           .if_version = cancel->if_version}};
+
+            audit_change(&modify, change);
             event.target = tx->items[i].queue;
             event.change = slice_text(change);
             lines = add_line(lines, &event);
@@ -340,13 +334,13 @@ static char *add_cancels(struct audit_event event, const struct op_tx *tx)
 }
 
 /* FREEZE and THAW have their target in one of three fields, and `change` says in which. */
-static void name_subject(struct audit_event *event, char change[AUDIT_CHANGE],
-                         struct slice queue, struct slice topic, struct slice feature)
+static struct slice subject_of(struct slice queue, struct slice topic,
+                               struct slice feature)
 {
-    event->target = queue.data != NULL ? queue : topic.data != NULL ? topic : feature;
-    put(&(struct words){.out = change}, queue.data != NULL   ? "queue"
-                                        : topic.data != NULL ? "topic"
-                                                             : "feature");
+    if (queue.data != NULL) {
+        return queue;
+    }
+    return topic.data != NULL ? topic : feature;
 }
 
 char *audit_begin(const struct audit_event *who, const struct op_request *request)
@@ -364,15 +358,16 @@ char *audit_begin(const struct audit_event *who, const struct op_request *reques
         (void)snprintf(number, sizeof number, "%" PRIu64, access_number(request));
         event.target = slice_text(number);
     }
-    if (event.target.len > 0) {
-        audit_change(request, change);
-    }
     if (request->op == OP_FREEZE) {
-        name_subject(&event, change, request->freeze.queue, request->freeze.topic,
-                     request->freeze.feature);
+        event.target = subject_of(request->freeze.queue, request->freeze.topic,
+                                  request->freeze.feature);
     } else if (request->op == OP_THAW) {
-        name_subject(&event, change, request->thaw.queue, request->thaw.topic,
-                     request->thaw.feature);
+        event.target =
+            subject_of(request->thaw.queue, request->thaw.topic, request->thaw.feature);
+    }
+    if (event.target.len > 0 || !access_has_target(request->op)) {
+        audit_change(request,
+                     change); /* An invalid request comes without its fields. */
     }
     event.change = slice_text(change);
     return add_line(NULL, &event);

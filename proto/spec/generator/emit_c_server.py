@@ -1,4 +1,4 @@
-"""Emits what only a node needs: the logged commands, their functions and the permission table."""
+"""Emits what only a node needs: the logged commands, their functions, and the permission and audit tables."""
 
 from .c_layout import count
 from .c_text import c_file, fill, macro
@@ -46,6 +46,10 @@ def access_row(op: Operation) -> str:
     return row + "},"
 
 
+def audit_rows(op: Operation) -> list[str]:
+    return [f'{{OP_{op.name}, {p.member.field.number}, "{p.present}", "{p.absent}"}},' for p in op.permission.audit]
+
+
 def emit(spec: Spec) -> list[Output]:
     logged = [(op, op.log) for op in spec.operations if op.log]
     level = max(member.level for record in spec.records for member in record.members)
@@ -66,5 +70,11 @@ def emit(spec: Spec) -> list[Output]:
             "The permission that each operation needs: the rows of the table in access.c.",
             [],
             [macro("ACCESS_ROWS", map(access_row, spec.operations))],
+        ),
+        c_file(
+            "broker/daemon/request/audit.gen.h",
+            "How the audit log shows each field of a request: the rows of the table in audit.c.",
+            [],
+            [macro("AUDIT_ROWS", [row for op in spec.operations for row in audit_rows(op)])],
         ),
     ]

@@ -4,6 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from .entry import Entry
+from .load_audit import load_audit
 from .load_plain import load_command, load_function
 from .load_records import Records
 from .load_repeats import load_repeat_rules, load_repeatable
@@ -89,7 +90,13 @@ def load_permission(entry: Entry, request: Record | None) -> Permission:
     if target and target.type != "text" and (target.type, target.bits) != ("uint", 64):
         entry.fail("'target' must be a text field or a uint of 64 bits")
     permission = Permission(
-        needs, target, entry.flag("or_self"), entry.flag("or_all"), entry.text("also_needs"), entry.flag("audited")
+        needs,
+        target,
+        entry.flag("or_self"),
+        entry.flag("or_all"),
+        entry.text("also_needs"),
+        entry.flag("audited"),
+        load_audit(entry, request, target),
     )
     if not (of_cluster or needs == ("none",)) or permission.or_self or permission.or_all:
         if not target or target.type != "text":

@@ -122,6 +122,15 @@ class Record:
 
 
 @dataclass(frozen=True)
+class AuditPart:
+    """How the audit log shows a field of a request."""
+
+    member: Member
+    present: str  # {} stands for the value
+    absent: str
+
+
+@dataclass(frozen=True)
 class Permission:
     needs: tuple[str, ...]  # any one of them is enough; or just "none", or just "prefix"
     target: Member | None
@@ -129,6 +138,7 @@ class Permission:
     or_all: bool
     also_needs: str
     audited: bool
+    audit: tuple[AuditPart, ...]
 
 
 @dataclass(frozen=True)
