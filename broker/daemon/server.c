@@ -998,6 +998,9 @@ static void server_raise_limits(struct server *s)
     }
     most = files.rlim_cur > 2 * SERVER_FILES ? files.rlim_cur - SERVER_FILES
                                              : files.rlim_cur / 2;
+    if (s->config->auth && most > 2 * CONN_RESERVE) {
+        most -= CONN_RESERVE;
+    }
     if (most < s->conns_most) {
         s->conns_most = (uint32_t)most;
     }

@@ -45,6 +45,7 @@ void conn_set_init(struct conn_set *set, uv_loop_t *loop, struct dispatch *dispa
     set->dispatch = dispatch;
     set->metrics = metrics;
     set->max = max;
+    TAILQ_INIT(&set->newcomers);
     set->hello_ms = CONN_HELLO_MS;
     set->stall_ms = CONN_STALL_MS;
     set->turn = dispatch_turn(dispatch);
@@ -85,6 +86,7 @@ void conn_close(struct conn *c, const char *why)
                  (int)c->session.actor_len, c->session.actor);
     }
     c->state = CONN_CLOSED;
+    conn_place_leave(c);
     tunnel_close(c->tunnel);
     c->tunnel = NULL;
     conn_unmark(c);
@@ -285,6 +287,7 @@ static void conn_take_frames(struct conn *c)
         }
         if (dispatch_session_is_in(c->set->dispatch, &c->session)) {
             c->reader.limit_bytes = LIMIT_FRAME_BYTES;
+            conn_place_settle(c);
         }
     }
 }
@@ -557,7 +560,7 @@ bool conn_admit(struct conn *c)
     struct conn_set *set = c->set;
     const char *host = c->origin.host;
 
-    if (set->count > set->max || set->empty != NULL) {
+    if (set->empty != NULL || !conn_place_enter(c)) {
         set->metrics->connections_refused++;
         conn_close(c, "max-connections reached");
         return false;
@@ -599,6 +602,7 @@ struct conn *conn_new(struct conn_set *set)
     frame_reader_init(&c->reader, CONN_HELLO_BYTES);
     dispatch_session_open(&c->session, conn_on_reply, conn_is_full, c);
     c->session.end = conn_on_end;
+    c->session.has_place = conn_place_is_free;
     CHECK(uv_tcp_init(set->loop, &c->tcp) == 0);
     set->count++;
     conn_link(c);

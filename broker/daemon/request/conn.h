@@ -44,12 +44,15 @@
 #include "proto/names.h"
 #include "proto/tls.h"
 
+#include <sys/queue.h>
+
 #define CONN_HELLO_MS    10000
 #define CONN_STALL_MS    30000
 #define CONN_LINGER_MS   1000
 #define CONN_VANISHED_MS 30000
 #define CONN_TRIM_MS     5000  /* memory of a quiet connection is given back after */
 #define CONN_HELLO_BYTES 4096u /* longest frame before hello and login */
+#define CONN_RESERVE     64u   /* places beyond the limit: see conn_places.c */
 #define CONN_READERS_BYTES (12u << 20)
 
 struct conn;
@@ -72,6 +75,9 @@ struct conn_set {
     uint64_t stall_ms; /* CONN_STALL_MS */
     uint32_t count;
     uint32_t max;
+    TAILQ_HEAD(, conn) newcomers; /* oldest first: see conn_places.c */
+    uint32_t newcomer_count;
+    uint32_t settled;
     uint64_t unsent;     /* bytes of answers that clients have not taken, of all */
     uint64_t unsent_max; /* above it receives and reads are refused; 0 = no bound */
     uint64_t readers;    /* bytes of the large read buffers, of all */
@@ -93,8 +99,8 @@ void conn_set_init(struct conn_set *set, uv_loop_t *loop, struct dispatch *dispa
 /* Before the first connection: the log through which clients are relayed (conn_relay.c). */
 void conn_set_relay(struct conn_set *set, struct raftlog *log);
 
-/* Accept what waits on the listener. Above set->max the connection is closed at once.
- */
+/* Accept what waits on the listener. Without logins, a connection above set->max is closed
+ * at once. */
 void conn_accept(struct conn_set *set, uv_stream_t *listener);
 /* Call this before the listeners are closed. */
 void conn_set_stop_accepting(struct conn_set *set);

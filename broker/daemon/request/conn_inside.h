@@ -1,4 +1,4 @@
-/* conn_inside.h: what conn.c, conn_write.c and conn_relay.c share. */
+/* conn_inside.h: what the files conn*.c share. */
 #ifndef HF_BROKER_DAEMON_REQUEST_CONN_INSIDE_H
 #define HF_BROKER_DAEMON_REQUEST_CONN_INSIDE_H
 
@@ -8,6 +8,8 @@
 enum conn_state { CONN_OPEN, CONN_DRAINING, CONN_LINGERING, CONN_CLOSED };
 
 enum conn_kind { CONN_DIRECT, CONN_RELAYING, CONN_RELAYED }; /* see conn_relay.c */
+
+enum conn_place { PLACE_NONE, PLACE_NEWCOMER, PLACE_SETTLED }; /* see conn_places.c */
 
 struct conn_origin {
     char host[INET6_ADDRSTRLEN];
@@ -24,6 +26,8 @@ struct conn {
     struct conn *next;
     struct conn *dirty_prev;
     struct conn *dirty_next;
+    TAILQ_ENTRY(conn) as_newcomer;
+    enum conn_place place;
     enum conn_state state;
     bool reading;      /* libuv reads */
     bool paused;       /* back-pressure: frames may wait in the reader */
@@ -76,6 +80,15 @@ void conn_drain(struct conn *c);
 void conn_end_input(struct conn *c);
 void conn_refuse_stream(struct conn *c, const char *why);
 void conn_close(struct conn *c, const char *why);
+
+/* ---- conn_places.c ---- */
+
+/* Returns false if there is no place. It may close another connection to make one. */
+bool conn_place_enter(struct conn *c);
+/* May the connection `ctx` settle, if its client has this rank? */
+bool conn_place_is_free(void *ctx, enum dispatch_rank rank);
+void conn_place_settle(struct conn *c);
+void conn_place_leave(struct conn *c);
 
 /* ---- conn_relay.c ---- */
 

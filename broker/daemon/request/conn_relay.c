@@ -49,6 +49,9 @@ bool conn_relay_begin(void *ctx, struct slice hello)
     struct bytes_writer w = {.data = head, .capacity = sizeof head};
     struct op_buffer greeting = {0};
 
+    if (!conn_place_is_free(c, RANK_USER)) {
+        return false; /* This node would not see who logs in. */
+    }
     bytes_write_text(&w, c->origin.host);
     bytes_write_u32(&w, c->origin.port);
     bytes_write_u8(&w, c->origin.loopback);
@@ -66,6 +69,7 @@ bool conn_relay_begin(void *ctx, struct slice hello)
         return false;
     }
     c->kind = CONN_RELAYING;
+    conn_place_settle(c);
     c->reader.start -= FRAME_HEADER_BYTES + hello.len; /* The leader answers it. */
     c->unscreened = FRAME_HEADER_BYTES + hello.len;
     c->screens = c->session.private && !is_private(c->tunnel);

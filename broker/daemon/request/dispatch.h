@@ -50,6 +50,9 @@ struct dispatch_limits {
     uint32_t requests_per_second; /* of one user; of one address, without a login */
 };
 
+/* Who has logged in. An administrator has the permission `cluster`. */
+enum dispatch_rank { RANK_USER, RANK_ADMINISTRATOR, RANK_ROOT };
+
 /* One client. Initialise with dispatch_session_open; embedded in its connection. */
 struct dispatch_session {
     /* Borrowed for the call: the reply and all it points to. */
@@ -62,6 +65,8 @@ struct dispatch_session {
     void (*end)(void *ctx);
     /* Set by the owner; may be NULL. True: the leader answers this hello and all that follows. */
     bool (*relay)(void *ctx, struct slice hello);
+    /* Set by the owner; may be NULL. False: the node has no place for this login. */
+    bool (*has_place)(void *ctx, enum dispatch_rank rank);
     void *ctx;
     char actor[LIMIT_ACTOR];
     uint32_t actor_len;

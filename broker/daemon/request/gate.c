@@ -69,6 +69,29 @@ static void audit_failed_login(const struct dispatch *d, const struct dispatch_s
 
 /* ---- logins ---- */
 
+static int refuse_login(struct dispatch_session *s, struct op_reply *reply,
+                        const char *element, const char *why)
+{
+    s->auth.known = false;
+    reply->auth = (struct op_auth_reply){.done = false};
+    reply->error.status = HF_E_RATE_LIMITED;
+    reply->error.element = slice_text(element);
+    reply->error.message = slice_text(why);
+    return HF_E_RATE_LIMITED;
+}
+
+static bool has_place(struct dispatch_session *s, struct machine *m)
+{
+    enum dispatch_rank rank = RANK_USER;
+
+    if (s->auth.root) {
+        rank = RANK_ROOT;
+    } else if ((auth_rights(&s->auth, m, slice_text(""), true) & RIGHT_CLUSTER) != 0) {
+        rank = RANK_ADMINISTRATOR;
+    }
+    return s->has_place == NULL || s->has_place(s->ctx, rank);
+}
+
 /* One more connection of the user it is now. */
 static int count_user(struct dispatch *d, struct dispatch_session *s,
                       struct op_reply *reply)
@@ -84,17 +107,11 @@ static int count_user(struct dispatch *d, struct dispatch_session *s,
     if (s->auth.root || s->of_user != NULL) {
         return HF_OK;
     }
-    s->auth.known = false;
-    reply->auth = (struct op_auth_reply){.done = false};
-    reply->error.status = HF_E_RATE_LIMITED;
-    reply->error.element = slice_text("user");
-    reply->error.message =
+    return refuse_login(
+        s, reply, "user",
         own_max != 0
-            ? slice_text("the user has reached its connection limit: close some "
-                         "connections")
-            : slice_text("the user has reached max-connections-per-user: close some "
-                         "connections");
-    return HF_E_RATE_LIMITED;
+            ? "the user has reached its connection limit: close some connections"
+            : "the user has reached max-connections-per-user: close some connections");
 }
 
 static int login(struct dispatch *d, struct dispatch_session *s,
@@ -103,6 +120,7 @@ static int login(struct dispatch *d, struct dispatch_session *s,
     struct machine *m = raftlog_machine(d->log);
     struct op_reply reply = reply_begin(d, request->id, request->op);
     bool before = s->auth.known;
+    bool full = false;
     int rc;
 
     if (m == NULL) {
@@ -127,6 +145,12 @@ static int login(struct dispatch *d, struct dispatch_session *s,
         log_line(LOG_WARN, "auth", "refused from=%s actor=%.*s: %.*s",
                  s->peer[0] != '\0' ? s->peer : "-", (int)s->actor_len, s->actor,
                  (int)reply.error.message.len, (const char *)reply.error.message.data);
+    } else if (s->auth.known && !has_place(s, m)) {
+        full = true;
+        d->metrics->connections_refused++;
+        rc = refuse_login(s, &reply, "connections",
+                          "the node has reached max-connections: an administrator can "
+                          "find their user with `holdfast connection list`");
     } else if (s->auth.known) {
         d->metrics->logins += !before;
         rc = count_user(d, s, &reply);
@@ -136,7 +160,7 @@ static int login(struct dispatch *d, struct dispatch_session *s,
         reply_refuse(d, &reply, rc);
     }
     (void)session_send(d, s, &reply, start_ns);
-    return s->auth.failures >= AUTH_TRIES ? HF_E_AUTH_FAILED : HF_OK;
+    return full || s->auth.failures >= AUTH_TRIES ? HF_E_AUTH_FAILED : HF_OK;
 }
 
 /* ---- how much ---- */

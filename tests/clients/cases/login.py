@@ -1,15 +1,18 @@
 """Passwords, tokens and TLS."""
 
+import contextlib
 import hashlib
 import hmac
 import secrets
+import socket
 import ssl
 import subprocess
 
-from support import until
+from support import PATIENCE, until
 from context import case
 from driver import message
 from proxy import CHANGED, CUT
+from wire import OK, Frame, read_frame
 
 PASSWORD = "Gru\u0308ße, ﬁve=5 🙂"  # normalising would change it
 TOKEN = "hft_" + secrets.token_hex(24)
@@ -153,3 +156,35 @@ def plain_text_on_a_tls_port(t):
     t.cluster.start(1)
     error = rejected(t, t.driver())
     assert error["status"] == "ProtocolError" and "TLS" in error["message"], error
+
+
+@case("c", "direct")
+def an_administrator_gets_past_a_connection_leak(t):
+    use_cluster_with_logins(t, 1)
+    t.cluster.flags += ["--max-connections", "10"]
+    t.cluster.heal()
+    for user, rights in ("leaky", 1), ("admin", 8):
+        t.cluster.call("USER_SET", user=user)
+        t.cluster.call("GRANT_SET", user=user, scope="*", rights=rights)
+        t.cluster.call("TOKEN_CREATE", user=user, name="t", hash=hashlib.sha256((TOKEN + user).encode()).digest())
+
+    with contextlib.ExitStack() as leaked:
+
+        def connect():
+            return leaked.enter_context(socket.create_connection(t.cluster.direct[1], PATIENCE))
+
+        def leak(user):
+            connection = connect()
+            hello = Frame(1, "HELLO", {"version_low": 1, "version_high": 1})
+            connection.sendall(hello.encode() + Frame(2, "AUTH_TOKEN", {"token": (TOKEN + user).encode()}).encode())
+            with connection.makefile("rb") as file:
+                return [Frame.decode(read_frame(file)) for _ in range(2)][1]
+
+        replies = [leak("leaky") for _ in range(100)]
+        assert sum(reply.status == OK for reply in replies) == 10
+        assert "max-connections" in replies[-1].fields["message"]
+        assert sum(leak("admin").status == OK for _ in range(100)) == 16
+        silent = [connect() for _ in range(100)]
+        assert t.cluster.ask(1, "USER_SET", user="leaky", disabled=True).status == OK
+        assert silent[0].recv(1) == b""
+        until(lambda: leak("admin").status == OK, "free places")
