@@ -112,7 +112,7 @@ def rocketmq(name, kinds, key, **values):
     now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     signature = hmac.new(key["secret"].encode(), now.encode(), hashlib.sha1).hexdigest()
     authorization = f"MQv2-HMAC-SHA1 Credential={key['id']}, SignedHeaders=x-mq-date-time, Signature={signature}"
-    headers = {"x-mq-date-time": now, "authorization": authorization, "x-mq-client-id": "walk"}
+    headers = {"x-mq-date-time": now, "authorization": authorization, "x-mq-client-id": key["id"]}
     return Call(f"127.0.0.1:{PORT + 2}", name, encode(kinds[0], values), kinds[1], headers).wait()
 
 

@@ -17,6 +17,7 @@ from servers import (
     native_kept_open,
     new_user,
     request,
+    rocketmq,
     root,
     sqs,
 )
@@ -26,6 +27,31 @@ from support import PATIENCE
 SEARCHED = ["mine-found", "theirs-found"]
 for searched in SEARCHED:
     root("QUEUE_CREATE", queue=searched)
+
+
+class DeniedConsumer(unittest.TestCase):
+    def test_nobody_leaves_messages_for_it(self):
+        allowed, denied = new_user("filter.allowed"), new_user("filter.denied")
+        grant("filter.allowed", "filtered*", "manage")
+        root("TOPIC_CREATE", topic="filtered")
+        root("QUEUE_CREATE", queue="filtered:g")
+        root("TOPIC_SUBSCRIBE", topic="filtered", queue="filtered:g")
+
+        def receive(key, tags):
+            values = {"group": {"name": "g"}, "queue": {"topic": {"name": "filtered"}}, "max": 16}
+            values |= {"invisible": {"seconds": 60}, "wait": {"nanos": 1}, "filter": {"type": 1, "expression": tags}}
+            return rocketmq("ReceiveMessage", ("ReceiveRequest", "ReceiveAnswer"), key, **values)[0]["status"]["code"]
+
+        def is_left():
+            root("PUBLISH", topic="filtered", entries=[{"body": "x", "tag": "other"}])
+            self.assertIn(receive(allowed, "paid"), (20000, 40401))
+            return root("QUEUE_SHOW", queue="filtered:g")["queue_infos"][0]["ready"] > 0
+
+        self.assertEqual(receive(denied, "*"), 40300)
+        self.assertFalse(is_left())
+        grant("filter.denied", "filtered*", "receive")
+        self.assertNotEqual(receive(denied, "*"), 40300)
+        self.assertTrue(is_left())
 
 
 class Tenant(unittest.TestCase):

@@ -7,6 +7,7 @@
 
 #define ENTRIES_MAX 65536u
 #define SILENCE_MS  30000 /* three heartbeats */
+#define DENIAL_MS   1000  /* A denial takes less time than this. */
 
 struct consumer {
     struct consumer *next;
@@ -14,7 +15,13 @@ struct consumer {
     char *tags; /* of its filter; NULL: it may want any message */
     int64_t timeout_ms;
     int64_t until_ms;
+    int64_t denied_until_ms; /* INT64_MAX: until it asks again */
 };
+
+static bool may_receive(const struct consumer *one, int64_t now_ms)
+{
+    return one->until_ms > now_ms && one->denied_until_ms <= now_ms;
+}
 
 static uint32_t client_of(const struct rocketmq_call *c)
 {
@@ -102,6 +109,24 @@ void rocketmq_consumers_note(const struct rocketmq_call *c, const struct names *
     extend(&one->until_ms, now_ms + wait_ms + SILENCE_MS);
 }
 
+void rocketmq_consumers_note_access(const struct rocketmq_call *c,
+                                    const struct names *names,
+                                    enum consumer_access access)
+{
+    struct consumer *one = find(c, names);
+
+    if (one == NULL) {
+        return;
+    }
+    if (access == CONSUMER_DENIED) {
+        one->denied_until_ms = INT64_MAX;
+    } else if (access == CONSUMER_ALLOWED) {
+        one->denied_until_ms = 0;
+    } else if (one->denied_until_ms == INT64_MAX) {
+        one->denied_until_ms = clock_mono_ms() + DENIAL_MS;
+    }
+}
+
 void rocketmq_consumers_heard(const struct rocketmq_call *c, struct slice group)
 {
     uint32_t client = client_of(c);
@@ -156,7 +181,7 @@ bool rocketmq_consumers_disagree(const struct rocketmq_call *c,
     for (const struct consumer *one = *list_of(c, names->group); one != NULL;
          one = one->next) {
         if (one->queue == queue && one->client != client &&
-            one->filter != filter->digest && one->until_ms > now_ms) {
+            one->filter != filter->digest && may_receive(one, now_ms)) {
             return true;
         }
     }
@@ -171,7 +196,7 @@ bool rocketmq_consumers_want(const struct rocketmq_call *c, const struct names *
 
     for (const struct consumer *one = *list_of(c, names->group); one != NULL;
          one = one->next) {
-        if (one->queue == queue && one->until_ms > now_ms &&
+        if (one->queue == queue && may_receive(one, now_ms) &&
             (one->tags == NULL ||
              rocketmq_filter_judge_tag(slice_text(one->tags), tag) == FILTER_TAKES)) {
             return true;

@@ -3,6 +3,10 @@
  * A consumer is known from its settings or its first receive until it terminates, or for
  * half a minute after its last call. It has one entry for each topic.
  *
+ * It is known before the cluster has checked its permission, because a receive may wait long
+ * for its response. Once a receive is denied, nobody leaves messages for that consumer any
+ * more, until a later receive is answered or has waited for a second without a denial.
+ *
  * WEAK: a gateway does not know the consumers of other gateways. RocketMQ requires all
  * consumers of a group to have the same filter, and GROUP_LABEL_UNMATCHED serves groups
  * that do not. */
@@ -18,6 +22,11 @@
 void rocketmq_consumers_note(const struct rocketmq_call *c, const struct names *names,
                              const struct rocketmq_filter *filter, int64_t wait_ms,
                              int64_t timeout_ms);
+enum consumer_access { CONSUMER_ASKS, CONSUMER_DENIED, CONSUMER_ALLOWED };
+/* How far a receive of this call's client has come. */
+void rocketmq_consumers_note_access(const struct rocketmq_call *c,
+                                    const struct names *names,
+                                    enum consumer_access access);
 /* The client of this call is alive. */
 void rocketmq_consumers_heard(const struct rocketmq_call *c, struct slice group);
 /* Forget what the client of this call reads in this group. */

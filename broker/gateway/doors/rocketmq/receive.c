@@ -352,6 +352,7 @@ static void on_received(void *ctx, const struct op_error *error,
         call_refuse(&c->call, error);
         return;
     }
+    rocketmq_consumers_note_access(c, &r->group.names, CONSUMER_ALLOWED);
     answer(c, &reply->receive);
 }
 
@@ -400,11 +401,26 @@ static void ask(struct rocketmq_call *c, const struct group *group)
     call_try(&c->call, &request, on_received, c);
 }
 
+/* The cluster may deny the search for the group, or the receive itself. */
+static void refuse_receive(void *ctx, const struct op_error *error)
+{
+    const struct rocketmq_call *c = ctx;
+    const struct receiving *r = c->state;
+
+    if (error->status == HF_E_ACCESS_DENIED || error->status == HF_E_AUTH_FAILED) {
+        rocketmq_consumers_note_access(c, &r->group.names, CONSUMER_DENIED);
+    }
+    rocketmq_refuse_error(ctx, error);
+}
+
 static void begin(struct rocketmq_call *c, const struct names *names)
 {
     struct receiving *r = c->state;
 
     rocketmq_consumers_note(c, names, &r->filter, r->receive.wait_ms, 0);
+    rocketmq_consumers_note_access(c, names, CONSUMER_ASKS);
+    r->group.names = *names;
+    c->call.refuse = refuse_receive;
     r->until_ms = clock_mono_ms() + r->receive.wait_ms;
     rocketmq_group_recall(c, names, r->until_ms + MOVE_MS, ask);
 }
