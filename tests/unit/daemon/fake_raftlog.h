@@ -10,6 +10,7 @@
 
 #include "proto/check.h"
 #include "raftlog/machine/explain.h"
+#include "raftlog/machine/frozen.h"
 #include "raftlog/raftlog.h"
 #include "tests/lib/test.h"
 
@@ -420,6 +421,25 @@ void raftlog_recover(struct raftlog *r, struct raftlog_recovery how, raftlog_rec
     (void)r;
     (void)how;
     done(ctx, HF_E_UNAVAILABLE, &(struct raftlog_failure){.advice = "this node is not halted"});
+}
+
+/* ---- frozen.h: nothing is frozen ---- */
+
+int frozen_check(struct machine *m, const struct op_request *request, struct arena *arena,
+                 struct op_error *error)
+{
+    (void)request;
+    return frozen_check_number(m, 0, arena, error);
+}
+
+int frozen_check_number(struct machine *m, uint32_t queue, struct arena *arena,
+                        struct op_error *error)
+{
+    (void)m;
+    (void)queue;
+    (void)arena;
+    (void)error;
+    return HF_OK;
 }
 
 /* ---- machine.h ---- */
