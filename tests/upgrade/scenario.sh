@@ -438,6 +438,15 @@ if [ "$level" -ge 2 ]; then
         hf topic set shop --check-interval 12h
         hf queue set shop:.new delete_unused_after=300d
     fi
+    if [ "$level" -ge 7 ]; then
+        # A frozen queue with a message, a frozen topic and a frozen feature.
+        hf queue create iced
+        hf send iced kept
+        hf topic create iced
+        hf queue freeze iced --reason "stays frozen"
+        hf topic freeze iced
+        hf cluster freeze USER_LIMIT
+    fi
     end 4 -TERM
 fi
 
