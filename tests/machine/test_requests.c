@@ -271,6 +271,26 @@ void raftlog_transfer(struct raftlog *r, uint64_t id, raftlog_member_fn done, vo
     raftlog_member_add(r, id, done, ctx);
 }
 
+bool raftlog_is_halted(const struct raftlog *r)
+{
+    (void)r;
+    return false;
+}
+
+bool raftlog_failure(const struct raftlog *r, struct raftlog_failure *out)
+{
+    (void)out;
+    return raftlog_is_halted(r);
+}
+
+void raftlog_recover(struct raftlog *r, struct raftlog_recovery how, raftlog_recover_fn done,
+                     void *ctx)
+{
+    (void)r;
+    (void)how;
+    done(ctx, HF_E_UNAVAILABLE, &(struct raftlog_failure){.advice = "this node is not halted"});
+}
+
 void raftlog_raise_level(struct raftlog *r, raftlog_member_fn done, void *ctx)
 {
     raftlog_member_add(r, 0, done, ctx);
