@@ -6,6 +6,7 @@
 #include "raftlog/machine/preload/plan.h"
 #include "tests/machine/episode_inside.h"
 #include "tests/machine/model_frozen.h"
+#include "tests/machine/model_inside.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -58,7 +59,10 @@ static bool do_one(struct episode *e, struct op_request q,
     if (e->rig.index != index) { /* a request that is not logged brings no stamp */
         model_time(&e->model, e->rig.now_ms);
     }
-    if (!model_apply(&e->model, &q, config, reply)) {
+    /* A malformed request is not logged, and fails whatever is frozen. */
+    if (e->rig.index != index && model_frozen_rejects(&e->model, &q)
+            ? !model_same_status(&e->model, reply->error.status, HF_E_FROZEN)
+            : !model_apply(&e->model, &q, config, reply)) {
         (void)episode_fail(e, op_name(q.op));
         explain(e, &reply->error);
         for (uint32_t i = 0; q.op == OP_SEND && i < reply->send.count; i++) {

@@ -242,9 +242,6 @@ bool model_is_full(const struct model *m, int queue, uint64_t bytes)
 bool model_apply(struct model *m, const struct op_request *request,
                  const struct model_config *config, const struct op_reply *reply)
 {
-    if (model_frozen_rejects(m, request)) {
-        return model_same_status(m, reply->error.status, HF_E_FROZEN);
-    }
     switch (request->op) {
     case OP_FREEZE:
     case OP_THAW:
