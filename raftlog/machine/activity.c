@@ -84,7 +84,7 @@ static void blame_subject(struct machine *m, struct failure *f)
         a->queue != 0 ? queue_find_number(&m->queues, a->queue) : NULL;
 
     /* A failure on behalf of a queue that is frozen already needs its feature frozen. */
-    if (a->creates || (q != NULL && queue_is_frozen(q))) {
+    if (a->has_nothing_to_freeze || (q != NULL && queue_is_frozen(q))) {
         return;
     }
     if (q != NULL && (q->flags & QUEUE_DELETED) == 0) {

@@ -19,8 +19,8 @@ struct activity {
     bool in_entry;   /* machine_apply_step is running. */
     bool in_command; /* It is applying the command number `commands_begun - 1`. */
     bool in_skip;    /* That command replaces one that failed. */
-    /* The request creates its queue or topic, so there would be nothing to freeze. */
-    bool creates;
+    /* The request creates its queue or topic, or deletes one that is already frozen. */
+    bool has_nothing_to_freeze;
     uint8_t type; /* Of the command or the request; 0 = none is running. */
     const struct op_request *request; /* NULL until it is decoded. */
     uint32_t queue;    /* The number from the innermost BLAME; 0 = none. */

@@ -116,6 +116,18 @@ static bool creates_its_target(struct machine *m, const struct op_request *reque
            !store_get(m->store, TREE_TOPIC, request->topic_create.topic, &(struct slice){0});
 }
 
+/* The answer must be known beforehand, because a delete removes the record that gives it. */
+static bool deletes_frozen_target(struct machine *m, const struct op_request *request)
+{
+    struct frozen_record record;
+
+    if (request->op == OP_QUEUE_DELETE) {
+        return frozen_find(m, FROZEN_QUEUE, request->queue_delete.queue, &record);
+    }
+    return request->op == OP_TOPIC_DELETE &&
+           frozen_find(m, FROZEN_TOPIC, request->topic_delete.topic, &record);
+}
+
 /* Sets `worst` to the worst case of the command, unless the store fails. Returns false if the
  * command has not begun, because it needs another step of preparation. `request` is only space for
  * the decoded command, which m->activity refers to. */
@@ -161,7 +173,8 @@ static bool apply_command(struct machine *m, const struct command *c,
     }
     request->op = reply->op;
     m->activity.request = request;
-    m->activity.creates = creates_its_target(m, request);
+    m->activity.has_nothing_to_freeze =
+        creates_its_target(m, request) || deletes_frozen_target(m, request);
     *worst = worst_case_of_request(request);
     if (frozen_check(m, request, &m->arena, &reply->error) != HF_OK) {
         return true;

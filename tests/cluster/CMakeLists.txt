@@ -214,7 +214,7 @@ endforeach()
 # A sanitizer handles crashes itself, and cannot run on the shim for power cuts.
 if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
     set(histories ${CMAKE_SOURCE_DIR}/tests/cluster/bugs_histories.py)
-    add_cluster_test(bugs_histories "${histories};--jobs;4;4;28;34;39" unsanitized)
+    add_cluster_test(bugs_histories "${histories};--jobs;4;4;28;39;163" unsanitized)
     add_cluster_test(bugs_histories_long "${histories};--jobs;6;0-199" slow unsanitized)
     add_cluster_test(bugs_cuts "${histories};--cuts;0-4" unsanitized)
     add_cluster_test(bugs_cuts_long "${histories};--jobs;6;--cuts;0-59" slow unsanitized)
