@@ -2,6 +2,7 @@
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/base/units.h"
+#include "broker/tool/tool_frozen.h"
 #include "broker/tool/tool_health.h"
 #include "proto/clock.h"
 
@@ -367,6 +368,9 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
     if (!t->json) {
         print_summary(t, &health, agreement, answered, earlier);
         print_advice(failures, nodes, count);
+    }
+    if (!t->json && health.serves && health.leader != NULL && health.leader->level >= 7) {
+        tool_mention_frozen(t);
     }
     if (agreement == DIFFER) {
         return tool_failed(t, "nodes at the same log index have different states",

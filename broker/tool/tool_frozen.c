@@ -10,6 +10,9 @@
 
 #include <inttypes.h>
 
+/* A status must not wait long for a leader that has just gone. */
+#define MENTION_TIMEOUT_MS 1000
+
 /* The command's first word says which of these its argument is. The others are absent. */
 struct subject {
     const char *kind;
@@ -171,6 +174,28 @@ int tool_cluster_frozen(struct tool *t)
         printf("nothing is frozen\n");
     }
     return TOOL_DONE;
+}
+
+void tool_mention_frozen(struct tool *t)
+{
+    struct client_call *call = client_call_new(OP_FROZEN_LIST);
+    struct client_answer *answer = NULL;
+    struct hf_error ignored;
+
+    if (call == NULL) {
+        return;
+    }
+    call->request.frozen_list.limit = 1;
+    call->read = true;
+    hf_client_set_timeout(tool_client(t), MENTION_TIMEOUT_MS);
+    if (client_ask(tool_client(t), call, NULL, &answer, &ignored) == HF_OK) {
+        if (answer->reply.frozen_list.count > 0) {
+            printf("some queues, topics or features are frozen: see 'holdfast cluster "
+                   "frozen'\n");
+        }
+        client_answer_free(answer);
+    }
+    hf_client_set_timeout(tool_client(t), t->timeout_ms);
 }
 
 /* ---- export ---- */

@@ -64,6 +64,7 @@ class Frozen(unittest.TestCase):
         tool(f"queue freeze {q} --reason incident")
         self.assertRegex(tool(f"queue show {q}").stdout, r"FROZEN since .*: incident")
         self.assertIn(q, [row.get("queue") for row in rows("cluster frozen")])
+        self.assertIn("holdfast cluster frozen", tool("cluster status").stdout)
         self.assertRegex(node_metrics(), r"(?m)^holdfast_frozen_queues [1-9]")
         self.assertIn(f"holdfast queue thaw {q}", tool(f"send {q} x", code=1, timeout_s=5).stderr)
         exported = [(row["body"], row["state"]) for row in rows(f"queue export {q}")]
