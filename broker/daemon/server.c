@@ -930,8 +930,9 @@ static int server_open_parts(struct server *s)
                   (uint32_t)s->config->max_connections);
     server_apply_options(s);
     s->conns.tls = s->certificates.client;
-    s->conns.local_only =
-        !config_identifies_clients(s->config) && address_is_loopback(s->config->listen);
+    s->conns.local_only = !config_identifies_clients(s->config) && !s->config->allow_insecure &&
+                          address_is_loopback(s->config->listen);
+    s->conns.advertises_loopback = address_is_loopback(s->config->advertise);
     return HF_OK;
 }
 

@@ -782,7 +782,10 @@ static void on_login(struct finder *f, unsigned node, struct slice message,
         return;
     }
     if (reply.error.status != HF_OK && reply.error.status != HF_E_AUTH_FAILED) {
-        finder_lose(f, node, now_ms, status_name(reply.error.status));
+        (void)snprintf(why, sizeof why, "%s: %.*s", status_name(reply.error.status),
+                       (int)reply.error.message.len,
+                       reply.error.message.len > 0 ? (const char *)reply.error.message.data : "");
+        finder_lose(f, node, now_ms, why);
         return; /* starting, or busy */
     }
     /* This may derive a key, which takes seconds on a slow machine. */

@@ -114,14 +114,22 @@ void conn_relay_forward(struct conn *c)
 }
 
 /* A leader of release 0.5.0 does not look at the address of a relayed client. If it advertises a
- * loopback address, it is presumably meant for local clients only. */
-static bool is_old_and_local(const struct op_hello_reply *leader)
+ * loopback address, it is presumably meant for local clients only. That does not follow if this node
+ * advertises one too and has remote clients, as containers with published ports do. */
+static const char *objection_to_old(const struct conn *c,
+                                    const struct op_hello_reply *leader)
 {
     char address[LIMIT_ADDRESS + 1];
 
+    if (c->origin.loopback || c->set->advertises_loopback ||
+        !slice_starts_with(leader->server, slice_text("holdfastd 0.5."))) {
+        return NULL;
+    }
+    if (leader->leader.len == 0) {
+        return "the leader does not serve yet: try again in a moment";
+    }
     slice_copy_text(address, sizeof address, leader->leader);
-    return slice_starts_with(leader->server, slice_text("holdfastd 0.5.")) &&
-           address_is_loopback(address);
+    return address_is_loopback(address) ? LOCAL_ONLY : NULL;
 }
 
 /* Returns NULL if the client may use the leader that has sent this response to its HELLO. */
@@ -135,7 +143,7 @@ static const char *objection_to(const struct conn *c,
         return "this node requires a login and the leader does not, so it relays no "
                "client: set auth = yes on all nodes";
     }
-    return !c->origin.loopback && is_old_and_local(leader) ? LOCAL_ONLY : NULL;
+    return objection_to_old(c, leader);
 }
 
 /* Collects the leader's first response, and passes it on unless this node objects to it. */
