@@ -52,7 +52,7 @@ struct failure {
     uint64_t index;
     bool in_command;  /* A command of that entry was being applied. */
     bool in_skip;     /* That command was itself the replacement for a failing one. */
-    uint32_t command; /* Its position in the entry, from 0. */
+    uint32_t command; /* The command's position in the entry, from 0. */
     /* The name of the command or the request, or "" if none was running. */
     char operation[FAILURE_NAME_BYTES];
     /* The feature (machine/frozen.h) that includes the failing work, or "" if there is none. */

@@ -97,7 +97,7 @@
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H
 
-/* That this program knows. A release keeps at least the last two. */
+/* The range of levels that this program supports. A release supports at least the last two. */
 #define LEVEL_LOWEST  1u
 #define LEVEL_HIGHEST 7u
 

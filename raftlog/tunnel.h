@@ -28,19 +28,21 @@ struct tunnel_events {
     /* On the leader. Call tunnel_set_owner or tunnel_close before returning. */
     void (*opened)(void *ctx, struct tunnel *t, struct slice greeting);
     void (*data)(void *owner, struct slice data);
-    /* After a short write. */
+    /* Called when a tunnel can take more, after tunnel_write took only a part. */
     void (*writable)(void *owner);
-    /* The tunnel is freed already. */
+    /* Called when the tunnel has ended. It is already freed. */
     void (*closed)(void *owner);
 };
 
-/* Before the loop turns. */
+/* Set the callbacks for all tunnels. Call this before the event loop runs. */
 void tunnel_listen(struct raftlog *r, const struct tunnel_events *events, void *ctx);
 
-/* NULL: no other node is known to lead, it runs an older release, or memory is short. */
+/* Open a tunnel to the leader. Returns NULL if no other node is known to lead, the leader runs an
+ * older release, the connection is congested, or memory is short. */
 struct tunnel *tunnel_open(struct raftlog *r, struct slice greeting, void *owner);
 void tunnel_set_owner(struct tunnel *t, void *owner);
-/* Frees it, without an event. What was written still arrives. Accepts NULL. */
+/* Close and free the tunnel, without a `closed` event. What was written still arrives. Accepts
+ * NULL. */
 void tunnel_close(struct tunnel *t);
 
 /* Returns how many bytes were taken. */

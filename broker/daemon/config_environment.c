@@ -13,7 +13,7 @@
 
 #define PREFIX "HOLDFASTD_"
 
-/* `variable` has no prefix, and goes on with =VALUE. */
+/* Whether `variable`, which is NAME=VALUE without the prefix, sets this option. */
 static bool names_option(const char *variable, const char *option)
 {
     for (; *option != '\0'; option++, variable++) {

@@ -25,7 +25,7 @@ struct line {
     struct config *config;
     const char *origin; /* FILE:LINE */
     const char *name;
-    char *value;  /* without quotes and comment */
+    char *value;  /* The value without quotes and comment. */
     char *before; /* the value as release 0.1.0 read it */
 };
 
@@ -63,7 +63,7 @@ static bool begins_comment(const char *at)
     return *at == '#' || *at == ';' || strncmp(at, "//", 2) == 0;
 }
 
-/* One that pages and word processors put in the place of ours. */
+/* Whether the text begins with a typographic quote, as web pages and word processors produce. */
 static bool begins_foreign_quote(const char *text)
 {
     return strncmp(text, "\u2018", 3) == 0 || strncmp(text, "\u201c", 3) == 0 ||
@@ -75,14 +75,15 @@ static bool begins_quote(const char *text)
     return *text == '"' || *text == '\'' || begins_foreign_quote(text);
 }
 
-/* Nothing, or a comment. */
+/* Whether the rest of a line is empty or a comment. */
 static bool is_rest(char *text)
 {
     text = invisible_trim(text);
     return *text == '\0' || begins_comment(text);
 }
 
-/* What stands in quotes, if nothing else does; or up to a comment after a space. */
+/* Returns the text between quotes if the whole value is quoted. Otherwise it returns the text up
+ * to a comment that follows a space. */
 static char *read_value(char *text)
 {
     char *value = invisible_trim(text);
@@ -98,7 +99,8 @@ static char *read_value(char *text)
     for (char *at = value; *at != '\0'; at++) {
         bool begins = at == value ? *at != '/' : isspace((unsigned char)at[-1]);
 
-        if (begins && begins_comment(at)) { /* but a path may begin with // */
+        /* At the start of the value, two slashes begin a path and not a comment. */
+        if (begins && begins_comment(at)) {
             *at = '\0';
             break;
         }
@@ -116,9 +118,10 @@ static int refuse_line(const struct line *l, const char *text, const char *why,
     return HF_E_INVALID_ARGUMENT;
 }
 
-/* ---- the three options ---- */
+/* ---- data, cluster and secret, which accept any text ---- */
 
-/* HF_OK, or refused. */
+/* Keep using the directory that release 0.1.0 derived from this line, if it exists. Otherwise,
+ * reject a name with quotes or invisible characters. */
 static int choose_data(struct line *l, struct config_error *error)
 {
     bool odd = invisible_inside(l->value) || begins_quote(l->value);
@@ -212,7 +215,8 @@ static int set_line(struct line *l, struct config_error *error)
 
 /* ---- lines ---- */
 
-/* `before` is a copy of the line: it is cut as the line is. */
+/* `before` is a copy of `text`, from which the value is read a second time by the rules of
+ * release 0.1.0. */
 static int read_line(struct line *l, char *text, char *before,
                      struct config_error *error)
 {
@@ -235,8 +239,8 @@ static int read_line(struct line *l, char *text, char *before,
     return set_line(l, error);
 }
 
-/* A name that stands there again: its last line counts, which is of use where lines are
- * added at the end, and a riddle where nobody meant it. */
+/* Warn if an option is set twice. The last line wins, which helps scripts that append to the
+ * file, but is confusing when it happens by mistake. */
 static void note_again(const struct line *l, unsigned number, unsigned *lines)
 {
     size_t count;
@@ -256,7 +260,7 @@ static void note_again(const struct line *l, unsigned number, unsigned *lines)
 static int read_lines(struct config *c, const char *path, struct text_file *file,
                       struct config_error *error)
 {
-    unsigned lines[64] = {0}; /* where each option was given */
+    unsigned lines[64] = {0}; /* The line on which each option was last set. */
     int rc = HF_OK;
     char *text;
     size_t len;

@@ -4,7 +4,8 @@
 
 #include "broker/daemon/config.h"
 
-/* The flags that are not settings. Those that choose an action have its number. */
+/* Identifies the flags that are not options. Those that choose an action use their enum
+ * config_action instead. */
 enum config_command {
     CONFIG_COMMAND_FILE = 100,
     CONFIG_COMMAND_DEV,
@@ -19,14 +20,16 @@ enum config_command {
 
 extern const struct option_table config_table;
 
-/* Add a line to c->notes; when they are full it is left out. */
+/* Add a line to c->notes. The line is dropped if there is no room. */
 void config_note(struct config *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Set the options that variables name. HF_E_INVALID_ARGUMENT: error is filled. */
+/* Set the options that environment variables name. Returns HF_E_INVALID_ARGUMENT with `error`
+ * filled. */
 int config_environment(struct config *c, struct config_error *error);
 
-/* Where the doubt about the option cluster or secret is kept. */
+/* Returns the place for a postponed error about the option `cluster` or `secret`, whose value has
+ * quotes or a comment. config_finish decides whether to report it. */
 struct config_error *config_doubt(struct config *c, const char *name);
 
 #endif

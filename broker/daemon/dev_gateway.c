@@ -29,7 +29,7 @@
     "* http://localhost:* addresses=127.0.0.1,::1\n"                                   \
     "* http://[::1]:* addresses=::1\n"
 
-/* A file of an earlier start stays, with what its user has changed. */
+/* Create the file with this text, unless it exists, so that the user's edits survive a restart. */
 static bool write_once(const char *folder, const char *name, const char *text,
                        char path[FILE_BYTES])
 {
@@ -67,7 +67,8 @@ static bool write_push_files(const char *folder, char allow[FILE_BYTES],
            write_once(folder, SECRET_FILE, text, secret);
 }
 
-/* In the child: only calls that may follow a fork of a process with threads. */
+/* This runs in the child after a fork of a process with threads, so it may use only
+ * async-signal-safe calls. */
 static void become_gateway(char *const argv[], pid_t parent)
 {
     sigset_t none;
@@ -75,7 +76,9 @@ static void become_gateway(char *const argv[], pid_t parent)
     (void)sigemptyset(&none);
     (void)sigprocmask(SIG_SETMASK, &none, NULL);
     (void)prctl(PR_SET_PDEATHSIG, SIGINT);
-    if (getppid() == parent) { /* else it ended before that */
+    /* If the node exited before the prctl call, no signal would come, so the gateway must not
+     * start. */
+    if (getppid() == parent) {
         (void)execv(argv[0], argv);
     }
     _exit(127);
@@ -105,7 +108,8 @@ pid_t dev_gateway_start(struct config *config)
                                                "to this program");
         return 0;
     }
-    if (!config->ports_chosen) { /* otherwise stdout is for the report of the ports */
+    /* With chosen ports, stdout is reserved for the line that reports them. */
+    if (!config->ports_chosen) {
         *more++ = "--hints";
     } else if (config->grpc_listen[0] != '\0') {
         *more++ = "--grpc-listen";
@@ -147,7 +151,8 @@ pid_t dev_gateway_start(struct config *config)
 void dev_gateway_stop(pid_t gateway)
 {
     if (gateway > 0) {
-        (void)kill(gateway, SIGINT); /* without a drain; it may have ended */
+        /* SIGINT stops the gateway without draining its clients. It may have exited already. */
+        (void)kill(gateway, SIGINT);
     }
 }
 
@@ -162,7 +167,8 @@ void dev_gateway_wait(pid_t gateway)
     if (end.fd < 0 || poll(&end, 1, END_MS) != 1) {
         (void)kill(gateway, SIGKILL);
     }
-    (void)waitpid(gateway, NULL, 0); /* it is ours */
+    /* This cannot fail, because the gateway is our child. */
+    (void)waitpid(gateway, NULL, 0);
     if (end.fd >= 0) {
         (void)close(end.fd);
     }

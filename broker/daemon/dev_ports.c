@@ -13,7 +13,7 @@
 
 static const struct port {
     const char *name;
-    size_t offset; /* of its address in struct config */
+    size_t offset; /* Where struct config has this port's address. */
     bool of_gateway;
 } ports[] = {
     {"listen", offsetof(struct config, listen), false},

@@ -11,7 +11,7 @@
  * process lives. Does nothing without --dev. HF_E_IO: `error` is filled. */
 int dev_ports_choose(struct config *c, struct config_error *error);
 
-/* The same for a configuration that is read again: it gets the ports that are in use. */
+/* For a reloaded configuration: replace each port 0 with the port that is already in use. */
 void dev_ports_keep(struct config *fresh, const struct config *running);
 
 /* Print the addresses as one line of JSON on stdout. `gateway` is the result of

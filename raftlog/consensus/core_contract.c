@@ -10,8 +10,9 @@
 #define LEADER 2
 
 struct trial {
-    const uint8_t *payload; /* given to the core; only compared */
-    uint32_t taken;         /* entries that came back with this payload */
+    /* The payload that the core was given. Only its address is compared. */
+    const uint8_t *payload;
+    uint32_t taken; /* entries that came back with this payload */
     uint32_t others;
 };
 

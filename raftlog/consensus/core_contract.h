@@ -9,7 +9,8 @@
 
 #include <stddef.h>
 
-/* HF_OK. HF_E_INTERNAL: it does not; `why` says so, and what to do. HF_E_MEMORY_LOW. */
+/* Returns HF_OK, HF_E_MEMORY_LOW, or HF_E_INTERNAL if the library breaks the contract. `why` then
+ * says what to do. */
 int core_contract_check(char *why, size_t size);
 
 #endif

@@ -1,16 +1,18 @@
-/* driver_succeed.c: a leader whose process has ended is replaced at once.
+/* driver_succeed.c: replace a leader whose process has ended, without waiting for an election
+ * timeout.
  *
- * Its connections close, and nobody listens on its port: the owner says so (driver_died).
- * That may be wrong, as behind a proxy, so nothing depends on it but time:
+ * When a leader's process ends, its connections close and its port refuses new ones. The driver's
+ * owner reports that with driver_died. The report may be wrong, for example behind a proxy, so it
+ * only shortens waits, and safety does not depend on it.
  *
- *     last heard --lease--> vote for others --turn--> ask for votes, every tick
+ * A leader answers reads on the assumption that its followers vote for nobody else for
+ * driver_lease_ms after they heard it (driver_may_read). So a follower first lets that time pass.
+ * It may then vote for others, and asks for votes itself when its turn has come. Turns go by Raft
+ * id, so that two candidates do not split the votes.
  *
- * The leader counts on it that its followers vote for nobody else for driver_lease_ms after
- * they heard it (driver_may_read); they keep to that here, too. Asking begins with a
- * pre-vote, as ever, and who still hears the leader refuses it: no term is raised. So that
- * two candidates do not split the votes, each has its turn, by its number; the next one
- * comes when those before it are gone as well, or lack entries. Whatever goes wrong, the
- * ordinary election timeout goes on beside this. */
+ * A campaign begins with a pre-vote, which a node that still hears the leader refuses. So a wrong
+ * report raises no term. The ordinary election timeout keeps running in case anything
+ * here fails. */
 #include "raftlog/consensus/driver_state.h"
 
 int64_t driver_lease_ms(const struct driver *d)
@@ -61,8 +63,9 @@ void driver_succeed(struct driver *d)
     }
 }
 
-/* Every other voter's timer ends within two election timeouts. After that this node asks too,
- * because it may have the longest log. */
+/* Whether this slow or stuck node should let the others campaign first. Their timers all end
+ * within two election timeouts. After that it campaigns too, because it may have the
+ * longest log. */
 bool driver_yields(struct driver *d)
 {
     if (d->campaign_ms <= d->leader_ms) {

@@ -40,7 +40,8 @@ void driver_send(struct driver *d, uint64_t to, const struct rpc *m)
         return;
     }
     frame = rpc_encode(m, &len);
-    if (frame != NULL) { /* Otherwise it counts as lost on the way. */
+    /* Without memory the message is dropped, and Raft treats it like one that the network lost. */
+    if (frame != NULL) {
         d->config.callbacks->send(d->config.ctx, to, frame, len);
     }
 }

@@ -13,7 +13,8 @@
 #define RANGE_BYTES_MIN (4u << 10)
 #define RANGE_BYTES_MAX (4u << 20)
 #define RANGE_CAPACITY  (RANGE_BYTES_MAX + STREAM_RECORD_MAX)
-#define RANGES_WANTED   180000u /* with the longest keys of messages, these fit */
+/* This many ranges fit into a summary, even with the longest keys that messages have. */
+#define RANGES_WANTED 180000u
 
 struct key {
     uint32_t len;
@@ -42,7 +43,8 @@ struct summarizer {
     struct op_buffer *out;
     size_t range_bytes;
     uint8_t tree;
-    struct bytes_writer records; /* of the open range */
+    /* The encoded records of the range that is being filled. */
+    struct bytes_writer records;
     struct key last;
 };
 
@@ -132,7 +134,8 @@ struct delta {
     struct bytes_writer records;
     bool differs;
 
-    /* Equal ranges in a row become one STREAM_KEEP record. keep_first.len 0: none waits. */
+    /* Consecutive equal ranges become one STREAM_KEEP record. None is pending while keep_first is
+     * empty. */
     uint8_t keep_tree;
     struct key keep_first;
     struct slice keep_last;
@@ -164,7 +167,7 @@ static int emit_keep(struct delta *d)
     return keep.key.len == 0 ? HF_OK : d->emit(d->ctx, &keep);
 }
 
-/* Emit everything that waits. */
+/* Emit the pending STREAM_KEEP record, and then the buffered records. */
 static int emit_waiting(struct delta *d)
 {
     struct bytes_reader in = {.data = d->records.data, .len = d->records.len};

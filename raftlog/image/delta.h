@@ -17,7 +17,8 @@
 
 #include "raftlog/image/stream.h"
 
-/* Ranges grow with the state so that they fit. What still does not fit is sent again. */
+/* The largest summary. A larger state gets larger ranges, so that its summary fits. Records
+ * beyond a full summary are sent again. */
 #define DELTA_SUMMARY_MAX (8u << 20)
 
 /* ---- the receiver ---- */

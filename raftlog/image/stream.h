@@ -38,11 +38,12 @@
 
 #define STREAM_MAGIC        0x48465831u /* "HFX1" */
 #define STREAM_HEADER_BYTES 40u
-#define STREAM_CHUNK_BYTES  (1u << 20) /* a chunk ends after the record that fills it */
-#define STREAM_CHUNK_MAX    (STREAM_CHUNK_BYTES + (1u << 18))
-#define STREAM_RECORD_MAX   STREAM_CHUNK_MAX
-#define STREAM_TREES_MAX    64u
-#define STREAM_KEEP         0x80u
+/* A chunk ends after the record with which it reaches this size. */
+#define STREAM_CHUNK_BYTES (1u << 20)
+#define STREAM_CHUNK_MAX   (STREAM_CHUNK_BYTES + (1u << 18))
+#define STREAM_RECORD_MAX  STREAM_CHUNK_MAX
+#define STREAM_TREES_MAX   64u
+#define STREAM_KEEP        0x80u
 
 _Static_assert(STORE_TREES <= STREAM_TREES_MAX, "the trailer holds a count per tree");
 
@@ -85,10 +86,13 @@ static inline bool stream_record_read(struct bytes_reader *in, struct stream_rec
 struct export_target {
     int (*write)(void *ctx, const uint8_t *data, size_t len);
     void *ctx;
-    const atomic_bool *stop; /* may be NULL */
-    uint64_t chunk_bytes;    /* for chunks smaller than STREAM_CHUNK_BYTES; 0 = none */
-    struct slice summary;    /* of what the reader already has; may be empty */
-    /* With a summary: grows by the bytes that are left out. */
+    /* The export ends early when this becomes true. May be NULL. */
+    const atomic_bool *stop;
+    /* A chunk size below STREAM_CHUNK_BYTES, or 0 for the default. */
+    uint64_t chunk_bytes;
+    /* Describes the records that the reader already has (delta.h). May be empty. */
+    struct slice summary;
+    /* With a summary, this counts the bytes that are left out of the stream. */
     _Atomic uint64_t *skipped_bytes;
 };
 
@@ -108,7 +112,7 @@ int export_send(struct export *e, const struct export_target *target);
 
 struct import;
 
-/* Nothing is created on disk yet. NULL: out of memory. */
+/* Create an import, without touching the disk yet. Returns NULL if memory is short. */
 struct import *import_new(const char *dir);
 /* As machine_import. If the stream ends early, the result is HF_E_CLOSED and the records so far
  * are kept: the next run turns them into the state of its own stream, whatever its index. After
@@ -117,7 +121,8 @@ int import_run(struct import *i, int fd, uint64_t *index, uint64_t *term, char *
                size_t size);
 /* The size of what earlier runs have left; 0 if there is nothing. */
 uint64_t import_kept_bytes(const struct import *i);
-/* Append a summary of it to `out`. The stream of the next run may refer to it. */
+/* Append a summary of the records kept so far to `out`. The stream of the next run may refer to
+ * them. */
 int import_summarize(struct import *i, const atomic_bool *stop, struct op_buffer *out);
 /* Removes an unfinished state from the disk. Accepts NULL. */
 void import_free(struct import *i);

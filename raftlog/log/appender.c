@@ -9,7 +9,7 @@
 
 #define BLOCK        APPENDER_BLOCK_BYTES
 #define GROWTH       APPENDER_GROWTH_BYTES
-#define HUGE_BYTES   (2u << 20) /* the buffer: one huge page */
+#define HUGE_BYTES   (2u << 20) /* The buffer is one huge page. */
 #define BUFFER_BYTES (HUGE_BYTES - GROWTH)
 
 void appender_open(struct appender *a, int fd)
@@ -22,9 +22,11 @@ void appender_reopen(struct appender *a, int fd)
 {
     a->fd = fd;
     a->end = 0;
-    /* Without a size (-1) the file grows block by block. */
+    /* If lseek fails, the size becomes the largest number, so no zeros are written ahead and the
+     * file grows block by block. */
     a->size = (uint64_t)lseek(fd, 0, SEEK_END);
-    (void)fcntl(fd, F_SETFL, O_DIRECT); /* refused: writes go through the cache */
+    /* If the file system rejects O_DIRECT, writes go through the page cache. */
+    (void)fcntl(fd, F_SETFL, O_DIRECT);
 }
 
 bool appender_close_file(struct appender *a)
@@ -38,7 +40,7 @@ bool appender_close_file(struct appender *a)
 static void unmap(uint8_t *at, size_t len)
 {
     if (at != NULL && len > 0) {
-        (void)munmap(at, len); /* a failure only wastes addresses */
+        (void)munmap(at, len); /* A failure only wastes address space. */
     }
 }
 
@@ -82,8 +84,9 @@ static bool have_buffer(struct appender *a, bool large)
     return true;
 }
 
-/* After a failed call. EINVAL of a direct call says that nothing was done: the disk has larger
- * blocks, or a short write left a part of a block. The cache takes both. */
+/* Whether to repeat a failed read or write. EINVAL in direct mode means that nothing was done,
+ * because the disk has larger blocks or a short write left part of a block. The call is then
+ * repeated through the page cache, which accepts both. */
 static bool may_repeat(int fd)
 {
     return errno == EINTR || (errno == EINVAL && (fcntl(fd, F_GETFL) & O_DIRECT) != 0 &&

@@ -13,31 +13,36 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Disks take smaller writes too, but most then read and write this much themselves. */
+/* The unit of direct writes. Disks accept smaller ones, but most then read and rewrite this much
+ * internally. */
 #define APPENDER_BLOCK_BYTES 4096u
-/* A file grows by zeros in such steps: a sync that changes its size writes its inode too. */
+/* A file is extended with zeros in steps of this size, because a sync that changes the file's
+ * size must also write its inode. */
 #define APPENDER_GROWTH_BYTES (64u << 10)
-/* For a write of this size, zeros ahead cost more than the inode. */
+/* From this size on, a write extends the file only as far as it needs, because the zeros would
+ * cost more than the inode. */
 #define APPENDER_LARGE_BYTES (32u << 10)
 
 struct appender {
-    int fd;          /* -1 = closed */
-    uint64_t end;    /* behind the last write */
-    uint64_t size;   /* of the file */
-    uint8_t *blocks; /* begins with the bytes of the block in which `end` lies */
-    bool huge;       /* a huge page was requested for `blocks` */
+    int fd;        /* -1 = closed */
+    uint64_t end;  /* The offset at which the last write ended. */
+    uint64_t size; /* The size of the file. */
+    /* The write buffer. It begins with the partly filled block that contains `end`. */
+    uint8_t *blocks;
+    bool huge; /* a huge page was requested for `blocks` */
 };
 
 /* Takes fd, which is open for reading and writing. */
 void appender_open(struct appender *a, int fd);
-/* Accepts a closed one. False: errno tells. */
+/* Close the file, if it is open, and free the buffer. Returns false with errno set. */
 bool appender_close(struct appender *a);
-/* The same two, but the buffer stays for the next file. */
+/* Like appender_close and appender_open, but these keep the buffer for the next file. */
 bool appender_close_file(struct appender *a);
 void appender_reopen(struct appender *a, int fd);
 
-/* Write and sync; data NULL writes zeros. Bytes before `offset` stay; the rest of the last
- * block becomes zeros. False: errno tells, and the appender can only be closed. */
+/* Write and sync `data`, or zeros if it is NULL. Bytes before `offset` are kept, and the rest of
+ * the last block becomes zeros. Returns false with errno set, after which the appender can only
+ * be closed. */
 bool appender_write(struct appender *a, const uint8_t *data, size_t len,
                     uint64_t offset);
 

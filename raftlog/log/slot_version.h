@@ -1,4 +1,7 @@
-/* slot_version.h: which version of holdfastd wrote a copy of a slot (disk.h).
+/* slot_version.h: tell whether a later release wrote a copy of a slot (disk.h).
+ *
+ * After a downgrade, a node may find a format that it does not know. It must not take that for
+ * damage and repair or discard the file, so the version is checked before anything else.
  *
  * Vote, snapshot mark and witness carry their version in the last byte of their magic:
  * '1' today. From version 2 on such a record begins, whatever follows:
@@ -17,12 +20,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* What a slot holds has at most so many bytes, in every version. */
+/* The largest size of a slot's file, in every version. */
 #define SLOT_FILE_BYTES_MAX 16384u
 
 enum slot_version { SLOT_NOT_LATER, SLOT_PERHAPS_LATER, SLOT_LATER };
 
-/* Of a record whose version stands in its magic; `magic` is the one of this version. */
+/* Classify a record whose magic contains its version. `magic` is the one that this release
+ * writes. */
 enum slot_version slot_version(const uint8_t *data, size_t len, uint32_t magic);
 
 #endif

@@ -98,7 +98,8 @@ bool age_find_ready(struct machine *m, const struct queue *q,
 
     if (!store_seek(m->store, TREE_READY, wanted, &key, &value) ||
         !slice_equal(key, wanted)) {
-        store_fail(m->store, HF_E_CORRUPT); /* I23 */
+        /* Every record in `age` must have an entry in `ready` (I23). */
+        store_fail(m->store, HF_E_CORRUPT);
         return false;
     }
     return place_slot(m, value, slot);

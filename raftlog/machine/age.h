@@ -30,7 +30,8 @@ struct slice age_key(uint8_t key[AGE_KEY_BYTES], uint32_t queue, int64_t positio
 /* Do messages of this rank belong in the index? */
 bool age_covers(const struct machine *m, uint32_t rank);
 bool age_is_complete(const struct queue *q);
-/* Must this rank be searched in `ready`, after `searched` more urgent ones? */
+/* Whether this rank must be searched in `ready` because the index does not cover it. `searched`
+ * counts the more urgent ranks that were searched already. */
 bool age_needs_search(const struct queue *q, uint64_t rank, uint32_t searched);
 
 /* A message enters or leaves `ready`. Both ignore those that do not belong in the index. */
@@ -39,14 +40,16 @@ void age_put(struct machine *m, const struct queue *q, uint64_t id,
 void age_remove(struct machine *m, const struct queue *q, uint64_t id,
                 const struct slot *slot);
 
-/* The first record at or after a position and an id. */
+/* Find the queue's first record in `age` at or after this position and id. */
 bool age_first(struct machine *m, const struct queue *q, int64_t position_ms,
                uint64_t id, struct age_entry *out);
-/* Put the cursor of `ready` on its message. False: the store has failed. */
+/* Put the cursor of `ready` on the message that `entry` names. Returns false if the store has
+ * failed. */
 bool age_find_ready(struct machine *m, const struct queue *q,
                     const struct age_entry *entry, struct slot *slot);
 
-/* The queue is from before level 4, and due at once for age_begin. */
+/* Whether the queue is from before level 4 and still needs age_begin, which makes it due
+ * at once. */
 bool age_is_due(const struct machine *m, const struct queue *q);
 void age_begin(struct machine *m, struct queue *q);
 /* The level was raised: have the leader look at the queues that are due. */

@@ -5,7 +5,8 @@
 #include "proto/crc32c.h"
 
 #define ATTEMPT_BYTES 16U
-/* A leader drops attempts until it has applied level 6, which is later than that entry's time. */
+/* A leader removes the attempt ids from cancels until it has applied level 6, which happens some
+ * time after that entry's timestamp. This margin covers the delay. */
 #define LEVEL_MARGIN_MS 60000
 
 static const uint8_t *name_of(uint8_t name[GONE_CANCEL_NAME_BYTES],

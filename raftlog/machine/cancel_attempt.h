@@ -19,7 +19,7 @@ void cancel_attempt_put(struct machine *m, const struct queue *q,
                         const struct op_modify_reply *result);
 /* How far back a missing record proves that a cancel has not succeeded. */
 int64_t cancel_attempt_window_ms(const struct machine *m);
-/* The cluster is about to rise to this level. */
+/* Call this before the cluster rises to `level`. It notes from when on cancels are recorded. */
 void cancel_attempt_on_level(struct machine *m, uint32_t level);
 
 #endif

@@ -14,10 +14,12 @@ struct counting {
     const struct queue *q;
     enum store_tree tree;
     uint32_t left;
-    struct op_priority_count *priorities; /* LIMIT_PRIORITY of them */
+    /* One count for each of the LIMIT_PRIORITY priorities. */
+    struct op_priority_count *priorities;
 };
 
-/* Returns the key at which the bound stopped it, borrowed; absent at the end. */
+/* Count the entries with this prefix, beginning at `from`. Returns the borrowed key at which the
+ * request's limit was reached, or an absent slice if all were counted. */
 static struct slice count_range(struct counting *c, struct slice prefix,
                                 struct slice from)
 {
@@ -44,8 +46,8 @@ static struct slice count_range(struct counting *c, struct slice prefix,
     return (struct slice){NULL, 0};
 }
 
-/* Ready messages of groups have a range of their own, which comes second. False: the cursor
- * is in neither. */
+/* Count the messages of one state. Ready messages of groups have a key range of their own, which
+ * is counted second. Returns false if the cursor is in neither range. */
 static bool count_state(struct counting *c, const struct op_queue_contents *op,
                         struct slice *next)
 {

@@ -10,7 +10,8 @@ void cost_begin(const struct machine *m, struct cost_meter *meter)
 {
     meter->before = store_work(m->store);
     meter->allowance_before = m->allowance_used;
-    /* An observer of purges, which no node has, reads every message that they remove. */
+    /* The worst case does not hold in the replay of an archive, whose observer reads every purged
+     * message. */
     meter->is_bounded = m->level >= 7 && m->on_purged == NULL;
 }
 

@@ -66,11 +66,11 @@ static inline void cost_add(struct cost *sum, const struct cost *each, uint64_t 
 
 struct cost worst_case_of_request(const struct op_request *request);
 struct cost worst_case_of_fire(uint32_t limit, uint32_t queues);
-/* For GRACE and LEVEL. */
+/* The worst case of a GRACE or a LEVEL command. */
 struct cost worst_case_of_setting(void);
-/* For each unit that a command of this type takes from the allowance. */
+/* The further cost for each unit that a command of this type takes from the allowance. */
 struct cost worst_case_of_allowance_unit(uint8_t type);
-/* Writing this many bytes of a stored body again is one unit. */
+/* Writing this many bytes of a stored body again takes one unit of the allowance. */
 #define COST_ALLOWANCE_BYTES 4096U
 
 /* ---- cost.c ---- */

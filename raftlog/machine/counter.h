@@ -11,7 +11,8 @@
 
 /* One less than the maximum, so that readers can add 1 to any counter. */
 #define COUNTER_LAST (UINT32_MAX - 1)
-/* A counter that continues here shows that it may have passed its end. */
+/* Where serial numbers continue after their end. A value from here on may therefore have been
+ * used before. */
 #define COUNTER_UPPER_HALF 0x80000000U
 
 static inline void counter_advance(const struct machine *m, uint32_t *counter,
@@ -24,13 +25,14 @@ static inline void counter_advance(const struct machine *m, uint32_t *counter,
     }
 }
 
-/* For deliveries and failures: they stay at their end. */
+/* Increment a count of deliveries or failures, which stays at COUNTER_LAST once it is there. */
 static inline void counter_add(const struct machine *m, uint32_t *count)
 {
     counter_advance(m, count, COUNTER_LAST);
 }
 
-/* For epochs, versions and generations, which must differ from their recent values. */
+/* Increment an epoch, a version or a generation. These must differ from their recent values, so
+ * they continue at COUNTER_UPPER_HALF after their end. */
 static inline void counter_renew(const struct machine *m, uint32_t *serial)
 {
     counter_advance(m, serial, COUNTER_UPPER_HALF);

@@ -27,8 +27,9 @@
 
 /* Can this full queue make room for a message of this many bytes? It changes nothing in the queue. */
 bool displace_is_possible(struct machine *m, struct queue *q, uint64_t bytes);
-/* Make that room. The limits of the dead-letter queue are not looked at again: the copies
- * of one publish, all checked before the first is made, may take it beyond them. */
+/* Displace messages until one of `bytes` fits. The limits of the dead-letter queue are not
+ * checked again. A publish checks all its copies before it stores the first, so together they may
+ * exceed those limits. */
 void displace_oldest(struct machine *m, struct queue *q, uint64_t bytes);
 
 /* For deferred_fire: go on with one queue, and examine up to `most` messages. */

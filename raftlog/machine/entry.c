@@ -34,7 +34,7 @@ static void apply_fire_command(struct machine *m, const struct command *c,
     uint32_t limit;
 
     if (queues == NULL) {
-        return; /* the store's status tells */
+        return; /* apply_array has failed the store. */
     }
     if (command_unpack_fire(c->body, &limit, queues, capacity, &count) != HF_OK) {
         stop_at_command(m);
@@ -55,7 +55,8 @@ static void apply_grace_command(struct machine *m, const struct command *c)
     }
 }
 
-/* It never falls: two leaders may have asked for the same one. */
+/* The level never falls. A repeat has no effect, since two leaders may have proposed the same
+ * level. */
 void machine_raise_level(struct machine *m, uint32_t level)
 {
     if (level > m->level) {
@@ -77,7 +78,7 @@ static void apply_level_command(struct machine *m, const struct command *c)
     }
 }
 
-/* A NOOP is only logged. */
+/* A NOOP goes through the log, and changes nothing. */
 int check_noop(struct machine *m, const struct op_noop *op, struct op_error *error)
 {
     (void)m;
@@ -112,8 +113,10 @@ static bool creates_its_target(struct machine *m, const struct op_request *reque
     if (request->op == OP_QUEUE_CREATE) {
         return queue_find(&m->queues, request->queue_create.queue) == NULL;
     }
-    return request->op == OP_TOPIC_CREATE && queue_name_valid(request->topic_create.topic) &&
-           !store_get(m->store, TREE_TOPIC, request->topic_create.topic, &(struct slice){0});
+    return request->op == OP_TOPIC_CREATE &&
+           queue_name_valid(request->topic_create.topic) &&
+           !store_get(m->store, TREE_TOPIC, request->topic_create.topic,
+                      &(struct slice){0});
 }
 
 /* The answer must be known beforehand, because a delete removes the record that gives it. */
@@ -132,10 +135,11 @@ static bool deletes_frozen_target(struct machine *m, const struct op_request *re
  * command has not begun, because it needs another step of preparation. `request` is only space for
  * the decoded command, which m->activity refers to. */
 static bool apply_command(struct machine *m, const struct command *c,
-                          struct op_request *request, struct op_reply *reply, bool wanted,
-                          struct cost *worst)
+                          struct op_request *request, struct op_reply *reply,
+                          bool wanted, struct cost *worst)
 {
-    struct apply a = {.command = c, .request = request, .reply = reply, .wanted = wanted};
+    struct apply a = {
+        .command = c, .request = request, .reply = reply, .wanted = wanted};
     int rc;
 
     switch (c->type) {
@@ -185,7 +189,9 @@ static bool apply_command(struct machine *m, const struct command *c,
     if (!apply_request(m, &a)) {
         store_fail(m->store, HF_E_VERSION_UNSUPPORTED);
     } else if (reply->error.status == HF_E_MEMORY_LOW) {
-        store_fail(m->store, HF_E_MEMORY_LOW); /* the other nodes had some, and go on */
+        /* Other nodes may have had enough memory, so this outcome could differ from theirs, and
+         * the node must stop. */
+        store_fail(m->store, HF_E_MEMORY_LOW);
     }
     match_ahead_forget(&m->match_ahead);
     return true;
@@ -212,7 +218,8 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
     }
     memset(&reply, 0, sizeof reply);
     cost_begin(m, &meter);
-    m->activity = (struct activity){.in_entry = true, .in_command = true, .type = command.type};
+    m->activity =
+        (struct activity){.in_entry = true, .in_command = true, .type = command.type};
     has_begun = apply_command(m, &command, &request, &reply, outcome != NULL, &worst);
     m->activity = (struct activity){.in_entry = true};
     if (!has_begun) {

@@ -41,12 +41,14 @@ enum explain_reason {
 };
 
 struct explain_message {
-    struct message_id id; /* 0: there is none, or the search did not reach it */
+    /* 0 if there is no such message, or if the search ended before it was found. */
+    struct message_id id;
     enum message_state state;
     bool retry;
     uint32_t failures;
-    int64_t due_ms;   /* leased, scheduled; 0 = unknown */
-    int64_t since_ms; /* leased */
+    /* The deadline of a leased message, or the due time of a scheduled one. 0 if unknown. */
+    int64_t due_ms;
+    int64_t since_ms; /* When the lease began. */
     struct slice consumer;
     struct slice error;
     struct slice tag;
@@ -54,27 +56,35 @@ struct explain_message {
 
 struct explanation {
     enum explain_reason reason;
-    uint32_t queue; /* its number */
-    /* Without id and key: the one that stands for the queue. */
+    uint32_t queue; /* The number of the queue. */
+    /* The message that was asked about. If the request names no id and no key, a message that
+     * represents the queue. */
     struct explain_message message;
-    uint64_t peers; /* messages in the same state, or with the same key */
+    /* How many messages are in the same state, or have the same key. */
+    uint64_t peers;
     /* The message of its group that it waits for, or one that the active consumer holds. */
     struct explain_message other;
     struct slice group;
-    uint64_t leased; /* of the queue; of the group at its limit */
-    uint64_t dead;   /* dead letters of the queue */
+    /* The leases of the queue, or those of the group if the group's limit is the reason. */
+    uint64_t leased;
+    uint64_t dead; /* dead letters of the queue */
     int64_t limit;
-    int64_t period_ms; /* of a rate limit */
+    int64_t period_ms; /* The period of a rate limit. */
     uint64_t ahead;
-    bool ahead_is_capped; /* counting has stopped there */
-    bool ahead_is_rough;  /* the queue does not deliver strictly in order */
-    int64_t until_ms;     /* of a pause or a rate limit */
+    /* Counting stopped early, so more messages may be ahead. */
+    bool ahead_is_capped;
+    /* `ahead` is an estimate, because the queue does not deliver strictly in order. */
+    bool ahead_is_rough;
+    /* When the pause ends, or the rate limit allows the next delivery. */
+    int64_t until_ms;
     struct slice pause_reason;
-    /* When it left the queue; 0 = unknown. Tombstones know only the minute. */
+    /* When the message left the queue, or 0 if unknown. A tombstone knows only the minute. */
     int64_t gone_ms;
     bool gone_is_exact;
     struct slice moved_to;
-    bool is_retriable;       /* that is the dead-letter queue of this queue */
+    /* `moved_to` is this queue's dead-letter queue, so `failed retry` can bring the
+     * message back. */
+    bool is_retriable;
     const char *dead_reason; /* as in a message's `dead_letters` */
 };
 

@@ -5,10 +5,11 @@
 
 #include "raftlog/machine/place.h"
 
-/* Tell the observer of purges, if there is one, about one message. It moves no cursor of an index. */
+/* Report one message to the callback of machine_observe_purges, if one is set. This moves no
+ * cursor of an index. */
 void inventory_report(struct machine *m, uint64_t id, const struct slot *slot,
                       struct place place);
-/* The same for all live messages of a queue. */
+/* Report all live messages of a queue in the same way. */
 void inventory_report_all(struct machine *m, const struct queue *q);
 
 #endif

@@ -1,7 +1,9 @@
 /* message_checksum.h: the checksum over a message's header, fields and body.
  *
- * It is made when the message is stored, and checked each time the body is read. It stands in
- * the first bytes of the header (message.h). */
+ * LMDB has no checksums, so a damaged disk could hand a consumer a changed body. The checksum is
+ * computed when a message is stored, kept in the first bytes of its header (message.h), and
+ * verified each time the body is read. A mismatch is HF_E_CORRUPT, and the body is
+ * not delivered. */
 #ifndef HF_RAFTLOG_MESSAGE_CHECKSUM_H
 #define HF_RAFTLOG_MESSAGE_CHECKSUM_H
 
@@ -9,7 +11,7 @@
 #include "proto/crc32c.h"
 #include "proto/slice.h"
 
-/* The sum over a header; crc32c continues it over the payload. */
+/* The checksum of a header alone. Pass it to crc32c to continue over the payload. */
 static inline uint32_t message_checksum_begin(struct slice header)
 {
     return crc32c(0, header.data + 8, header.len - 8);

@@ -63,7 +63,7 @@ bool machine_monitored(struct machine *m, int64_t now_ms, struct arena *arena,
     if (out->list.queues == NULL) {
         return false;
     }
-    /* The daemon takes the further steps. */
+    /* Take one step of counting dead letters. The daemon takes any further steps in later turns. */
     (void)STEP_HIT(DEAD_COUNTED, machine_count_dead_letters(m, STEP(DEAD_COUNTED)));
     while (out->list.count < QUEUES_BY_NAME &&
            queue_next_name(m->store, last, name, &len, &number) &&

@@ -7,11 +7,11 @@
 #include "raftlog/rules/refuse.h"
 
 #define TRIES 16U
-/* Tombstones are written only from this count on. No cluster creates the other billion queues
- * within their lifetime. */
+/* Deleted queues get tombstones only once this many queues were created. Numbers are reused a
+ * billion queues later, and no tombstone lasts that long. */
 #define TOMBSTONES_FROM (1U << 30)
 
-/* No message has an id with the top bit. */
+/* The id of a queue number's tombstone. The top bit keeps it apart from the ids of messages. */
 static uint64_t tombstone_of(uint32_t number)
 {
     return (1ULL << 63) | number;

@@ -15,7 +15,8 @@
  * group. False: there is none, or a purge has left so many records that it is not found. */
 bool oldest_ready(struct machine *m, const struct queue *q, int64_t *position_ms);
 
-/* A message without a group is about to be counted as READY. */
+/* Call this before a message without a group is counted as READY. It updates the queue's cached
+ * front, or marks it unknown if priorities are mixed. */
 static inline void oldest_note_ready(struct queue *q, const struct slot *slot)
 {
     struct queue_front *f = &q->front;
@@ -33,8 +34,8 @@ static inline void oldest_note_ready(struct queue *q, const struct slot *slot)
 /* Checks I29 for every queue. HF_E_CORRUPT with `why`. */
 int oldest_verify(struct machine *m, char *why, size_t size);
 
-/* When the retention deletes the first message; INT64_MAX: it deletes none of those that
- * are ready or parked, or moves them to the dead-letter queue. */
+/* When the retention will delete the first ready or parked message. Returns INT64_MAX if it
+ * deletes none, which includes the case that they move to the dead-letter queue. */
 int64_t oldest_deletion_ms(struct machine *m, const struct queue *q);
 
 #endif

@@ -1,5 +1,10 @@
-/* policy.h: attributes for the queues whose names fit a pattern, and how many such queues
- * there may be. POLICY_SET is refused before level 2, so there are none then.
+/* policy.h: policies, which give attributes to all queues whose names match a pattern, and limit
+ * the number of such queues (level 2).
+ *
+ * Programs often create their own queues, so an operator cannot configure each. A new queue gets
+ * the attributes of the ordinary policies that match it, then those of its request, and last
+ * those of the overriding policies. The creation is rejected if a policy's limit of queues is
+ * reached, or if the attributes contradict each other.
  *
  * `meta`, key 'P', u8 1 = it overrides, the pattern:
  *     0  u8 version = 1    1  u32 limit of queues (0 = none)    5  u8 priority
@@ -14,17 +19,19 @@
 
 /* Is there a policy for a queue of this name? */
 bool policy_covers(struct machine *m, struct slice name);
-/* Lay the ordinary policies for a new queue over `config`, the strongest last.
- * HF_E_INVALID_ARGUMENT: a limit is reached, or their attributes contradict each other. */
+/* Apply the ordinary policies for a new queue to `config`, the strongest last. Returns
+ * HF_E_INVALID_ARGUMENT if a limit of queues is reached, or their attributes contradict each
+ * other. */
 int policy_admit(struct machine *m, struct slice name, struct queue_config *config,
                  struct op_error *error);
-/* The same for those that override, after the attributes of the queue's maker. */
+/* Apply the overriding policies in the same way. Call this after the request's own attributes
+ * were applied. */
 int policy_override(struct machine *m, struct slice name, struct queue_config *config,
                     struct op_error *error);
-/* Attributes that a policy overrides become in `config` as the queue has them. */
+/* For each attribute that a policy overrides, copy the queue's present value to `config`. */
 void policy_keep_overridden(struct machine *m, const struct queue *q,
                             struct queue_config *config);
-/* HF_E_INVALID_ARGUMENT: `config` changes such an attribute. */
+/* Returns HF_E_INVALID_ARGUMENT if `config` changes an attribute that a policy overrides. */
 int policy_check_change(struct machine *m, const struct queue *q,
                         const struct queue_config *config, struct op_error *error);
 

@@ -32,8 +32,8 @@ static struct slice key_of(uint8_t key[KEY_BYTES_MAX], struct slice pattern,
 static uint32_t count_queues(struct store *s, const struct policy *p)
 {
     const struct slice stem = pattern_stem(p->info.pattern);
-    const struct slice first =
-        stem.len > 0 ? stem : slice_text("\1"); /* The sentinel is 0. */
+    /* Without a stem, the search begins just after the tree's sentinel, whose key is 0. */
+    const struct slice first = stem.len > 0 ? stem : slice_text("\1");
     uint32_t count = 0;
     struct slice name;
     struct slice value;

@@ -19,14 +19,14 @@
 
 struct policy {
     struct op_policy_info info; /* Its slices point into `bytes`. */
-    uint32_t
-        queues; /* That match the pattern. They are counted only if there is a limit. */
+    /* How many queues match the pattern. They are counted only if the policy has a limit. */
+    uint32_t queues;
     struct pattern_automaton automaton;
     uint8_t bytes[];
 };
 
 struct policy_table {
-    struct policy **items; /* The weakest first. */
+    struct policy **items; /* Sorted by strength, the weakest first. */
     uint32_t count;
 };
 

@@ -1,7 +1,8 @@
 /* prefetch.c: see prefetch.h. */
 #include "raftlog/machine/prefetch.h"
 
-#define CACHED_QUEUES 16U /* so few stay in the cache anyway */
+/* This many queues stay in the processor's cache without any prefetching. */
+#define CACHED_QUEUES 16U
 
 void prefetch_begin(struct prefetch *p, const struct queue_table *t,
                     const struct entry_reader *reader)
@@ -27,7 +28,8 @@ void prefetch_step(struct prefetch *p, const struct queue_table *t)
         return;
     }
     if (entry_next(&p->ahead, &c) != HF_OK) {
-        p->ahead.count = 0; /* the caller's own reader reports it */
+        /* Stop looking ahead. The caller's own reader will report the bad entry. */
+        p->ahead.count = 0;
     } else if (command_peek_queue(&c, &name)) {
         p->hash = queue_prefetch_bucket(t, name);
         p->has_hash = true;

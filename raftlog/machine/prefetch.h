@@ -11,7 +11,8 @@
 struct prefetch {
     struct entry_reader ahead;
     bool has_hash;
-    uint32_t hash; /* of the name whose bucket was fetched last */
+    /* The hash of the queue name whose bucket was fetched last. */
+    uint32_t hash;
 };
 
 /* `reader` is at the first command of the entry. */

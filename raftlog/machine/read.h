@@ -13,8 +13,8 @@ int read_message(struct machine *m, const struct queue *q, uint64_t id,
 bool read_page_is_full(const struct op_receive_reply *page, uint32_t limit,
                        uint64_t bytes);
 
-/* Add the message that was described behind the last one to the page, unless the page would
- * be too large for a response. A page has at least one message. */
+/* Count the message that the caller has just written after the page's last one, unless the
+ * response would become too large. The first message is always accepted. */
 bool read_page_takes(struct op_receive_reply *page, uint64_t *bytes);
 
 /* PEEK and GET in a queue that the caller has found; `op->queue` is not used. */
@@ -27,7 +27,8 @@ void read_get(struct machine *m, struct queue *q, const struct op_get *op,
  * low, and a queue that is being swept has no oldest or overdue messages. */
 void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool brief,
                   struct op_queue_info *info);
-/* Where read_peek will look. A list of retries is left out. */
+/* List the index ranges that read_peek will read, so that they can be preloaded. A list of
+ * retries is not covered. */
 void read_peek_ranges(const struct queue *q, const struct op_peek *op,
                       struct place_ranges *out);
 

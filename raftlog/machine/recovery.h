@@ -1,5 +1,10 @@
 /* recovery.h: RECOVER (level 6): the progress of `holdfast archive recover`.
  *
+ * An undo sends many messages in batches, and may be interrupted or started twice. So each
+ * RECOVER command stores its messages together with the number of those stored so far. A command
+ * whose offset or epoch does not match stores nothing, and its response tells the CLI where to
+ * continue. No message is therefore sent twice.
+ *
  * `meta`, key: 'V', the 32 bytes of `hash`, the name of the queue or topic; value:
  *      0  u64  index of the entry that changed it last
  *      8  u64  total

@@ -9,7 +9,8 @@
  * TOPIC_DELETE would. It ends machine_observe_purges, and may be called from an outcome. */
 void machine_report_removable(struct machine *m, const struct op_request *request,
                               machine_purged_fn report, void *ctx);
-/* Not for the messages of a deleted queue or topic, whose records are swept later. */
+/* Whether the message is still stored. Do not use this for a deleted queue or topic, whose
+ * records stay until they are swept. */
 bool machine_has_message(struct machine *m, uint64_t id);
 
 #endif

@@ -36,7 +36,7 @@ struct skip {
     uint32_t command;
     enum failure_subject subject_kind;
     char subject[LIMIT_QUEUE_NAME + 1];
-    /* It is frozen if there is no subject, or if the subject does not exist. May be "". */
+    /* The feature to freeze if there is no subject, or if the subject does not exist. May be "". */
     char feature[FAILURE_NAME_BYTES];
     char reason[SKIP_REASON_BYTES];
 };
@@ -44,9 +44,10 @@ struct skip {
 /* The SKIP that gets past a failure. With `whole_feature`, it freezes the failing operation or timer
  * for all queues, instead of one queue or topic. */
 struct skip skip_for_failure(const struct failure *f, bool whole_feature);
-/* Write what it does, as the end of a sentence: "skips that command and freezes queue ...". */
+/* Describe the SKIP's effect, as the end of a sentence: "skips that command and freezes queue
+ * ...". */
 void skip_describe(const struct skip *skip, char text[SKIP_EFFECT_BYTES]);
-/* Append it to an entry. Returns HF_E_MEMORY_LOW, with nothing changed. */
+/* Append the SKIP command to an entry. Returns HF_E_MEMORY_LOW, with nothing changed. */
 int skip_add_to_entry(const struct skip *skip, struct entry_builder *entry);
 /* Returns false if the entry is not a decision, which consists of one SKIP. */
 bool skip_of_entry(struct slice entry, struct skip *out);
@@ -60,7 +61,7 @@ struct skip_list {
 
 /* The first SKIP for a command counts, and later ones are ignored. Returns HF_E_MEMORY_LOW. */
 int skip_list_add(struct skip_list *list, const struct skip *skip);
-/* Add those that the state has applied in the entries from `first` to `last`. */
+/* Add the replacements that the state has applied in the entries from `first` to `last`. */
 int skip_list_load(struct skip_list *list, struct machine *m, uint64_t first,
                    uint64_t last);
 bool skip_list_has(const struct skip_list *list, uint64_t index, uint32_t command);
@@ -71,7 +72,7 @@ void skip_list_done(struct skip_list *list);
 
 /* The latest entry in which this state has met the decision for a replacement; 0 = none. */
 uint64_t skip_last_decision(const struct machine *m);
-/* Read that index after a start. Returns the status of the store. */
+/* Load the result of skip_last_decision after a start. Returns the status of the store. */
 int skip_load(struct machine *m);
 
 /* Apply a SKIP, and set `worst` to its worst case. */

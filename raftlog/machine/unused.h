@@ -11,13 +11,14 @@
 #include "raftlog/machine/state.h"
 
 bool unused_is_temporary(const struct machine *m, const struct queue *q);
-/* The leader should look at its use. This does not depend on the level, because raising
- * the level does not tell the leader about any queue. */
+/* Whether the leader should watch this queue for being unused. This does not depend on the level,
+ * because raising the level does not tell the leader about any queue. */
 bool unused_is_watched(const struct queue *q);
 
-/* 1..INT64_MAX. 0: the queue must stay, whether it is used or not. */
+/* Returns a number from 1 to INT64_MAX that changes with each use of the queue. Returns 0 if the
+ * queue must stay, whether it is used or not. */
 uint64_t unused_mark(struct machine *m, const struct queue *q);
-/* A program has made the queue again, and counts on it. */
+/* Count a repeated creation of the queue as a use, because that program relies on the queue. */
 void unused_renew(struct machine *m, struct queue *q);
 
 #endif

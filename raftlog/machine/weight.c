@@ -12,11 +12,11 @@
 
 /* This many records can be searched in the time that the work on one message may take. */
 #define SEARCHED_PER_RECORD 128U
-/* This many messages can be read and compared in that time. */
+/* This many messages can be read and compared in the time of one unit of weight. */
 #define COMPARED_PER_RECORD 16U
 /* A receive searches up to 32 lines for each tag of its filter, and a tag takes 3 bytes or more. */
 #define FILTER_BYTES_PER_RECORD 16U
-/* This many bytes of a body can be read and written again in that time. */
+/* This many bytes of a body can be read and written again in the time of one unit of weight. */
 #define BODY_BYTES_PER_RECORD 16384U
 
 static uint32_t at_most(uint64_t value, uint32_t most)
@@ -24,7 +24,8 @@ static uint32_t at_most(uint64_t value, uint32_t most)
     return value < most ? (uint32_t)value : most;
 }
 
-/* Of one message: its original, and the filters and the copy of each subscription. */
+/* The weight of routing one message: its original, and the filters and the copy of each
+ * subscription. */
 static uint32_t routing_records(struct machine *m, struct slice topic)
 {
     return 1 + topic_sum_subscriptions(m, topic, match_records);
@@ -51,7 +52,8 @@ static uint32_t send_records(struct machine *m, const struct op_send *op)
     return op->count * (1 + reads / SEARCHED_PER_RECORD);
 }
 
-/* Every kind but these can move the message to its dead-letter queue, with all its keys. */
+/* Any settle other than an ack or an extend can move the message to its dead-letter queue, with
+ * all its keys. */
 static uint32_t settle_records(enum settle_kind kind)
 {
     return kind == SETTLE_ACK || kind == SETTLE_EXTEND ? 1 : 3;
@@ -77,7 +79,8 @@ static uint32_t tx_records(const struct op_tx *op)
     return records;
 }
 
-/* Of the bodies of up to `count` messages that one command reads, by the queue's average. */
+/* The weight of reading the bodies of up to `count` messages in one command, estimated from the
+ * queue's average size. */
 static uint32_t body_records(const struct queue *q, uint32_t count)
 {
     uint64_t average;

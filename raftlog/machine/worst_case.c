@@ -13,11 +13,12 @@
 #include "raftlog/machine/steps.h"
 
 #define KIB UINT64_C(1024)
-/* With its fields. */
+/* The size of the largest message, including its fields. */
 #define LARGEST_MESSAGE_BYTES ((uint64_t)LIMIT_FRAME_BYTES)
 /* A body up to this size is in its message's record, and a longer one is in parts. */
 #define UNCUT_BYTES (64 * KIB)
-#define PART_BYTES  4000U /* A little less than they have, to allow for their keys. */
+/* A little less than a part really holds, to allow for its key. */
+#define PART_BYTES 4000U
 /* What a stored message has beside its body and attributes: keys, tag, group and so on. */
 #define FIELD_BYTES (5 * KIB)
 

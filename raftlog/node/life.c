@@ -11,7 +11,8 @@
 #define ALL_BUT(actions) (EVERYTHING & ~(actions))
 
 /* The actions that need neither the network nor a running loop. */
-#define LOCAL_WORK (MAY(RUN) | MAY(USE_LOG) | MAY(APPLY) | MAY(PASS_FAILURE) | MAY(READ_STALE))
+#define LOCAL_WORK                                                                     \
+    (MAY(RUN) | MAY(USE_LOG) | MAY(APPLY) | MAY(PASS_FAILURE) | MAY(READ_STALE))
 /* What a stopping node has begun with its peers goes on until it closes. */
 #define LAST_WORK (LOCAL_WORK | MAY(REPLICATE) | MAY(SEND_SNAPSHOT))
 /* The actions with which a stopping node still counts towards a majority. */
@@ -22,9 +23,10 @@
     (MAY(SERVE) | MAY(READ_STALE) | MAY(EXPORT) | MAY(COMPACT) | MAY(SEND_SNAPSHOT))
 /* A halted node still votes, because its log is sound, and all nodes may be halted. */
 #define NEEDS_PROGRESS (NEEDS_SOUND_STATE | MAY(PASS_FAILURE) | MAY(WATCH_MEMBERS))
-/* A node does these on behalf of its cluster. */
+/* A node does these actions on behalf of its cluster, so it must be a member. */
 #define NEEDS_MEMBERSHIP                                                               \
-    (MAY(TICK_RAFT) | MAY(VOTE) | MAY(RECOVER) | MAY(SEND_SNAPSHOT) | MAY(WATCH_MEMBERS))
+    (MAY(TICK_RAFT) | MAY(VOTE) | MAY(RECOVER) | MAY(SEND_SNAPSHOT) |                  \
+     MAY(WATCH_MEMBERS))
 /* A disk that lost what it had confirmed must confirm nothing more. */
 #define NEEDS_WHOLE_LOG (NEEDS_MEMBERSHIP | MAY(REPLICATE) | MAY(SERVE))
 #define NEEDS_DRIVER                                                                   \
@@ -49,8 +51,10 @@ const struct life_table life_table = {
     .trust[NODE_SOUND] = {"sound", TO(DIVERGED) | TO(HALTED), ALL_BUT(MAY(RECOVER))},
     .trust[NODE_DIVERGED] = {"diverged", 0,
                              ALL_BUT(NEEDS_SOUND_STATE | MAY(VOTE) | MAY(RECOVER))},
-    .trust[NODE_HALTED] = {"halted", TO(SOUND) | TO(OVERTAKEN), ALL_BUT(NEEDS_PROGRESS)},
-    .trust[NODE_OVERTAKEN] = {"overtaken", TO(SOUND) | TO(HALTED), ALL_BUT(NEEDS_PROGRESS)},
+    .trust[NODE_HALTED] = {"halted", TO(SOUND) | TO(OVERTAKEN),
+                           ALL_BUT(NEEDS_PROGRESS)},
+    .trust[NODE_OVERTAKEN] = {"overtaken", TO(SOUND) | TO(HALTED),
+                              ALL_BUT(NEEDS_PROGRESS)},
 
     .membership[NODE_BLANK_DISK] = {"blank", TO(UNCHECKED) | TO(MEMBER),
                                     ALL_BUT(NEEDS_DRIVER)},

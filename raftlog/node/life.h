@@ -34,8 +34,9 @@ enum node_phase {
 enum node_trust {
     NODE_SOUND,
     NODE_DIVERGED, /* A digest differed from the majority's, or failed: see compare.c. */
-    NODE_HALTED,    /* The previous process failed in the state machine: see halt/halt.h. */
-    NODE_OVERTAKEN, /* The same, and another voter got past that place. */
+    NODE_HALTED, /* The previous process failed in the state machine: see halt/halt.h. */
+    /* As NODE_HALTED, but another voter got past the failing entry. */
+    NODE_OVERTAKEN,
     NODE_TRUSTS
 };
 

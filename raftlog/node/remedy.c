@@ -1,7 +1,9 @@
-/* remedy.c: the last word on what an error that ends a node tells the operator to do.
+/* remedy.c: correct the advice that a fatal error gives to the operator.
  *
- * The code that meets a failure knows neither the disk nor the cluster. On a full disk, a short
- * write looks like a broken one. And what ended this node may have ended all of them. */
+ * The code that meets a failure knows neither the disk's free space nor the state of the cluster.
+ * On a full disk, a short write looks like a broken disk, so the advice is replaced by the space
+ * that is needed. And whatever stopped this node may have stopped all of them, so advice to
+ * remove the data directory gets a warning about the last copy. */
 #include "raftlog/node/node.h"
 
 #include <inttypes.h>

@@ -38,7 +38,7 @@ static enum slot_version version_of_file(const struct slot *slot, const char *pa
         return SLOT_NOT_LATER;
     }
     len = read(fd, data, sizeof data);
-    (void)close(fd); /* read only */
+    (void)close(fd); /* Nothing was written, so an error is harmless. */
     return len > 0 ? slot->version(data, (size_t)len) : SLOT_NOT_LATER;
 }
 
@@ -91,7 +91,8 @@ static int check_log(struct disk disk, char *why, size_t size)
 {
     struct identity id;
 
-    /* Its records are known by the disk that they were written on. */
+    /* The checksums of log records include the disk id, so the log can be checked only if the
+     * identity is readable. */
     return identity_load(&disk, &id) == HF_OK ? scan_look(disk, id.disk_id, why, size)
                                               : HF_OK;
 }

@@ -7,7 +7,7 @@
 
 bool receive_window_is_closed(int fd)
 {
-    /* An older kernel leaves this field alone. */
+    /* An older kernel does not fill in this field, so it starts at a value that means open. */
     struct tcp_info info = {.tcpi_snd_wnd = 1};
     socklen_t len = sizeof info;
 

@@ -21,8 +21,9 @@
 #define BUCKET_DEPTH_MAX_NS 4000000000000000000ll
 
 struct bucket_rule {
-    int64_t step_ns;  /* 0 = no limit */
-    int64_t depth_ns; /* the most that `next` falls behind */
+    int64_t step_ns; /* 0 = no limit */
+    /* How far `next` may lag behind the present, which determines the largest burst. */
+    int64_t depth_ns;
 };
 
 struct bucket {
@@ -107,8 +108,9 @@ static inline struct bucket bucket_take(struct bucket b, struct bucket_rule rule
     return (struct bucket){now_ms, bucket_credit_ns(b, rule, now_ms) - rule.step_ns};
 }
 
-/* The bucket without the delivery at `taken_ms`. Until the last delivery, such a bucket might
- * have been full and earned nothing, so that time is not returned and the limit still holds. */
+/* Take back the delivery at `taken_ms`. Without that delivery, the bucket might have been full
+ * until the last one, and earned nothing. So the time in between is not refunded, and the limit
+ * still holds. */
 static inline struct bucket bucket_refund(struct bucket b, struct bucket_rule rule,
                                           int64_t taken_ms)
 {

@@ -13,7 +13,7 @@ static bool is_digit(struct slice text, uint32_t at)
 
 /* ---- reading and comparing ---- */
 
-/* Get past a sign. True: it was a minus. */
+/* Skip a sign, if there is one. Returns true if it was a minus. */
 static bool read_sign(struct slice text, uint32_t *at)
 {
     if (*at < text.len && (text.data[*at] == '+' || text.data[*at] == '-')) {
@@ -22,7 +22,7 @@ static bool read_sign(struct slice text, uint32_t *at)
     return false;
 }
 
-/* Get past an exponent, if there is one. False: it is too large. */
+/* Read an exponent, if there is one. Returns false if it is too large. */
 static bool read_exponent(struct slice text, uint32_t *at, int32_t *out)
 {
     uint32_t i = *at + 1;
@@ -91,7 +91,8 @@ static int compare_tails(struct slice a, struct slice b)
     uint32_t i = 0, k = 0;
 
     for (; i < a.len && k < b.len; i++, k++) {
-        i += a.data[i] == '.'; /* a tail ends with a digit */
+        /* Skip the decimal point. A tail never ends with it, so a digit follows. */
+        i += a.data[i] == '.';
         k += b.data[k] == '.';
         if (a.data[i] != b.data[k]) {
             return a.data[i] < b.data[k] ? -1 : 1;
@@ -135,7 +136,7 @@ struct slice decimal_of_integer(bool negative, uint64_t magnitude,
 #define BIG_WORDS 36u
 
 struct big {
-    uint32_t count; /* words from here on are 0 */
+    uint32_t count; /* The number of words in use. All later words are 0. */
     uint32_t word[BIG_WORDS];
 };
 
@@ -167,7 +168,7 @@ static void big_shift(struct big *b, uint32_t bits)
     big_multiply(b, 1u << bits);
 }
 
-/* `b` is at most `a`. */
+/* Subtract `b` from `a`, which must not be smaller. */
 static void big_subtract(struct big *a, const struct big *b)
 {
     uint64_t borrow = 0;
@@ -210,7 +211,8 @@ static int big_compare(const struct big *a, const struct big *b)
 struct interval {
     struct big value, scale, down, up;
     int exponent;
-    int closed; /* 1: the ends round to it too */
+    /* 1 if the two ends of the interval also round to this double, and otherwise 0. */
+    int closed;
 };
 
 static void interval_multiply(struct interval *v, uint32_t factor)
@@ -225,7 +227,8 @@ static bool reaches_one(const struct interval *v)
     return big_compare_sum(&v->value, &v->up, &v->scale) + v->closed > 0;
 }
 
-/* The result ends below 1. */
+/* Build the rounding interval of a double, with the exponent chosen so that its upper end is
+ * below 1. */
 static struct interval interval_of(uint32_t biased, uint64_t fraction)
 {
     uint64_t mantissa = biased > 0 ? fraction | 1ull << 52 : fraction;
@@ -270,7 +273,9 @@ static int shortest_digits(struct interval *v, uint8_t *digits)
         }
         low = big_compare(&v->value, &v->down) - v->closed < 0;
         high = reaches_one(v);
-        if (low && high) { /* take the nearer one, or the even one */
+        /* Both this digit and the next higher one identify the double. Take the nearer one, or
+         * the even one in a tie. */
+        if (low && high) {
             high = big_compare_sum(&v->value, &v->value, &v->scale) + digit % 2 > 0;
         }
         digits[count] = (uint8_t)(digit + high);

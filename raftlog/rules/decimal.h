@@ -12,8 +12,8 @@ struct decimal {
     int32_t sign; /* -1, 0 or 1 */
     int32_t exponent;
     uint64_t head; /* the first 19 digits, padded with zeros */
-    struct slice
-        tail; /* the other digits without trailing zeros; may contain the point */
+    /* The remaining digits, without trailing zeros. They may include the decimal point. */
+    struct slice tail;
 };
 
 /* Read the number at the start of `text`: 12, 1.5, .5, 5. or 5E-3, with an optional sign.

@@ -11,7 +11,7 @@
 
 struct label {
     struct slice name;
-    struct slice value; /* data == NULL: removed */
+    struct slice value; /* Absent if the label is being removed. */
 };
 
 static int by_name(const void *a, const void *b)
@@ -20,7 +20,8 @@ static int by_name(const void *a, const void *b)
                          ((const struct label *)b)->name);
 }
 
-/* Put the pairs of a map over those that are there. False: it is no such map. */
+/* Add the pairs of a msgpack map to the list, replacing labels of the same name. Returns false if
+ * it is not a valid map of labels. */
 static bool overlay(struct slice map, struct label *list, uint32_t *count)
 {
     struct pack_reader r;
@@ -114,7 +115,8 @@ struct slice labels_get(struct slice labels, struct slice name)
     struct label list[LIMIT_LABELS];
     uint32_t count = 0;
 
-    (void)overlay(labels, list, &count); /* what it cannot read is absent */
+    /* A label that cannot be read counts as absent. */
+    (void)overlay(labels, list, &count);
     for (uint32_t i = 0; i < count; i++) {
         if (slice_equal(list[i].name, name)) {
             return list[i].value;

@@ -9,7 +9,7 @@ static bool is_of_name(uint8_t c)
            c == '_' || c == '.' || c == '-' || c == ':' || c == '/';
 }
 
-/* The text between two commas. Begin with all zero. */
+/* One comma-separated part of a pattern. Zero it before the first call of next_part. */
 struct part {
     struct slice text;
     bool excludes;
@@ -34,7 +34,8 @@ static bool next_part(struct slice pattern, struct part *p)
     return true;
 }
 
-/* Read the element at `at` that stands for one byte. Returns its end; 0: it is malformed. */
+/* Read the element at `at` that stands for one byte, and set *fits to whether it matches `c`.
+ * Returns the offset after the element, or 0 if it is malformed. */
 static uint32_t element(struct slice text, uint32_t at, uint8_t c, bool *fits)
 {
     const uint8_t *p = text.data;
@@ -180,7 +181,8 @@ bool pattern_run(const struct pattern_automaton *a, struct slice name)
 
     memcpy(places, a->beginnings, sizeof places);
     for (uint32_t i = 0; i < name.len; i++) {
-        /* Only a ? matches a zero, and so it is for the higher bytes. */
+        /* Bytes outside the table use the row of byte 0, because only a ? matches either
+         * of them. */
         const uint64_t *reached =
             a->reached_by[name.data[i] < PATTERN_BYTES ? name.data[i] : 0];
         uint64_t carry = 0;

@@ -13,9 +13,10 @@
 #include "proto/slice.h"
 
 bool pattern_is_valid(struct slice pattern);
-/* The pattern is valid. */
+/* Whether the name matches. The pattern must be valid. */
 bool pattern_fits(struct slice pattern, struct slice name);
-/* Every name that fits begins with this; it may be empty. Borrows from the pattern. */
+/* Returns a prefix that all matching names share. It may be empty, and is borrowed from the
+ * pattern. */
 struct slice pattern_stem(struct slice pattern);
 
 /* A pattern that is matched against many names. Compiling takes about as long as the slowest
@@ -24,17 +25,19 @@ struct slice pattern_stem(struct slice pattern);
  * Each bit is a place in the pattern: the beginning of a part, or the end of an element that
  * stands for one byte. A match tracks all places that the name so far can lead to. */
 #define PATTERN_WORDS (LIMIT_PATTERN / 64 + 1)
-#define PATTERN_BYTES 128 /* No element names a byte above these. */
+#define PATTERN_BYTES 128 /* Patterns can name only bytes below this value. */
 
 struct pattern_automaton {
-    uint64_t reached_by[PATTERN_BYTES][PATTERN_WORDS]; /* From the place before. */
-    uint64_t starred[PATTERN_WORDS];                   /* Any byte keeps these. */
+    /* For each byte, the places that it leads to from the place just before them. */
+    uint64_t reached_by[PATTERN_BYTES][PATTERN_WORDS];
+    /* The places that are followed by a star, and so stay reached after any byte. */
+    uint64_t starred[PATTERN_WORDS];
     uint64_t beginnings[PATTERN_WORDS];
     uint64_t including_ends[PATTERN_WORDS];
     uint64_t excluding_ends[PATTERN_WORDS];
 };
 
-/* The pattern is valid, and has at most LIMIT_PATTERN bytes. */
+/* Compile a pattern, which must be valid and have at most LIMIT_PATTERN bytes. */
 void pattern_compile(struct slice pattern, struct pattern_automaton *a);
 /* Gives the same result as pattern_fits. */
 bool pattern_run(const struct pattern_automaton *a, struct slice name);

@@ -27,7 +27,8 @@ bool policy_spares(struct slice attributes, struct slice name)
     uint32_t count = 0;
 
     pack_reader_init(&r, attributes);
-    (void)pack_read_map(&r, &count); /* it was checked */
+    /* The attributes were validated when the policy was set. */
+    (void)pack_read_map(&r, &count);
     while (count-- > 0 && pack_read_bytes(&r, &attribute) == HF_OK &&
            pack_read_scalar(&r, &value) == HF_OK) {
         if (slice_equal(attribute, slice_text("dead_letter")) &&

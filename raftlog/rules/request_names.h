@@ -7,7 +7,7 @@
 
 #include "proto/op.h"
 
-/* Each is borrowed from the request, and is absent if the request does not have it. */
+/* Each name is borrowed from the request, and is absent if the request does not have it. */
 struct request_names {
     struct slice queue;
     struct slice other_queue; /* The `target` of a redrive, or `copy_from`. */

@@ -25,7 +25,7 @@ struct where_error {
 /* Returns the number of bytes that where_compile needs, or 0 with `error` filled. */
 size_t where_check(struct slice text, struct where_error *error);
 
-/* Whether it is valid and has IN with numbers, which needs cluster level 5. */
+/* Whether the expression is valid and uses IN with numbers, which needs cluster level 5. */
 bool where_lists_numbers(struct slice text);
 
 /* Compile a text that where_check accepted. The result lives in `memory`, which is aligned
@@ -40,7 +40,7 @@ const struct where *where_compile(struct slice text, void *memory);
 
 /* A value is converted when an expression first needs it in another form. */
 struct where_value {
-    struct slice text; /* no data: not converted yet */
+    struct slice text; /* Absent until the value has been converted to text. */
     struct decimal number;
     enum { WHERE_UNREAD, WHERE_NUMBER, WHERE_NO_NUMBER } as_number;
 };
@@ -56,10 +56,12 @@ struct where_attribute {
  * serves any number of evaluations. */
 struct where_message {
     struct where_attribute tag, keys;
-    uint64_t
-        work; /* Each evaluation adds its steps, and 1 for every 8 bytes that it searches. */
+    /* Each evaluation adds its steps, and 1 for every 8 bytes that it searches. */
+    uint64_t work;
     uint32_t count;
-    uint8_t buckets[WHERE_BUCKETS]; /* 1 + the index of an attribute, or 0 */
+    /* A hash table of the attributes by name. Each element is 1 plus an index into `attributes`,
+     * or 0. */
+    uint8_t buckets[WHERE_BUCKETS];
     struct where_attribute attributes[WHERE_ATTRIBUTES];
 };
 

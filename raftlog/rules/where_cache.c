@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #define BUCKETS 16384u
-/* Above what the subscriptions of one topic can need, so a busy topic is not compiled
- * again and again. */
+/* The cache is emptied above this size. That is more than the subscriptions of one topic can
+ * need, so a busy topic is not compiled again and again. */
 #define BYTES_MAX (48u << 20)
 
 struct where_cached {

@@ -88,7 +88,7 @@ static struct slice text_of(struct where_attribute *a)
     }
 }
 
-/* NULL: the message does not have it. */
+/* Returns the attribute, tag or keys that an operand names, or NULL if the message has none. */
 static inline struct where_attribute *find(struct where_message *m,
                                            const struct operand *o)
 {
@@ -103,7 +103,8 @@ static inline struct where_attribute *find(struct where_message *m,
     return a->stored.bytes.len > 0 ? a : NULL;
 }
 
-/* With its text. NULL: it is missing. */
+/* Returns an operand's value with its text filled in, or NULL if the message lacks that
+ * attribute. */
 static inline struct where_value *value_of(struct where_message *m, struct operand *o)
 {
     struct where_attribute *a;
@@ -167,7 +168,8 @@ static enum where_result compare(struct run *r, const struct step *s)
     if (a == NULL || b == NULL) {
         return WHERE_UNKNOWN;
     }
-    /* Constants alone stay below the limit. */
+    /* A comparison counts towards the limit too. An expression is too short for its constants
+     * alone to reach that limit. */
     if (!may_search(r, a->text.len < b->text.len ? a->text.len : b->text.len)) {
         return WHERE_ERROR;
     }
@@ -273,7 +275,7 @@ enum where_result where_evaluate(const struct where *w, struct where_message *m)
             top = WHERE_TRUE - top;
         } else if (s->code == STEP_IS_UNKNOWN) {
             top = result_of_match(s, top == WHERE_UNKNOWN);
-        } else if (depth > 0) { /* always, but static analysis cannot tell */
+        } else if (depth > 0) { /* Always true, but static analysis cannot tell. */
             top = combine(s, below[--depth], top);
         }
         s++;

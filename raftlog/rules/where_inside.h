@@ -53,7 +53,8 @@ struct token where_next_token(struct slice *rest);
  * A program is a list of steps for a stack of truth values. A step reads its other operands
  * from the message or from the table of constants and names. */
 
-/* Operators that wait for their right operand. Each has at most one value on the stack. */
+/* The most operators that can wait for their right operand. Each has at most one value on the
+ * stack. */
 #define WHERE_PENDING 256u
 
 enum operand_kind {
@@ -68,8 +69,9 @@ enum operand_kind {
 
 struct operand {
     enum operand_kind kind;
-    uint32_t bucket;          /* of an attribute's name */
-    struct where_value value; /* a constant, or the name as its text */
+    uint32_t bucket; /* For an attribute, the hash bucket of its name. */
+    /* The value of a constant. For an attribute, its text is the attribute's name. */
+    struct where_value value;
 };
 
 /* The outcomes of a comparison. A step is true for those in its `accepts`. */
@@ -98,7 +100,8 @@ enum step_code {
 
 struct step {
     uint8_t code;
-    /* A step that only tests takes a match for ORDER_EQUAL, and none for ORDER_LESS. */
+    /* The ORDER bits for which the step is true. A step that does not compare treats a match as
+     * ORDER_EQUAL, and a mismatch as ORDER_LESS. */
     uint8_t accepts;
     uint16_t left, right, count;
 };

@@ -15,24 +15,25 @@
 #define SHOWN_BYTES 40u
 #define ORDER_OTHER (ORDER_LESS | ORDER_GREATER)
 
-/* From weak to strong. */
+/* The precedence of operators, from lowest to highest. */
 enum strength { BRACKET, OR, AND, NOT, EQUALITY, RELATION };
 
 struct term {
     enum operand_kind kind;
-    uint16_t index; /* in the program's operands */
+    uint16_t index; /* The term's index in the program's operands. */
     struct token token;
 };
 
 struct pending {
     enum strength strength;
-    uint8_t accepts; /* of a comparison */
-    uint16_t skip;   /* of AND and OR: the step that skips the right side */
+    uint8_t accepts; /* For a comparison, the ORDER bits that make it true. */
+    /* For AND and OR, the index of the step that skips the right side. */
+    uint16_t skip;
 };
 
 struct parser {
     struct slice text, rest;
-    struct token token; /* the next one */
+    struct token token; /* The next token, which is not consumed yet. */
     struct where program;
     uint8_t *strings; /* where the next name or string is stored; NULL while counting */
     struct term terms[WHERE_PENDING + 1];
@@ -86,7 +87,8 @@ static void describe(const struct token *t, char out[SHOWN_BYTES + 1])
     }
 }
 
-/* Returns false. */
+/* Report that `what` was expected in place of the token. Always returns false, so that callers
+ * can return its result. */
 static bool expected(struct parser *p, const struct token *t, const char *what)
 {
     struct slice before =
@@ -173,8 +175,8 @@ static void store_operand(struct parser *p, const struct term *term)
     o->bucket = where_bucket(o->value.text);
     o->value.as_number = WHERE_NO_NUMBER;
     if (term->kind == OPERAND_NUMBER) {
-        (void)decimal_read(o->value.text,
-                           &o->value.number); /* its tail is in the copy */
+        /* Read the number again, so that its `tail` points into the stored copy of the text. */
+        (void)decimal_read(o->value.text, &o->value.number);
         o->value.number.sign = term->token.number.sign;
         o->value.as_number = WHERE_NUMBER;
     }
@@ -192,7 +194,8 @@ static bool is_truth(const struct term *t)
     return t->kind == OPERAND_BOOLEAN || t->kind == OPERAND_RESULT;
 }
 
-/* OPERAND_RESULT: the token is no name or constant. */
+/* The kind of operand that a token is. Returns OPERAND_RESULT if it is neither a name nor a
+ * constant. */
 static enum operand_kind kind_of(const struct token *t)
 {
     switch (t->kind) {
@@ -282,7 +285,7 @@ static bool compare(struct parser *p, const struct pending *op, struct term *lef
                    right->kind == OPERAND_NUMBER;
 
     if (op->strength == EQUALITY && (is_truth(left) || is_truth(right))) {
-        /* Their order on the stack does not matter. */
+        /* Equality is symmetric, so the order of the two values on the stack does not matter. */
         if (!make_result(p, left, STEP_AS_TRUTH) ||
             !make_result(p, right, STEP_AS_TRUTH)) {
             return false;
@@ -321,7 +324,8 @@ static bool reduce(struct parser *p, enum strength strength)
     return true;
 }
 
-/* The next token is this operator or opening bracket. */
+/* Consume the next token, which is this operator or an opening bracket, and put it on the stack
+ * of pending operators. */
 static bool push_pending(struct parser *p, struct pending op)
 {
     p->depth += op.strength == BRACKET;
@@ -410,7 +414,7 @@ static bool is_at_number(const struct parser *p)
            p->token.kind == TOKEN_MINUS;
 }
 
-/* The steps are those of `n = 1 OR n = 2`. */
+/* Read the numbers of `n IN (1, 2)`, which is compiled like `n = 1 OR n = 2`. */
 static bool read_numbers(struct parser *p, const struct term *value, uint8_t accepts)
 {
     uint16_t skip = 0;
@@ -520,7 +524,7 @@ static bool close_bracket(struct parser *p)
     return true;
 }
 
-/* An operator, with what it needs on its right. */
+/* Read an operator, and whatever it needs on its right. */
 static bool read_operator(struct parser *p)
 {
     switch (p->token.kind) {

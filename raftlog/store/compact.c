@@ -9,19 +9,23 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define COMMIT_BYTES  (1u << 20)
-#define TRIM_CHANGES  256u
-#define READY_CHANGES 4096u /* with READY_BYTES: about the work of one commit */
+#define COMMIT_BYTES (1u << 20)
+#define TRIM_CHANGES 256u
+/* The files are exchanged when at most this many changes and READY_BYTES are left, which is about
+ * the work of one commit. */
+#define READY_CHANGES 4096u
 #define READY_BYTES   (2u << 20)
 
 struct compaction {
     struct store *store;
-    struct store *other; /* the copy; after the exchange, the former file */
+    /* The copy. After the exchange, this is the former file. */
+    struct store *other;
     uint64_t map_bytes;
     uint64_t least_map_bytes;
-    struct changed_keys noted; /* the store adds to them */
+    /* The keys that the store has changed since the current round began. */
+    struct changed_keys noted;
 
-    /* Of the round under way. */
+    /* The following members belong to the round that is under way. */
     struct store_view *view;
     struct changed_keys due;
     const atomic_bool *stop;
@@ -131,7 +135,8 @@ static int copy_record(struct compaction *c, unsigned table, struct slice key)
     } else if (rc != HF_E_MESSAGE_NOT_FOUND) {
         return rc;
     } else if (filed_seek(c->other, table, key, &found, &value) &&
-               slice_equal(found, key)) { /* it may never have been copied */
+               slice_equal(found, key)) {
+        /* The record was deleted. The copy lacks it if it was also created since the last round. */
         filed_drop(c->other, table);
     }
     return store_status(c->other);

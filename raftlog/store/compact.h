@@ -21,28 +21,29 @@
 
 struct compaction;
 
-/* Loop. `dir` is created by the first round and must not exist. The copy may get a smaller map
- * than the store when address space is short; below `least_map_bytes` the round fails.
- * HF_E_MEMORY_LOW, HF_E_INVALID_ARGUMENT. */
+/* On the event loop: begin a compaction into `dir`, which must not exist and which the first
+ * round creates. The copy may get a smaller map than the store if address space is short, but
+ * below `least_map_bytes` the round fails. Returns HF_E_MEMORY_LOW or HF_E_INVALID_ARGUMENT. */
 int compaction_open(struct store *s, const char *dir, uint64_t least_map_bytes,
                     struct compaction **out);
 
-/* Loop, where store_trim may be called. HF_E_MEMORY_LOW: more keys have changed since the last
- * round began than can be noted. */
+/* On the event loop, where store_trim may be called: begin a round. Returns HF_E_MEMORY_LOW if
+ * more keys have changed since the last round began than can be noted. */
 int compaction_round_begin(struct compaction *c);
 /* Any thread. HF_E_CLOSED when *stop becomes true; HF_E_NO_SPACE, HF_E_IO, HF_E_CORRUPT,
  * HF_E_MEMORY_LOW. After a failure the compaction can only be given up. */
 int compaction_round_run(struct compaction *c, const atomic_bool *stop);
-/* Loop. */
+/* On the event loop: end the round, and close its view. */
 void compaction_round_end(struct compaction *c);
 
-/* Between rounds: so little is left to copy that the loop can do it. */
+/* Between rounds: whether so little is left to copy that the event loop can do it. */
 bool compaction_is_ready(const struct compaction *c);
-/* Loop, between rounds, with no view and no checkpoint of the store open. With HF_OK the store
- * works in the new directory; otherwise it has not changed. */
+/* On the event loop, between rounds: copy the last changes and switch to the new file. No view or
+ * checkpoint may be open. With HF_OK the store works in the new directory, and otherwise it has
+ * not changed. */
 int compaction_exchange(struct compaction *c);
 
-/* Loop, between rounds: the store stops noting its changes. */
+/* On the event loop, between rounds: make the store stop noting its changes. */
 void compaction_detach(struct compaction *c);
 /* Any thread, after compaction_detach: close the file that the store does not use, and free
  * `c`. The caller removes that directory. */

@@ -12,21 +12,21 @@
 
 struct gap {
     uint32_t from_len;
-    uint32_t to_len; /* 0: it reaches to the end of the tree */
+    uint32_t to_len; /* 0 if the gap reaches to the end of the tree. */
     uint8_t from[STORE_KEY_MAX];
     uint8_t to[STORE_KEY_MAX];
 };
 
 struct gaps {
     uint32_t count;
-    uint32_t last; /* was hit or added last */
+    uint32_t last; /* The index of the gap that was last hit or added. */
     uint32_t added;
     struct gap items[GAPS];
 };
 
 bool gaps_have(struct gaps *g, struct slice key);
-/* No record is at `from` or behind it and before `to`. An empty `to` is the end of the tree.
- * It takes the place of the oldest gap when there are GAPS of them. */
+/* Note that LMDB has no key from `from` up to, but not including, `to`. An empty `to` means the
+ * end of the tree. If there are GAPS gaps already, the oldest is replaced. */
 void gaps_add(struct gaps *g, struct slice from, struct slice to);
 
 static inline void gaps_forget(struct gaps *g)

@@ -34,7 +34,8 @@ static void punch(struct step *step, uint64_t first, uint64_t pages)
                   (off_t)(first * STORE_PAGE), (off_t)(pages * STORE_PAGE)) != 0;
 }
 
-/* A record is a count, and then page numbers in descending order. Returns how many are done. */
+/* Punch holes for one record of LMDB's free list, which is a count and then page numbers in
+ * descending order. The first `done` pages are skipped. Returns how many are done now. */
 static size_t punch_record(struct step *step, const MDB_val *list, size_t done)
 {
     const size_t count = MIN(word_of(list, 0), list->mv_size / sizeof(size_t) - 1);
@@ -54,7 +55,7 @@ static size_t punch_record(struct step *step, const MDB_val *list, size_t done)
     return done;
 }
 
-/* False: the pass has ended. */
+/* Continue the pass for one step. Returns false if the pass has ended. */
 static bool punch_records(struct hole_pass *pass, struct step *step, MDB_cursor *cursor)
 {
     size_t below_id = pass->below_id;

@@ -7,7 +7,8 @@
 
 struct key_copy {
     uint32_t len;
-    uint8_t data[STORE_KEY_MAX + 1]; /* one byte more makes the next possible key */
+    /* The extra byte leaves room to append a zero, which gives the next possible key. */
+    uint8_t data[STORE_KEY_MAX + 1];
 };
 
 static inline struct slice key_of(const struct key_copy *copy)

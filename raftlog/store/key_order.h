@@ -5,7 +5,8 @@
 #include "proto/bytes.h"
 #include "proto/slice.h"
 
-/* Negative, 0 or positive, as memcmp. Keys are short: a call of memcmp costs more. */
+/* Returns a negative number, 0 or a positive number, as memcmp does. Keys are so short that
+ * calling memcmp would be slower. */
 static inline int key_order(struct slice a, struct slice b)
 {
     uint32_t common = a.len < b.len ? a.len : b.len;

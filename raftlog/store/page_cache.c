@@ -51,7 +51,7 @@ int page_cache_write(int fd, const uint8_t *data, size_t len, uint64_t *counter)
 
 void page_cache_drop_read(int fd, uint64_t offset)
 {
-    if (offset > 0) { /* 0 would mean the whole file */
+    if (offset > 0) { /* A length of 0 would mean the whole file. */
         (void)posix_fadvise(fd, 0, (off_t)offset, POSIX_FADV_DONTNEED);
     }
 }

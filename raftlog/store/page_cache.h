@@ -18,8 +18,8 @@ bool page_cache_is_due(uint64_t *counter, uint64_t bytes);
  * is dirty now. Makes nothing durable. Returns 0, or the errno of a write that failed. Does
  * nothing for a pipe. Not for the event loop. */
 int page_cache_drop_written(int fd);
-/* Write all of `data`, and do the same after each small step, because a sync of the log may have to
- * wait for one step. `counter` starts at 0. Returns 0 or an errno. */
+/* Write all of `data`, and call page_cache_drop_written after each small step, because a sync of
+ * the log may have to wait for one step. `counter` starts at 0. Returns 0 or an errno. */
 int page_cache_write(int fd, const uint8_t *data, size_t len, uint64_t *counter);
 /* Drop the pages before `offset`. */
 void page_cache_drop_read(int fd, uint64_t offset);

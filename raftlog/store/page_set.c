@@ -60,7 +60,8 @@ static int compare_runs(const void *a, const void *b)
     return (x->first > y->first) - (x->first < y->first);
 }
 
-/* The runs from `*at` on that are at most `gap` pages apart, as one. Start with 0. */
+/* Join the next runs of pages that are at most `gap` pages apart into one, and advance *at, which
+ * starts at 0. Returns false at the end. */
 static bool next_joined(struct page_set *s, size_t *at, uint64_t gap, struct run *out)
 {
     struct run *runs = runs_of(s);
@@ -130,7 +131,8 @@ void page_set_evict(struct page_set *s, const struct page_file *f)
     for (size_t at = 0; next_joined(s, &at, 0, &run);) {
         const uint64_t bytes = (run.end - run.first) * STORE_PAGE;
 
-        /* The kernel keeps pages that are mapped. */
+        /* The kernel does not evict pages that are mapped, so unmap them from this
+         * process first. */
         (void)madvise(address_of(f, run.first), bytes, MADV_DONTNEED);
         (void)posix_fadvise(f->fd, (off_t)(run.first * STORE_PAGE), (off_t)bytes,
                             POSIX_FADV_DONTNEED);

@@ -19,7 +19,8 @@ struct page_header {
     uint16_t nodes_begin;
 };
 
-/* The key follows. In a branch, the first 48 bits are the number of the child. */
+/* A node's key follows this header. In a branch page, the first 48 bits of the header are the
+ * child's page number. */
 struct node_header {
     uint32_t value_bytes;
     uint16_t flags;
@@ -101,7 +102,8 @@ static uint64_t child_of(const struct node *n)
     return n->header.value_bytes | (uint64_t)n->header.flags << 32;
 }
 
-/* The first node from `low` on whose order against `key` is at least `order`. */
+/* Binary search from the node `low` on. With `order` 0, it returns the first node whose key is
+ * not less than `key`. With 1, it returns the first whose key is greater. */
 static uint32_t search(const uint8_t *page, uint32_t low, struct slice key, int order)
 {
     uint32_t high = page != NULL ? node_count(page) : low;
@@ -119,7 +121,8 @@ static uint32_t search(const uint8_t *page, uint32_t low, struct slice key, int 
     return low;
 }
 
-/* The start of the map is derived from this number, and LMDB does not check it. */
+/* Whether the page number in this page's header is right. The start of the map is derived from
+ * that number, and LMDB does not check it. */
 static bool has_true_number(int fd, const uint8_t *page)
 {
     uint8_t copy[STORE_PAGE];
@@ -158,11 +161,13 @@ bool page_tree_open(struct page_tree *t, int fd, struct slice record)
 
 bool value_has_pages(struct slice value)
 {
-    /* In a leaf, the offsets of the nodes stand at this place. */
+    /* A value with its own pages begins right after the page header. No value in a leaf can begin
+     * there, because the offsets of the nodes do. */
     return (uintptr_t)value.data % STORE_PAGE == sizeof(struct page_header);
 }
 
-/* From the page `number` at `level` down to a leaf. The first key of a branch is left out. */
+/* Descend from the page `number` at `level` to the leaf for `key`. The search skips the first
+ * node of a branch, whose key LMDB does not use. */
 static bool descend(struct leaf_cursor *c, uint32_t level, uint64_t number,
                     struct slice key)
 {

@@ -55,8 +55,8 @@ uint64_t leaf_neighbour(const struct leaf_cursor *c);
 
 struct leaf_record {
     struct slice key;
-    uint64_t
-        value_page; /* Where a large value begins; 0 if the value is in the leaf. */
+    /* The page on which a large value begins, or 0 if the value is in the leaf. */
+    uint64_t value_page;
     uint32_t value_pages;
 };
 

@@ -64,11 +64,15 @@ void store_pin_keep(struct store *s, struct store_pin *p)
     CHECK(p->store == s);
     store_pin_drop(s->pin);
     s->pin = p;
-    s->freed.len = 0; /* their pages may now be reused */
-    /* A tool of LMDB's that was killed while it read would hold back every page that is
-     * freed from then on. */
+    /* Forget the deleted values that were to leave the page cache, because their pages may now be
+     * reused. */
+    s->freed.len = 0;
+    /* Clear the readers of dead processes. An LMDB tool that was killed while it read would
+     * otherwise keep every page that is freed later from being reused. */
     (void)mdb_reader_check(s->env, &dead);
-    sizes_recount(s); /* the former pin held pages back, and no commit may follow */
+    /* Count now, because the former pin's pages have become reusable and no commit may follow
+     * soon. */
+    sizes_recount(s);
 }
 
 void store_pin_drop(struct store_pin *p)

@@ -15,11 +15,12 @@
 enum prefix_state {
     PREFIX_UNKNOWN,
     PREFIX_VACANT,  /* LMDB has no such record; must never be wrong */
-    PREFIX_OCCUPIED /* it had one when last asked */
+    PREFIX_OCCUPIED /* LMDB had such a record when it was last asked. */
 };
 
 struct prefix_block {
-    uint32_t number; /* of its prefixes, divided by PREFIX_PER_BLOCK */
+    /* The first prefix of this block, divided by PREFIX_PER_BLOCK. */
+    uint32_t number;
     uint32_t vacant; /* one bit for each prefix */
     uint32_t occupied;
 };

@@ -209,8 +209,8 @@ static void evict_freed(const struct page_file *file, const struct op_buffer *fr
         uintptr_t offset;
 
         memcpy(&value, freed->data + at, sizeof value);
-        offset =
-            (uintptr_t)value.data - (uintptr_t)file->map; /* checked by page_set_add */
+        /* page_set_add ignores an offset that is outside the file. */
+        offset = (uintptr_t)value.data - (uintptr_t)file->map;
         page_set_add(&pages, file, offset / STORE_PAGE,
                      (uint32_t)((offset % STORE_PAGE + value.len + STORE_PAGE - 1) /
                                 STORE_PAGE));
@@ -228,7 +228,8 @@ void preload_run(struct preload *p)
         request_ranges(&r, &p->ranges, false);
         wait_for_pages(&r);
         request_ranges(&r, &p->ranges, true);
-        evict_freed(&r.file, &p->freed); /* while the disk works */
+        /* Do this while the disk reads the values that were just requested. */
+        evict_freed(&r.file, &p->freed);
         wait_for_pages(&r);
         page_set_done(&r.pages);
         store_view_close(r.view);

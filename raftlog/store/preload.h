@@ -36,13 +36,13 @@ struct preload;
 /* False if it is known, without reading a page, that LMDB has no record of this range. */
 bool preload_is_useful(struct store *s, const struct preload_range *range);
 
-/* Loop. NULL if memory is short. */
+/* On the event loop: create an empty preload. Returns NULL if memory is short. */
 struct preload *preload_new(struct store *s);
-/* Loop. False if the preload is full. */
+/* On the event loop: add a range. Returns false if the preload is full. */
 bool preload_add(struct preload *p, const struct preload_range *range);
-/* Any thread. */
+/* On any thread: read the ranges into the page cache, and wait until they are there. */
 void preload_run(struct preload *p);
-/* Loop. Accepts NULL. */
+/* Call this on the event loop. Accepts NULL. */
 void preload_free(struct preload *p);
 
 #endif

@@ -5,11 +5,15 @@
 
 #include <sys/mman.h>
 
-#define STEP_BYTES (16u << 10) /* of deleted records, between two places */
-#define STEP_MAX_BYTES                                                                 \
-    (256u << 10) /* in the file; with more, most would be read in vain */
-#define PIECE_BYTES (128u << 10) /* what a kernel reads for one call, by default */
-#define PIECES_MAX  8u           /* ahead: receives run before the acks that delete */
+/* A new place is noted after this many bytes of deleted records. */
+#define STEP_BYTES (16u << 10)
+/* Places that are further apart in the file count as scattered, because most of a read-ahead
+ * would be wasted. */
+#define STEP_MAX_BYTES (256u << 10)
+#define PIECE_BYTES    (128u << 10) /* what a kernel reads for one call, by default */
+/* The most pieces that are read ahead. Several are needed, because receives run ahead of the acks
+ * that delete. */
+#define PIECES_MAX 8u
 
 bool read_ahead_wants_place(struct read_ahead *r, size_t bytes)
 {

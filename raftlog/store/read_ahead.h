@@ -18,10 +18,12 @@
 #include <stdint.h>
 
 struct read_ahead {
-    size_t deleted_bytes; /* since `place` was told */
+    size_t deleted_bytes; /* Bytes deleted since `place` was last set. */
     uintptr_t place;
-    uint32_t steps;     /* short ones forward, in a row */
-    uintptr_t asked_to; /* in this row */
+    /* How many times in a row the place has moved forward by a short distance. */
+    uint32_t steps;
+    /* The address up to which the kernel was asked to read in this series of steps. */
+    uintptr_t asked_to;
 };
 
 /* The cursor has left its neighbourhood. Finding a place may cost a read, so scattered deletes do
@@ -31,7 +33,8 @@ static inline void read_ahead_jumped(struct read_ahead *r)
     r->deleted_bytes = 0;
 }
 
-/* A record of this size is deleted. True: tell its place. */
+/* Call this for each deleted record. If it returns true, pass the record's address in the map to
+ * read_ahead_from. */
 bool read_ahead_wants_place(struct read_ahead *r, size_t bytes);
 void read_ahead_from(struct read_ahead *r, const void *place);
 

@@ -16,7 +16,8 @@
 
 #include <stdlib.h>
 
-#define TRIM_RECORDS 512u /* filed in one batch, so that they share pages */
+/* This many records are moved to LMDB in one batch, so that they share pages. */
+#define TRIM_RECORDS 512u
 #define TRIM_BYTES   (256u << 10)
 
 static bool same_prefix(struct slice a, struct slice b)
@@ -39,7 +40,8 @@ static bool has_queue_prefix(enum store_tree tree, struct slice key)
 
 /* ---- filed records ---- */
 
-/* LMDB's cursor has moved. A key out of order is damage: a walk might never end. */
+/* Note the record that LMDB's cursor has moved to. A key that is out of order means damage, and
+ * could make a walk endless. */
 static void take_answer(struct store *s, struct filed_answer *a, bool found)
 {
     a->known = true;
@@ -61,7 +63,8 @@ static void pass_filed(struct store *s, enum store_tree tree)
     take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
 }
 
-/* Make the tree's answer that for `from`. True: the record that it names has this very key. */
+/* Position the tree's cached answer on LMDB's first record at or after `from`. Returns true if
+ * that record has exactly this key. */
 static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
 {
     struct filed_answer *a = &s->trees[tree].filed;
@@ -69,8 +72,8 @@ static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
     if (a->known) {
         int order = a->found ? key_order(from, a->key) : -1;
 
-        if (order >
-            0) { /* mostly the next one is wanted, and a step is cheaper than a seek */
+        /* Usually the next record is wanted, and a step is cheaper than a seek. */
+        if (order > 0) {
             pass_filed(s, tree);
             order = a->found ? key_order(from, a->key) : -1;
         }
@@ -86,7 +89,8 @@ static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
     return a->found && key_order(from, a->key) == 0;
 }
 
-/* Apart from is_vacant, so that its usual way stays short. */
+/* Ask LMDB whether the key's prefix is vacant. This is not inlined, so that the usual path of
+ * is_vacant stays short. */
 __attribute__((noinline)) static bool ask_vacant(struct store *s, enum store_tree tree,
                                                  struct slice key)
 {
@@ -128,7 +132,8 @@ void records_note_change(struct store *s, unsigned table, struct slice key,
     c->value_bytes += value_bytes;
 }
 
-/* Delete the record of the answer. The gap before it grows. */
+/* Delete the LMDB record on which the tree's cached answer stands, and move the answer to the
+ * next record. */
 static void drop_filed(struct store *s, enum store_tree tree)
 {
     struct filed_answer *a = &s->trees[tree].filed;
@@ -153,12 +158,12 @@ static void drop_filed(struct store *s, enum store_tree tree)
     take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
     if (by_queue && !(a->found && has_queue_prefix(tree, a->key) &&
                       bytes_get_u32(a->key.data) == prefix)) {
-        prefixes_set(&s->trees[tree].prefixes, prefix,
-                     PREFIX_UNKNOWN); /* it may be vacant */
+        /* That may have been the last record with this prefix. */
+        prefixes_set(&s->trees[tree].prefixes, prefix, PREFIX_UNKNOWN);
     }
 }
 
-/* A value without data is room that the caller fills. */
+/* Copy the value to `room`. If the value has only a length, the caller fills the room later. */
 static uint8_t *fill(uint8_t *room, struct slice value)
 {
     if (room != NULL && value.data != NULL) {
@@ -207,8 +212,8 @@ static inline bool has_runs(struct store *s, enum store_tree tree)
 
 /* ---- young records ---- */
 
-/* At the position of the table. The value may be a part of the record that it replaces.
- * NULL: no memory, and nothing has changed. */
+/* Insert or replace a young record at the table's current position. The value may point into the
+ * record that it replaces. Returns NULL, with nothing changed, if memory is short. */
 static uint8_t *put_young(struct store *s, struct young *y, struct slice key,
                           struct slice value, bool replace)
 {
@@ -244,7 +249,8 @@ static void drop_young(struct store *s, struct young *y)
 
 /* ---- by key ---- */
 
-/* Bits, because a count may be in several places. FILED is the base. */
+/* Where a record was found. These are bits, because a count may have parts in several places.
+ * FILED means the tree's base. */
 enum where { NOWHERE = 0, YOUNG = 1, FILED = 2, IN_RUN = 4 };
 
 static enum where find_count(struct store *s, enum store_tree tree, struct slice key,
@@ -299,7 +305,8 @@ static enum where find_outside_runs(struct store *s, enum store_tree tree,
     return NOWHERE;
 }
 
-/* Leaves the young table at the key; and the filed answer or the runs too, if they have it. */
+/* Find a record. This leaves the young table positioned at the key, and also the cached answer or
+ * the runs if they have the record. */
 static enum where find(struct store *s, enum store_tree tree, struct slice key,
                        struct slice *value)
 {
@@ -359,7 +366,8 @@ bool store_get(struct store *s, enum store_tree tree, struct slice key,
     return find(s, tree, key, value) != NOWHERE;
 }
 
-/* Was this filed record the last one of its tree that was changed? From now on it is. */
+/* Note that this filed record is being changed, and return whether the previous change in its
+ * tree was to the same record. */
 static bool changes_again(struct tree_records *t, struct slice key)
 {
     bool again = slice_equal(key, key_of(&t->last_changed));
@@ -388,7 +396,8 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
     CHECK(key.len <= STORE_KEY_MAX);
     s->work.writes++;
     s->work.written_bytes += key.len + value.len;
-    if (tree_has_counts(tree) && where != NOWHERE) { /* the value replaces all parts */
+    /* The new value replaces all parts of the count. */
+    if (tree_has_counts(tree) && where != NOWHERE) {
         key_keep(&kept, key);
         key = key_of(&kept);
         drop_found(s, tree, key, where);
@@ -415,7 +424,8 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
 void store_put(struct store *s, enum store_tree tree, struct slice key,
                struct slice value)
 {
-    (void)put(s, tree, key, value, false); /* the status tells */
+    /* A failure is kept as the store's status. */
+    (void)put(s, tree, key, value, false);
 }
 
 uint8_t *store_put_space(struct store *s, enum store_tree tree, struct slice key,
@@ -470,7 +480,8 @@ void store_add(struct store *s, enum store_tree tree, struct slice key, int64_t 
         store_expect(s, count >= 0 && count >= -amount);
         if (count == -amount && s->status == HF_OK) {
             s->work.writes++;
-            drop_found(s, tree, key, where); /* R2 */
+            /* A count of 0 must have no record (R2 in runs.h). */
+            drop_found(s, tree, key, where);
             return;
         }
     }
@@ -497,7 +508,7 @@ bool store_delete(struct store *s, enum store_tree tree, struct slice key)
 /* ---- by cursor ---- */
 
 enum move {
-    MOVE_BEHIND = 1, /* not to a record at `from` */
+    MOVE_BEHIND = 1, /* Skip a record whose key equals `from`. */
     MOVE_WITHIN = 2  /* only to a record with the prefix of `from` */
 };
 
@@ -511,8 +522,8 @@ static bool may_be_filed(struct store *s, enum store_tree tree, struct slice fro
     return !stays || !is_vacant(s, tree, from);
 }
 
-/* Take the first record of the runs instead of *key, if it comes earlier. `key` is what the rest
- * of the tree has; without data if nothing. */
+/* Replace *key and *value by the first record of the runs, if that comes earlier. On entry they
+ * are the record that the rest of the tree has, or absent. */
 static void move_in_runs(struct store *s, enum store_tree tree, struct slice from,
                          unsigned move, struct slice *key, struct slice *value)
 {
@@ -567,7 +578,9 @@ static bool move_cursor(struct store *s, enum store_tree tree, struct slice from
         move_in_runs(s, tree, from, move, &found, &found_value);
     }
     if (found.data != NULL && tree_has_counts(tree)) {
-        (void)find_count(s, tree, found, &found_value); /* only a failure hides it */
+        /* Add up the parts of the count. The record exists, so only a failure of the store can
+         * hide it. */
+        (void)find_count(s, tree, found, &found_value);
     }
     if (s->status != HF_OK || found.data == NULL ||
         ((move & MOVE_WITHIN) != 0 && !same_prefix(found, from))) {
@@ -634,7 +647,8 @@ void store_drop(struct store *s, enum store_tree tree)
 
 /* ---- filing ---- */
 
-/* File a batch of neighbours. Batches go round the tree, so that every record has its turn. */
+/* Move a batch of neighbouring young records to LMDB. Each batch continues after the previous
+ * one, so that every record has its turn. */
 void records_file_batch(struct store *s, enum store_tree tree)
 {
     struct tree_records *t = &s->trees[tree];

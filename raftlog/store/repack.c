@@ -4,10 +4,12 @@
 
 #include "raftlog/store/store_lmdb.h"
 
-#define STRETCH_PAGES    128U
-#define GAIN_PAGES       8U /* A stretch that would free fewer stays as it is. */
+#define STRETCH_PAGES 128U
+/* A stretch that would free fewer pages is not rewritten. */
+#define GAIN_PAGES       8U
 #define SEARCH_STRETCHES 16U
-#define REMOVED_PART     64U /* A pass begins once this part of the tree was removed. */
+/* A pass begins once 1/64 of the tree's size was removed. */
+#define REMOVED_PART 64U
 
 #define LEAF_BYTES      (STORE_PAGE - 16U)
 #define NODE_HEAD_BYTES 10U
@@ -69,7 +71,8 @@ static void read_into_memory(const struct slice *values, uint32_t count)
     }
 }
 
-/* Examine the stretch at p->next, and move that behind it. */
+/* Whether the stretch that begins at p->next is worth rewriting. This moves p->next past the
+ * stretch. */
 static bool is_sparse(struct repack *p, MDB_cursor *cursor)
 {
     struct slice large[STRETCH_PAGES];
@@ -126,7 +129,8 @@ void repack_search(struct repack *p)
 
 /* ---- the rewrite ---- */
 
-/* Both point into the map. LMDB overwrites no committed page before the next commit has ended. */
+/* The key and the value point into the map. They stay valid during the rewrite, because LMDB
+ * overwrites no committed page before the next commit has ended. */
 struct record {
     struct slice key, value;
 };

@@ -13,17 +13,22 @@
 
 /* Zero-initialise. */
 struct repack {
-    struct key_copy next;        /* Where the pass goes on; len 0: there is no pass. */
-    struct key_copy end;         /* len 0: at the end of the tree. */
-    struct store_view *view;     /* Open from repack_begin to repack_end. */
-    struct key_copy first, last; /* The stretch that was found; len 0: none. */
+    /* The key at which the pass continues. Empty if no pass is under way. */
+    struct key_copy next;
+    /* The last key of the pass. Empty for the end of the tree. */
+    struct key_copy end;
+    struct store_view *view; /* Open from repack_begin to repack_end. */
+    /* The sparse range of keys that the search found. `first` is empty if it found none. */
+    struct key_copy first, last;
 };
 
-/* Loop. False: too little was removed for another pass, or no view can be opened. */
+/* On the event loop: open a view for the next search. Returns false if too little was removed for
+ * another pass, or no view can be opened. */
 bool repack_begin(struct store *s, struct repack *p);
-/* Any thread. It reads a few MiB at most. */
+/* On any thread: search for a sparse stretch. This reads a few MiB at most. */
 void repack_search(struct repack *p);
-/* Loop, where store_trim may be called. True: a stretch was rewritten. */
+/* On the event loop, where store_trim may be called: close the view, and rewrite the stretch that
+ * was found. Returns true if there was one. */
 bool repack_end(struct store *s, struct repack *p);
 
 #endif

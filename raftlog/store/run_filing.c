@@ -54,7 +54,8 @@ static void put_in_run(struct store *s, enum store_tree tree, unsigned run,
 {
     struct runs *r = store_runs(s, tree);
 
-    CHECK(runs_may_hold(tree, key)); /* R3 */
+    /* Runs may hold only certain keys (R3 in runs.h). */
+    CHECK(runs_may_hold(tree, key));
     r->known = false;
     r->used |= bit_of(run);
     records_file(s, run_table(tree, run), key, value, append);
@@ -79,7 +80,8 @@ static bool base_is_crowded(struct store *s, enum store_tree tree, uint32_t most
 {
     struct young *y = &s->trees[tree].young;
     const struct young_record *r = young_here(y);
-    uint64_t allowed = s->run_records / 32; /* about two pages */
+    /* A few records of the base are always tolerated: about two pages of them. */
+    uint64_t allowed = s->run_records / 32;
     struct slice key;
     struct slice value;
     bool more = filed_seek(s, tree, young_key(r), &key, &value);
@@ -125,7 +127,8 @@ bool runs_put(struct store *s, enum store_tree tree, struct slice key,
         r->last.len = 0;
         if (count_bits(free_runs(r)) <= RUN_TIERS) {
             r->owed_moves += RUNS_MERGED;
-            return false; /* the rest is kept for merges */
+            /* The remaining free runs are reserved as the targets of merges. */
+            return false;
         }
         r->open = (unsigned)__builtin_ctzll(free_runs(r));
         append = true;
@@ -196,7 +199,8 @@ static uint64_t merge_step(struct store *s, enum store_tree tree,
 
         key_keep(&key, heads.items[heads.count - 1].key);
         if (!runs_may_hold(tree, key_of(&key))) {
-            store_fail(s, HF_E_CORRUPT); /* R3 */
+            /* Runs may hold only certain keys (R3 in runs.h). */
+            store_fail(s, HF_E_CORRUPT);
             break;
         }
         if (tree_has_counts(tree)) {

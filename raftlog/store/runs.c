@@ -26,7 +26,8 @@ static void heads_insert(struct run_heads *heads, const struct run_head *head)
     heads->items[at] = *head;
 }
 
-/* A key before `from` is damage: a walk might never end. */
+/* Add a run's record to the heads. A key before `from` means damage, and could make a walk
+ * endless. */
 static void take_head(struct store *s, struct run_heads *heads,
                       const struct run_head *head, struct slice from)
 {
@@ -73,7 +74,8 @@ void run_heads_drop(struct store *s, enum store_tree tree, struct slice key,
     for (bool first = true; heads_begin_with(heads, key); first = false) {
         struct run_head head = heads->items[--heads->count];
 
-        store_expect(s, first || tree_has_counts(tree)); /* R1 */
+        /* Only a count may have its key in several places (R1 in runs.h). */
+        store_expect(s, first || tree_has_counts(tree));
         if (drop_head(s, tree, key, &head)) {
             take_head(s, heads, &head, key);
         }
@@ -183,7 +185,8 @@ void runs_drop(struct store *s, enum store_tree tree, struct slice key)
     if (r->known) {
         run_heads_drop(s, tree, key, &r->heads);
     } else {
-        (void)drop_head(s, tree, key, &head); /* no cursor depends on the next record */
+        /* The cached heads are not valid now, so the next record is not needed. */
+        (void)drop_head(s, tree, key, &head);
     }
 }
 
@@ -211,7 +214,8 @@ static int view_advance(struct view_merge *m, unsigned run)
     return rc == HF_E_MESSAGE_NOT_FOUND ? HF_OK : rc;
 }
 
-/* Report a record that is not among the heads, together with its parts that are. */
+/* Pass a record to the callback. If it is a count, first add the parts that the heads have under
+ * the same key. */
 static int view_report(struct view_merge *m, struct slice key, struct slice value)
 {
     uint8_t sum[COUNT_BYTES];
@@ -222,7 +226,8 @@ static int view_report(struct view_merge *m, struct slice key, struct slice valu
 
         if (!tree_has_counts(m->tree) || value.len != COUNT_BYTES ||
             part.value.len != COUNT_BYTES) {
-            return HF_E_CORRUPT; /* R1 */
+            /* Only a count may have its key in several places (R1 in runs.h). */
+            return HF_E_CORRUPT;
         }
         bytes_put_u64(sum, bytes_get_u64(value.data) + bytes_get_u64(part.value.data));
         value = slice_of(sum, sizeof sum);
@@ -240,8 +245,9 @@ static int view_report_before(struct view_merge *m, const struct slice *key)
            (key == NULL || key_order(heads_lowest(&m->heads)->key, *key) < 0)) {
         const struct run_head head = m->heads.items[--m->heads.count];
 
-        rc = runs_may_hold(m->tree, head.key) ? view_advance(m, head.run)
-                                              : HF_E_CORRUPT; /* R3 */
+        /* A key that runs may not hold means damage (R3 in runs.h). */
+        rc =
+            runs_may_hold(m->tree, head.key) ? view_advance(m, head.run) : HF_E_CORRUPT;
         if (rc == HF_OK) {
             rc = view_report(m, head.key, head.value);
         }

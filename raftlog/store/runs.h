@@ -22,7 +22,7 @@
 #include "raftlog/store/key_copy.h"
 #include "raftlog/store/store.h"
 
-#define RUNS_MAX    56U /* for each tree */
+#define RUNS_MAX    56U /* The most runs that one tree can have. */
 #define RUNS_MERGED 8U
 #define RUN_TIERS   8U
 #define RUN_TREES   3U
@@ -76,15 +76,17 @@ struct run_head {
     unsigned run;
 };
 
-/* The heads of several runs in falling order, so that the lowest key is the last. */
+/* The heads of several runs in descending order, so that the lowest key is the last. */
 struct run_heads {
     unsigned count;
     struct run_head items[RUNS_MAX];
 };
 
 struct run_merge {
-    uint64_t sources; /* one bit for each run; 0: no merge is in progress */
-    unsigned target;  /* RUNS_MAX: the base */
+    /* One bit for each run that is being merged, or 0 if no merge is in progress. */
+    uint64_t sources;
+    /* The run that receives the records, or RUNS_MAX for the tree's base. */
+    unsigned target;
 };
 
 /* The runs of one tree. A zeroed struct has none. */
@@ -99,19 +101,21 @@ struct runs {
 
     /* New records go to the open run. None of its keys is greater than `last`. */
     unsigned open;
-    struct key_copy last; /* len 0: no run is open */
+    struct key_copy last; /* Empty if no run is open. */
     struct run_merge merges[RUN_TIERS];
-    uint64_t owed_moves;  /* records that merges must still move to keep up */
-    uint64_t new_records; /* of store_insert and store_add, since the last runs_merge */
-    uint64_t allowance;   /* moves that the next step may make */
+    uint64_t owed_moves; /* records that merges must still move to keep up */
+    /* Records written by store_insert and store_add since the last runs_merge. */
+    uint64_t new_records;
+    uint64_t allowance; /* moves that the next step may make */
 };
 
 /* ---- runs.c. A failure fails the store. Results are borrowed as those of filed_seek. ---- */
 
-/* The first record of any run at `from` or behind it; with `behind`, not at it. NULL: none. */
+/* Returns the first record of any run at or after `from`, or NULL. With `behind`, a record at
+ * `from` itself is skipped. */
 const struct run_head *runs_seek(struct store *s, enum store_tree tree,
                                  struct slice from, bool behind);
-/* Not for a tree of counts. */
+/* Look a key up in the runs. For a tree of counts, use runs_sum instead. */
 bool runs_find(struct store *s, enum store_tree tree, struct slice key,
                struct slice *value);
 /* Add the parts of a count to *sum. False: the runs have none. */
@@ -125,7 +129,7 @@ void run_heads_seek(struct store *s, enum store_tree tree, uint64_t mask,
 /* Delete the heads that have this key, which must not be borrowed, and advance their runs. */
 void run_heads_drop(struct store *s, enum store_tree tree, struct slice key,
                     struct run_heads *heads);
-/* The sum of the lowest heads, as far as they have this key. */
+/* The sum of the counts in those of the lowest heads that have this key. */
 uint64_t run_heads_sum(struct store *s, const struct run_heads *heads,
                        struct slice key);
 /* The value of one part of a count. */
@@ -133,13 +137,14 @@ uint64_t count_part(struct store *s, struct slice value);
 
 /* ---- run_filing.c ---- */
 
-/* Should the next young records, `most` from the table's position on, go to a run? The position
- * does not change. */
+/* Whether the next `most` young records, from the table's current position on, should go to a run
+ * instead of the base. The position does not change. */
 bool runs_are_cheaper(struct store *s, enum store_tree tree, uint32_t most);
-/* False: no run is free, and nothing was written. */
+/* Write a record to the open run, or to a new one. Returns false, with nothing written, if no run
+ * is free. */
 bool runs_put(struct store *s, enum store_tree tree, struct slice key,
               struct slice value);
-/* For each tree, at most one bounded step of a merge. */
+/* Take at most one bounded step of a merge in each tree. */
 void runs_merge(struct store *s);
 
 #endif

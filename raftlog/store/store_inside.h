@@ -31,10 +31,11 @@ struct tree_records {
     struct prefixes prefixes;
     struct filed_answer filed;
     struct gaps gaps;
-    struct key_copy cursor; /* the key of store_seek and store_next; len 0: the end */
+    /* The key on which store_seek and store_next stand. Empty at the end of the tree. */
+    struct key_copy cursor;
     struct key_copy next_filed; /* store_trim goes on from here */
-    struct key_copy
-        last_changed; /* a filed record of the open transaction; len 0: none */
+    /* The key of the filed record that the open transaction changed last, or empty. */
+    struct key_copy last_changed;
     struct read_ahead ahead;
 };
 
@@ -50,23 +51,28 @@ struct changed_keys {
 
 /* How much may stay in memory: write_buffer.c. */
 struct write_buffer {
-    uint64_t size_bytes;    /* of store_set_buffer */
-    bool draining;          /* from store_shed to the next store_commit */
-    uint64_t limit_bytes;   /* while draining: it only falls */
-    uint64_t added_bytes;   /* of young values, since the last store_trim */
-    uint64_t spilled_bytes; /* that store_trim has filed since the last store_commit */
+    uint64_t size_bytes; /* The size that store_set_buffer has set. */
+    bool draining;       /* True from store_shed until the next store_commit. */
+    /* The buffer's limit while it is draining. It only falls. */
+    uint64_t limit_bytes;
+    /* Bytes of young values that were written since the last store_trim. */
+    uint64_t added_bytes;
+    /* Bytes that store_trim has moved to LMDB since the last store_commit. */
+    uint64_t spilled_bytes;
 };
 
-/* sizes.c */
+/* Numbers of pages in the data file, which sizes.c maintains. */
 struct page_counts {
     uint64_t file, limit, live, held;
-    uint64_t of_table[STORE_TABLES]; /* 0: to be counted. */
-    uint64_t last_id,
-        oldest_id; /* The last transaction, and the oldest that is still read. */
+    /* The pages of each table. 0 means that they must be counted again. */
+    uint64_t of_table[STORE_TABLES];
+    /* The ids of the last transaction, and of the oldest one that is still being read. */
+    uint64_t last_id, oldest_id;
     bool view_is_oldest;
 };
 
-/* holes.c: it goes on in the last record of the free list before `below_id`; 0: from the start. */
+/* Where a pass of holes.c continues: in the last record of the free list before `below_id`, after
+ * `done` pages. `below_id` is 0 if no pass is under way. */
 struct hole_pass {
     uint64_t below_id;
     size_t done;
@@ -74,19 +80,22 @@ struct hole_pass {
 
 /* repack.c: the filed messages that were deleted since the last pass began. */
 struct removed_keys {
-    bool
-        complete; /* False before the first pass, because an earlier process may have deleted any. */
+    /* False before the first pass, because an earlier process may have deleted any message. */
+    bool complete;
     uint64_t bytes;
     struct key_copy first, last;
 };
 
 struct store {
     struct MDB_env *env;
-    struct MDB_txn *txn;                     /* the open write transaction, or NULL */
-    unsigned dbi[STORE_TABLES];              /* 0: a run that was never written */
-    struct MDB_cursor *cursor[STORE_TABLES]; /* of txn; opened when needed */
+    struct MDB_txn *txn; /* the open write transaction, or NULL */
+    /* LMDB's handle of each table, or 0 for a run that was never written. */
+    unsigned dbi[STORE_TABLES];
+    /* The cursors of `txn`, which are opened when they are needed. */
+    struct MDB_cursor *cursor[STORE_TABLES];
     int status;
-    void (*failed)(void *ctx, int status); /* may be NULL */
+    /* Called at the first failure. May be NULL. */
+    void (*failed)(void *ctx, int status);
     void *failed_ctx;
     const char *failure_file;
     int failure_line;
@@ -95,13 +104,13 @@ struct store {
     uint64_t filed_writes_total;
     uint64_t filed_seeks_total;
     uint64_t txn_writes;          /* records that txn has put or deleted */
-    uint64_t txn_bytes;           /* of those that it has put */
-    uint64_t young_bytes;         /* of all trees */
-    struct store_pin *pin;        /* of the newest durable checkpoint */
+    uint64_t txn_bytes;           /* The size of the records that `txn` has put. */
+    uint64_t young_bytes;         /* The size of the young records of all trees. */
+    struct store_pin *pin;        /* The pin of the newest durable checkpoint. */
     struct store_pin *newest_pin; /* Differs from `pin` during a checkpoint. */
     struct store_view *views;     /* All that store_view_open has opened. */
     struct changed_keys *changed; /* NULL unless a compaction runs */
-    struct preload *preloads;     /* those that may still use the store */
+    struct preload *preloads;     /* The preloads that may still use the store. */
     struct op_buffer freed; /* large values deleted since the last preload began */
     struct write_buffer buffer;
     struct page_counts pages;
@@ -110,8 +119,9 @@ struct store {
     struct undo undo;
     struct tree_records trees[STORE_TREES];
     struct runs runs[RUN_TREES];
-    uint32_t run_records;       /* of store_set_runs */
-    uint8_t count[COUNT_BYTES]; /* the value that a tree of counts has last lent */
+    uint32_t run_records; /* The threshold that store_set_runs has set. */
+    /* Holds the sum that the last read of a count returned. */
+    uint8_t count[COUNT_BYTES];
     uint8_t found[ROOTS_BYTES]; /* the roots of the file before it was opened */
     char dir[STORE_PATH_BYTES];
 };
@@ -132,13 +142,14 @@ bool filed_next(struct store *s, unsigned table, struct slice *key,
                 struct slice *value);
 void filed_drop(struct store *s, unsigned table);
 uint64_t filed_count(struct store *s, unsigned table);
-/* Where in the map the last checkpoint has this record; NULL: it has none. */
+/* Returns the address in the map at which the last checkpoint has this record, or NULL. */
 void *filed_place(struct store *s, enum store_tree tree, struct slice key);
 /* As store_put_space. It moves the cursor. */
 uint8_t *filed_put(struct store *s, unsigned table, struct slice key, size_t len,
                    bool append);
 int filed_commit(struct store *s);
-/* HF_E_MESSAGE_NOT_FOUND; a failure does not fail the store. */
+/* Read one record from a view, or return HF_E_MESSAGE_NOT_FOUND. An error here does not fail the
+ * store. */
 int filed_view_get(struct store_view *v, unsigned table, struct slice key,
                    struct slice *value);
 /* As store_view_each, for one table. */

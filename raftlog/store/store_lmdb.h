@@ -13,9 +13,11 @@
 struct store_view {
     struct store *store;
     MDB_txn *txn;
-    MDB_dbi dbi[STORE_TABLES]; /* 0: a run that did not exist yet */
-    struct store_view
-        *prev; /* In store->views. NULL for the brief view of a preload. */
+    /* LMDB's handle of each table, or 0 for a run that did not exist when the view was opened. */
+    MDB_dbi dbi[STORE_TABLES];
+    /* The links in store->views. `prev` is NULL for the brief view of a preload, which is not
+     * listed. */
+    struct store_view *prev;
     struct store_view *next;
 };
 

@@ -49,7 +49,8 @@ static bool is_known(const MDB_val *name)
     return false;
 }
 
-/* A later version made this tree and never used it. */
+/* Whether an unknown tree holds only its sentinel, because a later release created it and never
+ * used it. */
 static bool is_unused(MDB_txn *txn, const MDB_val *name)
 {
     char text[STORE_KEY_MAX + 1] = {0};
@@ -64,7 +65,7 @@ static bool is_unused(MDB_txn *txn, const MDB_val *name)
            st.ms_entries <= 1;
 }
 
-/* Are the trees there that every version has? */
+/* Whether the file has all the trees of the first release. */
 static bool is_whole(MDB_txn *txn)
 {
     MDB_dbi dbi;
@@ -76,8 +77,8 @@ static bool is_whole(MDB_txn *txn)
     return i == STORE_TREES_FIRST;
 }
 
-/* MDB_VERSION_MISMATCH: there are records in a tree that this version does not know.
- * Strange names in a state that is not whole are damage. */
+/* Returns MDB_VERSION_MISMATCH if a tree that this release does not know has records. If known
+ * trees are missing too, the unknown name is taken for damage instead. */
 static int look_for_strangers(MDB_env *env)
 {
     MDB_txn *txn;
@@ -108,13 +109,14 @@ static int look_for_strangers(MDB_env *env)
     return rc;
 }
 
-/* LMDB's own order, so other programs need not know of it; but short keys compare faster. */
+/* This is the same order as LMDB's default, so other programs can read the file. It is only
+ * faster for short keys. */
 static int compare_keys(const MDB_val *a, const MDB_val *b)
 {
     return key_order(slice_of_val(a), slice_of_val(b));
 }
 
-/* A tree begins with its sentinel. */
+/* Create a table with its sentinel, the all-zero key that keeps it from ever being empty. */
 static int make_tree(MDB_txn *txn, unsigned table, MDB_dbi *dbi)
 {
     static const uint8_t zero[STORE_KEY_MAX];
@@ -166,8 +168,8 @@ static int open_runs(struct store *s, MDB_txn *txn, enum store_tree tree)
     return rc;
 }
 
-/* Open all trees, or make them. One that an older release did not have yet stays 0:
- * tables_add_missing. */
+/* Open all trees, or create them. A tree that an older release did not have keeps the handle 0
+ * until tables_add_missing. */
 int tables_open(struct store *s, bool create)
 {
     MDB_txn *txn;
@@ -200,8 +202,8 @@ int tables_open(struct store *s, bool create)
     return mdb_txn_commit(txn);
 }
 
-/* The state that was found is pinned: a crash comes back to it, and the next start makes
- * the trees again. */
+/* Create the trees that an older release did not have. The state that was found is already
+ * pinned, so a crash returns to it, and the next start creates the trees again. */
 int tables_add_missing(struct store *s)
 {
     MDB_txn *txn = NULL;
@@ -229,7 +231,7 @@ int tables_add_missing(struct store *s)
     return lmdb_status(mdb_txn_commit(txn));
 }
 
-/* Some keys are numbers that clients draw, or say that they did. */
+/* The value is checked too, because some keys are chosen by clients, and could be all zeros. */
 bool table_is_sentinel(unsigned table, struct slice key, struct slice value)
 {
     return value.len == 1 && key.len == sentinel_bytes[table_tree(table)] &&
@@ -245,7 +247,8 @@ bool table_is_committed(const struct store *s, MDB_txn *txn, unsigned table)
            (s->dbi[table] != 0 && mdb_dbi_flags(txn, s->dbi[table], &flags) == 0);
 }
 
-/* Of all tables, as last committed. A run that does not exist counts as one with a sentinel. */
+/* Get the statistics of all tables, as last committed. A run that does not exist is reported as
+ * holding only its sentinel. */
 int tables_stat(const struct store *s, MDB_stat out[STORE_TABLES])
 {
     MDB_txn *txn;

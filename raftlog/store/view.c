@@ -64,7 +64,9 @@ void store_view_close(struct store_view *v)
     mdb_txn_abort(v->txn);
     if (v->prev != NULL) {
         DL_DELETE(v->store->views, v);
-        sizes_recount(v->store); /* No commit may follow. */
+        /* Count now, because the view's pages may have become reusable and no commit may follow
+         * soon. */
+        sizes_recount(v->store);
     }
     free(v);
 }
@@ -96,7 +98,7 @@ bool store_view_has(struct store_view *v, enum store_tree tree)
     MDB_stat st;
     int rc = mdb_stat(v->txn, v->dbi[tree], &st);
 
-    /* The reader of the tree reports a failure. */
+    /* After an error, say yes, so that the caller reads the tree and reports the failure. */
     return rc != 0 || st.ms_entries > 1 || (int)tree < STORE_TREES_FIRST;
 }
 
@@ -106,7 +108,7 @@ static int view_cursor_step(struct view_cursor *c, MDB_val *key, MDB_val *value)
     return mdb_cursor_get(c->cursor, key, value, MDB_NEXT);
 }
 
-/* On the sentinel. *out must be closed after a failure too. */
+/* Open a cursor that stands on the table's sentinel. *out must be closed after a failure too. */
 static int view_cursor_open(struct store_view *v, unsigned table,
                             struct view_cursor **out)
 {
@@ -117,7 +119,7 @@ static int view_cursor_open(struct store_view *v, unsigned table,
     int rc = c != NULL ? mdb_cursor_open(v->txn, v->dbi[table], &c->cursor) : ENOMEM;
 
     if (rc == 0 && filed_page_tree(v, table, &pages)) {
-        /* All runs of a tree are read side by side. */
+        /* All runs of a tree are read at the same time, so each gets smaller pieces. */
         walk_ahead_begin(&c->ahead, &pages,
                          table < STORE_TREES ? WALK_PIECE_PAGES
                                              : WALK_PIECE_PAGES / 16);

@@ -11,7 +11,7 @@ static void request(struct walk_ahead *w, struct walk_piece *piece)
     page_set_clear(&w->wanted);
 }
 
-/* A piece is whole leaves with their values. */
+/* Request the next piece, which consists of whole leaves and their large values. */
 static void read_piece(struct walk_ahead *w, struct walk_piece *piece)
 {
     const struct page_tree *t = &w->tree;

@@ -12,8 +12,8 @@
 
 struct walk_piece {
     uint64_t records;
-    struct page_set
-        missing; /* The pages that only this walk has brought into the cache. */
+    /* The pages that only this walk has brought into the cache. */
+    struct page_set missing;
 };
 
 /* A zeroed struct does nothing. */

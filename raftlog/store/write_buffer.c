@@ -7,11 +7,14 @@
 
 #include <sys/param.h>
 
-#define TXN_WRITES SCALED(8192U) /* each may cost the transaction the copy of a page */
+/* The write transaction is committed after this many writes, because each may have copied
+ * a page. */
+#define TXN_WRITES SCALED(8192U)
 #define TXN_BYTES  SCALED(1U << 20)
 
-/* A tree may have one record for each of these in the buffer's size. This bounds the overhead of
- * small records, and is less than a page, so that the parts of large values can fill the buffer. */
+/* A tree may keep one young record for every this many bytes of the buffer's size. That bounds
+ * the overhead of small records. It is less than a page, so that the parts of large values can
+ * still fill the buffer. */
 #define BYTES_PER_RECORD 2048U
 
 /* A tree that has had runs may have this many times more, because longer runs need fewer merges. */

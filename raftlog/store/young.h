@@ -1,5 +1,9 @@
 /* young.h: the new records of one tree, in memory and in key order.
  *
+ * Most messages are acked soon after they are sent. Keeping new records here until the next
+ * commit means that such messages never reach LMDB. Nothing is lost in a crash, because the log
+ * has them. If memory is short, the store writes the record to LMDB instead (records.c).
+ *
  * The table has one position. young_seek sets it; the other functions work there. A seek
  * looks beside the position first, because commands touch neighbouring keys; then beside the
  * position before the last jump, because they go to and fro between a head and a tail.
@@ -17,17 +21,20 @@ struct young_record {
 };
 
 struct young {
-    struct young_leaf **leaves; /* in key order; only a sole leaf may be empty */
+    /* The leaves in key order. A leaf may be empty only if it is the only one. */
+    struct young_leaf **leaves;
     uint32_t leaf_count;
     uint32_t leaf_capacity;
-    uint32_t leaf; /* the position: a record, or the end of the last leaf */
+    /* `leaf` and `slot` are the position: a record, or the end of the last leaf. */
+    uint32_t leaf;
     uint32_t slot;
-    struct young_record *here;   /* at the position; NULL: the end */
-    struct young_record *before; /* NULL: the beginning */
-    uint32_t former_leaf;        /* where it was before its last jump */
+    struct young_record *here; /* The record at the position, or NULL at the end. */
+    /* The record before the position, or NULL at the beginning. */
+    struct young_record *before;
+    uint32_t former_leaf; /* The position before the last seek that jumped. */
     uint32_t former_slot;
-    uint32_t count;              /* of records */
-    uint64_t bytes;              /* young_room of all */
+    uint32_t count;              /* The number of records. */
+    uint64_t bytes;              /* The sum of young_room over all records. */
     struct young_unused *unused; /* memory of removed records, for the next ones */
 };
 

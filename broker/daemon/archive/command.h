@@ -9,12 +9,16 @@ struct archive_job {
     struct archive_catalog catalog;
     const char *work; /* Where temporary states go. */
     bool json;
-    bool all;          /* verify: replay from the oldest base. events: also cancels. */
-    int64_t since_ms;  /* events */
-    uint64_t entry;    /* recover */
-    int64_t until_ms;  /* recover, without an entry */
-    const char *queue; /* events, recover: only this queue; may be NULL. */
-    const char *into;  /* recover; may be NULL. */
+    /* For verify, replay from the oldest base. For events, also list cancels by key. */
+    bool all;
+    int64_t since_ms; /* For events: the earliest time to list. */
+    uint64_t entry;   /* For recover: the log entry whose effect is undone. */
+    /* For recover without an entry: the time at which the queue's messages are taken. */
+    int64_t until_ms;
+    /* For events and recover: consider only this queue. May be NULL. */
+    const char *queue;
+    /* For recover: the queue that gets the messages, or NULL for the original one. */
+    const char *into;
     struct archive_error error;
 };
 

@@ -1,5 +1,10 @@
 /* consequences.h: the last step of a restore or rescue: pause the state if that was asked for, and tell
- * the operator what will happen when a node starts on it. */
+ * the operator what will happen when a node starts on it.
+ *
+ * An old state is not harmless: its scheduled messages are due at once, others expire, gateways
+ * call its push targets, and tokens that were revoked later are valid again. So the state is
+ * examined before any node runs on it, and the result is printed as text or JSON. If the state
+ * cannot be read, the restore or rescue fails. */
 #ifndef HF_BROKER_DAEMON_ARCHIVE_CONSEQUENCES_H
 #define HF_BROKER_DAEMON_ARCHIVE_CONSEQUENCES_H
 
@@ -11,13 +16,14 @@
 #define CONSEQUENCES_PAUSE_REASON "restored with --paused"
 
 struct consequences {
-    bool paused; /* Set by the caller. */
+    bool paused; /* The caller sets this to pause deliveries in every queue. */
     bool known;
     struct machine_outlook outlook;
     bool has_users;
     /* From an archive: the users and tokens that a later entry removed. NULL without an archive. */
     json_t *revived;
-    bool revived_in_part; /* The later log has a gap or a bad file. */
+    /* `revived` may be incomplete, because the later log has a gap or a damaged file. */
+    bool revived_in_part;
 };
 
 /* `archive` may be NULL. */

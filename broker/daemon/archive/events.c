@@ -8,13 +8,15 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#define WORDS_BYTES    (LIMIT_QUEUE_NAME + LIMIT_KEY + 160u)
-#define ENTRIES_PER_MS 1024u /* More than a leader can write. */
+#define WORDS_BYTES (LIMIT_QUEUE_NAME + LIMIT_KEY + 160u)
+/* More entries than a leader can write in one millisecond. */
+#define ENTRIES_PER_MS 1024u
 
 struct listing {
     const struct archive_job *job;
     uint64_t count;
-    uint64_t cancels; /* That are not shown. */
+    /* Counts the cancels by key that were left out of the list. */
+    uint64_t cancels;
 };
 
 static struct event cancel_of(enum event_kind kind, struct op_modify op)
@@ -132,8 +134,9 @@ static void show(void *ctx, const struct replay_command *c)
     json_decref(line);
 }
 
-/* A file can hold entries from after its last mark. But none of them is later than the next mark that
- * has another time. */
+/* Returns the first log file that may have entries from `since_ms` on. A file can hold entries
+ * that are later than its last time mark, so the search stops at the last file whose mark is
+ * earlier. */
 static size_t first_log_since(const struct archive_catalog *c, int64_t since_ms)
 {
     int64_t marked_ms = 0;

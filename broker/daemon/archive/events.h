@@ -5,7 +5,7 @@
 #include "broker/archive/plan.h"
 #include "broker/daemon/archive/replay.h"
 
-/* For a struct replay_filter. */
+/* The operations that can be such an event, as the `ops` of a struct replay_filter. */
 #define EVENT_OPS                                                                      \
     OP_QUEUE_DELETE, OP_QUEUE_PURGE, OP_TOPIC_DELETE, OP_FAILED_DELETE, OP_MODIFY,     \
         OP_TOPIC_MODIFY
@@ -15,21 +15,25 @@ enum event_kind {
     EVENT_QUEUE = PLAN_KIND_QUEUE,
     EVENT_TOPIC = 2,
     EVENT_FAILED = 3,
-    EVENT_CANCEL = 4, /* By key, as is the next. Programs do this all the time. */
+    /* This and the next kind are cancels by key. They are routine, so they are listed only on
+     * request. */
+    EVENT_CANCEL = 4,
     EVENT_TOPIC_CANCEL = 5,
     EVENT_NONE = 255
 };
 
 struct event {
     enum event_kind kind;
-    struct slice name;   /* Of the queue or topic. */
-    struct slice cursor; /* Present in a further step of an earlier command. */
+    struct slice name; /* The queue or topic that loses messages. */
+    /* Present only if this command continues an earlier one that works in steps. */
+    struct slice cursor;
 };
 
-/* Borrows from the request. */
+/* Classify a request. The slices of the result are borrowed from the request. */
 struct event event_of(const struct op_request *r);
 
-/* After a replay up to a time: warn on stderr if its last millisecond has destroyed messages. */
+/* Call this after a replay up to a time. It warns on stderr if a delete or purge happened in the
+ * last millisecond, because the operator probably wanted the state before that. */
 void events_warn_of_last(const struct replay *r, struct machine *m);
 
 #endif

@@ -17,9 +17,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define STEP_PATIENCE_MS                                                               \
-    (10 * 60 * 1000)        /* A purge without a step for this long has ended. */
-#define STEP_RECENT_MS 5000 /* With a step so close to the end, it may still run. */
+/* A purge without a step for this long has ended. */
+#define STEP_PATIENCE_MS (10 * 60 * 1000)
+/* A purge whose last step is this close to the end of the archive may still be running. */
+#define STEP_RECENT_MS 5000
 
 struct cursor {
     uint8_t bytes[LIMIT_CURSOR];
@@ -32,26 +33,32 @@ struct extraction {
     struct machine *machine;
     struct removed removed;
     char queue[LIMIT_QUEUE_NAME + 1];
-    char other[LIMIT_QUEUE_NAME +
-               1]; /* A second queue that the entry purges or deletes. */
+    /* A second queue that the entry purges or deletes. */
+    char other[LIMIT_QUEUE_NAME + 1];
     const char *into;
     enum event_kind kind;
     bool deletes;
-    int64_t time_ms;                     /* Of the entry. */
-    const struct archive_record *record; /* The entry at hand. */
-    uint32_t command;                    /* The one that is applied next. */
-    uint64_t confirmed;                  /* Removed messages before it. */
+    int64_t time_ms; /* The timestamp of the entry that is undone. */
+    const struct archive_record *record; /* The entry that is being replayed. */
+    /* The position, in that entry, of the command that is applied next. */
+    uint32_t command;
+    /* How many removed messages were collected before that command. */
+    uint64_t confirmed;
     int status;
-    bool chosen[LIMIT_ENTRY_COMMANDS + 1]; /* The commands of the entry at hand. */
+    /* Marks the commands of that entry whose removals are collected. */
+    bool chosen[LIMIT_ENTRY_COMMANDS + 1];
     bool any_chosen;
-    struct cursor next;     /* Empty: no step is to come. */
-    struct cursor repeated; /* Of the latest step. */
+    /* The cursor that the purge's next step will carry. Empty if the purge is complete. */
+    struct cursor next;
+    /* The cursor that the latest step carried, by which a repeat of that step is recognized. */
+    struct cursor repeated;
     int64_t step_ms;
 };
 
 /* ---- the command ---- */
 
-/* A cancel counts only in an entry that has nothing else. */
+/* Find the queue and the kind of event that the entry concerns. A cancel is chosen only if the
+ * entry has no delete or purge. */
 static void identify(void *ctx, const struct replay_command *c)
 {
     struct extraction *x = ctx;
@@ -362,7 +369,8 @@ static int extract(void *ctx, struct machine *m, char *why, size_t size)
 
     x->machine = m;
     rc = rc == HF_OK ? write_plan(x) : rc;
-    return rc == HF_OK ? ARCHIVE_STOP : rc; /* The state is not worth a checkpoint. */
+    /* ARCHIVE_STOP skips the checkpoint, because this temporary state is about to be deleted. */
+    return rc == HF_OK ? ARCHIVE_STOP : rc;
 }
 
 int archive_extract(struct archive_job *job)

@@ -29,7 +29,8 @@ void removed_add(void *removed, const struct machine_purged *message)
 {
     struct removed *s = removed;
     struct op_send_entry entry = message->content;
-    /* The later messages of its group would overtake a retry that is sent with a delay. */
+    /* A grouped message that waited for a retry is sent without a delay, because the later
+     * messages of its group would otherwise overtake it. */
     bool waits = message->state == MESSAGE_SCHEDULED &&
                  !(message->retry && entry.group.data != NULL);
     struct removed_place place = {
@@ -71,7 +72,7 @@ static int by_order(const void *left, const void *right)
     return (a->id > b->id) - (a->id < b->id);
 }
 
-/* A request can name a message twice. */
+/* This also drops duplicates, because a request can name a message twice. */
 void removed_confirm(struct removed *s, uint64_t from, struct machine *m)
 {
     struct removed_place *places = (void *)s->places.data;
@@ -118,7 +119,8 @@ bool removed_write_plan(struct removed *s, FILE *out)
 void removed_close(struct removed *s)
 {
     if (s->file != NULL) {
-        (void)fclose(s->file); /* It goes with its directory. */
+        /* The file is deleted with its temporary directory, so an error does not matter. */
+        (void)fclose(s->file);
     }
     op_buffer_done(&s->places);
 }

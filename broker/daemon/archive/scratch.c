@@ -14,7 +14,8 @@
 
 #define PREFIX ".holdfast-replay-"
 
-/* An empty one may be about to be locked. */
+/* Remove the directories of runs that were killed. A directory without a state is left alone,
+ * because its owner may have just created it and not locked it yet. */
 static void remove_leftovers(const char *parent)
 {
     DIR *d = opendir(parent);
@@ -34,7 +35,8 @@ static void remove_leftovers(const char *parent)
              faccessat(fd, "state.new", F_OK, 0) == 0) &&
             flock(fd, LOCK_EX | LOCK_NB) == 0) {
             (void)snprintf(path, sizeof path, "%s/%s", parent, e->d_name);
-            (void)directory_remove(path); /* The next run tries again. */
+            /* If this fails, the next run removes the directory. */
+            (void)directory_remove(path);
         }
         (void)close(fd);
     }
@@ -59,9 +61,8 @@ int scratch_open(struct scratch *s, const char *parent, const struct archive_cat
                             "another place with --work",
                             parent, strerror(errno));
     }
-    (void)flock(
-        s->fd,
-        LOCK_EX); /* Where there are no locks, nobody removes leftovers either. */
+    /* A failure is harmless: on a file system without locks, remove_leftovers removes nothing. */
+    (void)flock(s->fd, LOCK_EX);
     (void)snprintf(s->state, sizeof s->state, "%s/state", s->path);
     (void)snprintf(file, sizeof file, "%s/%s", c->path, base->name);
     return raftlog_import(file, s->state, &about, error->text, sizeof error->text);
@@ -70,7 +71,8 @@ int scratch_open(struct scratch *s, const char *parent, const struct archive_cat
 void scratch_close(struct scratch *s)
 {
     if (s->fd >= 0) {
-        (void)directory_remove(s->path); /* The next run tries again. */
+        /* If this fails, the next run removes the directory. */
+        (void)directory_remove(s->path);
         (void)close(s->fd);
     }
 }

@@ -36,7 +36,8 @@ static int show_topic(struct machine *m, const char *name, struct arena *arena,
         arena, reply);
 }
 
-/* Its next firing becomes its first, so an interval keeps its phase. */
+/* Write the request that creates a recurring rule again. The rule's next firing becomes its first
+ * one, so a rule with an interval keeps its schedule. */
 static bool write_rule(const struct op_recur_info *rule, struct slice into, FILE *out)
 {
     struct op_send_entry message = *rule->template;
@@ -97,7 +98,8 @@ static bool write_rules(const struct surroundings *s, bool only_count)
 
 /* ---- definitions ---- */
 
-/* The state stands in for a cluster without logins. */
+/* Answer a request of the definitions exporter from the replayed state, as a cluster without
+ * logins would. */
 static bool answer(struct definitions *d, const struct op_request *request,
                    struct op_buffer *out)
 {
@@ -119,7 +121,8 @@ static bool answer(struct definitions *d, const struct op_request *request,
     return ok;
 }
 
-/* Gives those entries of a section that are of the queue, under its new name. */
+/* Returns a new array with the entries of `section` whose `key` names the queue. They are changed
+ * to name `into`. */
 static json_t *entries_of(json_t *section, const char *key, const char *queue,
                           const char *into)
 {
@@ -137,7 +140,8 @@ static json_t *entries_of(json_t *section, const char *key, const char *queue,
     return found;
 }
 
-/* With it, the CLI can tell how much was published since. */
+/* Returns the topic's count of published messages, from which the CLI computes how many the queue
+ * has missed since. */
 static json_t *counter_of(struct machine *m, const char *topic)
 {
     json_t *counter = json_pack("{s:s}", "topic", topic);
@@ -260,7 +264,8 @@ bool surroundings_write_queue(const struct surroundings *s)
     return ok;
 }
 
-/* A timer that is due goes to the subscribers of that moment, so they return first. */
+/* A topic's timer goes to the queues that subscribe when it is due, so the subscriptions are
+ * restored before the timers. */
 static bool write_subscribers(const struct surroundings *s,
                               const struct op_topic_info *t)
 {

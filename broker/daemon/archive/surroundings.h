@@ -1,5 +1,9 @@
-/* surroundings.h: what belongs to a queue or topic besides its messages, read from a state for a plan
- * (archive/plan.h). One that does not exist gives nothing. */
+/* surroundings.h: restore what a deleted queue or topic had besides its messages.
+ *
+ * Messages alone do not undo a delete: the queue also had attributes, a pause, recurring rules,
+ * subscriptions and a push target. These functions read them from the state before the delete,
+ * and add them to the plan of the undo (archive/plan.h), as requests or as definitions in its
+ * summary. A queue or topic that did not exist in that state is not an error. */
 #ifndef HF_BROKER_DAEMON_ARCHIVE_SURROUNDINGS_H
 #define HF_BROKER_DAEMON_ARCHIVE_SURROUNDINGS_H
 
@@ -11,16 +15,17 @@
 struct surroundings {
     struct machine *machine;
     const char *name;
-    const char
-        *into;    /* The queue that gets the messages. For a topic it may be NULL. */
-    bool deleted; /* Not only its messages are gone. */
+    /* The queue that gets the messages. For a topic it may be NULL. */
+    const char *into;
+    /* The queue or topic itself was deleted, and not only purged. */
+    bool deleted;
     FILE *before; /* For the requests that precede the messages. */
     FILE *after;
     json_t *summary;
 };
 
-/* These return false with errno set. A queue of another name is only for looking at the messages, so it
- * gets no rule and no pause. */
+/* These return false with errno set. If `into` is another queue, it only serves to inspect the
+ * messages, so it gets no recurring rule and no pause. */
 bool surroundings_write_queue(const struct surroundings *s);
 bool surroundings_write_topic(const struct surroundings *s);
 /* How many acked messages the queue retains. */

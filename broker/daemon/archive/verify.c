@@ -9,7 +9,7 @@
 
 struct verification {
     struct archive_job *job;
-    uint64_t entries; /* That were replayed. */
+    uint64_t entries; /* Counts the replayed entries. */
     uint64_t compared;
 };
 
@@ -23,7 +23,8 @@ static int check_base(struct archive_job *job, const struct archive_file *base,
                                 sizeof job->error.text);
 }
 
-/* The log names each base that was stored. Those before the oldest one were retired. */
+/* Fail if the log mentions a base whose file is missing. Bases before the oldest existing one
+ * were deleted on purpose. */
 static int check_base_is_there(void *ctx, const struct archive_record *record)
 {
     struct archive_job *job = ctx;
@@ -138,8 +139,8 @@ int archive_verify(struct archive_job *job)
     }
     note[VERIFIED_WALL_MS] = (uint64_t)clock_wall_ms();
     note[VERIFIED_FAILED] = rc != HF_OK;
-    (void)archive_note_write(c->folder_fd, ARCHIVE_VERIFIED, note,
-                             VERIFIED_NUMBERS); /* It may be read-only. */
+    /* A failure is ignored, because the archive may be read-only. */
+    (void)archive_note_write(c->folder_fd, ARCHIVE_VERIFIED, note, VERIFIED_NUMBERS);
     if (rc == HF_OK && job->json) {
         printf("{\"bases\":%zu,\"logs\":%zu,\"replayed\":%" PRIu64
                ",\"compared\":%" PRIu64 "}\n",

@@ -36,7 +36,8 @@ void connections_leave(struct dispatch *d, struct dispatch_session *s)
     d->inspect.listed_count--;
 }
 
-/* The one with the lowest number above `after`; the newest is first in the list. */
+/* Returns the session with the lowest number above `after`. The list begins with the newest
+ * session. */
 static struct dispatch_session *first_after(struct dispatch *d, uint64_t after)
 {
     struct dispatch_session *found = NULL;
@@ -83,7 +84,7 @@ static void describe_consumer(struct dispatch *d, const struct dispatch_session 
         use->held = 0;
     }
     use->held = use->held < q.leased ? use->held : q.leased;
-    /* A consumer without a number is active only as long as its leases. */
+    /* A consumer that has no identity (number 0) is the active one only while it holds leases. */
     use->active = q.single && consumer == q.active &&
                   (consumer != 0 || (q.held && use->held > 0));
     for (const struct request *r = s->requests; r != NULL; r = r->next) {
@@ -123,7 +124,8 @@ static bool describe(struct dispatch *d, const struct dispatch_session *s,
     out->use_count = usage_list(&s->usage, out->uses);
     for (uint32_t i = 0; i < out->use_count; i++) {
         describe_consumer(d, s, usage_consumer(&s->usage, i), &out->uses[i]);
-        /* Its clients settle over any connection of any gateway; it counts for them itself. */
+        /* A gateway's clients may settle through any connection, so this count would be wrong.
+         * The gateway counts their leases itself. */
         if (slice_equal(out->actor, slice_text(USAGE_GATEWAY))) {
             out->uses[i].held = 0;
         }

@@ -16,12 +16,14 @@ struct survey {
     const struct op_explain *op;
     const struct explanation *e;
     const struct explain_message *next; /* the ready message that a filter must pass */
-    const struct explain_message *held; /* NULL: no holder is looked for */
+    /* The leased message whose connection is searched for, or NULL. */
+    const struct explain_message *held;
     const struct dispatch_session *holder;
-    bool holders_differ; /* several connections fit */
+    bool holders_differ; /* More than one connection could be the holder. */
     bool users_differ;
     int64_t now_ms;
-    uint64_t mark; /* machine_read_mark */
+    /* From machine_read_mark, to limit the records that this request reads. */
+    uint64_t mark;
     struct explain_consumers found;
 };
 
@@ -30,7 +32,9 @@ static bool is_gateway(const struct dispatch_session *s)
     return slice_equal(slice_of(s->actor, s->actor_len), slice_text(USAGE_GATEWAY));
 }
 
-/* Among very many filters, the later ones are only tried on the next message. */
+/* Count a consumer, and whether its filter matches. For a whole queue, the filter is tried on all
+ * ready messages until the request has read too many records, and after that only on the next
+ * message. */
 static void add_consumer(struct survey *v, struct slice filter, bool whole,
                          bool waiting)
 {
@@ -62,7 +66,8 @@ static void add_request(struct survey *v, const struct request *r)
     }
 }
 
-/* Leases store the consumer's name and not its connection. */
+/* A lease stores the consumer's name and not its connection. So a session may be the holder if it
+ * used that name and was receiving when the lease began. */
 static void match_holder(struct survey *v, const struct dispatch_session *s,
                          const struct usage_receiver *use)
 {
@@ -113,7 +118,8 @@ static bool may(struct machine *m, struct slice viewer, uint32_t right,
                                    right) != 0;
 }
 
-/* Users and addresses are shown as by CONNECTION_LIST, and to the user itself. */
+/* Name the holder's user and address only to a caller that may list connections, or that is the
+ * same user. */
 static void name_holder(struct survey *v, struct slice viewer)
 {
     const struct dispatch_session *s = v->holder;
@@ -131,7 +137,8 @@ static void name_holder(struct survey *v, struct slice viewer)
     }
 }
 
-/* The name of a queue's own dead-letter queue is one of its attributes, and no secret. */
+/* Hide details of another queue from a caller that may not receive from it. The name of the
+ * dead-letter queue stays, because it is an attribute of this queue. */
 static void hide_other_queue(struct machine *m, struct slice viewer,
                              struct explanation *e)
 {
@@ -155,7 +162,8 @@ static int find_push_target(struct dispatch *d, struct survey *v)
     return push_reports_add(d, &op, &reply.push_list);
 }
 
-/* Nothing in the state blocks the message, or the first message of its group. */
+/* Nothing in the state blocks the message or the first message of its group, so look for the
+ * reason in the consumers or the push target. */
 static void blame_consumers(struct explanation *e,
                             const struct explain_consumers *found)
 {

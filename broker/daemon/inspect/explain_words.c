@@ -35,7 +35,7 @@ static void say(struct words *w, const char *format, ...)
     va_end(args);
 }
 
-/* Users' bytes, with escapes for those that are not visible text. */
+/* Write a text that a user chose. It is shortened, and invisible characters are escaped. */
 static void say_text(struct words *w, const char *before, struct slice text,
                      const char *after)
 {
@@ -87,7 +87,8 @@ static void say_date(struct words *w, const char *before, int64_t ms, bool secon
     say(w, " UTC");
 }
 
-/* Says nothing of an unknown time. */
+/* Write a date and its distance from now. Nothing is written if the time is 0, which means
+ * unknown. */
 static void say_time(struct words *w, const char *before, int64_t ms)
 {
     if (ms == 0) {
@@ -206,7 +207,7 @@ static void say_ahead(struct words *w)
         e->ahead, plural(e->ahead));
 }
 
-/* What follows "is". */
+/* Write the message's state, as the part of a sentence that follows "is". */
 static void say_state(struct words *w, const struct explain_message *message)
 {
     switch (message->state) {
@@ -235,7 +236,7 @@ static void say_state(struct words *w, const struct explain_message *message)
     }
 }
 
-/* End the sentence about such a message, and say how to move it on. */
+/* End the sentence that say_state continued, and name the command that unblocks the message. */
 static void say_remedy(struct words *w, const struct explain_message *message)
 {
     say(w, ".");

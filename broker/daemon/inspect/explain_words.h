@@ -8,14 +8,16 @@
 /* What the leader knows of the consumers of a queue. */
 struct explain_consumers {
     uint32_t count;
-    uint32_t matching;   /* of those, whose filter passes the message */
-    uint32_t waiting;    /* of those, that would take a message now */
-    struct slice filter; /* of one that does not match */
-    int64_t idle_ms; /* since the last receive through a gateway; -1 = there was none */
-    /* Of the consumer that holds the message, or the one that it waits for. May be absent. */
+    uint32_t matching;   /* Consumers whose filter matches the message. */
+    uint32_t waiting;    /* Matching consumers that would take a message now. */
+    struct slice filter; /* The filter of one consumer that does not match. */
+    /* The time since the last receive through a gateway, or -1 if there was none. */
+    int64_t idle_ms;
+    /* The user and address of the consumer that holds this message, or the message that blocks
+     * it. Both may be absent. */
     struct slice user;
     struct slice address;
-    const struct op_push_target *push; /* NULL: the queue has none */
+    const struct op_push_target *push; /* The queue's push target, or NULL. */
 };
 
 /* One line of UTF-8 in the arena, without control characters. Absent: out of memory. */

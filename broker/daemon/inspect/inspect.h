@@ -7,31 +7,35 @@
 #include "broker/daemon/request/dispatch.h"
 
 struct inspect {
-    uint64_t connections;            /* opened; the number of the last one */
-    struct dispatch_session *listed; /* that are open, the newest first */
+    /* Counts the connections ever opened, and so is the number of the latest one. */
+    uint64_t connections;
+    struct dispatch_session *listed; /* The open connections, newest first. */
     struct push_reporter *push_reporters;
     size_t push_report_bytes;
     uint64_t opened_ns;
     struct queue_history *history;
     struct queue_history *day_history;
-    uint64_t rounds;                   /* of sampling that have ended */
-    uint8_t sampled[LIMIT_QUEUE_NAME]; /* the last queue of the round; sampling.c */
-    uint32_t sampled_len;              /* 0 = no round is under way */
+    uint64_t rounds; /* Counts the completed rounds of sampling. */
+    /* The name of the last queue that the current round has sampled (sampling.c). */
+    uint8_t sampled[LIMIT_QUEUE_NAME];
+    uint32_t sampled_len; /* 0 = no round is under way */
     uint64_t listed_count;
-    uint64_t process_due_ns;           /* of the next sample; process_status.c */
-    size_t (*buffer_bytes)(void *ctx); /* may be NULL */
+    /* When the next sample of the process is due (process_status.c). */
+    uint64_t process_due_ns;
+    /* Returns the memory in the connections' buffers. May be NULL. */
+    size_t (*buffer_bytes)(void *ctx);
     void *buffer_ctx;
     struct node_history process;
 };
 
-/* HF_E_MEMORY_LOW. */
+/* Returns HF_OK or HF_E_MEMORY_LOW. */
 int inspect_open(struct inspect *inspect);
 void inspect_close(struct inspect *inspect);
 
 /* ---- connections.c ---- */
 
 void connections_join(struct dispatch *d, struct dispatch_session *s);
-/* Without effect when it is not listed. */
+/* Remove the session from the list of connections, if it is there. */
 void connections_leave(struct dispatch *d, struct dispatch_session *s);
 void connections_list(struct dispatch *d, struct dispatch_session *s,
                       const struct op_request *request, uint64_t start_ns);
@@ -40,14 +44,15 @@ void connections_close(struct dispatch *d, struct dispatch_session *s,
 
 /* ---- explain.c ---- */
 
-/* Fill the reply, which has its stamp; texts live in the arena or in sessions. */
+/* Fill in a reply whose stamp is already set. Its texts are borrowed from the arena or from
+ * sessions. */
 void explain_answer(struct dispatch *d, const struct dispatch_session *s,
                     const struct op_explain *op, struct op_reply *reply);
 
 /* ---- process_status.c ---- */
 
-/* Add start time, memory and connections to a status that has its cluster time; with a range
- * also open files and, unless the arena is full, samples. */
+/* Add the start time, memory and connections to a status whose cluster time is set. If a range is
+ * asked for, also add the open files and, unless the arena is full, the samples. */
 void process_status_add(struct dispatch *d, enum history_range range,
                         struct op_node_status_reply *status);
 /* Note a sample of the process, if one is due. */
@@ -55,7 +60,7 @@ void process_status_sample(struct dispatch *d);
 
 /* ---- sampling.c ---- */
 
-/* QUEUE_HISTORY and QUEUE_SEARCH. */
+/* Answer a QUEUE_HISTORY or a QUEUE_SEARCH. */
 void sampling_answer(struct dispatch *d, struct dispatch_session *s,
                      const struct op_request *request, uint64_t start_ns);
 

@@ -13,9 +13,9 @@ struct node_history {
     } hour, day;
 };
 
-/* Every HISTORY_STEP_MS. The day keeps one sample in HISTORY_DAY_STEPS. */
+/* Call this every HISTORY_STEP_MS. The day's ring keeps one sample in HISTORY_DAY_STEPS. */
 void node_history_note(struct node_history *h, const struct op_node_sample *sample);
-/* Oldest first. Returns how many. */
+/* Copy the samples of a range to `out`, oldest first, and return their number. */
 uint32_t node_history_read(const struct node_history *h, enum history_range range,
                            struct op_node_sample out[HISTORY_ROUNDS]);
 

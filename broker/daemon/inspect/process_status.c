@@ -8,10 +8,10 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
-#define BLOCK_BYTES 512u /* of getrusage */
+#define BLOCK_BYTES 512u /* The unit in which getrusage counts disk I/O. */
 
-/* "RssAnon:" is without the mapped store, which the system takes back as it needs.
- * 0: not known. */
+/* Read a figure from /proc/self/status, or return 0 if it is unknown. "RssAnon:" excludes the
+ * mapped data file, whose pages the kernel can reclaim. */
 static uint64_t memory_bytes(const char *kind)
 {
     FILE *file = fopen("/proc/self/status", "re");
@@ -26,12 +26,12 @@ static uint64_t memory_bytes(const char *kind)
             kib = strtoull(line + strlen(kind), NULL, 10);
         }
     }
-    (void)fclose(file); /* it was only read */
+    (void)fclose(file); /* Nothing was written, so an error is harmless. */
     return kib * 1024;
 }
 
-/* Linux tells the number from 6.2 on. Before, counting takes time for each: so it is in no
- * sample. 0: not known. */
+/* Returns the number of open files, or 0 if it is unknown. Before Linux 6.2 they must be counted
+ * one by one, which is too slow for the periodic samples. */
 static uint64_t open_files(void)
 {
     struct stat about;
@@ -48,8 +48,9 @@ static uint64_t open_files(void)
     while (readdir(folder) != NULL) {
         count++;
     }
-    (void)closedir(folder);           /* it was only read */
-    return count > 3 ? count - 3 : 0; /* ".", ".." and the folder itself */
+    (void)closedir(folder); /* Nothing was written, so an error is harmless. */
+    /* Leave out ".", ".." and the descriptor of this directory. */
+    return count > 3 ? count - 3 : 0;
 }
 
 static uint64_t ms_of(struct timeval time)
@@ -74,7 +75,8 @@ void process_status_sample(struct dispatch *d)
         getrusage(RUSAGE_SELF, &used) != 0) {
         return;
     }
-    /* A timer that comes a little early must not cost a whole step. */
+    /* The next sample is due slightly early, so that a timer that fires a little too soon does
+     * not skip it. */
     d->inspect.process_due_ns =
         uv_hrtime() + (HISTORY_STEP_MS - DISPATCH_SAMPLE_RETRY_MS / 2) * 1000000ull;
     raftlog_status(d->log, &status);

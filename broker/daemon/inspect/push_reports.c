@@ -15,9 +15,12 @@
 struct verdict {
     uint32_t queue;
     bool delivers;
-    bool unreachable; /* it would deliver, but cannot connect */
+    /* The gateway would deliver, but cannot connect to the endpoint. */
+    bool unreachable;
     uint64_t version;
-    char *text; /* the secret if it delivers, else the reason; may be NULL */
+    /* The signing secret if the gateway delivers, and otherwise the reason why it does not. May
+     * be NULL. */
+    char *text;
 };
 
 struct push_reporter {
@@ -144,7 +147,7 @@ static bool may_receive(struct dispatch *d, struct dispatch_session *s,
             RIGHT_RECEIVE) != 0;
 }
 
-/* There is room for one more verdict. */
+/* Store a gateway's report on one target. The caller has made room for one more verdict. */
 static void take_entry(struct dispatch *d, struct push_reporter *r,
                        const struct op_push_report_entry *entry)
 {
@@ -209,7 +212,8 @@ void push_reports_answer(struct dispatch *d, struct dispatch_session *s,
     struct op_reply reply = reply_begin(d, request->id, OP_PUSH_REPORT);
     int rc;
 
-    /* In another term, the gateway may have sent entries to another node. */
+    /* Forget reports that are old or from another term, because the gateway may have sent updates
+     * to another leader meanwhile. */
     if (s->push_reporter != NULL && (is_silent(s->push_reporter, start_ns) ||
                                      s->push_reporter->term != reply.stamp.term)) {
         push_reports_forget(d, s);
@@ -225,7 +229,7 @@ void push_reports_answer(struct dispatch *d, struct dispatch_session *s,
 /* ---- showing them ---- */
 
 struct service {
-    uint32_t gateways; /* that deliver the target */
+    uint32_t gateways; /* How many gateways deliver to the target. */
     enum push_state state;
 };
 

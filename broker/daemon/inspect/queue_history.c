@@ -22,8 +22,10 @@ enum figure {
     SCHEDULED,
     PARKED,
     OVERDUE,
-    WAITS_SINCE, /* a time and not an age, which would change in every round; 0 = none */
-    SENT,        /* from here on: counters */
+    /* Since when the oldest message is ready, or 0. An age would change in every round, and so
+     * take room. */
+    WAITS_SINCE,
+    SENT, /* This and the following figures only grow. */
     RECEIVED,
     ACKED,
     FAILED,
@@ -47,27 +49,32 @@ struct track {
     uint64_t figures[FIGURES];
     uint64_t bytes;
     int64_t created_at;
-    uint32_t first_round, last_round; /* samples are known of these and between them */
+    /* The first and last round for which this queue has samples. */
+    uint32_t first_round, last_round;
     uint8_t *changes;
     uint32_t len, capacity;
-    uint32_t last_len; /* of the change of last_round; 0 = it had none */
-    struct slice name; /* behind the struct */
+    /* The length of the change in last_round, or 0 if nothing changed then. */
+    uint32_t last_len;
+    struct slice name; /* Its bytes follow this struct in memory. */
 };
 
 struct queue_history {
     struct track *tracks;
-    struct track **place; /* where the round goes on; NULL between rounds */
+    /* The link at which the current round continues, or NULL between rounds. */
+    struct track **place;
     struct track all;
-    uint64_t sums[FIGURES]; /* of this round; the counters go on from the last one */
+    /* The totals of all queues in this round. Counters continue from the previous round. */
+    uint64_t sums[FIGURES];
     uint64_t queues;
-    uint32_t round; /* from 1 */
+    uint32_t round; /* The current round, counted from 1. */
     int64_t round_ms[HISTORY_ROUNDS];
     size_t bytes, bytes_max;
 };
 
 /* ---- changes ---- */
 
-/* Returns its length; 0: nothing differs. */
+/* Encode the differences between two sets of figures. Returns the length, or 0 if they
+ * are equal. */
 static uint32_t change_write(uint32_t round, const uint64_t *from, const uint64_t *to,
                              uint8_t out[CHANGE_BYTES_MAX])
 {
@@ -135,7 +142,8 @@ static void forget_oldest(struct track *t)
     memmove(t->changes, t->changes + len, t->len);
 }
 
-/* Without memory, or beyond the bound, the capacity stays. */
+/* Resize a track's buffer. The capacity stays as it is if memory is short or bytes_max would be
+ * exceeded. */
 static void resize(struct queue_history *h, struct track *t, uint32_t capacity)
 {
     size_t bytes = h->bytes - t->capacity + capacity;
@@ -154,7 +162,8 @@ static void resize(struct queue_history *h, struct track *t, uint32_t capacity)
     h->bytes = bytes;
 }
 
-/* Near the bound, a track with more than its share gives room to those that came later. */
+/* Near bytes_max, a track that has more than its share must drop old changes, so that newer
+ * queues get room. */
 static bool must_yield(const struct queue_history *h, const struct track *t)
 {
     return h->bytes > h->bytes_max - h->bytes_max / 8 && t != &h->all &&
@@ -195,7 +204,7 @@ static void record(struct queue_history *h, struct track *t, const uint64_t *fig
     memcpy(t->figures, figures, sizeof t->figures);
 }
 
-/* False also for a queue that was deleted and made again under its name. */
+/* Whether the track belongs to this queue, and not to a deleted queue of the same name. */
 static bool is_of(const struct track *t, const struct op_queue_info *queue)
 {
     return slice_equal(t->name, queue->name) && t->created_at == queue->created_at &&
@@ -212,7 +221,8 @@ static void drop(struct queue_history *h, struct track **place)
     h->queues--;
 }
 
-/* The round moves on to this queue, past those that are gone. NULL: out of memory. */
+/* Move the round to this queue's track, creating it if necessary, and drop the tracks of deleted
+ * queues on the way. Returns NULL if memory is short. */
 static struct track *advance(struct queue_history *h, const struct op_queue_info *queue)
 {
     struct track *t;
@@ -365,7 +375,7 @@ int queue_history_read(const struct queue_history *h, const struct op_queue_info
     if (out->samples == NULL) {
         return HF_E_MEMORY_LOW;
     }
-    /* The first figures are the latest ones less all changes. */
+    /* The oldest sample is the latest one minus all stored changes. */
     for (uint32_t at = 0; at < t->len;) {
         at = change_add(t, at, figures);
     }
@@ -388,7 +398,8 @@ static uint64_t last_growth(const struct track *t, enum figure counter)
     uint64_t growth[FIGURES] = {0};
 
     if (t->last_len > 0) {
-        (void)change_add(t, t->len - t->last_len, growth); /* no change follows */
+        /* This is the last change, so the next offset is not needed. */
+        (void)change_add(t, t->len - t->last_len, growth);
     }
     return growth[counter];
 }
@@ -441,7 +452,8 @@ static int rank(const void *left, const void *right)
                                 : slice_compare(a->name, b->name);
 }
 
-/* When the room is full, its better half stays. So no order of scores makes it slow. */
+/* Whenever `hits` is full, it is sorted and its better half is kept. So the search is fast in
+ * whatever order the scores come. */
 uint32_t queue_history_search(const struct queue_history *h,
                               const struct op_queue_search *search,
                               const struct queue_history_filter *filter,

@@ -1,5 +1,9 @@
 /* queue_history.h: the figures of every queue over an hour or a day, in this node's memory.
  *
+ * The console draws charts without a monitoring system, so each node samples its queues. To keep
+ * 100,000 queues affordable, only the changes between samples are stored. When the memory limit
+ * is reached, queues lose their oldest samples. A restart loses all of them.
+ *
  * A round notes each queue once, in the order of the names:
  *
  *     queue_history_begin, queue_history_note ..., queue_history_end
@@ -14,7 +18,7 @@
 #define HISTORY_STEP_MS 10000
 #define HISTORY_ROUNDS  361u
 #define HISTORY_BYTES   (24u << 20)
-/* A second history notes one round in so many, and reaches a day back. */
+/* A second history takes only one of this many rounds, so it covers a day. */
 #define HISTORY_DAY_STEPS 24u
 #define HISTORY_DAY_BYTES (8u << 20)
 
@@ -25,12 +29,13 @@ struct queue_history;
  * memory. */
 struct queue_history *queue_history_open(size_t bytes_max);
 void queue_history_close(struct queue_history *h);
-/* Memory that the changes take now. */
+/* The memory that the stored changes take now. */
 size_t queue_history_bytes(const struct queue_history *h);
 
 /* A round that was begun must be ended before the next one. */
 void queue_history_begin(struct queue_history *h, int64_t now_ms);
-/* `now_ms` is the time that `queue` was described at. Without memory it is left out. */
+/* Add a sample of a queue, whose figures are those at `now_ms`. If memory is short, the queue is
+ * left out. */
 void queue_history_note(struct queue_history *h, const struct op_queue_info *queue,
                         int64_t now_ms);
 void queue_history_end(struct queue_history *h);
@@ -41,7 +46,8 @@ int queue_history_read(const struct queue_history *h, const struct op_queue_info
                        struct arena *arena, struct op_queue_history_reply *out);
 
 struct queue_history_hit {
-    struct slice name; /* borrowed until the next note or end */
+    /* Borrowed until the next queue_history_note or queue_history_end. */
+    struct slice name;
     uint64_t score;
 };
 

@@ -7,7 +7,8 @@
 #include <string.h>
 
 #define STEP_QUEUES 64u
-#define BEHIND_MAX  10000u /* entries */
+/* A node that has more committed entries than this left to apply takes no samples. */
+#define BEHIND_MAX 10000u
 
 int inspect_open(struct inspect *inspect)
 {
@@ -33,7 +34,8 @@ static bool is_current(struct dispatch *d)
     struct raftlog_status status;
     uint64_t leader = 0;
 
-    (void)raftlog_leader_address(d->log, &leader); /* its number is enough */
+    /* Only the leader's number is needed. */
+    (void)raftlog_leader_address(d->log, &leader);
     raftlog_status(d->log, &status);
     return leader != 0 && status.applied + BEHIND_MAX >= status.commit;
 }
@@ -185,5 +187,6 @@ void sampling_answer(struct dispatch *d, struct dispatch_session *s,
     if (rc != HF_OK) {
         reply_refuse(d, &reply, rc);
     }
-    (void)session_send(d, s, &reply, start_ns); /* its duration is of no use here */
+    /* The request's duration, which this returns, is not needed. */
+    (void)session_send(d, s, &reply, start_ns);
 }

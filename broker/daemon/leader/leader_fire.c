@@ -1,22 +1,26 @@
 /* leader_fire.c: propose FIRE commands for the queues in which something is due.
  *
- * The wheel says which queues have something due; the state machine decides what.
- * A queue with a million messages due in one millisecond is fired again and again, and
- * between two of its FIREs the commands of clients go in. These wait while a FIRE is
- * applied, on each node; so it moves the more messages, the longer ago the one before
- * was: few where rounds are short, many where the disks or the network are what takes
- * long. The queue that stood first in a FIRE stands last in the next, so that one full
- * queue cannot keep the others from being fired.
+ * The wheel says which queues have something due, and the state machine decides what. A queue
+ * with a million due messages is fired again and again, and the commands of clients are logged
+ * between its FIREs.
  *
- * A release that lasts longer than a second takes half steps while other queues are in use.
- * It ends about a quarter later, and their clients wait a third less all that time. */
+ * Clients wait while a FIRE is applied, so its size follows the time since the queue's previous
+ * FIRE. It moves few messages where log round trips are short, and many where the disks or the
+ * network take most of the time anyway. The first queue of one FIRE is the last of the next, so
+ * that one full queue cannot starve the others.
+ *
+ * If a queue has been overdue for more than a second while other queues are in use, its FIREs are
+ * halved. It then takes about a quarter longer, and the other clients wait a third less
+ * meanwhile. */
 #include "broker/daemon/leader/leader_inside.h"
 #include "broker/base/log.h"
 #include "proto/check.h"
 
-#define LEADER_FIRE_PER_MS 50  /* messages of a full FIRE, for a round of 1 ms */
-#define LEADER_FIRE_MIN    256 /* but this many at least, and LIMIT_FIRE at most */
-#define LEADER_LONG_MS     1000
+/* A FIRE may move this many messages for each millisecond since its queue's previous FIRE. */
+#define LEADER_FIRE_PER_MS 50
+/* The least limit of a FIRE. The greatest is LIMIT_FIRE. */
+#define LEADER_FIRE_MIN 256
+#define LEADER_LONG_MS  1000
 
 struct leader_fire *leader_idle_fire(struct leader *l)
 {
@@ -60,7 +64,7 @@ static void leader_fire_done(void *ctx, int status, const struct op_reply *reply
             l->released_ms = q->deleted ? l->released_ms : reply->stamp.cluster_ms;
             histogram_add(&l->metrics->lateness,
                           late_ms > 0 ? (uint64_t)late_ms * 1000 : 0);
-            /* The list is last in, first out: the first of the FIRE is armed last. */
+            /* That list is last in, first out, so the first queue of this FIRE is armed last. */
             leader_look_later(l, q);
         } else {
             wheel_arm(&l->due, &q->due, now_ms + LEADER_BUSY_MS);
@@ -158,7 +162,8 @@ void leader_fire_due(struct leader *l, int64_t now_ms)
             if (fire->count == 0) {
                 fire->limit = leader_fire_limit(now_ms - q->fired_ms);
             }
-            /* What was due at its last FIRE and still is has more than that took. */
+            /* If the previous FIRE left due messages behind, expect this one to use its whole
+             * limit. */
             fire->records =
                 q->next_due_ms <= q->fired_ms ? fire->limit : fire->records + 1;
             q->firing = true;
@@ -172,7 +177,7 @@ void leader_fire_due(struct leader *l, int64_t now_ms)
         }
         leader_give_way(l, fire, now_ms);
         if (leader_propose_fire(l, fire) != HF_OK) {
-            /* The log is full, or the term is ending: once more in a moment. */
+            /* The log is full, or the term is ending. Try these queues again shortly. */
             for (uint32_t i = 0; i < fire->count; i++) {
                 struct leader_queue *q = leader_fired_queue(fire, i);
 

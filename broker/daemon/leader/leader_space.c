@@ -6,8 +6,9 @@
 #include "broker/base/log.h"
 #include "broker/daemon/leader/leader_inside.h"
 
-#define LOOK_MS    20
-#define IDLE_MS    1000 /* after a search of all queues that found nothing */
+#define LOOK_MS 20
+/* The pause after a search that found nothing to remove. */
+#define IDLE_MS    1000
 #define LOG_MS     60000
 #define STEP_BYTES (8u << 20)
 

@@ -33,7 +33,8 @@ static void on_deleted(void *ctx, int status, const struct op_reply *reply)
     free(d);
 }
 
-/* When this fails, the next look tries again. */
+/* Propose the deletion of an unused queue. If that fails, the next look at the queue
+ * tries again. */
 static void propose(struct leader *l, const struct machine_use *use)
 {
     const struct op_request request = {
@@ -66,7 +67,9 @@ static void look(struct leader *l, struct leader_queue *q, int64_t now_ms)
     } else if (clock_ms - q->unused_since_ms > use.after_ms) {
         propose(l, &use);
     }
-    q->asked = awaited; /* a waiter may stay until just before the next look */
+    /* A receive that waits now may leave just before the next look, so it counts as a use then
+     * too. */
+    q->asked = awaited;
     q->use_mark = use.mark;
     step_ms = use.after_ms / LOOKS_PER_SPAN;
     wheel_arm(&l->looks, &q->look,

@@ -40,7 +40,7 @@ size_t conn_unsent(const struct conn *c)
            uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
 }
 
-/* Its part of what all of them have not sent. */
+/* Update this connection's part of the unsent bytes of all connections. */
 void conn_recount(struct conn *c)
 {
     size_t now = c->state == CONN_CLOSED ? 0 : conn_unsent(c);
@@ -100,8 +100,8 @@ void conn_on_reply(void *ctx, const struct op_reply *reply)
         rc = conn_encode(c, &refusal);
     }
     if (rc != HF_OK) {
-        /* An answer is lost, and the stream may not go on without it. The flag makes
-         * the next flush close: a session must not go while it is being answered. */
+        /* A response is lost, so the connection must end. The flag makes the next flush close it,
+         * because a session must not be closed from within its own callback. */
         c->out.failed = true;
     }
     conn_recount(c);
@@ -128,7 +128,7 @@ static void conn_on_written(uv_write_t *write, int status)
     }
     c->moved_ms = uv_now(c->set->loop);
     conn_recount(c);
-    conn_mark(c); /* more may have come, and reading may go on */
+    conn_mark(c); /* More responses may be waiting, and reading may resume. */
 }
 
 /* Hand the rest of `sending` to libuv. */
@@ -246,14 +246,16 @@ void conn_send(struct conn *c)
     conn_put(c, c->tls != NULL ? tls_out(c->tls) : &c->out);
 }
 
-/* Half of the hard limit is there for answers that cannot be refused. */
+/* Whether too many responses are unsent to add a large one. Half of the hard limit is reserved
+ * for responses that cannot be rejected. */
 bool conn_is_full(void *ctx)
 {
     struct conn *c = ctx;
 
     if (conn_unsent(c) > LIMIT_OUT_HARD_BYTES / 2) {
-        conn_send(
-            c); /* perhaps the peer reads: a turn may bring more than it should hold */
+        /* One turn can produce this much even for a client that reads promptly, so try to send
+         * first. */
+        conn_send(c);
     }
     return conn_unsent(c) > LIMIT_OUT_HARD_BYTES / 2 ||
            (c->set->unsent_max != 0 && c->set->unsent > c->set->unsent_max);

@@ -1,15 +1,16 @@
-/* handover.c: refusals, and questions, that wait for the next leader.
+/* handover.c: responses that wait until the next leader is known.
  *
- * In a planned change of the leader every client that waits here is to be told where to go
- * on. This node knows it when the next leader serves, mostly within 100 ms. Until then it
- * holds these refusals back: a client that is told "no leader" pauses for longer. It holds
- * them for a second at most (raftlog_hands_over), also when its process stops.
+ * In a planned change of leader, waiting clients should be told where to continue, because a
+ * client that only hears "no leader" pauses before it retries. This node knows its successor when
+ * that one serves, usually within 100 ms. So it holds back its NotLeader responses until then,
+ * but for a second at most (raftlog_hands_over). It does so also while its process stops.
  *
- * Who has lost the leader asks the other nodes (NODE_STATUS with `after_term`), and is told as
- * soon as they know: nobody asks again and again while an election is under way.
+ * A client that has lost the leader sends the other nodes a NODE_STATUS with `after_term`. They
+ * respond as soon as they know a new leader, or after a second, so nobody has to poll during an
+ * election.
  *
- * A request that is held is marked `in_doubt`. When its session closes it loses it, as a
- * request does that waits for the log, and is answered to nobody. */
+ * A held request is marked `in_doubt`. If its session closes, the request stays in its list, and
+ * its response is dropped. */
 #include "broker/daemon/request/dispatch_inside.h"
 
 #include <stdlib.h>
@@ -41,7 +42,7 @@ void handover_seek(struct request *r, uint64_t after_term)
     handover_go_on(d);
 }
 
-/* This node serves, or it follows one that was elected since. */
+/* Whether this node is the serving leader, or follows a leader of a term after `after_term`. */
 static bool knows_leader(const struct dispatch *d, uint64_t term, uint64_t after_term)
 {
     uint64_t leader;

@@ -17,11 +17,12 @@ _Static_assert(LIMIT_WATCH_BYTES == LIMIT_CREDIT * RECEIPT_BYTES,
 
 struct watched_lease {
     struct lease_watch *watch;
-    uint64_t message; /* 0 until it was first found leased */
-    bool taken_over;  /* by another watch: reported without a lookup */
+    uint64_t message; /* The message's id, or 0 until the first lookup. */
+    /* Another watch has taken this lease over, so it is reported as ended without a lookup. */
+    bool taken_over;
     uint8_t receipt[RECEIPT_BYTES];
     struct watched_lease *prev, *next; /* in `held` or `suspects` of its watch */
-    UT_hash_handle hh;                 /* while it is held */
+    UT_hash_handle hh;                 /* Used while the lease is in the hash table. */
 };
 
 static void add_suspect(struct watched_lease *l)
@@ -79,7 +80,8 @@ void lease_watch_open(struct lease_watch *w, struct lease_watches *all,
                       void (*ended)(void *ctx, struct slice receipts), void *ctx)
 {
     *w = (struct lease_watch){.all = all, .queue = queue, .ended = ended, .ctx = ctx};
-    machine_observe_leases(m, on_lease, all); /* a snapshot may have replaced it */
+    /* Register every time, because a refill may have replaced the machine. */
+    machine_observe_leases(m, on_lease, all);
 }
 
 static void leave_to_check(struct lease_watch *w)

@@ -18,20 +18,23 @@ struct watched_lease;
 
 /* The watches of a node. Zero-initialise. */
 struct lease_watches {
-    struct watched_lease *held;   /* a hash table, by message */
+    /* The leases that were last found to be current, as a hash table by message id. */
+    struct watched_lease *held;
     struct lease_watch *to_check; /* the watches that have suspects */
 };
 
 /* The leases of one subscription, all of one queue. Zero-initialise. */
 struct lease_watch {
-    struct lease_watches *all; /* NULL: it is not open */
+    struct lease_watches *all; /* NULL while this watch is not open. */
     uint32_t queue;
-    /* `receipts` are concatenated, and borrowed for the call. It must not close a watch. */
+    /* Called with the concatenated receipts of ended leases, which are borrowed for the call. The
+     * callback must not close a watch. */
     void (*ended)(void *ctx, struct slice receipts);
     void *ctx;
     struct watched_lease *held;
     struct watched_lease *suspects;
-    struct lease_watch *prev, *next; /* in to_check; prev is NULL outside of it */
+    /* The links in the list `to_check`. `prev` is NULL while the watch is not in it. */
+    struct lease_watch *prev, *next;
 };
 
 void lease_watch_open(struct lease_watch *w, struct lease_watches *all,

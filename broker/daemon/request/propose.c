@@ -5,7 +5,8 @@
 
 #include <stdlib.h>
 
-/* An id is what a send or a cancel has; a cancel also counts. */
+/* Count a transaction's items in the metrics. A result without an id is a settle. One with an id
+ * is a send if its count is 0, and otherwise a cancel. */
 static void count_tx(struct metrics *m, const struct op_tx_reply *tx)
 {
     for (uint32_t i = 0; i < tx->count; i++) {
@@ -78,7 +79,8 @@ struct command command_of(struct dispatch *d, const struct dispatch_session *s,
         .type = (uint8_t)op, .random = random_next(&d->random), .body = fields};
 
     command.actor = slice_of(s == NULL ? "" : s->actor, s == NULL ? 0 : s->actor_len);
-    /* No decision depends on their actor, and `archive events` shows it. */
+    /* A delete or purge is logged with the user as its actor, so that `archive events` can show
+     * who did it. The actor has no effect on these commands. */
     if (s != NULL && s->auth.known && (op == OP_QUEUE_DELETE || op == OP_QUEUE_PURGE)) {
         command.actor = slice_of(s->auth.user, strnlen(s->auth.user, LIMIT_ACTOR));
     }
@@ -97,7 +99,7 @@ struct command command_for_consumer(struct dispatch *d,
     return command;
 }
 
-/* PLANTED(ack_before_commit): as if it had been done. */
+/* For the planted fault ack_before_commit: report success for an ack that is not committed yet. */
 static void answer_early(struct dispatch *d, struct request *r,
                          const struct op_settle *op)
 {
@@ -123,7 +125,8 @@ static void session_unhold(struct dispatch_session *s, const struct op_settle *o
     }
 }
 
-/* A transaction may yet be refused: what it settles is held until it is done. */
+/* Remember the receipts that a transaction settles. The session keeps them until the transaction
+ * has succeeded, because it may still be rejected. */
 static void request_note_settled(struct request *r, const struct op_tx *op)
 {
     if (r->session->held.count == 0) {
@@ -199,8 +202,8 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
     } else {
         rc = machine_check(raftlog_machine(d->log), request, &error);
     }
-    /* A queue whose creation this very session has on its way may be used in one breath
-     * with it: commands are applied in the order in which they came. */
+    /* A session may use a queue whose creation it has only just requested, because commands are
+     * applied in the order of their arrival. */
     if (rc != HF_OK && !(rc == HF_E_QUEUE_NOT_FOUND && s->creating > 0)) {
         session_refuse(d, s, request, rc, &error, start_ns);
         return;

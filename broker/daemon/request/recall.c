@@ -30,7 +30,8 @@ static void answer_timers(struct request *r, int status, const struct op_reply *
         return;
     }
     reply = outcome_reply(r, outcome);
-    if (reply.error.status == HF_E_MESSAGE_NOT_FOUND) { /* routed in the meantime */
+    /* The timers were routed in the meantime, which is not an error. */
+    if (reply.error.status == HF_E_MESSAGE_NOT_FOUND) {
         reply.error = (struct op_error){0};
     }
     reply.count = (struct op_count_reply){.count = outcome->modify.count,
@@ -43,7 +44,8 @@ static void on_timers_cancelled(void *ctx, int status, const struct op_reply *ou
     answer_timers(ctx, status, outcome, false);
 }
 
-/* Scheduled copies have the key too, and are left for the next request. */
+/* Used when scheduled copies have the key too. The response says `more`, so the client's next
+ * request cancels those. */
 static void on_timers_cancelled_first(void *ctx, int status,
                                       const struct op_reply *outcome)
 {

@@ -65,7 +65,8 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
     struct machine *m = raftlog_machine(d->log);
 
     switch (request->op) {
-    case OP_SETTLE: /* the log has one flag for "never started" and "never delivered" */
+    /* The log has one flag for both "never started" and "never delivered". */
+    case OP_SETTLE:
         if (!request->settle.untouched) {
             return false;
         }
@@ -129,8 +130,8 @@ int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
 
         return rc == HF_OK ? encode_again(d, request, fields) : rc;
     }
-    /* The name of a consumer is logged as the actor of its command, which every level has. So
-     * it leaves `fields`, and stays in the request. */
+    /* A consumer's name is logged as the actor of its command, which works at every level. So the
+     * name is removed from `fields`, but stays in the request. */
     if (request->op == OP_RECEIVE && request->receive.consumer.data != NULL) {
         own = *request;
         own.receive.consumer = (struct slice){0};

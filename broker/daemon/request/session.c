@@ -6,11 +6,12 @@
 void release_on_done(void *ctx, int status, const struct op_reply *outcome)
 {
     (void)ctx;
-    (void)status; /* if it did not happen, the leases run out by themselves */
+    (void)status; /* If the release failed, the leases expire by themselves. */
     (void)outcome;
 }
 
-/* Leases of one queue whose holder is gone. HF_OK: `done` will be called. */
+/* Propose the release of leases of one queue whose consumer is gone. If this returns HF_OK,
+ * `done` will be called. */
 static int release_leases(struct dispatch *d, struct slice queue,
                           struct op_settle_entry *entries, uint32_t count,
                           bool undelivered, raftlog_done_fn done, void *ctx)
@@ -114,7 +115,7 @@ static void session_release(struct dispatch *d, struct dispatch_session *s)
         for (uint32_t i = 0; i < count; i++) {
             entries[i].receipt = slice_of(leases[i].receipt, RECEIPT_BYTES);
         }
-        /* If it does not happen, the leases run out by themselves. */
+        /* If the release fails, the leases expire by themselves. */
         (void)release_leases(d, slice_of(leases[0].queue, leases[0].queue_len), entries,
                              count, false, release_on_done, d);
     }
@@ -141,7 +142,8 @@ void dispatch_session_close(struct dispatch *d, struct dispatch_session *s)
             request_unlink(r);
             free(r);
         } else {
-            r->session = NULL; /* answered to nobody when its outcome comes */
+            /* The request lives until its outcome arrives, and its response is then dropped. */
+            r->session = NULL;
             r->prev = NULL;
             r->next = NULL;
         }

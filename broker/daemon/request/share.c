@@ -10,11 +10,14 @@
 #define COMMAND_WEIGHT    2u /* what any command costs beyond its records */
 #define LIGHT_MIN         64u /* a load up to this is light among any number of accounts */
 #define LIGHT_MAX         LIMIT_ENTRY_RECORDS
-#define DEBT_MAX          ((int64_t)LIMIT_COPIES) /* about the heaviest command */
-#define MODEST_MAX        320u /* one full batch of small messages, and a little more */
+/* The most that an account can owe, which is about the weight of the heaviest command. */
+#define DEBT_MAX ((int64_t)LIMIT_COPIES)
+/* The largest modest load: one full batch of small messages, and a little more. */
+#define MODEST_MAX 320u
 
-/* A busy disk makes a command wait for two syncs. The third floor and the slack keep the
- * leader, the followers and the disks working at the same time. */
+/* The window aims at a latency of this many floors, plus a slack. A busy disk makes a command
+ * wait for two syncs. The third floor and the slack keep the leader, the followers and the disks
+ * working at the same time. */
 #define TARGET_FLOORS  3
 #define TIGHT_SLACK_US 1500
 #define LOOSE_SLACK_US 30000
@@ -22,8 +25,10 @@
 
 #define PROBE_ROUNDS  2u
 #define PERIOD_MIN_US 2000000
-#define PERIOD_FLOORS 300    /* so that probes take less than 1 % of the time */
-#define FLOOR_MAX_US  100000 /* a longer time is a stall */
+/* A period lasts at least this many floors, so that probes take less than 1 % of the time. */
+#define PERIOD_FLOORS 300
+/* A command that takes longer has met a stall, and says nothing about the floor. */
+#define FLOOR_MAX_US 100000
 
 static uint64_t larger(uint64_t a, uint64_t b)
 {
@@ -150,7 +155,8 @@ uint32_t share_claim_weight(const struct share_account *a, uint32_t count)
                                    DELIVERED_CHEAPER);
 }
 
-/* Light is at most half of an equal part of the window. */
+/* Whether the account stays light with this further weight. Above LIGHT_MIN, a light load is at
+ * most half of an equal share of the window. */
 static bool is_light(const struct share *s, const struct share_account *a,
                      uint64_t weight)
 {
@@ -161,14 +167,16 @@ static bool is_light(const struct share *s, const struct share_account *a,
            (load <= LIGHT_MIN || 2 * load * accounts <= s->window);
 }
 
-/* An account that turns out to be busy takes back its count. */
+/* Decide whether this account is modest, which makes the window tight. An account that was
+ * counted as modest and turns out to be busy is no longer counted. */
 static void count_modest(struct share *s, struct share_account *a)
 {
     bool busy;
 
     s->peak[0] = larger(s->peak[0], a->load);
     if (s->heavy_load == 0 && a->load <= MODEST_MAX) {
-        return; /* nobody is in its way */
+        /* No heavy load delays this account, so it needs no tight window. */
+        return;
     }
     busy = a->load > MODEST_MAX || 2 * a->load > larger(s->peak[0], s->peak[1]);
     if (!busy && s->period - a->busy_period < 2) {
@@ -293,7 +301,8 @@ bool share_admits(const struct share *s, const struct share_account *a,
 
 void share_wait(struct share *s, struct share_account *a, uint32_t frame_bytes)
 {
-    share_frame_done(s, a); /* the line counts its bytes */
+    /* End the reservation, because the line counts the frame's bytes from now on. */
+    share_frame_done(s, a);
     line_join(s, &s->for_log, a, frame_bytes, a == s->serving && a->credit > 0);
     a->credit += a->credit <= 0 ? SHARE_TURN : 0;
     s->limiting = true;
@@ -359,7 +368,7 @@ void share_leave(struct share *s, struct share_account *a)
 {
     share_frame_done(s, a);
     if (a->line != NULL) {
-        (void)line_leave(s, a); /* it returns its argument */
+        (void)line_leave(s, a); /* The result is only `a` again. */
     }
     if (s->serving == a) {
         s->serving = NULL;

@@ -45,37 +45,49 @@
 
 #define SHARE_TURN       512
 #define SHARE_WINDOW_MIN LIMIT_ENTRY_RECORDS
-#define SHARE_WINDOW_LOOSE                                                             \
-    (8u * LIMIT_ENTRY_RECORDS) /* the least while it is not tight */
+/* The smallest window while no modest connection needs a tight one. */
+#define SHARE_WINDOW_LOOSE (8u * LIMIT_ENTRY_RECORDS)
 #define SHARE_WINDOW_MAX   (2u * LIMIT_ENTRIES_IN_FLIGHT * LIMIT_ENTRY_RECORDS)
-#define SHARE_SMALL_BYTES  (16u << 10) /* a longer frame is large */
+/* A frame above this size counts as large. */
+#define SHARE_SMALL_BYTES  (16u << 10)
 #define SHARE_FRAMES_BYTES (8u << 20)
-#define SHARE_STEP_US      50000 /* a reservation lasts one to two steps */
-#define SHARE_PATIENCE_US  1400000
+/* A reservation of memory lapses after one to two steps of this length. */
+#define SHARE_STEP_US     50000
+#define SHARE_PATIENCE_US 1400000
 
 struct share_account;
 
 struct share_line {
     struct share_account *first;
     struct share_account *last;
-    uint64_t large_bytes; /* of the next frames of its accounts */
+    /* The total size of the large frames that the accounts in this line wait with. */
+    uint64_t large_bytes;
 };
 
 /* One connection. Zero-initialise. */
 struct share_account {
-    struct share_line *line; /* NULL: it does not wait */
+    /* The line in which this account waits, or NULL. */
+    struct share_line *line;
     struct share_account *prev;
     struct share_account *next;
     uint64_t load;
-    int64_t credit;         /* the weight left of its turn; below 0 it skips turns */
-    uint32_t last_weight;   /* of its last command: the guess for the next one */
-    uint32_t message_bytes; /* the mean body of its last delivery */
-    uint32_t large_bytes;   /* its part of line->large_bytes */
-    uint32_t reserved;      /* bytes of the frame that it may read; 0 = none */
+    /* The weight that the account may still propose in its turn. While this is negative, it skips
+     * turns. */
+    int64_t credit;
+    /* The weight of its last command, which is the estimate for the next one. */
+    uint32_t last_weight;
+    /* The mean size of the bodies in its last delivery. */
+    uint32_t message_bytes;
+    uint32_t large_bytes; /* its part of line->large_bytes */
+    /* The size of the large frame for which it has reserved memory, or 0. */
+    uint32_t reserved;
     uint64_t reserved_step;
-    uint64_t modest_period; /* in which it was counted as modest; 0 = none */
-    uint64_t busy_period;   /* the last in which its load was not small; 0 = none */
-    int64_t silent_us; /* since when it waits without an answer; 0 = it has had one */
+    /* The period in which the account was last counted as modest, or 0. */
+    uint64_t modest_period;
+    /* The last period in which its load was not small, or 0. */
+    uint64_t busy_period;
+    /* Since when the account has been waiting without any response, or 0. */
+    int64_t silent_us;
     bool overdue;
 };
 
@@ -88,7 +100,8 @@ struct share_ticket {
 
 struct share {
     int64_t (*now_us)(void); /* monotonic, above 0 */
-    uint32_t window_max;     /* SHARE_WINDOW_MAX; tests lower it */
+    /* This is SHARE_WINDOW_MAX, unless a test lowers it. */
+    uint32_t window_max;
     uint32_t window;
     uint64_t heavy_load;
     uint64_t light_load;
@@ -97,48 +110,58 @@ struct share {
     struct share_line for_memory;
     struct share_line overdue;
     uint32_t waiting;              /* accounts in the three lines */
-    struct share_account *serving; /* whose turn it is; may be NULL */
-    uint64_t step;                 /* the time in SHARE_STEP_US */
-    uint64_t reserved[2];          /* bytes, in this step and the one before */
-    uint64_t checked_step;         /* of the last search for overdue accounts */
-    int64_t timed_us;      /* when the timed command was proposed; 0 = there is none */
-    bool limiting;         /* an account has waited for the log in this round */
-    uint32_t probe_rounds; /* left in which heavy requests go one at a time */
-    uint64_t period;       /* its number */
-    uint32_t modest[2];    /* accounts, in this period and the one before */
-    uint64_t peak[2];      /* the largest load of an account, likewise */
-    int64_t period_us;     /* when the present period began */
-    int64_t floor_us[2];   /* the shortest time in this period and the one before */
+    struct share_account *serving; /* The account whose turn it is, or NULL. */
+    uint64_t step;                 /* The current time, in units of SHARE_STEP_US. */
+    /* The bytes that were reserved in this step and in the previous one. */
+    uint64_t reserved[2];
+    /* The step in which overdue accounts were last searched for. */
+    uint64_t checked_step;
+    int64_t timed_us; /* when the timed command was proposed; 0 = there is none */
+    bool limiting;    /* an account has waited for the log in this round */
+    /* For this many more rounds, heavy requests go one at a time to measure the floor. */
+    uint32_t probe_rounds;
+    uint64_t period; /* The number of the current period. */
+    /* The number of modest accounts in this period and in the previous one. */
+    uint32_t modest[2];
+    /* The largest load of any account in the same two periods. */
+    uint64_t peak[2];
+    int64_t period_us; /* when the present period began */
+    /* The shortest time that a command took in this period and in the previous one. */
+    int64_t floor_us[2];
 };
 
 void share_init(struct share *s, int64_t (*now_us)(void));
-/* The connection ends. Its tickets are still to be settled, without the account. */
+/* Call this when the connection ends. Its open tickets must still be passed to share_settle, with
+ * a NULL account. */
 void share_leave(struct share *s, struct share_account *a);
 
 /* ---- commands ---- */
 
 uint32_t share_weight(uint32_t records, size_t bytes);
-/* Of a claim for `count` messages, which are likely as large as the last ones. */
+/* The weight of a receive of `count` messages, assuming that they are as large as the account's
+ * previous ones. */
 uint32_t share_claim_weight(const struct share_account *a, uint32_t count);
 /* A command was proposed. `a` is NULL when its connection has ended. */
 struct share_ticket share_charge(struct share *s, struct share_account *a,
                                  uint32_t weight);
-/* It has its outcome. `applied` is false when it was lost or refused. */
+/* The ticket's command has ended. `applied` is false if the command was lost or never logged. */
 void share_settle(struct share *s, struct share_account *a, struct share_ticket ticket,
                   bool applied);
 
 /* ---- frames ---- */
 
-/* The next frame has this length and is not whole yet. False: the account waits. */
+/* Whether the rest of an incomplete frame of this length may be read. If not, the account joins
+ * the line for memory. */
 bool share_may_read(struct share *s, struct share_account *a, uint32_t frame_bytes);
 /* May the next frame, which is whole, be proposed now? */
 bool share_admits(const struct share *s, const struct share_account *a,
                   uint32_t frame_bytes);
-/* It may not: the account waits for its turn. */
+/* Call this if share_admits said no. The account joins the line for the log. */
 void share_wait(struct share *s, struct share_account *a, uint32_t frame_bytes);
 /* The frame was handled, which ends its reservation. */
 void share_frame_done(struct share *s, struct share_account *a);
-/* True: reject this large request. It is overdue, and more waits than the log would queue. */
+/* Whether to reject this large request, because its account is overdue and more bytes are waiting
+ * than the log would queue. */
 bool share_sheds(const struct share *s, const struct share_account *a, size_t bytes);
 
 /* The next account that may go on; its turn lasts until the next call. Call this until it

@@ -1,4 +1,6 @@
-/* dependents.c: GRANT_DEPENDENTS: the routes for messages that outlast a grant.
+/* dependents.c: GRANT_DEPENDENTS: list the routes that still move messages for a user who has
+ * lost a permission. A route is a subscription, a dead-letter setting, a redrive or a push
+ * target.
  *
  * Nothing records who set up a route, so the answer follows from the grants that are left. It
  * is the same for routes of every release, and when it is asked again later. A route with
@@ -15,7 +17,7 @@
 #include "raftlog/machine/push/target.h"
 #include "raftlog/rules/refuse.h"
 
-/* Subscriptions or queues of one step. */
+/* One step visits at most this many subscriptions or queues. */
 #define STEP_ITEMS 1024U
 
 enum phase { BEGIN, SUBSCRIPTIONS, QUEUES, END };
@@ -136,7 +138,8 @@ static bool walk(const struct search *s, struct machine_dependents_search *at,
                  enum store_tree tree,
                  void (*visit)(const struct search *, struct slice))
 {
-    static const uint8_t first[] = {0, 0, 0, 1}; /* Behind the sentinel. */
+    /* The lowest key after the tree's all-zero sentinel. */
+    static const uint8_t first[] = {0, 0, 0, 1};
     const struct slice last = slice_of(at->last, at->last_len);
     struct slice key;
     struct slice value;

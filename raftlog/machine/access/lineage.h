@@ -1,4 +1,8 @@
-/* lineage.h: which tokens of a user were created with which. See user.h for the records. */
+/* lineage.h: which tokens of a user were created with which. See user.h for the records.
+ *
+ * The thief of a token could create further tokens with it, and keep access after it is
+ * revoked. So each token stores the token of the same user that created it, and removing a token
+ * removes all of its descendants. */
 #ifndef HF_RAFTLOG_LINEAGE_H
 #define HF_RAFTLOG_LINEAGE_H
 

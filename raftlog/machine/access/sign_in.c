@@ -50,7 +50,8 @@ static void remove_one(struct machine *m, struct slice user, const uint8_t *hash
 {
     uint8_t key[USER_KEY_MAX];
 
-    (void)store_delete(m->store, TREE_SIGN_IN, /* a repeat finds none */
+    /* The record may be gone already, if the request is a repeat. */
+    (void)store_delete(m->store, TREE_SIGN_IN,
                        user_key(key, user, slice_of(hash, USER_HASH_BYTES)));
     m->users_changed = machine_position(m);
 }

@@ -20,8 +20,9 @@ void active_begin(const struct machine *m, struct queue *q, uint64_t consumer)
     }
 }
 
-/* A lease of no length may be given, and end, in the very millisecond in which the next
- * consumer begins; a longer one cannot. */
+/* A lease of length 0 can begin and end in the millisecond in which the next consumer becomes
+ * active, so it counts as older. A longer lease from that millisecond must be the
+ * new consumer's. */
 bool active_moved_on(const struct queue *q, const struct slot *slot,
                      int64_t first_deadline_ms)
 {

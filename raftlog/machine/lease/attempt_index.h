@@ -9,14 +9,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define ATTEMPT_SERIAL_MAX 300000U /* serial numbers are 1 to this */
+/* Serial numbers run from 1 to this value. */
+#define ATTEMPT_SERIAL_MAX 300000U
 
 struct attempt_index {
     uint32_t bucket;
     bool has_unnumbered; /* the bucket has records from before level 4 */
     uint32_t count;
     uint64_t seed;
-    uint32_t *slots; /* NULL while it is empty */
+    uint32_t *slots; /* The hash table, or NULL while the index is empty. */
 };
 
 /* A search in an index. */
@@ -36,7 +37,8 @@ struct attempt_probe attempt_index_probe(const struct attempt_index *index,
 uint32_t attempt_index_next(const struct attempt_index *index,
                             struct attempt_probe *probe);
 
-/* HF_E_MEMORY_LOW. HF_E_CORRUPT: no bucket has such a number, or this many records. */
+/* Add a record's serial number. Returns HF_E_MEMORY_LOW, or HF_E_CORRUPT if the number or the
+ * count of records is beyond what a bucket can have. */
 int attempt_index_add(struct attempt_index *index, uint32_t queue,
                       const uint8_t *attempt, uint32_t serial);
 

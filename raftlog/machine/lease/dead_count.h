@@ -1,5 +1,8 @@
 /* dead_count.h: how many dead letters each queue has in its dead-letter queue.
  *
+ * Several queues can share a dead-letter queue, so its own counters do not say how many messages
+ * each of them has lost.
+ *
  * The counts are derived, and kept in memory only: no command may decide by them. So they
  * need no cluster level, and cover the dead letters of every release.
  *
@@ -14,7 +17,7 @@
 
 #include "raftlog/machine/place.h"
 
-/* A message enters a place of q. */
+/* Call this when a message enters an index of q. */
 void dead_count_enter(struct machine *m, struct queue *q, uint64_t id,
                       const struct slot *slot);
 /* The message under the cursor of this state's tree is about to leave q. */

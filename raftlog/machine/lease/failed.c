@@ -146,7 +146,7 @@ void failed_ranges(struct machine *m, struct queue *q, struct slice cursor,
     }
 }
 
-/* Keys end with the id, so this gives the smallest greater key. */
+/* Step past the current entry. Keys end with the id, so adding 1 gives the smallest greater key. */
 void failed_walk_pass(struct failed_walk *w)
 {
     uint8_t *id = w->key + w->key_len - 8;

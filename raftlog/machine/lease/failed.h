@@ -12,16 +12,17 @@
 #include "raftlog/machine/lease/group.h"
 
 struct failed {
-    struct queue *holder; /* the queue itself, or its dead-letter queue */
+    /* The queue in which the message is now: the queue itself, or its dead-letter queue. */
+    struct queue *holder;
     uint64_t id;
     struct slot slot;
     struct place place;
-    struct slice
-        error; /* borrowed from the store or from `slot`, until the next write */
+    /* The last error. It is borrowed from the store or from `slot` until the next write. */
+    struct slice error;
     int64_t at_ms;
 };
 
-/* Which of them a request wants. */
+/* Selects dead letters by their last error. */
 struct failed_filter {
     bool any;
     uint64_t error_id; /* the hash of an error, or of its line (error_text.h) */
@@ -30,19 +31,21 @@ struct failed_filter {
 struct failed_walk {
     struct machine *m;
     struct queue *q;
-    struct queue *dead_letter_queue; /* may be NULL */
+    struct queue *dead_letter_queue; /* NULL if the queue has none. */
     struct failed_filter filter;
-    uint32_t budget; /* entries that this step may still visit; large ones count more */
+    /* How many index entries this step may still visit. A large entry counts as several. */
+    uint32_t budget;
     uint64_t floor_id;
     uint8_t phase;
     uint8_t key_len;
     uint8_t key[GROUPED_KEY_BYTES];
 };
 
-/* The fields of a request; with neither, every dead letter passes. */
+/* Build a filter from a request's fields. If both are absent, every dead letter passes. */
 struct failed_filter failed_filter_of(struct slice error_id, struct slice error);
 
-/* `cursor` may be absent. HF_E_INVALID_ARGUMENT: it is not from a walk of this queue. */
+/* Begin a walk, or continue one at `cursor`. Returns HF_E_INVALID_ARGUMENT if the cursor is not
+ * from a walk of this queue. */
 int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
                      struct slice cursor, struct arena *arena, struct op_error *error);
 /* The next dead letter, with the cursor of its place's tree on it. It is returned again until
@@ -53,11 +56,11 @@ void failed_walk_pass(struct failed_walk *w);
 bool failed_walk_cursor(const struct failed_walk *w, struct arena *arena,
                         struct slice *out);
 
-/* Where a walk from this cursor will look. */
+/* List the index ranges that a walk from this cursor will read, so that they can be preloaded. */
 void failed_ranges(struct machine *m, struct queue *q, struct slice cursor,
                    struct place_ranges *out);
 
-/* One dead letter of q, with the cursor on it. */
+/* Find a dead letter of q by its id, and leave the cursor of its index on it. */
 bool failed_find(struct machine *m, struct queue *q, struct message_id id,
                  struct failed *out);
 

@@ -12,7 +12,7 @@
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
-/* The two requests have the same fields. */
+/* The fields that FAILED_RETRY and FAILED_DELETE have in common. */
 struct selection {
     struct slice queue;
     const struct op_failed_entry *entries;
@@ -52,8 +52,8 @@ static int64_t retry_position_ms(struct machine *m, const struct queue *q,
     if (value[QUEUE_retention] != 0 || !message_peek(m->store, f->id, &message)) {
         return m->now_ms;
     }
-    return message.position_ms < f->at_ms ? message.position_ms
-                                          : f->at_ms; /* if fired early */
+    /* A message that was fired early may have failed before its original position. */
+    return message.position_ms < f->at_ms ? message.position_ms : f->at_ms;
 }
 
 static const char *retry(struct machine *m, struct queue *q, struct failed *f)
@@ -62,7 +62,9 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
 
     if (f->holder == q) {
         if (position_ms != f->slot.position_ms) {
-            counter_renew(m, &f->slot.version); /* so `moved` tells its place */
+            /* A changed version gives the message a `moved` record, through which its new
+             * position is found. */
+            counter_renew(m, &f->slot.version);
         }
         f->slot.position_ms = position_ms;
         return admin_unpark(m, q, f->id, &f->slot) != 0 ? NULL : "it has expired";
@@ -86,7 +88,8 @@ static const char *discard(struct machine *m, struct queue *q, struct failed *f)
     (void)q;
     place_drop(m, f->holder, f->place.state);
     gone_put(m, f->id, GONE_CANCELLED);
-    (void)place_forget(m, f->holder, f->id, &f->slot); /* the caller bounds the cost */
+    /* The count of removed records is not needed, because the caller limits the work. */
+    (void)place_forget(m, f->holder, f->id, &f->slot);
     return NULL;
 }
 
@@ -145,7 +148,8 @@ static void change_all(struct machine *m, const struct selection *s, change_fn *
     w.filter = s->filter;
     w.budget = STEP(FAILED_CHANGES);
     while (failed_walk_next(&w, &f)) {
-        uint32_t parts = f.slot.bytes >> 16; /* of a body that is deleted */
+        /* Deleting a large body costs one more unit for each 64 KiB. */
+        uint32_t parts = f.slot.bytes >> 16;
 
         parts += keys_cost(m, f.id, &f.slot);
         w.budget -= parts < w.budget ? parts : w.budget;

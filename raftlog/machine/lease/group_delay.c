@@ -23,7 +23,8 @@ void group_delay_configure(struct machine *m, struct queue *q,
     }
 }
 
-/* A message that waits for a retry is left out: it holds its group back by itself. */
+/* Whether this scheduled message belongs to the group. One that waits for a retry does not count,
+ * because it blocks its group anyway. */
 static bool is_of_group(struct machine *m, const struct queue *q, uint64_t id,
                         struct slice value, struct slice group)
 {
@@ -38,7 +39,8 @@ static bool is_of_group(struct machine *m, const struct queue *q, uint64_t id,
     return group_name_of(m, id, copy, &name) && slice_equal(name, group);
 }
 
-/* The group's last due time from from_ms to until_ms, or a later one; 0 if it has none. */
+/* Returns the group's last due time between from_ms and until_ms, or 0 if it has none. If the
+ * search is cut short, it returns until_ms. */
 static int64_t last_due_ms(struct machine *m, const struct queue *q, struct slice group,
                            int64_t from_ms, int64_t until_ms)
 {
@@ -67,10 +69,11 @@ static int64_t later(int64_t a_ms, int64_t b_ms)
 void group_delay_keep_order(struct machine *m, const struct queue *q,
                             struct op_send_entry *e)
 {
-    /* A message that is due may not be READY yet. Only a scheduled one stays behind it. */
+    /* An earlier message may be due and not READY yet. The new message stays behind it only if it
+     * is scheduled too, so it is due in the next millisecond at the earliest. */
     int64_t next_ms = m->now_ms + 1;
     int64_t latest_ms = m->now_ms + q->config.value[QUEUE_max_delay];
-    struct op_error ignored = {0}; /* the send reports it */
+    struct op_error ignored = {0}; /* The send itself reports this error. */
     int64_t last_ms;
     int64_t due_ms;
 

@@ -22,7 +22,8 @@
 #include "raftlog/machine/state.h"
 
 #define GROUP_RATE_RECORD_BYTES 29u
-#define GROUP_RATE_TIMER_BYTES  17u /* of its key, before the name */
+/* The length of a timer's key without the group's name. */
+#define GROUP_RATE_TIMER_BYTES 17u
 
 /* How many deliveries `group_rate` allows this group now; UINT64_MAX without a limit. */
 uint64_t group_rate_room(struct machine *m, const struct queue *q, struct slice name);
@@ -37,10 +38,11 @@ void group_rate_refund(struct machine *m, struct queue *q, struct slice name,
 /* Call before the queue gets these attributes. */
 void group_rate_configure(struct machine *m, struct queue *q,
                           const struct queue_config *config);
-/* Apply the present limit to one group, ahead of the FIRE. This may close the group. */
+/* Apply a changed limit to one group now, without waiting for the FIRE that would do it. This may
+ * close the group. */
 void group_rate_review(struct machine *m, struct queue *q, struct slice name);
-/* End the waits that are over and remove full buckets; of a deleted queue, all buckets.
- * False: the budget ran out first. */
+/* End the waits that are over, and remove the buckets that are full again. For a deleted queue,
+ * remove all buckets. Returns false if the budget ran out first. */
 bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget);
 
 bool group_rate_is_sound(struct slice key, struct slice value);

@@ -29,7 +29,8 @@ struct group_room partition_assign(struct machine *m, struct queue *q, uint32_t 
 
         if (STEP_REACHED(PARTITION_STEP, moved) ||
             (moved >= wanted && !allowance_take(m, 1))) {
-            queue_touch(&m->queues, q); /* the leader offers it again */
+            /* Messages are left, so have the leader offer this queue to waiting receives again. */
+            queue_touch(&m->queues, q);
             return (struct group_room){.position_ms = slot.position_ms, .id = id};
         }
         if (place_is_purged(q, id, &slot)) {

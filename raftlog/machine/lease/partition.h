@@ -13,7 +13,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/steps.h"
 
-/* The name of a partition's group, in `room`. */
+/* Write the name of a partition's group to `room`, and return it. */
 struct slice partition_name(uint16_t partition, uint8_t room[LIMIT_GROUP]);
 
 /* Move the first ready messages without a group into their groups. Returns the position up to

@@ -19,7 +19,8 @@ static int64_t next_ms(const struct queue *q)
     return bucket_allows_ms(q->rate.bucket, rate_rule(q), 1);
 }
 
-/* The total, with the present stay at the limit counted up to `end_ms` at most. */
+/* The total time that the queue has spent at its limit. If it is at the limit now, that period
+ * counts up to `end_ms` at most. */
 static uint64_t total_ms(const struct queue *q, int64_t now_ms, int64_t end_ms)
 {
     int64_t since_ms = q->rate.limited_since_ms;

@@ -1,5 +1,9 @@
 /* rate.h: the attribute `rate` of a queue (level 4). The arithmetic is in bucket.h.
  *
+ * A limit must hold for all consumers together and across a change of leader, so its token bucket
+ * is in the queue's record. Each delivery takes from the bucket, and a receive gets nothing while
+ * the bucket is empty.
+ *
  * Every delivery counts, retries too. A repeated receive does not. From level 5 on, a delivery
  * that is taken back is refunded; a purge gives nothing back. No command ends a wait: the leader
  * computes from machine_queue when the next delivery is allowed.

@@ -35,7 +35,8 @@ int check_reclaim(struct machine *m, const struct op_reclaim *op,
     return HF_OK;
 }
 
-/* The cursor of `due` is on its lease. Returns how many messages came back. */
+/* End the lease under the cursor of `due`. Returns how many messages became ready, including the
+ * later ones of its run. */
 static uint64_t take(struct machine *m, struct queue *q, uint64_t id, struct slot *slot)
 {
     const struct slice no_reason = {NULL, 0};
@@ -46,11 +47,13 @@ static uint64_t take(struct machine *m, struct queue *q, uint64_t id, struct slo
     }
     place_drop(m, q, MESSAGE_LEASED);
     if ((slot->flags & SLOT_HELD) != 0) {
-        /* Its `lent` record stays: so the next heartbeat is told that it is lost. */
+        /* The `lent` record stays, so that the consumer's next heartbeat reports the lease as
+         * lost. */
         slot->flags &= (uint16_t)~SLOT_HELD;
         consumer_let_go(m, id);
     }
-    counter_renew(m, &slot->epoch); /* no receipt has this one */
+    /* A new epoch makes the holder's receipt stale. */
+    counter_renew(m, &slot->epoch);
     (void)lease_end(m, q, id, slot, LEASE_RECLAIMED, 0, no_reason, 0);
     m->chain = machine_mix(m->chain, id);
     return leased - q->leased;
@@ -128,7 +131,8 @@ static void take_all(struct machine *m, struct queue *q, const struct op_reclaim
             slice_equal(op->consumer, slice_of(slot.consumer, slot.consumer_len))) {
             reply->count += take(m, q, id, &slot);
         }
-        id++; /* ids end long before the last number */
+        /* This cannot overflow, because ids stay far below the maximum. */
+        id++;
     }
 }
 

@@ -17,10 +17,10 @@
 
 #define RETRYING_KEY_BYTES 20u
 
-/* A message becomes SCHEDULED with this slot. */
+/* Call this when a message becomes SCHEDULED. It is indexed if it waits for a retry. */
 void retrying_enter(struct machine *m, struct queue *q, uint64_t id,
                     const struct slot *slot, int64_t due_ms);
-/* Such a message leaves the lane SCHEDULED. */
+/* Call this when a message leaves the lane SCHEDULED. */
 void retrying_leave(struct machine *m, struct queue *q, uint64_t id, int64_t due_ms);
 
 /* Like store_seek in `due`, from a key of q's lane SCHEDULED, but passes over the delayed messages.

@@ -32,11 +32,12 @@ void run_return_after(struct machine *m, struct queue *q, uint64_t id,
 /* Whether this leased message only waits for a FIRE to return it. */
 bool run_return_is_due(struct machine *m, const struct queue *q, uint64_t id,
                        const struct slot *slot);
-/* If so, return it now, and say true. The cursor of `due` must be on its lease. */
+/* If run_return_is_due, return the message to the queue now. The result says whether it was
+ * returned. The cursor of `due` must be on its lease. */
 bool run_return_if_due(struct machine *m, struct queue *q, uint64_t id,
                        struct slot *slot);
 
-/* The same for any id, wherever its message is. This moves the cursors. */
+/* Like run_return_if_due, but this finds the message by its id, and so moves the cursors. */
 bool run_return_by_id(struct machine *m, struct queue *q, uint64_t id);
 
 /* For deferred_fire: return up to `most` messages of one run. */

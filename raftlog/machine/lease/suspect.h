@@ -37,7 +37,7 @@ static inline void suspect_on_extend(struct slot *slot, enum isolation isolation
     }
 }
 
-/* A consumer survived the message, or its counts start again. */
+/* Call this when a consumer has survived the message, or when the message's counts are reset. */
 static inline void suspect_clear(struct slot *slot)
 {
     slot->suspicion = SUSPECT_NONE;

@@ -12,15 +12,17 @@
 #include "raftlog/machine/machine.h"
 #include "raftlog/machine/preload/requests.h"
 
-/* How often a command must be asked again, at most. The longest chain is: the open groups, a
- * group, its index, a copy, its original, and the parts of that. */
+/* The most rounds of preloading for one command. Each round loads records that name the next
+ * ones. The longest chain is: the open groups, a group, its index, a copy, its original, and the
+ * parts of that. */
 #define PLAN_ROUNDS_MAX    6U
 #define PLAN_STREAMS       256U
 #define PLAN_CACHED_QUEUES 4096U
 
 /* A queue that is being drained. Its window doubles with each receive that follows soon. */
 struct preload_stream {
-    uint64_t received; /* The queue's total at the last look. */
+    /* The queue's count of deliveries when it was last examined. */
+    uint64_t received;
     uint64_t read_ahead_at;
     uint32_t queue;
     uint16_t epoch;
@@ -41,8 +43,9 @@ struct preload_plan {
     struct cached_queue cached[PLAN_CACHED_QUEUES];
 };
 
-/* Request what a command or an entry will read. `answers`: this node sends the replies. Returns
- * the ticket to wait for, after which they must be asked again; 0 when nothing is missing. */
+/* Request the records that a command or an entry will read. `answers` is true if this node sends
+ * the responses. Returns 0 if nothing is missing. Otherwise the caller waits for the preload with
+ * the returned ticket, and then calls again. */
 uint64_t preload_plan_command(struct preload_plan *p, struct machine *m,
                               const struct command *command, int64_t now_ms);
 uint64_t preload_plan_entry(struct preload_plan *p, struct machine *m,

@@ -16,7 +16,8 @@
 
 #include <sys/param.h>
 
-/* A sweep, a burst of timers or a redrive continues with the next command. */
+/* Read ahead for two commands, because a sweep, a burst of timers or a redrive continues with the
+ * next one. */
 #define FIRE_WINDOW 2U
 
 static struct walk walk_of(struct reads *r, const struct queue *q, enum walk_kind kind,
@@ -79,7 +80,8 @@ uint32_t reads_of_receives(struct reads *r, const struct demand *demand,
     while (filter_next(&rest, &tag)) {
         tags++;
     }
-    /* Any one tag may supply the whole demand. They share the window. */
+    /* Any one tag may supply the whole demand, so each is walked. The tags share the window for
+     * reading ahead. */
     for (rest = demand->filter;
          tags > 0 && filter_next(&rest, &tag) && tag.len <= LIMIT_TAG;) {
         covered += walk_line(r, demand, tag, MAX(window / tags, MIN(window, 2))) / tags;
@@ -205,8 +207,8 @@ static void walk_failed(struct walk *w, struct queue *q,
 
     failed_ranges(w->reads->m, q, cursor, &ranges);
     for (uint32_t i = 0; i < count && ranges.count > 0; i++) {
-        w->queue = ranges.items[ranges.count - 1]
-                       .queue; /* the dead-letter queue, if there is one */
+        /* The last range is in the dead-letter queue, if there is one. */
+        w->queue = ranges.items[ranges.count - 1].queue;
         walk_id(w, entries[i].id.low);
     }
     if (count == 0) {
@@ -214,7 +216,8 @@ static void walk_failed(struct walk *w, struct queue *q,
     }
 }
 
-/* A page also reads the message that no longer fits. */
+/* The walk for a page of a list. It allows for more bytes, because the list also reads the first
+ * message that no longer fits. */
 static struct walk page_of(struct reads *r, const struct queue *q, uint32_t limit)
 {
     struct walk w = walk_of(r, q, WALK_SHOW, limit, 1);
@@ -261,8 +264,8 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
         failed_ranges(r->m, q, op->failed_list.cursor, &ranges);
         break;
     case OP_PEEK:
-        w = page_of(
-            r, q, op->peek.limit + 1); /* the cursor is the last of the previous page */
+        /* One more is read, because the cursor names the last message of the previous page. */
+        w = page_of(r, q, op->peek.limit + 1);
         read_peek_ranges(q, &op->peek, &ranges);
         break;
     case OP_GET:

@@ -13,10 +13,10 @@ struct reads {
     struct machine *m;
     struct preload_requests *requests;
     int64_t now_ms;
-    bool
-        answers; /* This node sends the bodies to the client. A follower does not read them. */
-    uint64_t
-        ticket; /* The result: the last preload that the commands need; 0 if none. */
+    /* This node sends the bodies to the client. A follower does not read them. */
+    bool answers;
+    /* The result: the ticket of the last preload that the commands need, or 0. */
+    uint64_t ticket;
 };
 
 /* What the receives of one log entry take from a queue, at most. */
@@ -26,18 +26,20 @@ struct demand {
     bool whole_groups;
     uint32_t messages;
     uint32_t receives;
-    uint32_t longest_run; /* Of one group. */
+    /* The most messages that a receive takes from one group. */
+    uint32_t longest_run;
 };
 
-/* `window` times the demand is requested, within bounds. Only the demand itself is waited for.
- * Returns how many messages that covers. */
+/* Request the messages of the demand, and read ahead up to `window` times as many. Only the
+ * demand itself is waited for. Returns how many messages were covered. */
 uint32_t reads_of_receives(struct reads *r, const struct demand *demand,
                            uint32_t window);
 void reads_of_settle(struct reads *r, const struct queue *q, struct slice receipt);
-/* Returns about how much of the limit the queue will use. */
+/* Request what a FIRE will read in this queue. Returns about how much of the FIRE's `limit` the
+ * queue will use. */
 uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit);
 void reads_of_redrives(struct reads *r, uint32_t limit);
-/* Any other request that changes or shows stored messages of q. */
+/* Request the records for any other operation that changes or shows stored messages of q. */
 void reads_of_request(struct reads *r, struct queue *q, const struct op_request *op);
 
 #endif

@@ -12,7 +12,7 @@
 #define BUCKET_WAYS  8U
 
 struct requested_range {
-    uint64_t ticket; /* 0 in an unused place. */
+    uint64_t ticket; /* 0 marks an unused element. */
     uint32_t hash;
     uint16_t epoch;
     uint8_t depth;
@@ -23,7 +23,8 @@ static bool is_live(const struct preload_requests *r, const struct requested_ran
     return e->ticket != 0 && requests_is_recent(r, e->epoch);
 }
 
-/* The place of a range. Its ticket is 0 if the range was not requested lately. */
+/* Returns the table's element for a range, replacing the oldest of its bucket if necessary. Its
+ * ticket is 0 if the range was not requested lately. */
 static struct requested_range *find(struct preload_requests *r,
                                     const struct preload_range *range)
 {

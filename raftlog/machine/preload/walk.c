@@ -9,16 +9,18 @@
 
 #include <sys/param.h>
 
-/* The most that is requested beyond a demand. */
+/* The most that is read ahead of what a command needs. */
 #define AHEAD_MESSAGES 2048U
 #define AHEAD_BYTES    (8U << 20)
-/* For steps that take many ranges for each message. It reaches the leaves that LMDB merges. */
+/* A smaller read-ahead for commands that remove, move or show messages, which need many ranges
+ * for each. It still reaches the neighbouring leaves that LMDB merges. */
 #define AHEAD_OF_STEP 256U
-/* As long as a request is remembered. */
+/* Deadlines are read this far ahead, which is as long as a requested range is remembered. */
 #define DUE_AHEAD_MS 2000
-/* The histories of this many consecutive ids are one range. */
+/* The dead-letter histories of this many consecutive ids are requested as one range. */
 #define HISTORY_IDS 16U
-/* Such a message is filed under a field of its record. */
+/* A message with one of these flags has index entries whose keys contain its tag, its keys or its
+ * group. */
 #define SLOT_FILED (SLOT_TAGGED | SLOT_KEYED | SLOT_GROUPED)
 
 static bool is_needed(const struct walk *w)
@@ -142,7 +144,8 @@ static void load_history(struct walk *w, uint64_t id)
                0);
 }
 
-/* True: the fields of the message can be read. */
+/* Request a message's record and parts, or those of its original. Returns true if they are in
+ * memory, so that its fields can be read. */
 static bool load_payload(struct walk *w, uint64_t id, const struct slot *slot,
                          enum preload_depth depth)
 {
@@ -199,7 +202,8 @@ static void load_keys(struct walk *w, uint64_t id)
     }
 }
 
-/* When a message leaves its group, the next one is filed under its tag. */
+/* When a message leaves its group, the next one is indexed by its tag. So request that one's
+ * record too. */
 static void load_successor(struct walk *w, struct slice after)
 {
     struct slice key;
@@ -214,7 +218,7 @@ static void load_successor(struct walk *w, struct slice after)
     }
 }
 
-/* The entries under the keys, the group and the tag of a message. */
+/* Request the index entries for the keys, the group and the tag of a message. */
 static void load_filed(struct walk *w, uint64_t id, const struct slot *slot)
 {
     const uint32_t queue = w->queue->number;
@@ -282,7 +286,8 @@ static void load_message(struct walk *w, uint64_t id, const struct slot *slot)
     }
     if (w->kind == WALK_RECEIVE && !w->reads->answers &&
         (slot->flags & (SLOT_GROUPED | SLOT_TAGGED)) == 0) {
-        w->reads->ticket = ticket; /* only the ack will need it */
+        /* A follower does not wait for this record, because only the later ack will read it. */
+        w->reads->ticket = ticket;
     }
     w->bytes += w->kind == WALK_RECEIVE || w->kind == WALK_SHOW ? slot->bytes : 0;
 }
@@ -347,7 +352,8 @@ void walk_lease(struct walk *w, uint64_t id, int64_t deadline_ms)
     }
 }
 
-/* One record of an index, whose key ends with the id of a message. False: the walk ends here. */
+/* Request what the command needs for one index entry, whose key ends with a message's id. Returns
+ * false if the walk ends here. */
 static bool visit(struct walk *w, enum store_tree tree, struct slice key,
                   struct slice value)
 {
@@ -359,8 +365,9 @@ static bool visit(struct walk *w, enum store_tree tree, struct slice key,
     if (w->until.set && bytes_get_i64(key.data + key.len - 16) > w->until.value) {
         return false;
     }
-    if (slot_decode(value, &slot) !=
-        HF_OK) { /* a key, a tag, the end of a ttl, or a mark of a group */
+    /* The entries for keys, tags, ttl and the retention of groups have no slot, so only the id is
+     * known. */
+    if (slot_decode(value, &slot) != HF_OK) {
         if (w->kind == WALK_PURGED) {
             (void)load_by_id(w, TREE_MSG, id, PRELOAD_HEADS, 0);
         } else {
@@ -422,8 +429,9 @@ void walk_index(struct walk *w, enum store_tree tree, struct slice from,
         return;
     }
     if (!load(w, &index, 0)) {
-        w->messages +=
-            limit != UINT64_MAX ? limit : 1; /* only a run has a known length */
+        /* The index is not in memory yet. Only for a group is it known how many messages it will
+         * supply. */
+        w->messages += limit != UINT64_MAX ? limit : 1;
         return;
     }
     for (more =
@@ -455,7 +463,8 @@ static void walk_run(struct walk *w, struct slice name)
     walk_index(w, TREE_READY, slice_of(key, 12), 12, MIN(g.ready, w->longest_run));
 }
 
-/* Of a key in `tagged`: the record in `head`, which has the same ending. */
+/* Given a group's key in `tagged`, request and read its record in `head`, whose key has the same
+ * ending. */
 static bool load_head(struct walk *w, struct slice tagged, struct slice *value)
 {
     uint8_t key[READY_KEY_BYTES];

@@ -11,10 +11,12 @@ enum walk_kind {
     WALK_DUE,
     WALK_PURGED,
     WALK_EXPIRED,
-    WALK_REMOVE, /* From here on, the command takes every message that it meets. */
-    WALK_MOVE,   /* To another place or queue. */
+    /* With this and the following kinds, the command takes every message that it meets. */
+    WALK_REMOVE,
+    WALK_MOVE, /* The command moves the message to another state or queue. */
     WALK_SHOW,
-    WALK_COUNT /* It reads only the slot and the history of a dead letter. */
+    /* The command reads only the slot and the history of a dead letter. */
+    WALK_COUNT
 };
 
 struct walk {
@@ -24,23 +26,29 @@ struct walk {
     uint64_t needed_messages;
     uint64_t needed_bytes;
     uint32_t window;
-    uint32_t longest_run; /* WALK_RECEIVE: of one group. */
-    uint32_t
-        target; /* WALK_MOVE: the queue; 0 = probably the one that a message was sent to. */
+    /* For WALK_RECEIVE: the most messages that are taken from one group. */
+    uint32_t longest_run;
+    /* For WALK_MOVE: the target queue. With 0, the queue to which each message was first sent is
+     * assumed. */
+    uint32_t target;
     bool filtered; /* WALK_MOVE: the command reads every message, to select some. */
-    struct optional_ms until; /* It ends at a key with a later time. */
-    enum store_tree tree;     /* Of walk_index, which needs its cursor. */
-    uint64_t messages;        /* Passed so far. */
+    /* If set, the walk ends at the first key with a later time. */
+    struct optional_ms until;
+    /* The tree that walk_index is walking. Nothing else may move its cursor. */
+    enum store_tree tree;
+    uint64_t messages; /* Messages visited so far. */
     uint64_t bytes;
-    bool requested; /* It has requested something. */
+    /* The walk has asked for a range that no worker has taken yet. */
+    bool requested;
 };
 
 /* Visit at most `limit` records from the key `from` on. */
 void walk_index(struct walk *w, enum store_tree tree, struct slice from,
                 uint32_t prefix_bytes, uint64_t limit);
-/* The open groups in the order in which they are served, from `head` or `tagged`, and a run of each. */
+/* Visit the open groups in the order in which they are served, and the first messages of each.
+ * `tree` is `head` or `tagged`. */
 void walk_groups(struct walk *w, enum store_tree tree, struct slice prefix);
-/* One message, of which only the id is known. */
+/* Request the records of one message, of which only the id is known. */
 void walk_id(struct walk *w, uint64_t id);
 void walk_lease(struct walk *w, uint64_t id, int64_t deadline_ms);
 

@@ -1,5 +1,9 @@
 /* breaker.h: the circuit breaker of a push target. It limits only receives for push.
  *
+ * When an endpoint is down, pushing on would use up the attempts of every message in the queue.
+ * So a gateway puts the target on hold, after which a single message tests the endpoint, and
+ * deliveries then resume gradually. The state is replicated, so all gateways obey it.
+ *
  *            hold           time, resume
  *   ACTIVE --------> HELD ---------------> TRYING --recover--> ACTIVE, with a window
  *                     ^                      |
@@ -27,25 +31,26 @@
 
 /* A hold is over at its time, even before a FIRE has stored that. */
 enum push_state breaker_state(const struct target *t, int64_t now_ms);
-/* 0: no window applies. */
+/* The most leases that a recovering target may have, or 0 if there is no such limit. */
 uint64_t breaker_window(const struct queue *q, const struct target *t);
 /* Make the target active without a window, unless it is stopped. The caller stores it. */
 void breaker_reset(struct target *t);
 /* Store the end of a hold that is over, or review a wait. This wakes the receives that wait.
  * Returns what it cost of the FIRE's limit. */
 uint32_t breaker_sweep(struct machine *m, struct queue *q);
-/* Returns HF_E_NOT_FOUND. */
+/* Fill `error` for a queue that has no push target, and return HF_E_NOT_FOUND. */
 int breaker_refuse_missing(struct machine *m, struct op_error *error);
 
 /* ---- for a receive with `push_version` ---- */
 
-/* Its queues exist. HF_E_PUSH_TARGET_CHANGED, HF_E_INVALID_ARGUMENT. */
+/* Check such a receive, whose queues must exist. Returns HF_OK, HF_E_PUSH_TARGET_CHANGED or
+ * HF_E_INVALID_ARGUMENT. */
 int breaker_check_receive(struct machine *m, const struct op_receive *op,
                           struct op_error *error);
-/* How many messages it may take. *probes: the one that it may take is a probe. */
+/* How many messages the receive may take. Sets *probes if it may take only one, as a probe. */
 uint64_t breaker_room(struct machine *m, struct queue *q, bool *probes);
-/* Choose the next probe. False: the level is below 5, or use breaker_next_probe to remove the
- * purged and expired messages that are in the way. */
+/* Choose the next probe. If this returns false, use breaker_next_probe: either the level is below
+ * 5, or purged and expired messages are in the way and must be removed. */
 bool breaker_choose_probe(struct machine *m, const struct queue *q, struct spot *out);
 /* The message before the previous probe. False: the line is empty. */
 bool breaker_next_probe(struct machine *m, const struct queue *q, struct line *line,

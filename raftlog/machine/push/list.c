@@ -4,7 +4,8 @@
 #include "raftlog/machine/push/breaker.h"
 #include "raftlog/rules/refuse.h"
 
-#define VERSION_BITS 52 /* JavaScript's numbers hold it exactly */
+/* A version of this many bits is exact as a JavaScript number. */
+#define VERSION_BITS 52
 
 struct listing {
     struct machine *m;
@@ -78,7 +79,7 @@ static const struct queue *next_queue(struct machine *m, struct slice prefix,
     if (start.len > 0) {
         memcpy(from, start.data, start.len);
     } else {
-        from[0] = 1; /* past the sentinel */
+        from[0] = 1; /* Begin after the tree's all-zero sentinel. */
     }
     return store_seek(m->store, TREE_PUSH, slice_of(from, start.len + !at_prefix), &key,
                       &value) &&
@@ -110,7 +111,8 @@ static void add_page(const struct listing *l, const struct op_push_list *op,
     }
 }
 
-/* A viewer's list also changes with the permissions. */
+/* The version by which a gateway sees whether the list has changed. For a user with a limited
+ * view, it also changes with the permissions. */
 static uint64_t list_version(struct machine *m, struct slice viewer)
 {
     const uint64_t version = target_set_get(m).version + 1;

@@ -8,8 +8,9 @@
 struct scan {
     struct probe candidates[PROBE_SCAN];
     uint32_t count;
-    uint32_t steps;    /* entries of the line that were read */
-    struct probe last; /* of the line, if `spot.found` */
+    uint32_t steps; /* entries of the line that were read */
+    /* The last deliverable message of the line, if its `spot.found` is set. */
+    struct probe last;
 };
 
 /* The READY record of a message of the line. False: it is the head of a purged group. */
@@ -92,7 +93,9 @@ static void scan_line(struct machine *m, const struct queue *q, const struct tar
     if (STEP_REACHED(PROBE_SCAN, s->steps) &&
         line_open(&line, m, q, (struct slice){0}, false) &&
         line_before(&line, NULL, &end)) {
-        (void)read_candidate(m, q, &end, &s->last); /* or the last one scanned stays */
+        /* If the last message cannot be delivered, s->last remains the last one that
+         * was scanned. */
+        (void)read_candidate(m, q, &end, &s->last);
     }
 }
 

@@ -17,8 +17,8 @@
 struct probe {
     struct spot spot;
     uint32_t deliveries;
-    uint32_t
-        scanned; /* Entries of the line that probe_choose read, even if it chose none. */
+    /* Entries of the line that probe_choose read, even if it chose none. */
+    uint32_t scanned;
 };
 
 /* False: there is no candidate, apart from purged and expired messages. */

@@ -11,7 +11,8 @@
 struct change {
     struct queue *queue;
     bool existed;
-    struct target target; /* as it is now; zeroed if there is none */
+    /* The target before the change, or zeros if there is none. */
+    struct target target;
     struct push_settings before, after;
 };
 
@@ -25,7 +26,8 @@ static int check_settings(struct machine *m, const struct op_push_set *op,
     if (problem != NULL) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, element, "%s", problem);
     }
-    /* The default is allowed with any queue: the end of the lease aborts the request. */
+    /* The default timeout is accepted even if it exceeds max_lease_total, because the gateway
+     * aborts a request when its lease ends. */
     if (c->after.timeout_ms > longest_ms &&
         c->after.timeout_ms != c->before.timeout_ms &&
         c->after.timeout_ms != PUSH_TIMEOUT_MS) {
@@ -67,7 +69,7 @@ int check_push_set(struct machine *m, const struct op_push_set *op,
     return prepare(m, op, &c, error);
 }
 
-/* False: the target has these settings already. */
+/* Copy the new settings into the target. Returns false if they equal the present ones. */
 static bool store_settings(struct machine *m, struct change *c)
 {
     struct target *t = &c->target;
@@ -87,7 +89,8 @@ static bool store_settings(struct machine *m, struct change *c)
     return differs;
 }
 
-/* A salt is not secret. It must only differ from all others under the same key secret. */
+/* Give the target a new salt for its signing key, and keep the previous one valid for a day. A
+ * salt need not be secret, but must differ from all others. */
 static void draw_salt(struct machine *m, struct change *c, uint64_t random)
 {
     struct target *t = &c->target;

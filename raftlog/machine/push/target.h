@@ -1,5 +1,10 @@
 /* target.h: the push target of a queue (level 4).
  *
+ * A target is the URL to which gateways deliver a queue's messages, with its settings and the
+ * state of its circuit breaker. Gateways store nothing, so they read the targets from the
+ * cluster. Each change of the settings gives the target a new version, and a receive that names
+ * an older version is rejected. So no gateway gets further messages for a URL that was replaced.
+ *
  * `push`, key: the name of the queue:
  *     0  u8 format         1  u8 enum push_state    2  u8 consecutive 410 responses
  *     3  u8 length of the gateway's name           4  u32 consecutive holds
@@ -39,23 +44,28 @@ struct target {
     uint8_t previous_salt[PUSH_SALT_BYTES];
     int64_t previous_until_ms;
 
-    enum push_state state; /* as stored: see breaker_state */
+    /* The stored state. Use breaker_state, which knows when a hold is over. */
+    enum push_state state;
     int64_t until_ms, since_ms;
     uint32_t holds;
     uint8_t gone_count;
     uint64_t first_window, settled_before;
-    struct spot probe; /* id 0: there was none since the target was last active */
+    /* The last probe. Its id is 0 if there was none since the target was last active. */
+    struct spot probe;
     uint32_t probe_epoch;
     int64_t probe_deadline_ms;
-    uint32_t probes;   /* since the target was last active; counted from level 5 on */
-    int64_t review_ms; /* see breaker.h; 0 = none */
+    /* Probes since the target was last active. They are counted from level 5 on. */
+    uint32_t probes;
+    /* When a FIRE next reviews the wait (breaker.h), or 0. */
+    int64_t review_ms;
 
     int64_t error_ms;
     uint16_t error_len, settings_len;
     uint8_t gateway_len, user_len;
     uint8_t error[LIMIT_REASON];
     uint8_t gateway[LIMIT_ADDRESS];
-    uint8_t user[LIMIT_USER]; /* empty for root, and without authentication */
+    /* The user who set the URL. Empty for root, and without authentication. */
+    uint8_t user[LIMIT_USER];
     uint8_t settings[PUSH_SETTINGS_BYTES];
 };
 
@@ -76,7 +86,8 @@ void target_put(struct machine *m, struct queue *q, const struct target *t);
 /* Remove the target, if there is one. The queue must still have its name. */
 void target_forget(struct machine *m, struct queue *q);
 
-/* Fill the mirrors, after the queues are loaded. HF_E_CORRUPT, or the store's status. */
+/* Copy each target's version and due time to its queue, after the queues are loaded. Returns
+ * HF_E_CORRUPT or the store's status. */
 int target_load(struct machine *m);
 bool target_is_sound(struct slice value);
 /* Check I25. HF_E_CORRUPT, with `why` filled. */

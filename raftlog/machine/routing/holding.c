@@ -76,7 +76,8 @@ void holding_delete(struct machine *m, struct slice topic)
         struct queue *q = queue_find_holding(&m->queues, topic, kinds[i]);
 
         if (q != NULL) {
-            (void)admin_delete(m, q); /* the reply has no count */
+            /* The response does not say how many messages were deleted. */
+            (void)admin_delete(m, q);
         }
     }
 }
@@ -163,7 +164,8 @@ static void configure(struct machine *m, const struct apply *a, uint32_t kind)
         q->flags &= ~QUEUE_PUBLISHER_ONLY;
         q->flags |= op->access == TOPIC_ACCESS_PUBLISHER ? QUEUE_PUBLISHER_ONLY : 0;
         queue_changed(&m->queues, q);
-        queue_touch(&m->queues, q); /* waiting checks may get more */
+        /* With the new access, a waiting TOPIC_CHECK may be allowed to see further messages. */
+        queue_touch(&m->queues, q);
     }
     admin_configure(m, q, &config);
 }

@@ -1,5 +1,9 @@
 /* holding.h: the two queues in which a topic holds messages that are not routed yet.
  *
+ * A message that is routed when it is due, or that waits for its transaction to commit, must be
+ * kept somewhere until its topic copies it to the subscribers. Keeping it in a queue reuses the
+ * code for timers, leases and limits.
+ *
  * They are ordinary queues with the flag QUEUE_TIMERS or QUEUE_PREPARED (level 4). They carry the
  * name of their topic but have no `qname` record, so no request for a queue, no list and no policy
  * finds them. Each is created at its first use and deleted with its topic.
@@ -17,16 +21,18 @@
 
 #include "raftlog/machine/apply.h"
 
-/* The topic exists, and has this queue or can get it. */
+/* Check that the topic exists, and that it has a holding queue of this kind or that one can be
+ * created. */
 int holding_check(struct machine *m, struct slice topic, uint32_t kind,
                   struct op_error *error);
-/* The queue, created if necessary; holding_check has passed. NULL: the store has failed. */
+/* Returns the holding queue, and creates it if necessary. holding_check must have passed. Returns
+ * NULL if the store has failed. */
 struct queue *holding_open(struct machine *m, struct slice topic, uint32_t kind,
                            uint64_t salt);
 
-/* Timers and prepared messages of a topic. */
+/* The number of timers and prepared messages that a topic holds. */
 uint64_t holding_count(const struct machine *m, struct slice topic);
-/* The topic is deleted, and so is what it holds. */
+/* Delete the holding queues of a topic that is being deleted. */
 void holding_delete(struct machine *m, struct slice topic);
 /* Fill in the counts and settings of the topic `info->name`. */
 void holding_describe(const struct machine *m, struct op_topic_info *info);

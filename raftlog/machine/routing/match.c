@@ -38,7 +38,7 @@ static void read_message(struct match *match)
 bool match_wants(struct match *match, const struct topic_subscription *sub,
                  uint64_t *work)
 {
-    /* An open filter is stored as a star. */
+    /* A filter that accepts every tag is stored as "*". */
     bool any_tag = sub->filter.len == 1 && sub->filter.data[0] == '*';
     enum where_result result;
 

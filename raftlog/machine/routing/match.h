@@ -14,7 +14,8 @@ struct match {
 
 /* Borrows the entry. */
 void match_init(struct match *match, const struct op_send_entry *entry);
-/* Adds what it took to *work, which is the same on every node. */
+/* Whether the subscription wants the message. Adds the effort of deciding that to *work, in units
+ * that are the same on every node. */
 bool match_wants(struct match *match, const struct topic_subscription *sub,
                  uint64_t *work);
 /* This much work takes about as long as the change of one message. */
@@ -23,7 +24,8 @@ bool match_wants(struct match *match, const struct topic_subscription *sub,
 /* The most that a subscription adds to the routing of a message, in the unit of a FIRE's budget:
  * 1 for its copy, and more for compiling and running its expression. */
 uint32_t match_records(const struct topic_subscription *sub);
-/* The part of that which is needed only once for all messages of a command. */
+/* The part of match_records that is for compiling, and so is needed only once for all messages of
+ * a command. */
 uint32_t match_compile_records(const struct topic_subscription *sub);
 
 #endif

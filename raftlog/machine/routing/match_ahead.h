@@ -18,31 +18,34 @@ struct machine;
 struct match;
 struct topic_subscription;
 
-/* Of one message: a bit for each subscription, in the order of struct audience. */
+/* The results for one message: a bit for each subscription, in the order of struct audience. */
 struct match_row {
     uint64_t wanted[LIMIT_SUBSCRIPTIONS / 64];
 };
 
 struct match_ahead {
-    /* Two for each message. The second is for the message without the attribute that names its
-     * topic (notice_drop_topic). */
+    /* Two rows for each message. The second is for the message without the attribute that names
+     * its topic (notice_drop_topic). */
     struct match_row *rows;
-    uint32_t count; /* Messages of the next command that are evaluated. */
-    const struct match_row
-        *selected; /* NULL: filters are evaluated when they are needed. */
-    uint64_t work; /* Of all evaluations so far, in the unit of match_wants. */
+    /* How many messages of the next command have been evaluated. */
+    uint32_t count;
+    /* The row of the message that is being routed. If NULL, filters are evaluated when they are
+     * needed. */
+    const struct match_row *selected;
+    /* The effort of all evaluations so far, in the unit of match_wants. */
+    uint64_t work;
 };
 
 /* Call this before each request is applied. False: it has done one step's work, and the request
  * must wait for the next step. */
 bool match_ahead_step(struct machine *m, const struct op_request *request);
-/* The command was applied, or given up. */
+/* Discard the results, because the command was applied or abandoned. */
 void match_ahead_forget(struct match_ahead *a);
 void match_ahead_done(struct match_ahead *a);
 
 /* The command is about to route its message with this number. */
 void match_ahead_select(struct match_ahead *a, uint32_t message);
-/* It routes the same message again, without the attribute that names the topic. */
+/* The command routes the same message again, without the attribute that names the topic. */
 void match_ahead_select_smaller(struct match_ahead *a);
 /* match_wants for `subs[number]`, or its result for the selected message. */
 bool match_ahead_wants(struct match_ahead *a, struct match *match,

@@ -4,7 +4,8 @@
 #include "proto/pack.h"
 
 #define TOPIC_ATTRIBUTE "MNS.Topic"
-#define NAME_BYTES      256u /* MNS allows no more; a longer name is cut */
+/* The longest subscription name that MNS allows. A longer one is truncated. */
+#define NAME_BYTES 256u
 #define PLAIN                                                                          \
     slice_text("\x81\xa6"                                                              \
                "format\xaa"                                                            \
@@ -12,8 +13,9 @@
 
 struct found {
     struct slice text;
-    struct slice before, after; /* the other pairs of the map */
-    uint32_t pairs;             /* of the whole map */
+    /* The encoded pairs before and after the one that was found. */
+    struct slice before, after;
+    uint32_t pairs; /* The number of pairs in the whole map. */
 };
 
 static bool find_text(struct slice map, const char *name, struct found *out)
@@ -45,7 +47,7 @@ static bool find_text(struct slice map, const char *name, struct found *out)
     return false;
 }
 
-/* Takes `map`. */
+/* Copy `map` to the arena, and free it. */
 static int keep(struct op_buffer *map, struct arena *arena, struct slice *out)
 {
     const void *copy = map->failed ? NULL : arena_copy(arena, map->data, map->len);
@@ -76,7 +78,7 @@ int notice_find(struct machine *m, struct slice topic, uint32_t queue,
 
         name.text = q != NULL ? slice_of(q->name, q->name_len) : slice_text("");
     }
-    /* Cut between two characters. */
+    /* Truncate the name at the boundary of a UTF-8 character. */
     for (uint32_t len = NAME_BYTES; name.text.len > NAME_BYTES; len--) {
         if (len == 0 || (name.text.data[len] & 0xc0) != 0x80) {
             name.text.len = len;
@@ -111,7 +113,7 @@ int notice_of_message(struct machine *m, const struct message *message,
         return HF_OK;
     }
     if (op_queue_name_valid(topic.text)) {
-        /* `queue` is where it was published to, also after a move. */
+        /* message->queue is the queue that got the copy, even if the message has moved since. */
         rc = notice_find(m, topic.text, message->queue, arena, out);
     }
     if (out->len == 0) {

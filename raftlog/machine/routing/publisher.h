@@ -20,10 +20,11 @@ struct slice publisher_limit(const struct machine *m, struct slice topic,
                              struct slice user);
 /* Whether a request with this limit may act on the message. */
 bool publisher_admits(struct machine *m, struct slice limit, uint64_t id);
-/* HF_E_ACCESS_DENIED, for a message that was not admitted. */
+/* Fill `error` for a message that publisher_admits has rejected, and return HF_E_ACCESS_DENIED. */
 int publisher_refuse(struct machine *m, struct op_error *error);
 
-/* A message of q becomes READY, or ceases to be. Only those of prepared messages are indexed. */
+/* Call these when a message of q becomes READY, and when it ceases to be. They maintain `checks`,
+ * and ignore all but prepared messages. */
 void publisher_file(struct machine *m, const struct queue *q, uint64_t id,
                     const struct slot *slot);
 void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
@@ -31,10 +32,11 @@ void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
 
 /* A search among the due checks. */
 struct publisher_search {
-    struct slice user; /* from publisher_limit */
+    struct slice user; /* The result of publisher_limit. */
     const struct op_topic_check *check;
     struct spot spot;
-    uint32_t skipped; /* At CHECKS_SKIPPED, the search ends. */
+    /* Checks that did not match. The search ends at CHECKS_SKIPPED. */
+    uint32_t skipped;
 };
 
 /* Advance to the next check that passes the request's `filter` and `checker`. */

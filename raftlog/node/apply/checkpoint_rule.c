@@ -3,11 +3,13 @@
 
 #include "raftlog/store/scale.h"
 
-#define CHEAP_BYTES    SCALED(2U << 20) /* so little is not worth a longer log */
-#define LOG_PER_BYTE   10U /* of log for each byte that a checkpoint writes */
+/* A checkpoint that writes no more than this never waits. */
+#define CHEAP_BYTES SCALED(2U << 20)
+/* A checkpoint waits for this many bytes of log for each byte that it would write. */
+#define LOG_PER_BYTE   10U
 #define WAIT_INTERVALS 3
 
-/* In a growing backlog, the messages reach the data file anyway. */
+/* In a growing backlog the messages reach the data file anyway, so waiting saves nothing. */
 static bool is_backlog(const struct checkpoint_facts *f)
 {
     return f->spilled_bytes > f->log_bytes / 4;

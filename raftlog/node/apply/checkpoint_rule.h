@@ -13,10 +13,11 @@
 #define CHECKPOINT_LOG_FACTOR 4U
 
 struct checkpoint_facts {
-    uint64_t buffered_bytes; /* what it would write now */
-    uint64_t spilled_bytes;  /* that overflowed the write buffer since the last one */
-    uint64_t log_bytes;      /* since the last one */
-    int64_t waited_ms;       /* since it became due */
+    uint64_t buffered_bytes; /* What a checkpoint would have to write now. */
+    /* What has overflowed the write buffer since the last checkpoint. */
+    uint64_t spilled_bytes;
+    uint64_t log_bytes; /* The length of the log since the last checkpoint. */
+    int64_t waited_ms;  /* The time since the checkpoint became due. */
     uint64_t checkpoint_bytes;
     uint32_t checkpoint_ms;
 };

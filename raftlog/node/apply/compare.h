@@ -1,4 +1,9 @@
-/* compare.h: digests, which tell whether this node's state is that of the others. */
+/* compare.h: digests, which tell whether this node's state is that of the others.
+ *
+ * LMDB has no checksums, so a faulty disk or a bug can change one node's state unnoticed. All
+ * nodes therefore hash their state at the same entry, on a worker, and exchange the results in
+ * their reports. A node whose digest differs from that of a majority stops serving and voting,
+ * and is refilled. compare.c has the details. */
 #ifndef HF_RAFTLOG_COMPARE_H
 #define HF_RAFTLOG_COMPARE_H
 
@@ -8,10 +13,12 @@
 #include <stdatomic.h>
 
 struct compare {
-    uint64_t index, value; /* of the newest digest; index 0 = none yet */
+    /* The log index and the value of the newest digest. The index is 0 if there is none yet. */
+    uint64_t index, value;
 
     /* The digest that is being computed. */
-    bool waits; /* for applier_prepare_view */
+    /* A digest is wanted, and waits until applier_prepare_view allows it to begin. */
+    bool waits;
     struct digest *digest;
     uv_work_t work;
     int status;
@@ -28,7 +35,8 @@ void compare_judge(struct raftlog *r);
 void compare_tick(struct raftlog *r);
 bool compare_busy(const struct raftlog *r);
 void compare_yield(struct raftlog *r, enum yield_reason why);
-/* An entry was applied; cluster time was before_ms until then. */
+/* Call this after each entry, with the cluster time before that entry. It begins a periodic
+ * digest if one is due. */
 void compare_applied(struct raftlog *r, int64_t before_ms);
 
 #endif

@@ -31,7 +31,8 @@ static bool is_waiting(const struct preloader *p, const struct preload_wait *w)
     return w->ticket > p->plan.requests.loaded;
 }
 
-/* After the preload that it waited for: may it be examined for another one? */
+/* Call this when a wait's preload has ended. It returns whether the command may be examined for a
+ * further preload. */
 static bool takes_round(const struct raftlog *r, struct preload_wait *w)
 {
     w->ticket = 0;
@@ -74,7 +75,8 @@ static bool follows_delayed(const struct preloader *p, const struct command *c)
            !PLANTED(receive_overtakes);
 }
 
-/* `done` may propose again, so it runs only when the list is in order again. */
+/* Propose the delayed receives that need not wait any longer. A `done` callback may propose
+ * again, so the callbacks run only after the list has been rebuilt. */
 static void release_delayed(struct raftlog *r)
 {
     struct preloader *p = &r->preloader;
@@ -115,7 +117,8 @@ static void release_delayed(struct raftlog *r)
     }
 }
 
-/* One that cannot be proposed stays until release_delayed. */
+/* Propose all delayed receives now. If one cannot be proposed, it and the later ones stay until
+ * release_delayed. */
 static void propose_all_delayed(struct raftlog *r)
 {
     struct preloader *p = &r->preloader;
@@ -125,7 +128,8 @@ static void propose_all_delayed(struct raftlog *r)
     }
 }
 
-/* Other commands, such as a purge or the end of a session, keep their order after a receive. */
+/* Whether this command may be logged before a delayed receive. Others, such as a purge or the end
+ * of a session, must keep their order after it. */
 static bool may_overtake(const struct command *c)
 {
     return c->type == OP_SEND || c->type == OP_PUBLISH || c->type == OP_RECEIVE ||
@@ -306,9 +310,10 @@ static void start_workers(struct raftlog *r)
     }
 }
 
-/* Needless preloads halve the speed of applying, so reads of the log or by the file system do not
- * start them. A page fault of the loop may be in the program itself, and starts them only for a
- * moment, unless they have just stopped. They continue while they read from disk. */
+/* Decide whether the state is being read from disk. Needless preloads halve the speed of
+ * applying, so only a major page fault of the event loop switches them on. Such a fault may be in
+ * the program's own code, so it does that only for a moment, unless preloading has only just
+ * stopped. Preloads stay on for as long as they really read from disk. */
 void preloader_tick(struct raftlog *r, int64_t now_ms)
 {
     struct preloader *p = &r->preloader;

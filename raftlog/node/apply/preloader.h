@@ -19,9 +19,10 @@
 
 #define PRELOADER_WORKERS 4U
 
-/* Of a command or an entry. */
+/* The progress of one command or entry that waits for preloads. */
 struct preload_wait {
-    uint64_t ticket; /* 0 when the wait is over. */
+    /* The preload that is waited for, or 0 when the wait is over. */
+    uint64_t ticket;
     uint32_t rounds;
 };
 
@@ -29,29 +30,31 @@ struct preload_worker {
     uv_work_t work;
     struct preload *preload; /* NULL while the worker is idle. */
     uint64_t ticket;
-    bool read_disk; /* In its last preload. */
+    bool read_disk; /* The worker's last preload had to read from the disk. */
 };
 
 /* A zeroed struct is ready for use. */
 struct preloader {
     struct preload_plan plan;
     struct preload_worker workers[PRELOADER_WORKERS];
-    struct delayed_receive *delayed; /* In the order of their arrival. */
+    /* The receives that were put aside, in the order of their arrival. */
+    struct delayed_receive *delayed;
     struct delayed_receive *last_delayed;
     uint32_t delayed_count;
-    uint64_t delayed_order_bits; /* Of all their commands. */
-    uint64_t entry_index;        /* The entry that is applied next. */
+    /* The union of the order_bits of the delayed receives. */
+    uint64_t delayed_order_bits;
+    uint64_t entry_index; /* The entry that is applied next. */
     struct preload_wait entry_wait;
     uint64_t requested_index; /* The last entry whose records were requested ahead. */
     long loop_faults;         /* Major page faults, at the last tick. */
     int64_t reads_disk_until_ms;
 };
 
-/* For a command that is being proposed. True: it is a receive that the preloader has taken, and
- * `done` will run as raftlog_propose promises. */
+/* Call this for each command that is being proposed. It returns true if the command is a receive
+ * that the preloader has put aside. `done` will then run as raftlog_propose promises. */
 bool preloader_delays(struct raftlog *r, const struct command *command,
                       raftlog_done_fn done, void *ctx);
-/* False: the preloader calls driver_go_on when the entry may be applied. */
+/* Whether the entry may be applied now. If not, the preloader calls driver_go_on when it may. */
 bool preloader_admits(struct raftlog *r, uint64_t index, struct slice entry);
 
 void preloader_tick(struct raftlog *r, int64_t now_ms);

@@ -1,9 +1,8 @@
-/* member_watch.c: a node looks again and again which members work, and its log says when
- * that changes.
+/* member_watch.c: keep track of which members work, and log each change.
  *
- * The leader speaks: it hears all members, and decides with those that work. When no leader
- * is known, each node that votes says what it sees. The metrics and NODE_STATUS of every node
- * have its own view at any time. */
+ * Normally only the leader logs this, because it hears all members, and one line for each change
+ * is enough. When no leader is known, each voter logs what it sees. The metrics and NODE_STATUS
+ * of every node show its own view at any time. */
 #include "raftlog/node/node.h"
 
 #include "proto/check.h"
@@ -12,13 +11,14 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-/* So long after a change of leadership the links between the nodes may still be made. */
+/* Nothing is logged for this long after a change of leader, because links between the nodes may
+ * still be opening. */
 #define WATCH_LEADER_MS    1000
 #define WATCH_NO_LEADER_MS 3000
 #define WATCH_LOOK_MS      200
 
-/* It runs, but nothing of it counts: it says that its state is damaged, or this node knows
- * that its disk went back in time. */
+/* Whether a running member is unusable: it reports a damaged state or has halted, or this node
+ * knows that its disk went back in time. */
 static bool is_unfit(struct raftlog *r, uint64_t raft_id)
 {
     const struct peer_report *p = report_of(r, raft_id);
@@ -28,7 +28,8 @@ static bool is_unfit(struct raftlog *r, uint64_t raft_id)
            (l != NULL && report_refuses(r, l));
 }
 
-/* A member without a vote may get no entries at all. */
+/* Whether a voter is stuck or catching up. Other members are exempt, because they may get no
+ * entries at all. */
 static bool lags(const struct raftlog *r, uint64_t raft_id)
 {
     return pace_grade(r, raft_id) > HEALTH_SLOW &&
@@ -40,7 +41,9 @@ static enum seen_state state_of_running(struct raftlog *r, uint64_t raft_id)
     const struct peer_report *p = report_of(r, raft_id);
 
     if (p != NULL && node_mono(r) - MIN(p->hears_ms, p->reported_ms) > NODE_DEAF_MS) {
-        return SEEN_SILENT; /* it is heard, and does not hear this node: it confirms nothing */
+        /* The member's messages arrive, but it does not hear this node, so it can confirm
+         * nothing. */
+        return SEEN_SILENT;
     }
     if (is_unfit(r, raft_id)) {
         return SEEN_UNFIT;
@@ -67,7 +70,8 @@ static enum seen_state state_of(struct raftlog *r, uint64_t raft_id)
         return lags(r, raft_id) ? SEEN_LAGS : SEEN_WORKS;
     }
     if (r->net == NULL) {
-        return SEEN_SILENT; /* this node ends */
+        /* This node is stopping, and has closed its links. */
+        return SEEN_SILENT;
     }
     if (node_alive(r, raft_id)) {
         return state_of_running(r, raft_id);
@@ -85,7 +89,8 @@ static bool is_working(enum seen_state state)
     return state == SEEN_WORKS || state == SEEN_FULL;
 }
 
-/* One that is being filled has no vote to give yet. */
+/* A member that is being refilled counts as working only if it is not a voter, because no
+ * majority depends on it then. */
 bool member_works(struct raftlog *r, const struct member *m)
 {
     enum seen_state state = state_of(r, m->raft_id);
@@ -160,7 +165,8 @@ static void say_member(struct raftlog *r, uint64_t node, enum seen_state before,
     }
 }
 
-/* What was said of the node last, or a free place; there is one for each member. */
+/* Returns the record of what was last logged about a node, and creates it if necessary. There is
+ * room for every member. */
 static struct member_seen *seen_of(struct raftlog *r, uint64_t node)
 {
     struct member_seen *place = NULL;
@@ -202,13 +208,14 @@ static void watch_members(struct raftlog *r)
         enum seen_state state;
 
         if (node == 0 || roster_newest(m, node) != &m->members[i]) {
-            continue; /* a disk that the node had before */
+            continue; /* This member is an earlier disk of the node. */
         }
         s = seen_of(r, node);
         state = state_of(r, m->members[i].raft_id);
         if (s->state == SEEN_COMES && state == SEEN_WORKS &&
             m->members[i].role != MEMBER_VOTER) {
-            continue; /* it answers, but has the state only when it is promoted */
+            /* The member responds, but its refill counts as complete only when it is promoted. */
+            continue;
         }
         if (member_condition(r, &m->members[i]) == CONDITION_CATCHING_UP) {
             continue; /* Its return is logged when it has caught up. */
@@ -231,7 +238,9 @@ static void watch_voters(struct raftlog *r, bool leads)
     member_health(r, &voters, &silent);
     health_sentence(&voters, sentence, sizeof sentence);
     if (voters.voters == 1 && voters.working == 1 && r->config.peer_count <= 1) {
-        sentence[0] = '\0'; /* it was founded alone, and nobody expects more of it */
+        /* A cluster that was created with one node needs no warning about its lack
+         * of redundancy. */
+        sentence[0] = '\0';
     }
     if (strcmp(sentence, r->health_said) == 0) {
         return;

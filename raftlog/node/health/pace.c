@@ -7,12 +7,14 @@
 #include <sys/resource.h>
 
 #define PROBE_MS 3000 /* A disk that was idle this long is probed. */
-#define STEP_MS_MAX                                                                    \
-    250 /* After a pause of the process, finished work is not seen at once. */
+/* One tick adds at most this to the age of unfinished work. After a pause of the process, work
+ * may have finished without the loop having seen it yet. */
+#define STEP_MS_MAX  250
 #define INHERITED_MS 900000 /* How long the figures of a slow leader count as normal. */
-#define SLACK_MS_MAX                                                                   \
-    2000 /* The longest sync that a transfer of leadership allows for. */
-/* A follower that knows the cause reports it first. */
+/* The longest sync that a transfer of leadership allows for. */
+#define SLACK_MS_MAX 2000
+/* After this long without a commit, the leader calls the lagging voters stuck. It is longer than
+ * PACE_STUCK_MS, so that a follower that knows the cause reports it first. */
 #define UNCOMMITTED_MS (PACE_STUCK_MS + 2000)
 
 /* ---- measuring ---- */
@@ -274,7 +276,9 @@ void pace_read(struct raftlog *r, struct peer_report *p, int64_t echo_ms,
     }
 }
 
-/* Followers compare themselves with the commit index, so only the leader sees it stall. */
+/* Whether this voter has kept the leader's entries from committing for too long. A follower
+ * compares itself with the commit index, which stands still then, so only the leader can see
+ * this. */
 static bool blocks_commit(const struct raftlog *r, uint64_t raft_id)
 {
     return r->pace.commit.age_ms >= UNCOMMITTED_MS && node_leads(r) &&

@@ -1,8 +1,15 @@
-/* pace.h: a node measures its waits, judges itself by pace_rule.h, and reports the result.
+/* pace.h: a node measures how long it waits, judges itself by pace_rule.h, and reports the
+ * result.
+ *
+ * Raft does not notice a node that still sends heartbeats but whose disk, CPU or network is slow.
+ * So each tick times the node's unfinished work, and each second ends a sample, which is compared
+ * with the other voters' reports. A slow or stuck leader hands its leadership over (watch.c), and
+ * such a follower campaigns last.
  *
  * Time in which the loop computes is not a wait, so a leader is not slow just because it has more
- * to do. Load can still cause waits that only a leader has, such as reads of cold messages. So the
- * successor of a slow leader takes that one's figures as normal, until it has done clearly better. */
+ * to do. Load can still cause waits that only a leader has, such as reads of cold messages. So
+ * the successor of a slow leader takes that one's figures as normal, until it has done clearly
+ * better. */
 #ifndef HF_RAFTLOG_PACE_H
 #define HF_RAFTLOG_PACE_H
 
@@ -20,7 +27,8 @@ struct pace_timer {
 
 /* From a peer's last report. */
 struct pace_report {
-    bool known; /* Release 0.4.0 reports none of this. */
+    /* False for a peer on release 0.4.0, which reports none of this. */
+    bool known;
     enum condition condition;
     int64_t worst_ms[PACE_WAITS];
     int64_t round_trip_ms;
@@ -31,8 +39,10 @@ struct pace {
     struct pace_facts facts;
     struct pace_meter meters[PACE_WAITS];
     struct pace_timer sync, apply, read;
-    struct pace_timer commit; /* Of a leader's own entries. */
-    int64_t tick_ms, cpu_ms;  /* Both clocks at the last tick. */
+    /* Measures how long the leader's entries take to commit. */
+    struct pace_timer commit;
+    /* The monotonic clock and the loop's CPU time at the last tick. */
+    int64_t tick_ms, cpu_ms;
     int64_t turn_ms[2]; /* The longest delay of a tick, in this second and the last. */
     uint64_t writes;
     int64_t written_ms;
@@ -40,7 +50,8 @@ struct pace {
     uint64_t commits[PACE_COMMITS]; /* The commit index of each second, oldest first. */
 
     bool caught_up;
-    struct pace_timer round; /* Of catching up. */
+    /* Measures the current round of catching up with the commit index. */
+    struct pace_timer round;
     int64_t last_round_ms;
 
     int64_t inherited_ms[PACE_WAITS]; /* The figures of the last slow leader. */
@@ -49,19 +60,21 @@ struct pace {
 
 struct peer_report;
 
-/* The driver was opened. */
+/* Begin measuring. Call this when the driver was opened. */
 void pace_begin(struct raftlog *r);
 void pace_tick(struct raftlog *r, int64_t now);
-/* Each second, before the reports are sent. */
+/* Call this each second, before the reports are sent. */
 void pace_second(struct raftlog *r, int64_t now);
 
-/* This part of a report. `p` is what the other node said last; pace_write accepts NULL. */
+/* Write and read the part of a report that describes the pace. `p` is the other node's last
+ * report, and may be NULL for pace_write. */
 void pace_write(const struct raftlog *r, const struct peer_report *p,
                 struct bytes_writer *out);
 void pace_read(struct raftlog *r, struct peer_report *p, int64_t echo_ms,
                struct bytes_reader *in);
 
-/* Of this node or another one; CONDITION_OK if it does not report. */
+/* The condition of this node or another one. It is CONDITION_OK for a node without a recent
+ * report. */
 enum condition pace_condition(const struct raftlog *r, uint64_t raft_id);
 enum health_grade pace_grade(const struct raftlog *r, uint64_t raft_id);
 

@@ -11,13 +11,16 @@
 
 static const struct {
     enum condition slow;
-    int64_t floor_divisor; /* Of the election timeout. */
-    uint32_t samples;      /* That must be long. */
+    /* A wait up to the election timeout divided by this is never slow. */
+    int64_t floor_divisor;
+    /* This many samples must be long for the node to be slow. */
+    uint32_t samples;
 } waits[PACE_WAITS] = {
     [PACE_CPU] = {CONDITION_SLOW_CPU, 10, SAMPLES_MIN},
     [PACE_SYNC] = {CONDITION_SLOW_SYNC, 20, SAMPLES_MIN},
     [PACE_APPLY] = {CONDITION_SLOW_APPLY, 6, SAMPLES_MIN},
-    [PACE_LINK] = {CONDITION_SLOW_LINK, 20, 5}, /* A sample is only one round trip. */
+    /* Links need more long samples, because each is only one round trip. */
+    [PACE_LINK] = {CONDITION_SLOW_LINK, 20, 5},
 };
 
 /* The largest value that at least `rank` values reach; PACE_UNKNOWN if there are fewer. */

@@ -27,16 +27,19 @@ enum pace_wait { PACE_CPU, PACE_SYNC, PACE_APPLY, PACE_LINK, PACE_WAITS };
 
 /* A zeroed struct is ready for use. */
 struct pace_meter {
-    int64_t sum, weight; /* Of this second. */
+    /* The weighted sum of this second's waits, and the sum of their weights. */
+    int64_t sum, weight;
     int64_t samples_ms[PACE_SAMPLES];
     uint64_t count;
 };
 
 void pace_meter_add(struct pace_meter *m, int64_t wait_ms);
 void pace_meter_end_second(struct pace_meter *m, int64_t unfinished_ms);
-/* What the others compare themselves with; PACE_UNKNOWN until there are enough samples. */
+/* The worst recent sample, with which the other nodes compare themselves. It is PACE_UNKNOWN
+ * until there are enough samples. */
 int64_t pace_meter_worst(const struct pace_meter *m, enum pace_wait wait);
-/* What the node itself is judged by. */
+/* The wait that at least three recent samples reach (five for links). The node itself is judged
+ * by this. */
 int64_t pace_meter_usual(const struct pace_meter *m, enum pace_wait wait);
 int64_t pace_meter_latest(const struct pace_meter *m);
 
@@ -49,7 +52,8 @@ struct pace_facts {
     int64_t usual_ms[PACE_WAITS];
     int64_t latest_ms[PACE_WAITS];
     int64_t baseline_ms[PACE_WAITS];
-    int64_t sync_age_ms, read_age_ms, checkpoint_age_ms; /* Of unfinished work. */
+    /* How long the unfinished sync, read and checkpoint have been waiting. */
+    int64_t sync_age_ms, read_age_ms, checkpoint_age_ms;
     uint64_t stored, applied;
     uint64_t overdue; /* The last entry that was committed PACE_STUCK_MS ago. */
     bool catching_up;

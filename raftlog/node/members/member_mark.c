@@ -19,7 +19,7 @@ bool member_mark_exists(const char *path)
     return access(path, F_OK) == 0 || (errno != ENOENT && errno != ENOTDIR);
 }
 
-/* The new name of the file has to outlive a loss of power, too. */
+/* Sync the file's directory, so that the new name survives a loss of power. */
 static int sync_folder_of(const char *path)
 {
     char folder[PATH_MAX];
@@ -39,7 +39,7 @@ static int sync_folder_of(const char *path)
         return HF_E_IO;
     }
     rc = fsync(fd) == 0 ? HF_OK : HF_E_IO;
-    (void)close(fd); /* read only */
+    (void)close(fd); /* Nothing was written, so an error is harmless. */
     return rc;
 }
 
@@ -78,8 +78,9 @@ static bool is_at_or_above(const char *folder, const char *path)
            (path[len] == '/' || path[len] == '\0');
 }
 
-/* Only another device than that of the folder above is a disk of its own: the sandbox of a
- * service mounts folders of the system's disk on themselves. */
+/* A directory counts as mounted only if it is on another device than its parent. The mount table
+ * would mislead, because a service's sandbox bind-mounts directories of the system disk onto
+ * themselves. */
 static bool is_mounted(const char *folder)
 {
     char above[PATH_MAX + 3];

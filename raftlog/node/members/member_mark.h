@@ -13,14 +13,15 @@
 
 #include "raftlog/log/identity.h"
 
-/* True also when it cannot be found out: a second cluster is the greater harm. */
+/* Whether the file exists. If that cannot be determined, this returns true, because creating a
+ * second cluster would do more harm than waiting. */
 bool member_mark_exists(const char *path);
 
-/* Make the file, durably, unless it exists. HF_E_IO, HF_E_NO_SPACE: errno says more. */
+/* Create and sync the file, unless it exists. Returns HF_E_IO or HF_E_NO_SPACE with errno set. */
 int member_mark_write(const char *path, const struct identity *id);
 
-/* Does `fstab`, a table as /etc/fstab, name a mount point at or above the folder `dir` on
- * which nothing is mounted? Then its path is in `mount_point`. */
+/* Whether `fstab`, a file like /etc/fstab, names a mount point at or above `dir` on which nothing
+ * is mounted. If so, its path is written to `mount_point`. */
 bool member_mark_disk_missing(const char *fstab, const char *dir, char *mount_point,
                               size_t size);
 

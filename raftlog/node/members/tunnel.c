@@ -19,12 +19,14 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define HEADER_BYTES  9U
-#define FIRST_LEVEL   6U /* A program that knows this level has tunnels. */
-#define METERED_LEVEL 7U /* One that knows this level meters them. */
+#define HEADER_BYTES 9U
+#define FIRST_LEVEL  6U /* A program that knows this level has tunnels. */
+/* A program that knows this level meters its tunnels. */
+#define METERED_LEVEL 7U
 #define CHECK_MS      100
 #define GRACE_CHECKS  4U /* A former leader has this long for its last responses. */
-#define POOL_PARTS    8U /* A window gets at most one part of what the others leave. */
+/* A window grows by at most this fraction of what the other tunnels leave of the pool. */
+#define POOL_PARTS 8U
 
 enum kind { OPEN = 1, DATA, CREDIT, CLOSE, OPEN_METERED, LAST_DATA, UNUSED };
 
@@ -38,7 +40,8 @@ struct tunnel {
     size_t credit;  /* Bytes that may still be sent. */
     size_t allowed; /* Bytes that may still arrive. */
     size_t window;  /* What tunnel_consumed raises `allowed` to. */
-    size_t written; /* Since it last went to the end of the list. */
+    /* Bytes written since the tunnel last moved to the end of the list. */
+    size_t written;
     unsigned failed_checks;
     bool outgoing;
     bool blocked;

@@ -46,13 +46,14 @@ void cluster_time_told(struct cluster_time *t, int64_t cluster_ms, bool settled,
     t->settled = settled;
 }
 
-/* Where a term begins, as far as this node knows. */
+/* The cluster time at which a new term begins, as far as this node knows. */
 static int64_t begin_ms(struct cluster_time *t, int64_t wall_ms, int64_t mono_ms)
 {
     int64_t now_ms;
     int64_t clock_ms;
 
-    if (!t->known) { /* all have just started, and nobody's time goes on */
+    /* All nodes have just started, so there is no cluster time to continue. */
+    if (!t->known) {
         return t->clocks.low_ms == INT64_MIN ? wall_ms : t->clocks.low_ms + mono_ms;
     }
     now_ms = cluster_time_now(t, wall_ms, mono_ms);
@@ -84,7 +85,8 @@ void cluster_time_end(struct cluster_time *t, int64_t wall_ms, int64_t mono_ms)
     }
 }
 
-/* How far a leader's time is moved beside the monotonic clock. */
+/* The correction by which a leader's time is slewed towards the majority's clocks, after
+ * `passed_ms` on the monotonic clock. */
 static int64_t drawn_us(const struct cluster_time *t, int64_t wall_ms,
                         int64_t passed_ms)
 {
@@ -170,7 +172,8 @@ void cluster_time_stepped(struct cluster_time *t, bool committed)
 {
     if (!committed && t->stepped_ms != 0) {
         t->now_us -= t->stepped_ms * 1000;
-        /* Nothing with a later stamp is in force; what is applied raises it again. */
+        /* No entry with the stepped time is known to be committed. If one is applied after all,
+         * it raises the floor again. */
         t->floor_ms = t->now_us / 1000;
     }
     t->stepped_ms = 0;

@@ -1,23 +1,20 @@
-/* cluster_time.h: the time that entries are stamped with: it never goes back, whatever
- * a wall clock does.
+/* cluster_time.h: the time with which log entries are stamped.
  *
- * In a term it follows the leader's monotonic clock, and is drawn to where the clocks of
- * most voters are (voter_clocks.h): forward by at most one second in a thousand, back by
- * one in a hundred. The leader's own wall clock is only one of them, so a single clock
- * that is wrong, on whichever node, ends no lease and no message early.
+ * Leases and schedules must not end early or go back when one machine's clock is wrong or jumps.
+ * So during a term, cluster time follows the leader's monotonic clock. It is slewed towards the
+ * wall clocks of a majority of the voters (voter_clocks.h): forward by at most 0.1 %, and back by
+ * at most 1 %. The leader's own wall clock is only one of those.
  *
- * A follower goes on from the last report of its leader, and from nothing else. The next
- * term begins there; if the leader said that it stood where most clocks are (settled), it
- * begins at exactly that place, which all nodes see alike: a change of leaders is no jump.
+ * A node that has just started uses its own wall clock until it hears a report of cluster time. A
+ * follower continues from its leader's last report, and the next term begins there. If that
+ * leader had reported being in step with the majority's clocks ("settled"), the term begins
+ * exactly at those clocks, which all nodes see alike. So a change of leader causes no jump.
  *
- * When most clocks agree for CLUSTER_TIME_AGREE_MS that cluster time is behind, the
- * leader steps forward (watch.c): all clocks were put right after the start, or all
- * machines slept.
+ * Slewing is too slow if all clocks were corrected after the start, or all machines slept. If a
+ * majority agrees for CLUSTER_TIME_AGREE_MS that cluster time is behind, the leader steps it
+ * forward (watch.c).
  *
- *     started --told, or a term--> follower <--term begins, ends--> leader
- *     its own wall clock           the last report                  the voters' clocks
- *
- * Pure data: both clocks are passed in. */
+ * These functions read no clock themselves; the caller passes both in. */
 #ifndef HF_RAFTLOG_CLUSTER_TIME_H
 #define HF_RAFTLOG_CLUSTER_TIME_H
 
@@ -25,50 +22,61 @@
 
 #define CLUSTER_TIME_FORWARD_PER_MILLE 1
 #define CLUSTER_TIME_BACK_PER_MILLE    10
-#define CLUSTER_TIME_PHASE_MS          3     /* a smaller gap is followed at once */
-#define CLUSTER_TIME_NEAR_MS           100   /* what good clocks may be apart */
-#define CLUSTER_TIME_GAP_MS            2000  /* to the wall clock: worth a warning */
-#define CLUSTER_TIME_AGREE_MS          30000 /* so long it was behind before a step */
+/* If all clocks are within this of each other, the leader's wall clock is followed exactly. */
+#define CLUSTER_TIME_PHASE_MS 3
+/* Well synchronized clocks differ by at most this. */
+#define CLUSTER_TIME_NEAR_MS 100
+/* A larger gap between cluster time and the wall clock causes a warning. */
+#define CLUSTER_TIME_GAP_MS 2000
+/* Cluster time must be behind for this long before it is stepped forward. */
+#define CLUSTER_TIME_AGREE_MS 30000
 
 struct cluster_time {
     int64_t now_us; /* microseconds, so that nothing is lost to rounding */
     int64_t mono_ms;
     int64_t floor_ms; /* the largest stamp given out or applied */
-    bool known;       /* it is the cluster's: this node has led, or was told */
+    /* This node has led or has heard a report, so its time is the cluster's and not just its own
+     * clock. */
+    bool known;
     bool leads;
-    bool settled;              /* the leader said that most clocks are there */
-    struct clock_range clocks; /* of the voters */
-    int64_t behind_since_ms;   /* monotonic; 0 = it is not behind */
-    int64_t stepped_ms;        /* by so much, and the log does not say so yet; 0 = no */
+    /* The leader reported that cluster time is in step with the majority's clocks. */
+    bool settled;
+    struct clock_range clocks; /* Where the majority's wall clocks are. */
+    /* Since when cluster time has been behind, on the monotonic clock, or 0. */
+    int64_t behind_since_ms;
+    /* The size of a step forward that is not committed yet, or 0. */
+    int64_t stepped_ms;
 };
 
-/* The node starts: until it is told, this is its own wall clock. */
+/* Call this when the node starts. Until a report arrives, the time is the node's wall clock, or
+ * the last applied stamp if that is later. */
 void cluster_time_start(struct cluster_time *t, int64_t applied_ms, int64_t wall_ms,
                         int64_t mono_ms);
-/* Where the voters' clocks are now. */
+/* Update the range of the voters' wall clocks. */
 void cluster_time_clocks(struct cluster_time *t, const struct clock_range *clocks);
-/* A report of cluster time: what this node made of its own clock until then counts no
- * more. Stamps that were applied do: cluster_time_begin is given them. */
+/* Take over the cluster time from a report. It replaces what this node had derived from its own
+ * clock. Applied stamps remain a lower bound, because cluster_time_begin is given the last one. */
 void cluster_time_told(struct cluster_time *t, int64_t cluster_ms, bool settled,
                        int64_t mono_ms);
-/* A term begins, or ends. */
+/* Call these when this node's term as leader begins and ends. */
 void cluster_time_begin(struct cluster_time *t, int64_t applied_ms, int64_t wall_ms,
                         int64_t mono_ms);
 void cluster_time_end(struct cluster_time *t, int64_t wall_ms, int64_t mono_ms);
-/* What an entry would be stamped with now; remembers that it was given out. */
+/* Returns the stamp for an entry that is made now. Later calls never return less. */
 int64_t cluster_time_now(struct cluster_time *t, int64_t wall_ms, int64_t mono_ms);
-/* Most clocks are close together, and it is there. */
+/* Whether the majority's clocks are close together, and cluster time is in step with them. */
 bool cluster_time_is_settled(const struct cluster_time *t);
-/* Each second, of a leader: by how much to step forward; 0 = not, or not yet. */
+/* A leader calls this each second. It returns by how much to step forward now, which is usually
+ * 0. */
 int64_t cluster_time_owes(struct cluster_time *t, int64_t wall_ms, int64_t mono_ms);
-/* Step forward. The entry that is stamped next holds the leases; until it is committed
- * nobody may be told of the new time. */
+/* Step forward. The next entry must be a GRACE, which keeps the step from ending leases. Until
+ * that entry is committed, nobody may be told the new time. */
 void cluster_time_step(struct cluster_time *t, int64_t by_ms);
-/* That entry was committed, or the term ended before: then there was no step. */
+/* Call this when that GRACE has ended. If it was not committed, the step is taken back. */
 void cluster_time_stepped(struct cluster_time *t, bool committed);
-/* May others be told what time it is? */
+/* Whether this node may put its cluster time into a report. */
 bool cluster_time_may_tell(const struct cluster_time *t);
-/* A stamp of another leader was applied: never answer less than that. */
+/* Call this with the stamp of each applied entry, so that cluster time is never less than that. */
 void cluster_time_seen(struct cluster_time *t, int64_t stamp_ms);
 
 #endif

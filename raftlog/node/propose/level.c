@@ -12,11 +12,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* What every member knows, and which one knows least. */
+/* The highest level that every member knows, and the member that limits it. */
 struct known_level {
     uint32_t highest;
-    uint64_t node; /* of the member that sets the bound; 0 = this program does */
-    bool silent;   /* that member has not said what it knows */
+    /* The member that knows the fewest levels, or 0 if this node's own program is the limit. */
+    uint64_t node;
+    bool silent; /* That member has not reported which levels it knows. */
     bool all_alive;
 };
 
@@ -45,7 +46,8 @@ static struct known_level level_known(struct raftlog *r)
 
 struct raise {
     struct raftlog *log;
-    raftlog_member_fn done; /* NULL: nobody asked */
+    /* NULL if the leader raises the level by itself, without an operator's request. */
+    raftlog_member_fn done;
     void *ctx;
     uint32_t level;
 };
@@ -144,8 +146,8 @@ void level_tick(struct raftlog *r, int64_t now)
         r->level_since_ms = now;
     }
     if (machine_is_new(r->machine) || now - r->level_since_ms >= NODE_LEVEL_MS) {
-        (void)level_raise(r, known.highest, NULL,
-                          NULL); /* tried again in the next tick */
+        /* If this fails, the next tick tries again. */
+        (void)level_raise(r, known.highest, NULL, NULL);
     }
 }
 

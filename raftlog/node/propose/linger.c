@@ -1,18 +1,23 @@
 /* linger.c: see linger.h. */
 #include "raftlog/node/propose/linger.h"
 
-#define WINDOW_US      ((int64_t)40000)
-#define LINGER_WINDOWS 200 /* then the rate without lingering is measured again */
+#define WINDOW_US ((int64_t)40000)
+/* After this many windows, the rate without lingering is measured again. */
+#define LINGER_WINDOWS 200
 #define PAUSE_MAX_US   (256 * WINDOW_US)
-#define RATE_KEPT      0.9 /* of the commands, since it began */
-#define RATE_KEPT_NOW  0.5 /* the same in one window, which is more a matter of chance */
+/* Lingering ends if the rate of commands since it began falls below this share of the earlier
+ * rate. */
+#define RATE_KEPT 0.9
+/* The same share for a single window. It is lower, because one window varies more. */
+#define RATE_KEPT_NOW 0.5
 
 static double rate_between(struct linger_count from, struct linger_count to)
 {
     return (double)(to.commands - from.commands) / (double)(to.at_us - from.at_us);
 }
 
-/* Entries come faster than they would with lingering, and not from one client in turn. */
+/* Whether lingering could save syncs: there is more than one entry per LINGER_US, and some hold
+ * several commands, so they are not from one client that waits for each response. */
 static bool could_save(struct linger_count from, struct linger_count to)
 {
     uint64_t entries = to.entries - from.entries;
@@ -44,7 +49,8 @@ bool linger_holds(struct linger_choice *l, struct linger_count now)
 {
     if (now.at_us - l->window.at_us >= WINDOW_US) {
         if (now.at_us - l->window.at_us >= 8 * WINDOW_US) {
-            *l = (struct linger_choice){.window = now}; /* another load begins */
+            /* After a long pause the load may be different, so start again. */
+            *l = (struct linger_choice){.window = now};
         } else {
             end_window(l, now);
         }

@@ -16,8 +16,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define LINGER_US      1000
-#define LINGER_RECORDS 16u /* an entry that touches this many is worth its sync */
+#define LINGER_US 1000
+/* An entry that touches this many records is worth a sync, and does not wait. */
+#define LINGER_RECORDS 16u
 
 /* The counters of the log at a moment. */
 struct linger_count {
@@ -29,15 +30,19 @@ struct linger_count {
 struct linger_choice {
     bool on;
     struct linger_count window; /* when the present window began */
-    struct linger_count began;  /* when it began to linger */
-    double free_rate;           /* commands a microsecond in the window before that */
-    int64_t pause_us;           /* after the next try, if it fails */
+    struct linger_count began;  /* The counters when lingering began. */
+    /* Commands per microsecond in the last window without lingering. */
+    double free_rate;
+    /* How long to pause if the next try at lingering fails. */
+    int64_t pause_us;
     int64_t next_try_us;
-    int64_t open_us;       /* since when the open entry waits */
-    uint64_t open_entries; /* the count of entries that it will make */
+    int64_t open_us; /* Since when the open entry has been waiting. */
+    /* The log's count of entries once the open one is added, which identifies that entry. */
+    uint64_t open_entries;
 };
 
-/* Ask in each turn of the loop in which a small entry is open. True: it waits. */
+/* Call this in each turn of the loop in which a small entry is open. It returns true if the entry
+ * should wait. */
 bool linger_holds(struct linger_choice *l, struct linger_count now);
 
 #endif

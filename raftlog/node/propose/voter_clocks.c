@@ -4,7 +4,9 @@
 #include "proto/check.h"
 #include "proto/planted.h"
 
-#define TRAVEL_LATE_MS 8000 /* then the other clock stood still: its machine slept */
+/* If all reports seem late for this long, the sender's monotonic clock has stood still, as when
+ * its machine slept. The measurement then starts again. */
+#define TRAVEL_LATE_MS 8000
 
 bool travel_hear(struct travel *t, uint64_t run, int64_t sent_mono_ms, int64_t mono_ms,
                  int64_t *late_ms)

@@ -1,7 +1,8 @@
-/* restore.c: from a backup file to a data directory whose node founds a new cluster.
+/* restore.c: turn a backup file into a data directory, on which a node bootstraps a new cluster.
  *
- * The file is looked at, its state is imported beside the seed, and the digest is held
- * against the header. Whatever fails, the directory is as it was before. */
+ * The restore checks the file's header and end, writes the seed, imports the state, and compares
+ * the state's digest with the one in the header. If anything fails, it removes what it has
+ * written. */
 #include "raftlog/image/backup.h"
 #include "raftlog/image/digest.h"
 #include "raftlog/log/disk_files.h"
@@ -16,7 +17,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define REPLAY_BUFFER_BYTES (80u << 20) /* as a node has by default */
+/* The write buffer for a replay, which is as large as a node's default. */
+#define REPLAY_BUFFER_BYTES (80u << 20)
 
 static int refuse_backup(const char *file, int rc, const char *text, char *why,
                          size_t size)
@@ -25,7 +27,8 @@ static int refuse_backup(const char *file, int rc, const char *text, char *why,
     return rc;
 }
 
-/* Of what was read; a digest proves that it is all there. */
+/* Turn the result `rc` of reading a backup into an error text. If the read succeeded, compare the
+ * index, term and digest with the header, which proves that the state is complete. */
 static int compare(const char *file, int rc, const struct raftlog_backup *b,
                    uint64_t index, uint64_t term, uint64_t digest, char *why,
                    size_t size)
@@ -47,8 +50,8 @@ static int compare(const char *file, int rc, const struct raftlog_backup *b,
     return HF_OK;
 }
 
-/* A directory that may be filled: missing, or without a name in it (a file system of
- * its own has lost+found). */
+/* Check that the directory is missing or empty. lost+found is allowed, because the directory may
+ * be the root of a file system. */
 static int check_empty(const char *dir, bool *made, char *why, size_t size)
 {
     struct dirent *e;
@@ -72,11 +75,12 @@ static int check_empty(const char *dir, bool *made, char *why, size_t size)
                            "the data directory %s is not empty (it holds %.80s): "
                            "specify an empty or new directory",
                            dir, e->d_name);
-            (void)closedir(d); /* read only */
+            /* Nothing was written, so an error is harmless. */
+            (void)closedir(d);
             return HF_E_CONFLICT;
         }
     }
-    (void)closedir(d); /* read only */
+    (void)closedir(d); /* Nothing was written, so an error is harmless. */
     return HF_OK;
 }
 
@@ -109,7 +113,8 @@ int raftlog_state_digest(const char *state, const struct raftlog_backup *like,
     return digest_of_dir(state, like->trees, digest, why, size);
 }
 
-/* `seed` receives the position of the result. */
+/* Run the caller's preparation on the state, and write a checkpoint. The resulting index and term
+ * go to `seed`. */
 static int prepare(const char *state, const struct raftlog_preparation *preparation,
                    struct seed *seed, char *why, size_t size)
 {
@@ -148,8 +153,8 @@ static int refuse_dir(const char *dir, int rc, char *why, size_t size)
     return rc;
 }
 
-/* The seed goes first: a start that comes in between finds it without its state, and
- * refuses. */
+/* The seed is written first. A node that is started on an unfinished restore then finds a seed
+ * without a state, and refuses to run. */
 static int restore_into(const char *file, int fd, const char *dir,
                         const struct raftlog_progress *progress,
                         const struct raftlog_preparation *preparation,
@@ -173,7 +178,7 @@ static int restore_into(const char *file, int fd, const char *dir,
     return rc == HF_OK ? refuse_dir(dir, statedir_switch(dir, 1), why, size) : rc;
 }
 
-/* What a restore that failed leaves behind goes. */
+/* Remove the files of a failed restore. */
 static void clean_up(const char *dir, bool made)
 {
     static const char *const names[] = {"log", "lock"};
@@ -181,20 +186,21 @@ static void clean_up(const char *dir, bool made)
     int dir_fd;
 
     statedir_path(dir, 1, path);
-    (void)roots_remove(path); /* whatever stays makes the next restore refuse */
+    /* If anything remains, the next restore reports that the directory is not empty. */
+    (void)roots_remove(path);
     (void)seed_remove(dir);
     dir_fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir_fd >= 0) {
         (void)unlinkat(dir_fd, names[0], AT_REMOVEDIR);
         (void)unlinkat(dir_fd, names[1], 0);
-        (void)close(dir_fd); /* read only */
+        (void)close(dir_fd); /* Nothing was written, so an error is harmless. */
     }
     if (made) {
         (void)rmdir(dir);
     }
 }
 
-/* Its header and end are sound. */
+/* Open a backup, and check its header and its end. */
 static int open_backup(const char *file, int *fd, struct raftlog_backup *about,
                        char *why, size_t size)
 {
@@ -208,7 +214,7 @@ static int open_backup(const char *file, int *fd, struct raftlog_backup *about,
     }
     rc = backup_look(file, *fd, about, why, size);
     if (rc != HF_OK) {
-        (void)close(*fd); /* read only */
+        (void)close(*fd); /* Nothing was written, so an error is harmless. */
     }
     return rc;
 }
@@ -228,7 +234,7 @@ int raftlog_check_backup(const char *file, const struct raftlog_progress *progre
     rc = lseek(fd, BACKUP_HEADER_BYTES, SEEK_SET) < 0
              ? HF_E_IO
              : machine_import_check(fd, progress, &index, &term, &digest);
-    (void)close(fd); /* read only */
+    (void)close(fd); /* Nothing was written, so an error is harmless. */
     return compare(file, rc, about, index, term, digest, why, size);
 }
 
@@ -240,7 +246,7 @@ int raftlog_import(const char *file, const char *state, struct raftlog_backup *a
 
     if (rc == HF_OK) {
         rc = import(file, fd, state, NULL, about, why, size);
-        (void)close(fd); /* read only */
+        (void)close(fd); /* Nothing was written, so an error is harmless. */
     }
     return rc;
 }
@@ -269,6 +275,6 @@ int raftlog_restore(const char *file, const char *dir,
             clean_up(dir, made);
         }
     }
-    (void)close(fd); /* read only */
+    (void)close(fd); /* Nothing was written, so an error is harmless. */
     return rc;
 }

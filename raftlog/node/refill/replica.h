@@ -20,38 +20,47 @@
 #define REPLICA_REMOVED_DIRS 4u
 
 struct replica_out {
-    uint64_t queue[REPLICA_QUEUE]; /* raft ids that wait for the state */
+    /* The Raft ids of the nodes that wait for the state. */
+    uint64_t queue[REPLICA_QUEUE];
     uint32_t count;
-    int64_t retry_ms; /* none begins before: there was no room on a disk */
-    bool exact;       /* the next one sends no estimate, which may have been too high */
+    /* No transfer begins before this time, because a disk had no room for the last one. */
+    int64_t retry_ms;
+    /* The next transfer announces its exact size, because the last estimate may have been too
+     * high for the receiver's disk. */
+    bool exact;
 
-    /* A leader: the node that a follower was last asked to refill. */
+    /* On a leader: the node that a follower was last asked to refill, and when. */
     uint64_t delegated_for;
     int64_t delegated_ms;
-    /* A follower: the node that the leader asks it to refill; 0 = none. */
+    /* On a follower: the node that the leader has asked it to refill, or 0. */
     uint64_t requested;
 
     struct transfer_out *transfer;
     uint64_t to;
     uint64_t index;
-    bool needs_leader;    /* the receiver takes a state only from its leader */
-    uint64_t spill_bytes; /* the size of the data file at which the export must hurry */
-    bool spills;          /* the export goes to a file */
-    uint64_t sent_bytes;  /* since the start */
+    /* The receiver runs an older release, which accepts a state only from its leader. */
+    bool needs_leader;
+    /* When the data file has grown to this size, the export spills to a file, so that its read
+     * transaction can end. */
+    uint64_t spill_bytes;
+    bool spills;         /* the export goes to a file */
+    uint64_t sent_bytes; /* Bytes of state sent since the process started. */
 };
 
 struct replica_in {
     struct transfer_in *transfer;
-    uint64_t number;     /* of the state directory being built; 0 = none */
-    uint64_t told_index; /* what the reports last said */
-    uint64_t progress;   /* changes whenever the transfer advances */
+    /* The number of the state directory that is being built, or 0. */
+    uint64_t number;
+    /* The index that this node last reported to be receiving. */
+    uint64_t told_index;
+    uint64_t progress; /* changes whenever the transfer advances */
     int64_t progress_ms;
     bool staged;
     uint64_t staged_term;
     struct snapshot_mark staged_mark;
 
-    uint64_t
-        garbage[REPLICA_REMOVED_DIRS]; /* state directories to remove on a worker */
+    /* The numbers of the state directories that a worker is to remove. */
+    uint64_t garbage[REPLICA_REMOVED_DIRS];
     uint32_t garbage_count;
     bool garbage_busy;
     uint64_t garbage_number;
@@ -60,12 +69,14 @@ struct replica_in {
 
 /* The log from `index` on is kept for one node. */
 struct replica_hold {
-    uint64_t raft_id; /* 0 = free place */
+    uint64_t raft_id; /* 0 marks an unused element. */
     uint64_t index;
-    uint64_t goal;      /* it has caught up when it has applied this; 0 = not set yet */
-    uint64_t lag_bytes; /* the least so far */
+    /* The node has caught up when it has applied this index. 0 if not set yet. */
+    uint64_t goal;
+    uint64_t lag_bytes; /* The smallest lag that the node has had so far. */
     int64_t until_ms;
-    bool receiving; /* by its last report */
+    /* The node's last report said that it is receiving a state. */
+    bool receiving;
 };
 
 struct replica {
@@ -91,10 +102,10 @@ void replica_closed(struct raftlog *r, struct peer_link *l);
 
 /* The driver says that this follower needs the state. */
 void replica_needed(struct raftlog *r, uint64_t raft_id);
-/* FRAME_REFILL has come from this node. */
+/* Handle a FRAME_REFILL, with which the leader `from` asks this node to refill another one. */
 int replica_requested(struct raftlog *r, uint64_t from, struct slice payload);
 void replica_out_tick(struct raftlog *r);
-/* This member is sent the whole state, or waits for it. */
+/* Whether this member is being refilled, or waits for a refill. */
 bool replica_fills(const struct raftlog *r, uint64_t raft_id);
 /* A transfer to another node may be reading the state. */
 bool replica_sends(const struct raftlog *r);
@@ -114,7 +125,7 @@ bool replica_uses_directories(const struct raftlog *r);
 
 /* ---- replica_hold.c ---- */
 
-/* This node is being refilled, and will need the log from `index` on. */
+/* Keep the log from `index` on, because the node `raft_id` will need it after its refill. */
 void replica_hold(struct raftlog *r, uint64_t raft_id, uint64_t index);
 void replica_hold_end(struct raftlog *r, uint64_t raft_id);
 void replica_hold_tick(struct raftlog *r);

@@ -8,7 +8,8 @@
  * transfer, or when the disk is full. */
 #include "raftlog/node/node.h"
 
-#define RESUME_MS 5000 /* for a transfer that has ended without a state */
+/* After a transfer has failed, its hold lasts this long, so that another sender can continue. */
+#define RESUME_MS 5000
 
 static struct replica_hold *hold_find(struct raftlog *r, uint64_t raft_id)
 {
@@ -27,7 +28,7 @@ static void holds_apply(struct raftlog *r)
     for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
         const struct replica_hold *h = &r->replica.holds[i];
 
-        /* A log that is already cut beyond it cannot help. */
+        /* A hold is useless if the log has already been cut beyond its index. */
         if (h->raft_id != 0 && h->index + 1 >= driver_first_index(r->driver) &&
             (lowest == 0 || h->index < lowest)) {
             lowest = h->index;
@@ -64,8 +65,8 @@ void replica_hold_end(struct raftlog *r, uint64_t raft_id)
     }
 }
 
-/* The node has installed the state, and reports that it has applied this much. False: it has
- * caught up. */
+/* Move a hold forward, for a node that has installed its state and reports `applied`. Returns
+ * false if the node has caught up. */
 static bool hold_follow(struct raftlog *r, struct replica_hold *h, uint64_t applied)
 {
     uint64_t own = driver_applied(r->driver);
@@ -78,8 +79,8 @@ static bool hold_follow(struct raftlog *r, struct replica_hold *h, uint64_t appl
         return true;
     }
     h->index = applied;
-    h->goal =
-        own; /* if its next report has reached this, it lags by a second at most */
+    /* If the node's next report has reached this index, it lags by a second at most. */
+    h->goal = own;
     lag_bytes = driver_bytes_above(r->driver, applied);
     if (lag_bytes < h->lag_bytes) {
         h->lag_bytes = lag_bytes;

@@ -19,8 +19,8 @@ static uint64_t sender_node(const struct raftlog *r)
 static void garbage_add(struct raftlog *r, uint64_t number)
 {
     if (r->replica.in.garbage_count < REPLICA_REMOVED_DIRS) {
-        r->replica.in.garbage[r->replica.in.garbage_count++] =
-            number; /* else the next start removes it */
+        /* A directory that is not removed now is removed at the next start. */
+        r->replica.in.garbage[r->replica.in.garbage_count++] = number;
     }
 }
 
@@ -28,9 +28,8 @@ static void garbage_work(uv_work_t *work)
 {
     struct raftlog *r = work->data;
 
-    (void)statedir_remove(
-        r->config.dir,
-        r->replica.in.garbage_number); /* else the next start removes it */
+    /* A directory that is not removed now is removed at the next start. */
+    (void)statedir_remove(r->config.dir, r->replica.in.garbage_number);
 }
 
 static void garbage_after(uv_work_t *work, int status)
@@ -144,9 +143,8 @@ void replica_in_opened(struct raftlog *r, struct peer_link *l)
 
 /* ---- installing ---- */
 
-/* The driver has taken the staged state: make it the one in force. The old machine goes
- * first, because one LMDB environment at a time is what the map and the locks are made
- * for. */
+/* The driver has accepted the received state, so switch to it. The old machine is closed first,
+ * because the map and the locks are designed for one LMDB environment at a time. */
 static int in_swap(void *ctx)
 {
     struct raftlog *r = ctx;
@@ -199,8 +197,10 @@ static void in_install(struct raftlog *r)
     transfer_in_answer(in->transfer, rc);
 }
 
-/* The other nodes keep their logs for as long as this one reports a transfer. A staged state may
- * wait for a leader or a backup. A part that was kept is read again, at 1 MB/s or more. */
+/* Whether the transfer has made no progress for too long. It must then end, because the other
+ * nodes keep their logs for as long as this one reports it. A complete state that waits for a
+ * leader or a backup is not stuck. Data that was kept from an earlier sender is read again, for
+ * which 1 MB/s is allowed. */
 static bool is_stuck(struct raftlog *r, const struct transfer_progress *p)
 {
     struct replica_in *in = &r->replica.in;
@@ -259,7 +259,8 @@ uint64_t replica_receiving(const struct raftlog *r)
 
 bool replica_staged(const struct raftlog *r)
 {
-    /* Without a leader it may wait for long, and a backup must be possible then. */
+    /* Without a leader, a received state may wait for long, and must not block
+     * backups meanwhile. */
     return r->replica.in.staged && driver_leader(r->driver) != 0;
 }
 

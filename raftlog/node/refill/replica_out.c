@@ -13,9 +13,13 @@
 
 #include <inttypes.h>
 
-#define ROOM_MS          10000 /* between two attempts for which a disk has no room */
-#define DELEGATE_MS      5000  /* for a follower to begin */
-#define DELEGATE_ONCE_MS 60000 /* for this long, no follower is asked again */
+/* The pause after an attempt for which a disk had no room. */
+#define ROOM_MS 10000
+/* How long the leader waits for a follower to begin sending. */
+#define DELEGATE_MS 5000
+/* After asking a follower, the leader sends any further attempt for that node itself for this
+ * long. */
+#define DELEGATE_ONCE_MS 60000
 #define GROWTH_BYTES_MIN SCALED(64ull << 20)
 
 static uint32_t level_of(const struct raftlog *r, uint64_t raft_id)
@@ -67,8 +71,9 @@ static void on_finished(void *ctx, int status, uint64_t bytes, int64_t took_ms)
     }
 }
 
-/* The pages in use, which are more than the stream. 0: export first, and tell the exact size. A
- * map that is nearly full needs that too, because it cannot afford a long read transaction. */
+/* Estimate the stream's size by the pages in use, which is an upper bound. Returns 0 if the state
+ * must be exported before it is sent, so that the exact size is known. A nearly full map needs
+ * that too, because it cannot afford a long read transaction. */
 static uint64_t estimate_bytes(struct raftlog *r, uint64_t raft_id)
 {
     const struct store *store = machine_store(r->machine);
@@ -158,7 +163,8 @@ static bool send_state(struct raftlog *r, uint64_t raft_id)
     return rc == HF_OK;
 }
 
-/* False: there is no room for the rest of the export. */
+/* Let the rest of the export go to a file, so that its read transaction can end. Returns false if
+ * the disk has no room for that. */
 static bool spill(struct raftlog *r)
 {
     struct replica_out *out = &r->replica.out;
@@ -192,8 +198,8 @@ static void watch_transfer(struct raftlog *r)
         roster_find(driver_membership(r->driver), out->to) == NULL) {
         transfer_out_cancel(out->transfer, HF_E_CLOSED);
     } else if (transfer_out_waits(out->transfer) && is_receiving(r, out->to)) {
-        transfer_out_cancel(out->transfer,
-                            HF_E_CONFLICT); /* another sender was first */
+        /* The node is already receiving a state from another sender. */
+        transfer_out_cancel(out->transfer, HF_E_CONFLICT);
     } else if (store_file_bytes(machine_store(r->machine)) > out->spill_bytes) {
         (void)spill(r);
     }
@@ -271,7 +277,8 @@ static void serve_request(struct raftlog *r)
         return;
     }
     if (wanted) {
-        (void)send_state(r, out->requested); /* else the leader does it */
+        /* If this fails, the leader sends the state itself. */
+        (void)send_state(r, out->requested);
     }
     out->requested = 0;
 }
@@ -297,7 +304,7 @@ void replica_needed(struct raftlog *r, uint64_t raft_id)
     }
 }
 
-/* Another node is sending it the state, or is about to. */
+/* Whether another node is sending the state to `raft_id`, or was just asked to. */
 static bool is_served(struct raftlog *r, uint64_t raft_id)
 {
     const struct replica_out *out = &r->replica.out;
@@ -306,8 +313,8 @@ static bool is_served(struct raftlog *r, uint64_t raft_id)
                                         node_mono(r) - out->delegated_ms < DELEGATE_MS);
 }
 
-/* A node that is not sent the state by this node leaves the queue too: the driver asks again for as
- * long as it is needed. */
+/* Serve the first node in the queue. It leaves the queue even if this node sends it nothing,
+ * because the driver asks again for as long as the state is needed. */
 static void serve_queue(struct raftlog *r)
 {
     struct replica_out *out = &r->replica.out;

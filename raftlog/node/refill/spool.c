@@ -41,7 +41,7 @@ int spool_open(const char *dir, struct spool **out)
     (void)unlink(path); /* the file lives as long as it is open */
     s = calloc(1, sizeof *s + SPOOL_RING_BYTES);
     if (s == NULL) {
-        (void)close(fd); /* it is empty */
+        (void)close(fd); /* Nothing was written, so an error is harmless. */
         return HF_E_MEMORY_LOW;
     }
     s->file.fd = fd;
@@ -53,7 +53,8 @@ int spool_open(const char *dir, struct spool **out)
 
 void spool_close(struct spool *s)
 {
-    (void)close(s->file.fd); /* it is of no further use */
+    /* The contents are no longer needed, so an error is harmless. */
+    (void)close(s->file.fd);
     uv_sem_destroy(&s->wake);
     free(s);
 }

@@ -13,17 +13,20 @@
 
 struct spool;
 
-/* Its file in `dir` has no name. HF_E_IO, HF_E_NO_SPACE, HF_E_MEMORY_LOW. */
+/* Create a spool with an unlinked file in `dir`. Returns HF_E_IO, HF_E_NO_SPACE or
+ * HF_E_MEMORY_LOW. */
 int spool_open(const char *dir, struct spool **out);
-/* On a worker, because a large file takes a while to free. Nobody may read or write. */
+/* Call this on a worker, because freeing a large file takes a while. No read or write may be in
+ * progress. */
 void spool_close(struct spool *s);
 
-/* The writer's worker; a `write` of struct export_target. HF_E_CLOSED after spool_stop. */
+/* Append bytes, on the export's worker. This is a `write` callback for struct export_target.
+ * Returns HF_E_CLOSED after spool_stop. */
 int spool_write(void *spool, const uint8_t *data, size_t len);
-/* A worker: copy bytes that are written and not released. */
+/* On a worker: copy bytes that have been written and not yet released. */
 int spool_read(struct spool *s, uint64_t offset, uint8_t *out, size_t len);
 
-/* The loop. */
+/* Call this and the following functions on the event loop. */
 uint64_t spool_written_bytes(const struct spool *s);
 /* The bytes before `offset` will not be read again. */
 void spool_release(struct spool *s, uint64_t offset);

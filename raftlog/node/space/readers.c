@@ -4,15 +4,17 @@
 
 static const struct reader {
     bool (*busy)(const struct raftlog *r);
-    /* It is called repeatedly, also while the job does not run. NULL: the job is always brief. */
+    /* Asks the job to give way. It is called repeatedly, also while the job does not run. NULL if
+     * the job is always brief. */
     void (*yield)(struct raftlog *r, enum yield_reason why);
-    enum fullness gives_up_file; /* From here on it gets YIELD_DISK. */
+    /* From this fullness on, the job is asked to give up its file (YIELD_DISK). */
+    enum fullness gives_up_file;
 } readers[] = {
     {applier_busy, applier_yield, SPACE_CRITICAL}, /* A checkpoint hurries. */
     {compare_busy, compare_yield, SPACE_NONE},     /* A digest ends. */
     {copy_busy, copy_yield, SPACE_FULL},           /* A backup ends. */
-    {replica_sends, replica_out_yield,
-     SPACE_FULL}, /* A refill spills to a file, or ends. */
+    /* A refill spills to a file, or ends. */
+    {replica_sends, replica_out_yield, SPACE_FULL},
     {shrink_busy, shrink_yield, SPACE_EXHAUSTED}, /* A shrink ends. */
     {repacker_busy, NULL, SPACE_NONE},
 };

@@ -46,9 +46,11 @@ void repacker_tick(struct raftlog *r)
         s->repack_until_ms = node_mono(r) + LINGER_MS;
     }
     if (would_cancel_reader(r) && repacker_makes_room(r)) {
-        s->repacked_ms = node_mono(r); /* This pause ends when the disk is full. */
+        /* A pass that pauses for a reader still counts as making room, because it resumes when
+         * the disk is full. */
+        s->repacked_ms = node_mono(r);
     }
-    /* It pauses before its own writes would make entries wait. */
+    /* Repacking pauses at PRESSURE_READERS, before its own writes would stall the entries. */
     if (s->repack_until_ms == 0 || node_mono(r) > s->repack_until_ms ||
         repacker_busy(r) || s->verdict.pressure >= PRESSURE_READERS ||
         !node_may(r, MAY_COMPACT) || r->shrink.phase != SHRINK_IDLE ||

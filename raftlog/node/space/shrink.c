@@ -16,7 +16,8 @@
 
 #include <inttypes.h>
 
-/* Rounds in a row that may leave too much for the loop: the copy does not catch up. */
+/* The shrink is abandoned if this many rounds in a row leave too many changes for the final step
+ * on the loop. */
 #define SHRINK_ROUNDS 500u
 
 static void run_job(struct raftlog *r, uv_work_cb run, uv_after_work_cb after)
@@ -33,7 +34,7 @@ static void remove_work(uv_work_t *work)
     struct raftlog *r = work->data;
 
     compaction_close(r->shrink.compaction);
-    /* If it stays, the next start removes it. */
+    /* If this fails, the next start removes the directory. */
     (void)statedir_remove(r->config.dir, r->shrink.other_number);
 }
 
@@ -141,7 +142,8 @@ void shrink_tick(struct raftlog *r)
     } else if (!compaction_is_ready(r->shrink.compaction)) {
         begin_round(r);
     } else if (readers_busy(r)) {
-        r->shrink.rounds = 0; /* it has caught up, and waits for readers of the file */
+        /* The copy has caught up, and only waits for the jobs that read the old file. */
+        r->shrink.rounds = 0;
     } else {
         exchange(r);
     }

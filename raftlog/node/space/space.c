@@ -14,7 +14,8 @@
 #include <sys/param.h>
 
 #define SPACE_LOOK_BYTES SCALED(4u << 20)
-#define TRAILING_BYTES   SCALED(1u << 20) /* of the log, kept even when space is scarce */
+/* This much log is kept for lagging followers even when space is scarce. */
+#define TRAILING_BYTES SCALED(1u << 20)
 
 bool space_has_room(const struct raftlog *r, uint64_t bytes)
 {
@@ -33,9 +34,10 @@ bool space_is_scarce(const struct raftlog *r)
 
 /* ---- whether sends are refused ---- */
 
-/* A voter with a full disk, if those with room are no majority: more sends would stop the full
- * ones, and then receives and acks would end too. Or one that is still making room after a removal,
- * which sends would overtake. 0 otherwise. */
+/* Returns the number of a full voter for whose sake sends must be rejected, or 0. That is so if
+ * the voters with room are no majority, because more sends would stop the full ones, and receives
+ * and acks would end too. It is also so if the full voter is still repacking after a removal,
+ * because sends would outrun it. */
 static uint64_t full_voter_needed(const struct raftlog *r, bool *repacks)
 {
     const struct membership *m = driver_membership(r->driver);
@@ -68,7 +70,7 @@ static uint64_t full_voter_needed(const struct raftlog *r, bool *repacks)
     return with_room > voters / 2 ? 0 : full;
 }
 
-/* Why this node takes no sends, or "". */
+/* Set disk_why to the reason why this node rejects sends, or to "". */
 static void explain(struct raftlog *r, uint64_t full, bool repacks)
 {
     if (r->disk_full) {
@@ -124,7 +126,7 @@ void space_judge(struct raftlog *r)
     }
 }
 
-/* Less than this part of the map is not in use. */
+/* Whether less than 1/`part` of the map is still unused. */
 static bool map_is_below(const struct raftlog *r, uint64_t map_bytes, unsigned part)
 {
     return machine_store_bytes(r->machine) > map_bytes - map_bytes / part;
@@ -132,7 +134,8 @@ static bool map_is_below(const struct raftlog *r, uint64_t map_bytes, unsigned p
 
 bool raftlog_disk_critical(const struct raftlog *r)
 {
-    /* If other nodes are full, they do not report how full. */
+    /* If only other nodes are full, assume the worst, because they do not report how full they
+     * are. */
     return raftlog_disk_low(r) && (!r->disk_low || r->machine == NULL ||
                                    r->space.verdict.fullness >= SPACE_CRITICAL ||
                                    map_is_below(r, r->space.facts.store.map_bytes, 8));
@@ -142,7 +145,8 @@ bool raftlog_disk_exhausted(const struct raftlog *r)
 {
     const struct space *s = &r->space;
 
-    /* The state of those other nodes has grown as much as this one. */
+    /* If other nodes are full, their states have grown as much as this one's since then, so that
+     * growth is the measure. */
     return raftlog_disk_low(r) && r->machine != NULL &&
            (s->verdict.fullness >= SPACE_EXHAUSTED ||
             map_is_below(r, s->facts.store.limit_bytes, 8) ||
@@ -161,7 +165,8 @@ bool raftlog_limits_leases(const struct raftlog *r)
                    bytes_above(s->facts.refuse_bytes, s->facts.stop_bytes) / 16);
 }
 
-/* Otherwise leases must expire, or the queue could not be drained. */
+/* Whether the queue or its dead-letter queue has messages to deliver. If not, its leases must
+ * expire even when space is short, or the queue could never be drained. */
 static bool has_ready_messages(const struct machine *m, const struct queue *q)
 {
     const struct queue *dead = dead_letter_queue(m, q);
@@ -245,7 +250,8 @@ static bool measure(struct raftlog *r)
     return true;
 }
 
-/* True: the disk was measured. */
+/* Update the facts and the verdict. The disk is measured if `measures` is set or the store has
+ * committed, and the result says whether it was. */
 static bool ask_rule(struct raftlog *r, bool measures)
 {
     struct space *s = &r->space;
@@ -317,7 +323,8 @@ void space_open(struct raftlog *r)
     }
 }
 
-/* Those come and go without a commit of the store. */
+/* Whether a shrink, a backup or a refill has a file. Such files change the free space without any
+ * commit of the store. */
 static bool jobs_have_files(const struct raftlog *r)
 {
     return r->shrink.phase != SHRINK_IDLE || r->exports.copy != NULL || replica_busy(r);

@@ -1,4 +1,9 @@
-/* space.h: a node measures its disk and its store, asks space_rule.h, and acts on the answer. */
+/* space.h: a node measures its disk and its store, asks space_rule.h, and acts on the answer.
+ *
+ * A node whose disk fills up completely could not even apply the acks and purges that would free
+ * it. So it asks the rule after each entry, and gives things up in stages. It checkpoints early,
+ * repacks pages, rejects sends, ends backups and other readers, and postpones timers that need
+ * space. If nothing helps, it stops and says how much space it needs. */
 #ifndef HF_RAFTLOG_SPACE_H
 #define HF_RAFTLOG_SPACE_H
 
@@ -9,22 +14,24 @@
 struct space {
     struct space_facts facts;
     struct space_verdict verdict;
-    uint64_t unseen_bytes;  /* Entries applied since the disk was measured. */
+    /* Bytes of entries that were applied since the disk was last measured. */
+    uint64_t unseen_bytes;
     uint64_t removal_index; /* The last removal of acked messages to make room. */
-    uint64_t
-        accepted_bytes; /* The state when a majority last had room, or less since. */
-    uint64_t
-        exhausted_bytes; /* The state when space became exhausted, or less since. */
-    int64_t punch_ms;    /* The end of the pause after a pass that punched holes. */
-    /* The last complete pass, and the next one, began after these checkpoints. */
+    /* The smallest size of the state since a majority last had room for sends. */
+    uint64_t accepted_bytes;
+    /* The smallest size of the state since space became exhausted. */
+    uint64_t exhausted_bytes;
+    int64_t punch_ms; /* The end of the pause after a pass that punched holes. */
+    /* The checkpoints after which the last complete pass of punching holes began, and after which
+     * the next one begins. */
     uint64_t punched_index, pass_index;
-    uint64_t stalls, repacks, punches; /* Since the start. */
+    uint64_t stalls, repacks, punches; /* Counters since the process started. */
 
     struct repack repack;
     uv_work_t repack_work;
     int64_t repack_until_ms;
-    int64_t
-        repacked_ms; /* When the pass last rewrote a stretch, or waited for a reader. */
+    /* When repacking last rewrote some pages, or waited for a reader. */
+    int64_t repacked_ms;
 };
 
 /* ---- space.c ---- */
@@ -34,16 +41,16 @@ void space_open(struct raftlog *r);
 void space_tick(struct raftlog *r);
 /* Each second: measure, and stop the node if the disk is full for good. */
 void space_watch(struct raftlog *r);
-/* After an entry, or with 0 after another write to the store. */
+/* Call this after applying an entry, or with 0 bytes after any other write to the store. */
 void space_applied(struct raftlog *r, uint64_t entry_bytes);
 void space_status(const struct raftlog *r, struct raftlog_status *out);
 /* Decide again whether sends are rejected, and log a change. */
 void space_judge(struct raftlog *r);
 /* Could this much more be written without leaving less than disk_refuse_bytes free? */
 bool space_has_room(const struct raftlog *r, uint64_t bytes);
-/* The same for an export of the state, measured now. */
+/* Measure the disk now, and return whether it has room in that sense for an export of the state. */
 bool space_fits_export(struct raftlog *r);
-/* There is no room for a copy of the data file. */
+/* Whether the disk lacks the room for a copy of the state. */
 bool space_is_scarce(const struct raftlog *r);
 /* What a received state may take. It replaces the present one, so it may use most of the reserve. */
 uint64_t space_refill_bytes(const struct raftlog *r);
@@ -54,9 +61,10 @@ void space_cut_log(struct raftlog *r);
 
 void repacker_tick(struct raftlog *r);
 bool repacker_busy(const struct raftlog *r);
-/* A pass is under way and makes progress. */
+/* Whether a pass of repacking is under way and makes progress. */
 bool repacker_makes_room(const struct raftlog *r);
-/* This node has repacked lately, so a full node that still does is only slower, and will have room. */
+/* Whether this node has repacked within the last hour. If so, another node that is full and still
+ * repacking is only slower, and will have room too. */
 bool repacker_ran_lately(const struct raftlog *r);
 
 /* ---- readers.c: the jobs that read the state on a worker, and so hold its freed pages ---- */
@@ -67,7 +75,7 @@ enum yield_reason {
     YIELD_STOP   /* The node stops. */
 };
 
-/* While any reads, the state's file must not be closed or exchanged. */
+/* Whether any such job is reading. The state's file must not be closed or replaced meanwhile. */
 bool readers_busy(const struct raftlog *r);
 void readers_yield(struct raftlog *r, enum yield_reason why);
 

@@ -7,8 +7,8 @@
 
 /* On any disk, a checkpoint begins when the held pages exceed the state by this much. */
 #define HELD_EXTRA_BYTES SCALED(64ULL << 20)
-/* Held and reusable pages may always take this part of the free space. They take turns, so the
- * file stops growing when they have it, and the log keeps the rest. */
+/* Held and reusable pages may always take a quarter of the free space. Held pages become reusable
+ * at each checkpoint, so the file stops growing at that size, and the rest is left for the log. */
 #define WORKING_PART 4U
 
 uint64_t space_floor_bytes(const struct space_facts *f, unsigned quarters)
@@ -33,7 +33,8 @@ static enum fullness fullness_of(const struct space_facts *f, uint64_t room)
     return room < 2 * f->refuse_bytes ? SPACE_SHORT : SPACE_AMPLE;
 }
 
-/* A stall needs something that ends it. Checkpoints, readers and holes need no further entry. */
+/* Entries are stalled only if something can end the stall without a further entry: a checkpoint,
+ * the end of a reader, or punching holes. */
 static enum pressure pressure_of(const struct space_facts *f,
                                  const struct space_verdict *v)
 {

@@ -1,5 +1,9 @@
 /* space_rule.h: the one budget for a node's disk and map. No I/O and no clock.
  *
+ * A node needs space even to remove messages, because every write copies pages and goes through
+ * the log. So it must stop growing well before its disk or its map is full. This rule turns the
+ * measurements into a verdict, and space.c acts on it.
+ *
  * The reserve is the space between disk_stop_bytes and disk_refuse_bytes. The room is the free
  * space, plus the free pages of the data file, less what is about to be written there.
  *
@@ -23,7 +27,8 @@ enum fullness {
     SPACE_NONE       /*  64       Even without its old log. The node stops. */
 };
 
-/* By the held pages, as a part of what may still be written. */
+/* The pressure depends on the freed pages that cannot be reused yet, as a fraction of what may
+ * still be written. */
 enum pressure {
     PRESSURE_NONE,
     PRESSURE_CHECKPOINT, /* 1/2  Checkpoints come early. */
@@ -34,10 +39,12 @@ enum pressure {
 struct space_facts {
     uint64_t refuse_bytes, stop_bytes;
     uint64_t free_bytes;
-    uint64_t file_disk_bytes; /* store_disk_bytes */
-    uint64_t old_log_bytes;   /* Entries that are applied. */
+    /* What the data file takes on disk, without its holes. */
+    uint64_t file_disk_bytes;
+    /* The part of the log that is applied, and so could be deleted. */
+    uint64_t old_log_bytes;
     struct store_sizes store;
-    bool may_checkpoint; /* The state has changed since the last one. */
+    bool may_checkpoint; /* The state has changed since the last checkpoint. */
     bool may_punch;
 };
 
@@ -48,7 +55,7 @@ struct space_verdict {
     bool map_is_limit;       /* The map is tighter than the disk. */
     uint64_t writable_bytes; /* What the store may still write. */
     uint64_t left_bytes;     /* By how much the state can grow before the node stops. */
-    uint64_t lacking_bytes;  /* Of the room, for SPACE_AMPLE. */
+    uint64_t lacking_bytes;  /* How much room is lacking to reach SPACE_AMPLE. */
 };
 
 struct space_verdict space_rule(const struct space_facts *f);
