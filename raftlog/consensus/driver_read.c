@@ -28,7 +28,8 @@ bool driver_entry_is_command(const struct driver *d, uint64_t index)
     return wal_type(d->journal.wal, index) == RECORD_COMMAND;
 }
 
-int driver_read(struct driver *d, uint64_t first, uint64_t last, wal_read_fn done, void *ctx)
+int driver_read(struct driver *d, uint64_t first, uint64_t last, wal_read_fn done,
+                void *ctx)
 {
     CHECK(first >= wal_first(d->journal.wal) && first <= last &&
           last <= driver_committed_here(d));
