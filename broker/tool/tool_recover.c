@@ -187,11 +187,16 @@ static int run(struct recovery *r)
         tool_print(json_pack("{s:b, s:b, s:s, s:s}", "recovered", recovered, "serves",
                              code == TOOL_DONE, "failure", r->result.description,
                              "action", r->result.advice));
+    } else if (code == TOOL_DONE && recovered) {
+        printf("The cluster serves again. Please report this bug, with the first line "
+               "above.\n"
+               "Requests for what is frozen fail, and so do publishes to the topics "
+               "that a frozen "
+               "queue subscribes to. The manual's page \"When a bug halts the "
+               "cluster\" has the next "
+               "steps.\n");
     } else if (code == TOOL_DONE) {
-        printf("%s\n",
-               recovered ? "The cluster serves again. Please report this bug, with the "
-                           "first line above."
-                         : "The cluster serves, so there is nothing to recover.");
+        printf("The cluster serves, so there is nothing to recover.\n");
     }
     return code;
 }

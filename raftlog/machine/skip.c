@@ -54,8 +54,8 @@ struct skip skip_for_failure(const struct failure *f, bool whole_feature)
         memcpy(skip.subject, f->subject, sizeof skip.subject);
     }
     memcpy(skip.feature, f->feature, sizeof skip.feature);
-    (void)snprintf(skip.reason, sizeof skip.reason, "bug at %s, entry %" PRIu64,
-                   f->source, f->index);
+    (void)snprintf(skip.reason, sizeof skip.reason,
+                   "upgrade first: bug at %s, entry %" PRIu64, f->source, f->index);
     return skip;
 }
 

@@ -237,7 +237,9 @@ void pace_second(struct raftlog *r, int64_t now)
         p->facts.baseline_ms[wait] = baseline_ms(r, wait, now);
     }
     memmove(p->commits, p->commits + 1, sizeof p->commits - sizeof *p->commits);
-    p->commits[PACE_COMMITS - 1] = driver_progress(r->driver).committed;
+    /* Entries that wait for an operator are not overdue when a halted node goes on. */
+    p->commits[PACE_COMMITS - 1] =
+        node_is_halted(r) ? 0 : driver_progress(r->driver).committed;
     p->facts.overdue = p->commits[0];
     judge(r);
 }
