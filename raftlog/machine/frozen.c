@@ -69,6 +69,11 @@ bool frozen_feature_effect(struct slice feature, char effect[FROZEN_EFFECT_BYTES
     effect[0] = '\0';
     if (timer != FROZEN_TIMERS) {
         (void)snprintf(effect, FROZEN_EFFECT_BYTES, "%s", timers[timer].effect);
+    } else if (op == OP_SESSION_OPEN) {
+        (void)snprintf(
+            effect, FROZEN_EFFECT_BYTES,
+            "Every SESSION_OPEN request is rejected, so clients that have no producer "
+            "session yet cannot send.");
     } else if (op != 0) {
         (void)snprintf(effect, FROZEN_EFFECT_BYTES, "Every %s request is rejected.",
                        op_name(op));
