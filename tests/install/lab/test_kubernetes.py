@@ -168,7 +168,8 @@ class Restarts(Installation):
 
 class Bug(Installation):
     def test_a_halted_cluster_is_recovered(self) -> None:
-        sh(f"kubectl set env statefulset/holdfast 'HOLDFAST_BUG={bug.BUG}'; kubectl rollout status statefulset/holdfast")
+        sh(f"kubectl set env statefulset/holdfast 'HOLDFAST_BUG={bug.BUG}'")
+        sh("kubectl rollout status statefulset/holdfast")
         bug.recover(sh, "kubernetes")
         await_health()
 

@@ -23,7 +23,7 @@ class Installation(unittest.TestCase):
 class Bug(Installation):
     def test_a_halted_cluster_is_recovered(self) -> None:
         folder = "/etc/systemd/system/holdfastd.service.d"
-        unit = f"[Service]\nEnvironment=\"HOLDFAST_BUG={bug.BUG}\""
+        unit = f'[Service]\nEnvironment="HOLDFAST_BUG={bug.BUG}"'
         for host in 1, 2, 3:
             sh(f"mkdir -p {folder}; echo '{unit}' >{folder}/bug.conf; systemctl daemon-reload", host)
         self.set_up("10.0.0.{1,2,3}")
