@@ -403,16 +403,18 @@ static bool describe(struct slice key, struct slice value, struct arena *arena,
 {
     const struct subject subject = subject_of_key(key);
     const struct frozen_record record = decode(value);
-    struct slice *const names[] = {[FROZEN_QUEUE] = &info->queue,
-                                   [FROZEN_TOPIC] = &info->topic,
-                                   [FROZEN_FEATURE] = &info->feature};
+    struct slice *name = &info->feature;
     char effect[FROZEN_EFFECT_BYTES] = "";
 
-    if (subject.kind == FROZEN_FEATURE) {
+    if (subject.kind == FROZEN_QUEUE) {
+        name = &info->queue;
+    } else if (subject.kind == FROZEN_TOPIC) {
+        name = &info->topic;
+    } else {
         (void)frozen_feature_effect(subject.name, effect);
     }
     info->frozen_at = record.since_ms;
-    return copy_text(arena, subject.name, names[subject.kind]) &&
+    return copy_text(arena, subject.name, name) &&
            copy_text(arena, record.reason, &info->frozen_reason) &&
            copy_text(arena, slice_text(effect), &info->explanation);
 }

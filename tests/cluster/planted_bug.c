@@ -87,7 +87,8 @@ static void fail(void)
         return;
     }
     CHECK(strcmp(how, "assertion") != 0); /* The assertion. */
-    *nowhere = 1;                         /* The crash. */
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): this is the planted bug. */
+    *nowhere = 1; /* The crash. */
 }
 
 static void step(bool writes)
