@@ -236,9 +236,11 @@ static enum op_code check_line(const char *line)
     return op;
 }
 
+/* A request needs the level of its required fields, and at least the lowest one of any field. */
 static uint32_t level_of(enum op_code op)
 {
     const struct record *record = record_of_request(op);
+    uint32_t lowest = record->count > 0 ? UINT32_MAX : 1;
     uint32_t level = 1;
 
     for (uint32_t i = 0; i < record->count; i++) {
@@ -247,8 +249,11 @@ static uint32_t level_of(enum op_code op)
         if ((f->flags & FIELD_REQUIRED) != 0 && FIELD_LEVEL(f) > level) {
             level = FIELD_LEVEL(f);
         }
+        if (FIELD_LEVEL(f) < lowest) {
+            lowest = FIELD_LEVEL(f);
+        }
     }
-    return level;
+    return lowest > level ? lowest : level;
 }
 
 /* Every vector holds. A logged operation without a vector is newer than the release, so it
