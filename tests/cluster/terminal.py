@@ -79,6 +79,9 @@ class Examples(unittest.TestCase):
             return
         if "$ENTRY" in line:
             env["ENTRY"] = tool("archive events archive").stdout.split()[1]
+        if command in ("queue export", "topic export"):
+            _, kind, _, name, *_ = line.split()
+            line = f"holdfast {kind} freeze {name} && {line} && holdfast {kind} thaw {name}"
         done = subprocess.run(["bash", "-c", line], env=env, capture_output=True, text=True)
         self.assertIn(done.returncode, (0, 1) if re.match(self.MAY_FAIL, command) else (0,), done.stderr)
 
