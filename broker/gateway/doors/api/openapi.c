@@ -292,6 +292,7 @@ static json_t *tags(void)
         {"Troubleshooting", "Explain a message; list, retry and delete dead letters."},
         {"Policies", "Attributes for all queues that match a pattern."},
         {"Users", "Users, tokens and permissions."},
+        {"Frozen", "Freeze, thaw and export queues, topics and features."},
         {"Cluster", "Membership and leadership."},
         {"Connections", "The status of a node, and its clients."},
     };
