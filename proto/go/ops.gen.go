@@ -560,15 +560,16 @@ func (o Ops) ClusterRecover(ctx context.Context, request wire.ClusterRecoverRequ
 	return ask[wire.ClusterRecoverReply](ctx, o.client, &request)
 }
 
-// FrozenList: List what is frozen: first the queues, then the topics, then the features, each in the order of
-// their names.
+// FrozenList: List what is frozen. Queues come first, then topics, then features, each in the order of their
+// names.
 func (o Ops) FrozenList(ctx context.Context, request wire.FrozenListRequest) (*wire.FrozenListReply, error) {
 	return ask[wire.FrozenListReply](ctx, o.client, &request)
 }
 
-// FrozenExport: Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their
-// ids. Give exactly one of queue and topic. It does not rely on the queue's indexes, so it searches the messages
-// of all queues. One request visits at most 16384 of them, and a page may be empty although it has a cursor.
+// FrozenExport: Read the messages of a frozen queue, or those that a frozen topic holds. They come in the order
+// of their ids. Give exactly one of queue and topic. It does not rely on the queue's indexes, so it searches the
+// messages of all queues. One request visits at most 16384 of them, and a page may be empty although it has a
+// cursor.
 func (o Ops) FrozenExport(ctx context.Context, request wire.FrozenExportRequest) (*wire.FrozenExportReply, error) {
 	return ask[wire.FrozenExportReply](ctx, o.client, &request)
 }

@@ -2891,12 +2891,12 @@ export interface Ops {
    * if the command must not be skipped.
    */
   clusterRecover(request?: ClusterRecoverInput): Promise<ClusterRecoverReply>;
-  /** List what is frozen: first the queues, then the topics, then the features, each in the order of their names. */
+  /** List what is frozen. Queues come first, then topics, then features, each in the order of their names. */
   frozenList(request?: FrozenListInput): Promise<FrozenListReply>;
   /**
-   * Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their ids. Give
-   * exactly one of `queue` and `topic`. It does not rely on the queue's indexes, so it searches the messages of
-   * all queues. One request visits at most 16384 of them, and a page may be empty although it has a `cursor`.
+   * Read the messages of a frozen queue, or those that a frozen topic holds. They come in the order of their ids.
+   * Give exactly one of `queue` and `topic`. It does not rely on the queue's indexes, so it searches the messages
+   * of all queues. One request visits at most 16384 of them, and a page may be empty although it has a `cursor`.
    */
   frozenExport(request?: FrozenExportInput): Promise<FrozenExportReply>;
   /**

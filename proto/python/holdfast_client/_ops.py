@@ -1890,7 +1890,7 @@ def frozen_list(
     cursor: bytes | None = None,
     limit: int | None = None,
 ) -> Plan[records.FrozenListReply]:
-    """List what is frozen: first the queues, then the topics, then the features, each in the order of their names."""
+    """List what is frozen. Queues come first, then topics, then features, each in the order of their names."""
     fields: Fields = {}
     if cursor is not None:
         fields[30] = cursor
@@ -1908,9 +1908,9 @@ def frozen_export(
     cursor: bytes | None = None,
     limit: int | None = None,
 ) -> Plan[records.FrozenExportReply]:
-    """Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their ids. Give exactly
-    one of `queue` and `topic`. It does not rely on the queue's indexes, so it searches the messages of all queues. One
-    request visits at most 16384 of them, and a page may be empty although it has a `cursor`."""
+    """Read the messages of a frozen queue, or those that a frozen topic holds. They come in the order of their ids.
+    Give exactly one of `queue` and `topic`. It does not rely on the queue's indexes, so it searches the messages of all
+    queues. One request visits at most 16384 of them, and a page may be empty although it has a `cursor`."""
     fields: Fields = {}
     if queue is not None:
         fields[1] = queue

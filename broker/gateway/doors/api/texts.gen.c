@@ -850,15 +850,17 @@ const struct api_text api_texts[OP_NUMBERS] = {
     },
     [OP_FROZEN_LIST] = {
         "Frozen",
-        "List what is frozen: first the queues, then the topics, then the features, each in the order of their names",
+        "List what is frozen",
+        "Queues come first, then topics, then features, each in the order of their names.\n"
+        "\n"
         "Permission: `cluster`.\n",
     },
     [OP_FROZEN_EXPORT] = {
         "Frozen",
-        "Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their ids",
-        "Give exactly one of\n"
-        "`queue` and `topic`. It does not rely on the queue's indexes, so it searches the messages of all queues. One request\n"
-        "visits at most 16384 of them, and a page may be empty although it has a `cursor`.\n"
+        "Read the messages of a frozen queue, or those that a frozen topic holds",
+        "They come in the order of their ids. Give\n"
+        "exactly one of `queue` and `topic`. It does not rely on the queue's indexes, so it searches the messages of all queues.\n"
+        "One request visits at most 16384 of them, and a page may be empty although it has a `cursor`.\n"
         "\n"
         "Permission: `cluster`.\n",
     },

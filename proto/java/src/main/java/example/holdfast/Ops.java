@@ -697,18 +697,16 @@ public final class Ops {
         return caller.call(request);
     }
 
-    /**
-     * List what is frozen: first the queues, then the topics, then the features, each in the order of their
-     * names.
-     */
+    /** List what is frozen. Queues come first, then topics, then features, each in the order of their names. */
     public Wire.FrozenListReply frozenList(Wire.FrozenListRequest request) {
         return caller.call(request);
     }
 
     /**
-     * Read the messages of a frozen queue, or those that a frozen topic holds, in the order of their ids. Give
-     * exactly one of queue and topic. It does not rely on the queue's indexes, so it searches the messages of
-     * all queues. One request visits at most 16384 of them, and a page may be empty although it has a cursor.
+     * Read the messages of a frozen queue, or those that a frozen topic holds. They come in the order of their
+     * ids. Give exactly one of queue and topic. It does not rely on the queue's indexes, so it searches the
+     * messages of all queues. One request visits at most 16384 of them, and a page may be empty although it
+     * has a cursor.
      */
     public Wire.FrozenExportReply frozenExport(Wire.FrozenExportRequest request) {
         return caller.call(request);
