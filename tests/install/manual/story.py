@@ -127,6 +127,8 @@ def replaced_node(one, old, three, new):
         host.run("grep -rF 10.0.0.2: /etc/holdfast", code=1)
         host.inline(". /etc/holdfast/admin.env")
     assert "10.0.0.5" in one.inline("holdfast cluster status")
+    assert "nothing is frozen" in one.inline("holdfast cluster frozen")
+    one.inline("holdfast user list")
     one.is_whole()
 
 
