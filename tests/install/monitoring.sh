@@ -27,10 +27,11 @@ export HOLDFAST_CLUSTER
 for node in ${HOLDFAST_CLUSTER//,/ }; do
     curl -sS "http://${node%:*}:$((${node##*:} + 2))/metrics"
 done >"$work/metrics"
+curl -sS "$(deploy/local-cluster gateway --dir "$work/cluster")/metrics" >>"$work/metrics"
 names -h "$work/metrics" >"$work/there"
 names -h deploy/monitoring/alerts.yml deploy/monitoring/dashboard.json >"$work/asked"
 missing=$(comm -13 "$work/there" "$work/asked")
-[ -z "$missing" ] || fail "no node has" $missing
+[ -z "$missing" ] || fail "neither a node nor the gateway has" $missing
 while read -r alarm; do
     grep -q "^| \`$alarm\` |" docs/operations/monitoring.md || fail "docs/operations/monitoring.md does not say what to do about $alarm"
 done < <(sed -n 's/.*- alert: //p' deploy/monitoring/alerts.yml)
