@@ -42,6 +42,8 @@ SAMPLES: dict[str, Fields] = {
     "CONNECTION_LIST": {"limit": 1000},
     "EXPLAIN": {"queue": "ready", "key": "last"},
     "FAILED_LIST": {"queue": "failed", "by_error": True},
+    "FROZEN_EXPORT": {"queue": "frozen"},
+    "FROZEN_LIST": {"limit": 1000},
     "GET": {"queue": "leased", "key": "last"},
     "GRANT_DEPENDENTS": {"user": "user0", "scope": "topic*"},
     "GRANT_LIST": {"user": "user0", "limit": 1000},
@@ -144,6 +146,8 @@ def fill_messages(c: Connection) -> None:
     fill(c, "failed", MESSAGES // 8)
     for messages in receive_all(c, "failed"):
         c.call("SETTLE", queue="failed", kind=PARK, entries=[{"receipt": m["receipt"]} for m in messages])
+    fill(c, "frozen", 0)
+    assert c.call("FREEZE", queue="frozen").status == OK
 
 
 def fill_definitions(c: Connection) -> None:

@@ -67,7 +67,7 @@ static void ended_with_a_sentence(struct cluster *c)
     assert_int_equal(node_reap(c, 1, PATIENCE_MS), 1);
     assert_true(
         node_log_contains(c, 1, "holdfast: the state cannot be read or written") ||
-        node_log_contains(c, 1, "holdfast: the state is damaged"));
+        node_log_contains(c, 1, "holdfast: the state machine has failed"));
     *left = 0;
     node_start(c, 1);
     assert_int_equal(cluster_leader(c, PATIENCE_MS), 1);

@@ -38,7 +38,7 @@ static bool must_halt(const struct raftlog *r, const struct failure_record *late
     case FAILURE_DEFECT:
         return has_other_voters(r) || (count > 1 && latest->failure.in_command);
     case FAILURE_DOUBTFUL:
-        return count > 1 && !latest->waited;
+        return count > 1 && latest->failure.in_command && !latest->waited;
     default:
         return false;
     }
