@@ -98,6 +98,136 @@ struct slice error_text_summary(struct slice text)
     return error_text_head(error_text_line(text), ERROR_TEXT_SUMMARY);
 }
 
+/* ---- masking; <ctype.h> is not used, because it depends on the locale ---- */
+
+static bool is_digit(uint8_t byte)
+{
+    return byte >= '0' && byte <= '9';
+}
+
+static bool is_letter(uint8_t byte)
+{
+    return (byte | 0x20) >= 'a' && (byte | 0x20) <= 'z';
+}
+
+static bool is_one_of(uint8_t byte, const char *set)
+{
+    return byte != 0 && strchr(set, byte) != NULL;
+}
+
+static bool is_word_byte(uint8_t byte)
+{
+    return is_digit(byte) || is_letter(byte) || byte == '_';
+}
+
+static struct slice rest_from(struct slice text, uint32_t at)
+{
+    return slice_of(text.data + at, text.len - at);
+}
+
+/* The word at the start of `text`. It includes the punctuation inside a decimal, a time, a UUID or
+ * an address, and the whole of a URL. */
+static struct slice first_word(struct slice text, bool *varies)
+{
+    uint32_t len = 0;
+    bool is_url = false;
+
+    *varies = false;
+    for (uint32_t at = 0; at < text.len; at++) {
+        const uint8_t byte = text.data[at];
+
+        is_url = is_url || (byte == ':' && begins_with(rest_from(text, at), "://"));
+        if (is_word_byte(byte)) {
+            *varies = *varies || is_url || is_digit(byte) ||
+                      (at > 0 && text.data[at - 1] == '@');
+            len = at + 1;
+        } else if (is_url ? byte <= ' ' || is_one_of(byte, "\"'<>")
+                          : !is_one_of(byte, ".-:@+")) {
+            break;
+        }
+    }
+    return slice_of(text.data, len);
+}
+
+static bool ends_with_word(struct slice text, const char *lower_case)
+{
+    const size_t len = strlen(lower_case);
+
+    for (size_t i = 0; i < len; i++) {
+        if (text.len < len || (text.data[text.len - len + i] | 0x20) != lower_case[i]) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* As in "psycopg2.errors.UniqueViolation: ..." or "... raised S3UploadError". */
+static bool is_exception(struct slice word, bool is_first, struct slice after)
+{
+    bool has_capital = false;
+
+    for (uint32_t i = 0; i < word.len; i++) {
+        if (is_one_of(word.data[i], "-:@+/")) {
+            return false;
+        }
+        has_capital = has_capital || (word.data[i] >= 'A' && word.data[i] <= 'Z');
+    }
+    return has_capital && is_letter(word.data[0]) &&
+           (ends_with_word(word, "error") || ends_with_word(word, "exception") ||
+            (is_first && begins_with(after, ":") &&
+             memchr(word.data, '.', word.len) != NULL));
+}
+
+/* As in "550 mailbox full", "send failed: 550 mailbox full", "HTTP 503" or "exit status 2". */
+static bool is_status_code(struct slice word, struct slice before, struct slice after)
+{
+    static const char *const labels[] = {"status", "code",     "error",   "errno",
+                                         "signal", "returned", "answered", "http"};
+    bool begins_clause = before.len == 0;
+
+    for (uint32_t i = 0; i < word.len; i++) {
+        if (i == 3 || !is_digit(word.data[i])) {
+            return false;
+        }
+    }
+    while (before.len > 0 && is_one_of(before.data[before.len - 1], " :=([")) {
+        begins_clause = begins_clause || before.data[before.len - 1] == ':';
+        before.len--;
+    }
+    for (size_t i = 0; i < sizeof labels / sizeof labels[0]; i++) {
+        if (ends_with_word(before, labels[i])) {
+            return true;
+        }
+    }
+    return begins_clause && word.len == 3 && word.data[0] >= '3' && word.data[0] <= '5' &&
+           begins_with(after, " ");
+}
+
+struct slice error_text_mask(struct slice line, uint8_t *room)
+{
+    uint32_t len = 0;
+
+    for (uint32_t at = 0; at < line.len;) {
+        struct slice word = slice_of(line.data + at, 1);
+        struct slice after;
+        bool varies = false;
+
+        if (is_word_byte(line.data[at])) {
+            word = first_word(rest_from(line, at), &varies);
+        }
+        after = rest_from(line, at + word.len);
+        if (varies && !is_exception(word, at == 0, after) &&
+            !is_status_code(word, slice_of(line.data, at), after)) {
+            room[len++] = '*';
+        } else {
+            memcpy(room + len, word.data, word.len);
+            len += word.len;
+        }
+        at += word.len;
+    }
+    return slice_of(room, len);
+}
+
 /* FNV-1a. */
 uint64_t error_text_hash(struct slice text)
 {

@@ -1,8 +1,8 @@
 /* error_text.h: the error of a failed delivery, which is often a stack trace.
  *
  * Languages put the exception at either end of a trace, so a long text loses its middle.
- * Nodes store what error_text_shorten returns and select by the hash of error_text_line: a
- * change to these needs a cluster level. */
+ * Nodes store what error_text_shorten returns, and select by the hashes of error_text_line and
+ * error_text_mask: a change to these needs a cluster level. */
 #ifndef HF_PROTO_ERROR_TEXT_H
 #define HF_PROTO_ERROR_TEXT_H
 
@@ -25,6 +25,11 @@ struct slice error_text_shorten(struct slice text, uint32_t max, uint8_t *room);
 struct slice error_text_line(struct slice text);
 /* At most ERROR_TEXT_SUMMARY bytes of that line. */
 struct slice error_text_summary(struct slice text);
+
+/* A line with `*` in place of its numbers, ids and addresses, so that similar errors are equal.
+ * The name of an exception and a status code are kept, because they tell errors apart. The result
+ * is written to `room`, which needs as many bytes as the line has. */
+struct slice error_text_mask(struct slice line, uint8_t *room);
 
 uint64_t error_text_hash(struct slice text);
 

@@ -264,6 +264,11 @@
     X(WATCH, 280, "watch", "bytes") \
     X(ENDED, 281, "ended", "bytes") \
     X(NOTICE, 300, "notice", "map") \
+    X(RUNS, 301, "runs", "uint") \
+    X(RUN_MS, 302, "run_ms", "uint") \
+    X(RUN_TIME, 303, "run_time", "int") \
+    X(EARLIER_RUN_TIME, 304, "earlier_run_time", "int") \
+    X(BACKLOG_TIME, 305, "backlog_time", "int") \
     X(REFILL_BYTES, 330, "refill_bytes", "uint") \
     X(REFILL_TOTAL, 331, "refill_total", "uint") \
     X(REFILL_RATE, 332, "refill_rate", "uint") \

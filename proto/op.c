@@ -1543,22 +1543,23 @@ static int check_explain(struct decode *d, const struct op_explain *explain)
     return explain->has_id ? check_named(d, true, explain->key) : HF_OK;
 }
 
-static int check_failed_list(struct decode *d, const struct op_failed_list *list)
+/* FAILED_LIST and RETRYING_LIST. */
+static int check_error_filter(struct decode *d, struct slice error_id, struct slice error)
 {
-    if (list->error_id.data != NULL && list->last_error.data != NULL) {
+    if (error_id.data != NULL && error.data != NULL) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "error_id",
                       "cannot be combined with last_error: give one of them");
     }
     return HF_OK;
 }
 
-/* FAILED_RETRY and FAILED_DELETE. */
+/* FAILED_RETRY, FAILED_DELETE and RETRYING_CHANGE. */
 static int check_selection(struct decode *d, uint32_t entries, struct slice error_id,
                            struct slice error, bool all, struct slice cursor)
 {
     if ((entries > 0) + (error_id.data != NULL) + (error.data != NULL) + all != 1) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "entries",
-                      "or error_id, last_error or all must select the dead letters: give "
+                      "or error_id, last_error or all must select the messages: give "
                       "exactly one of them");
     }
     if (entries > 0 && cursor.data != NULL) {
@@ -1695,7 +1696,13 @@ static int check_request(struct decode *d, struct op_request *request)
     case OP_EXPLAIN:
         return check_explain(d, &request->explain);
     case OP_FAILED_LIST:
-        return check_failed_list(d, &request->failed_list);
+        return check_error_filter(d, request->failed_list.error_id,
+                                  request->failed_list.last_error);
+    case OP_RETRYING_LIST:
+        return check_error_filter(d, request->retrying_list.error_id,
+                                  request->retrying_list.last_error);
+    case OP_RETRYING_CHANGE:
+        return CHECK_SELECTION(d, &request->retrying_change);
     case OP_FAILED_RETRY:
         return CHECK_SELECTION(d, &request->failed_retry);
     case OP_FAILED_DELETE:

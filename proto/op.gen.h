@@ -99,6 +99,9 @@
     X(FREEZE, 97, LOGGED) \
     X(THAW, 98, LOGGED) \
     X(CLUSTER_RECOVER, 99, OTHER) \
+    X(RETRYING_LIST, 100, READ) \
+    X(RETRYING_CHANGE, 101, LOGGED) \
+    X(RECUR_RUN, 102, LOGGED) \
     X(FROZEN_LIST, 108, READ) \
     X(FROZEN_EXPORT, 109, READ) \
     X(RECOVER, 110, LOGGED) \
@@ -148,6 +151,8 @@
     X(FREEZE) \
     X(THAW) \
     X(CLUSTER_RECOVER) \
+    X(RETRYING_CHANGE) \
+    X(RECUR_RUN) \
     X(RECOVER)
 
 /* The state of a message. DELETED never appears in a listing; it is the result of an
@@ -334,6 +339,12 @@ enum push_control {
     PUSH_CONTROL_NOTE = 3,
     PUSH_CONTROL_STOP = 4,
     PUSH_CONTROL_RESUME = 5,
+};
+
+enum retrying_action {
+    RETRYING_RETRY = 1,
+    RETRYING_PARK = 2,
+    RETRYING_DELETE = 3,
 };
 
 /* The detail of a status other than OK, of a reply or of one entry. Absent fields
@@ -777,8 +788,9 @@ struct op_modify {
     struct optional_ms lease;
     /* cancel only: also parked messages, and ready ones that were never delivered */
     bool include_ready;
-    /* cancel only: also leased messages; their receipts become stale (CANCEL: also
-     * LEASED ones; their receipts become stale) */
+    /* cancel only: also leased messages; their receipts become stale. From cluster
+     * level 7 on, it implies `include_returned` (CANCEL: also LEASED ones; their
+     * receipts become stale) */
     bool revoke;
     /* fail with VersionMismatch unless the message has this version; 1..INT64_MAX */
     uint64_t if_version;
@@ -1487,6 +1499,9 @@ struct op_failed_list {
     struct slice cursor;
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
+    /* with `last_error`: also those whose error contains it. Ignored below cluster
+     * level 7 */
+    bool partial;
 };
 
 struct op_failed_entry {
@@ -1504,6 +1519,9 @@ struct op_failed_retry {
     bool all; /* all dead letters of the queue */
     /* from the previous response; not together with `entries`; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
+    /* with `last_error`: also those whose error contains it. Ignored below cluster
+     * level 7 */
+    bool partial;
 };
 
 struct op_failed_delete {
@@ -1516,6 +1534,9 @@ struct op_failed_delete {
     bool all; /* all dead letters of the queue */
     /* from the previous response; not together with `entries`; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
+    /* with `last_error`: also those whose error contains it. Ignored below cluster
+     * level 7 */
+    bool partial;
 };
 
 struct op_freeze {
@@ -1541,6 +1562,44 @@ struct op_cluster_recover {
     bool accept_loss;
     /* freeze the failing operation or timer, and not the queue or topic */
     bool all_queues;
+};
+
+struct op_retrying_list {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    /* return `errors` instead of `messages`; add up the pages by `error_id` */
+    bool by_error;
+    /* only those with this error, as in `errors`; not together with `last_error`; 8
+     * bytes */
+    struct slice error_id;
+    /* only those whose whole error, or its line, is this; 0..LIMIT_ERROR bytes */
+    struct slice last_error;
+    /* from the previous response; absent = from the start; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+    /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
+    uint32_t limit;
+    /* with `last_error`: also those whose error contains it. Ignored below cluster
+     * level 7 */
+    bool partial;
+};
+
+struct op_retrying_change {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    enum retrying_action kind; /* 1 retry now, 2 park, 3 delete; 1..3 */
+    struct op_failed_entry *entries; /* these messages; 1..LIMIT_BATCH */
+    uint32_t count;
+    /* all with this error, as RETRYING_LIST returns it; 8 bytes */
+    struct slice error_id;
+    /* all whose whole error, or its line, is this; 0..LIMIT_ERROR bytes */
+    struct slice last_error;
+    bool all; /* all messages of the queue that wait for a retry */
+    /* from the previous response; not together with `entries`; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+    bool partial; /* with `last_error`: also those whose error contains it */
+};
+
+struct op_recur_run {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice key; /* name of the rule; 1..LIMIT_KEY bytes */
 };
 
 struct op_frozen_list {
@@ -1806,6 +1865,9 @@ struct op_queue_info {
     uint64_t retrying; /* how many of `scheduled` wait for a retry */
     int64_t frozen_at; /* Unix ms when it was frozen; 0 or absent = it is not frozen */
     struct slice frozen_reason; /* the reason that was given to FREEZE */
+    uint64_t runs; /* the same */
+    uint64_t run_ms; /* the same */
+    const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */
 };
 
 struct op_queue_list_reply {
@@ -1823,6 +1885,8 @@ struct op_count_reply {
     /* QUEUE_PURGE, RECLAIM, REPLAY with `more`: pass it to continue; 0..LIMIT_CURSOR
      * bytes */
     struct slice cursor;
+    /* KICK, REPLAY: messages that were left, because others hold their dedup ids */
+    uint64_t skipped;
 };
 
 /* Figures of op_queue_info at one time. */
@@ -1843,6 +1907,11 @@ struct op_sample {
     uint64_t displaced; /* total messages displaced by newer ones */
     /* receives without a message since this node loaded its state */
     uint64_t empty_receives;
+    /* deliveries that ended with an ack or a failure since this node loaded its
+     * state */
+    uint64_t runs;
+    /* the sum of their run times, in ms from the delivery to its end */
+    uint64_t run_ms;
 };
 
 struct op_queue_history_reply {
@@ -2005,6 +2074,11 @@ struct op_modify_reply {
     bool more;
     struct slice cursor; /* with `more`: pass it to continue; 0..LIMIT_CURSOR bytes */
     struct slice receipt; /* take: the receipt for SETTLE; 0..LIMIT_RECEIPT bytes */
+    /* with `key`: number of its messages that were left unchanged, so the result is
+     * partial */
+    uint64_t skipped;
+    /* with `skipped`: why they were left; the wording may change */
+    struct slice explanation;
 };
 
 struct op_bucket {
@@ -2042,6 +2116,7 @@ struct op_tx_result {
     bool already; /* ack: the message was already acked with this receipt */
     bool capped; /* extend: the lease was shortened to the queue's `max_lease_total` */
     uint64_t count; /* cancel: number of messages removed */
+    uint64_t skipped; /* cancel by key: number of its messages that were left */
 };
 
 struct op_tx_reply {
@@ -2411,17 +2486,26 @@ struct op_explain_reply {
     struct slice user;
     struct slice moved_to; /* the dead-letter queue that it moved to */
     struct slice last_error; /* the whole error that the explanation mentions */
+    /* mean ms from delivery to ack or failure of the queue's latest jobs; 0 or
+     * absent = unknown, or below 1 ms */
+    int64_t run_time;
+    /* the same for the jobs before those, within the last hour */
+    int64_t earlier_run_time;
+    /* estimated ms until the ready messages are processed, or those before this one;
+     * 0 or absent = unknown */
+    int64_t backlog_time;
 };
 
 struct op_error_count {
     struct slice error_id; /* identifies the error in requests; 8 bytes */
-    /* the line that they share, up to 200 bytes; empty if no error was given */
+    /* the line that they share, up to 200 bytes, with `*` where it may differ; empty
+     * if no error was given */
     struct slice summary;
     /* the whole error of the first; `expired` or `displaced` if that was the cause */
     struct slice last_error;
-    uint64_t count; /* number of dead letters with this error */
-    /* Unix ms of the latest one; for a parked message, the start of its last
-     * delivery */
+    uint64_t count; /* number of messages with this error */
+    /* Unix ms of the latest one; for a message that is parked or waits for a retry,
+     * the start of its last delivery */
     int64_t failed_at;
 };
 
@@ -2438,11 +2522,11 @@ struct op_failed_list_reply {
 };
 
 struct op_failed_reply {
-    uint64_t count; /* number of messages retried or deleted */
+    uint64_t count; /* number of messages retried, parked or deleted */
     uint64_t skipped; /* number of selected messages that were not */
     struct slice explanation; /* why the last of those was skipped */
-    /* repeat the request with it; absent when done. Messages that are dead-lettered
-     * meanwhile are left alone; 0..LIMIT_CURSOR bytes */
+    /* repeat the request with it; absent when done. Messages that fail meanwhile are
+     * left alone; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
 };
 
@@ -2452,6 +2536,10 @@ struct op_cluster_recover_reply {
     uint64_t failed_entry;
     uint32_t failed_command; /* the position of that command in its entry, from 1 */
     struct slice advice; /* what was skipped and frozen */
+};
+
+struct op_recur_run_reply {
+    struct message_id id; /* id of the message */
 };
 
 struct op_frozen_info {
@@ -2583,6 +2671,9 @@ struct op_recover_reply {
     struct op_freeze freeze; \
     struct op_thaw thaw; \
     struct op_cluster_recover cluster_recover; \
+    struct op_retrying_list retrying_list; \
+    struct op_retrying_change retrying_change; \
+    struct op_recur_run recur_run; \
     struct op_frozen_list frozen_list; \
     struct op_frozen_export frozen_export; \
     struct op_recover recover; \
@@ -2628,9 +2719,10 @@ struct op_recover_reply {
     struct op_topic_prepare_reply topic_prepare; /* TOPIC_PREPARE */ \
     struct op_topic_decide_reply topic_decide; /* TOPIC_DECIDE */ \
     struct op_explain_reply explain; /* EXPLAIN */ \
-    struct op_failed_list_reply failed_list; /* FAILED_LIST */ \
-    struct op_failed_reply failed; /* FAILED_RETRY, FAILED_DELETE */ \
+    struct op_failed_list_reply failed_list; /* FAILED_LIST, RETRYING_LIST */ \
+    struct op_failed_reply failed; /* FAILED_RETRY, FAILED_DELETE, RETRYING_CHANGE */ \
     struct op_cluster_recover_reply cluster_recover; /* CLUSTER_RECOVER */ \
+    struct op_recur_run_reply recur_run; /* RECUR_RUN */ \
     struct op_frozen_list_reply frozen_list; /* FROZEN_LIST */ \
     struct op_frozen_export_reply frozen_export; /* FROZEN_EXPORT */ \
     struct op_recover_reply recover; /* RECOVER */

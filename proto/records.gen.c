@@ -28,6 +28,7 @@ _Static_assert(sizeof(enum condition) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum dependent_kind) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum push_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum push_control) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum retrying_action) == 4, "decoded as KIND_U32");
 
 static const struct enumeration message_state_names = {"message_state",
                                                        "deleted|ready|leased|scheduled|parked|acked"};
@@ -56,6 +57,8 @@ static const struct enumeration push_control_names = {"push_control",
 static const struct enumeration decision_names = {"decision", "|commit|rollback"};
 static const struct enumeration topic_access_names = {"topic_access",
                                                       "|shared|publisher"};
+static const struct enumeration retrying_action_names = {"retrying_action",
+                                                         "|retry|park|delete"};
 static const struct enumeration node_role_names = {"node_role",
                                                    "blank|spare|standby|voter"};
 static const struct enumeration condition_names = {"condition",
@@ -655,7 +658,7 @@ static const struct field op_modify_fields[] = {
      .meaning = "cancel only: also parked messages, and ready ones that were never delivered"},
     {.number = FIELD_REVOKE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_modify, revoke), .high = 1,
-     .meaning = "cancel only: also leased messages; their receipts become stale"},
+     .meaning = "cancel only: also leased messages; their receipts become stale. From cluster level 7 on, it implies `include_returned`"},
     {.number = FIELD_IF_VERSION, .kind = KIND_U64,
      .offset = offsetof(struct op_modify, if_version), .low = 1, .high = INT64_MAX,
      .meaning = "fail with VersionMismatch unless the message has this version"},
@@ -1719,6 +1722,9 @@ static const struct field op_failed_list_fields[] = {
     {.number = FIELD_LIMIT, .kind = KIND_U32,
      .offset = offsetof(struct op_failed_list, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+    {.number = FIELD_PARTIAL, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_failed_list, partial), .high = 1,
+     .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
 };
 
 static const struct field op_failed_entry_fields[] = {
@@ -1753,6 +1759,9 @@ static const struct field op_failed_retry_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_failed_retry, cursor), .high = LIMIT_CURSOR,
      .meaning = "from the previous response; not together with `entries`"},
+    {.number = FIELD_PARTIAL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_failed_retry, partial), .high = 1,
+     .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
 };
 
 static const struct field op_failed_delete_fields[] = {
@@ -1778,6 +1787,9 @@ static const struct field op_failed_delete_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_failed_delete, cursor), .high = LIMIT_CURSOR,
      .meaning = "from the previous response; not together with `entries`"},
+    {.number = FIELD_PARTIAL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_failed_delete, partial), .high = 1,
+     .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
 };
 
 static const struct field op_freeze_fields[] = {
@@ -1822,6 +1834,74 @@ static const struct field op_cluster_recover_fields[] = {
     {.number = FIELD_ALL_QUEUES, .kind = KIND_BOOL,
      .offset = offsetof(struct op_cluster_recover, all_queues), .high = 1,
      .meaning = "freeze the failing operation or timer, and not the queue or topic"},
+};
+
+static const struct field op_retrying_list_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_retrying_list, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_BY_ERROR, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_retrying_list, by_error), .high = 1,
+     .meaning = "return `errors` instead of `messages`; add up the pages by `error_id`"},
+    {.number = FIELD_ERROR_ID, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_retrying_list, error_id), .low = 8, .high = 8,
+     .meaning = "only those with this error, as in `errors`; not together with `last_error`"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .flags = FIELD_CUT | FIELD_CUT_MIDDLE,
+     .offset = offsetof(struct op_retrying_list, last_error), .high = LIMIT_ERROR,
+     .meaning = "only those whose whole error, or its line, is this"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_retrying_list, cursor), .high = LIMIT_CURSOR,
+     .meaning = "from the previous response; absent = from the start"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_retrying_list, limit), .low = 1, .high = LIMIT_LIST,
+     .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+    {.number = FIELD_PARTIAL, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_retrying_list, partial), .high = 1,
+     .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
+};
+
+static const struct field op_retrying_change_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_retrying_change, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_KIND, .kind = KIND_U32, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_retrying_change, kind), .low = 1, .high = 3,
+     .words = "retry|park|delete", .enumeration = &retrying_action_names,
+     .meaning = "1 retry now, 2 park, 3 delete"},
+    {.number = FIELD_ENTRIES, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_retrying_change, entries),
+     .offset_more = offsetof(struct op_retrying_change, count), .low = 1,
+     .high = LIMIT_BATCH, .record = &op_failed_entry_record,
+     .meaning = "these messages"},
+    {.number = FIELD_ERROR_ID, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_retrying_change, error_id), .low = 8, .high = 8,
+     .meaning = "all with this error, as RETRYING_LIST returns it"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .flags = FIELD_CUT | FIELD_CUT_MIDDLE,
+     .offset = offsetof(struct op_retrying_change, last_error), .high = LIMIT_ERROR,
+     .meaning = "all whose whole error, or its line, is this"},
+    {.number = FIELD_ALL, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_retrying_change, all), .high = 1,
+     .meaning = "all messages of the queue that wait for a retry"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_retrying_change, cursor), .high = LIMIT_CURSOR,
+     .meaning = "from the previous response; not together with `entries`"},
+    {.number = FIELD_PARTIAL, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_retrying_change, partial), .high = 1,
+     .meaning = "with `last_error`: also those whose error contains it"},
+};
+
+static const struct field op_recur_run_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_recur_run, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_KEY, .kind = KIND_TEXT, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_recur_run, key), .low = 1, .high = LIMIT_KEY,
+     .meaning = "name of the rule"},
 };
 
 static const struct field op_frozen_list_fields[] = {
@@ -2379,6 +2459,9 @@ static const struct field op_count_reply_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_count_reply, cursor), .high = LIMIT_CURSOR,
      .meaning = "QUEUE_PURGE, RECLAIM, REPLAY with `more`: pass it to continue"},
+    {.number = FIELD_SKIPPED, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_count_reply, skipped),
+     .meaning = "KICK, REPLAY: messages that were left, because others hold their dedup ids"},
 };
 
 static const struct field op_sample_fields[] = {
@@ -2422,6 +2505,12 @@ static const struct field op_sample_fields[] = {
      .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_sample, empty_receives),
      .meaning = "receives without a message since this node loaded its state"},
+    {.number = FIELD_RUNS, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_sample, runs),
+     .meaning = "deliveries that ended with an ack or a failure since this node loaded its state"},
+    {.number = FIELD_RUN_MS, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_sample, run_ms),
+     .meaning = "the sum of their run times, in ms from the delivery to its end"},
 };
 
 static const struct record op_sample_record = RECORD(op_sample);
@@ -2806,6 +2895,13 @@ static const struct field op_modify_reply_fields[] = {
     {.number = FIELD_RECEIPT, .kind = KIND_BYTES,
      .offset = offsetof(struct op_modify_reply, receipt), .high = LIMIT_RECEIPT,
      .meaning = "take: the receipt for SETTLE"},
+    {.number = FIELD_SKIPPED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_modify_reply, skipped),
+     .meaning = "with `key`: number of its messages that were left unchanged, so the result is partial"},
+    {.number = FIELD_EXPLANATION, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_modify_reply, explanation),
+     .high = LIMIT_FRAME_BYTES,
+     .meaning = "with `skipped`: why they were left; the wording may change"},
 };
 
 static const struct field op_bucket_fields[] = {
@@ -2873,6 +2969,9 @@ static const struct field op_tx_result_fields[] = {
     {.number = FIELD_COUNT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_tx_result, count),
      .meaning = "cancel: number of messages removed"},
+    {.number = FIELD_SKIPPED, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_tx_result, skipped),
+     .meaning = "cancel by key: number of its messages that were left"},
 };
 
 static const struct record op_tx_result_record = RECORD(op_tx_result);
@@ -3616,6 +3715,18 @@ static const struct field op_explain_reply_fields[] = {
      .offset = offsetof(struct op_explain_reply, last_error),
      .high = LIMIT_FRAME_BYTES,
      .meaning = "the whole error that the explanation mentions"},
+    {.number = FIELD_RUN_TIME, .kind = KIND_I64,
+     .offset = offsetof(struct op_explain_reply, run_time), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "mean ms from delivery to ack or failure of the queue's latest jobs; 0 or absent = unknown, or below 1 ms"},
+    {.number = FIELD_EARLIER_RUN_TIME, .kind = KIND_I64,
+     .offset = offsetof(struct op_explain_reply, earlier_run_time), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "the same for the jobs before those, within the last hour"},
+    {.number = FIELD_BACKLOG_TIME, .kind = KIND_I64,
+     .offset = offsetof(struct op_explain_reply, backlog_time), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "estimated ms until the ready messages are processed, or those before this one; 0 or absent = unknown"},
 };
 
 static const struct field op_error_count_fields[] = {
@@ -3624,17 +3735,17 @@ static const struct field op_error_count_fields[] = {
      .meaning = "identifies the error in requests"},
     {.number = FIELD_SUMMARY, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_error_count, summary), .high = LIMIT_FRAME_BYTES,
-     .meaning = "the line that they share, up to 200 bytes; empty if no error was given"},
+     .meaning = "the line that they share, up to 200 bytes, with `*` where it may differ; empty if no error was given"},
     {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_error_count, last_error), .high = LIMIT_FRAME_BYTES,
      .meaning = "the whole error of the first; `expired` or `displaced` if that was the cause"},
     {.number = FIELD_COUNT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_error_count, count),
-     .meaning = "number of dead letters with this error"},
+     .meaning = "number of messages with this error"},
     {.number = FIELD_FAILED_AT, .kind = KIND_I64, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_error_count, failed_at), .low = INT64_MIN,
      .high = INT64_MAX,
-     .meaning = "Unix ms of the latest one; for a parked message, the start of its last delivery"},
+     .meaning = "Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last delivery"},
 };
 
 static const struct record op_error_count_record = RECORD(op_error_count);
@@ -3658,7 +3769,7 @@ static const struct field op_failed_list_reply_fields[] = {
 static const struct field op_failed_reply_fields[] = {
     {.number = FIELD_COUNT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_failed_reply, count),
-     .meaning = "number of messages retried or deleted"},
+     .meaning = "number of messages retried, parked or deleted"},
     {.number = FIELD_SKIPPED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_failed_reply, skipped),
      .meaning = "number of selected messages that were not"},
@@ -3667,7 +3778,7 @@ static const struct field op_failed_reply_fields[] = {
      .high = LIMIT_FRAME_BYTES, .meaning = "why the last of those was skipped"},
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_failed_reply, cursor), .high = LIMIT_CURSOR,
-     .meaning = "repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone"},
+     .meaning = "repeat the request with it; absent when done. Messages that fail meanwhile are left alone"},
 };
 
 static const struct field op_cluster_recover_reply_fields[] = {
@@ -3684,6 +3795,12 @@ static const struct field op_cluster_recover_reply_fields[] = {
     {.number = FIELD_ADVICE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_cluster_recover_reply, advice),
      .high = LIMIT_FRAME_BYTES, .meaning = "what was skipped and frozen"},
+};
+
+static const struct field op_recur_run_reply_fields[] = {
+    {.number = FIELD_ID, .kind = KIND_ID, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_recur_run_reply, id),
+     .meaning = "[id](#message-ids) of the message"},
 };
 
 static const struct field op_frozen_info_fields[] = {
@@ -3845,6 +3962,9 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_FREEZE] = RECORD(op_freeze),
     [OP_THAW] = RECORD(op_thaw),
     [OP_CLUSTER_RECOVER] = RECORD(op_cluster_recover),
+    [OP_RETRYING_LIST] = RECORD(op_retrying_list),
+    [OP_RETRYING_CHANGE] = RECORD(op_retrying_change),
+    [OP_RECUR_RUN] = RECORD(op_recur_run),
     [OP_FROZEN_LIST] = RECORD(op_frozen_list),
     [OP_FROZEN_EXPORT] = RECORD(op_frozen_export),
     [OP_RECOVER] = RECORD(op_recover),
@@ -3944,6 +4064,9 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_FREEZE] = RECORD(op_existed_reply),
     [OP_THAW] = RECORD(op_existed_reply),
     [OP_CLUSTER_RECOVER] = RECORD(op_cluster_recover_reply),
+    [OP_RETRYING_LIST] = RECORD(op_failed_list_reply),
+    [OP_RETRYING_CHANGE] = RECORD(op_failed_reply),
+    [OP_RECUR_RUN] = RECORD(op_recur_run_reply),
     [OP_FROZEN_LIST] = RECORD(op_frozen_list_reply),
     [OP_FROZEN_EXPORT] = RECORD(op_frozen_export_reply),
     [OP_RECOVER] = RECORD(op_recover_reply),

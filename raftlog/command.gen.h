@@ -53,6 +53,8 @@
     X(FAILED_DELETE, failed_delete, LIMIT_FIRE, false) \
     X(FREEZE, freeze, 64, false) \
     X(THAW, thaw, LIMIT_FIRE, false) \
+    X(RETRYING_CHANGE, retrying_change, LIMIT_FIRE, false) \
+    X(RECUR_RUN, recur_run, 8, true) \
     X(RECOVER, recover, request->recover.count, true)
 
 /* The highest level that any operation or field needs. */

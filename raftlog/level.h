@@ -93,6 +93,9 @@
  *      a sender that skips numbers deletes its old results only within the allowance
  *      a transaction searches a queue's leases once for all its revokes, and a little further
  *      the commands FREEZE and THAW: frozen queues, topics and features (frozen.h)
+ *      `revoke` implies `include_returned`; a change by key remembers how many it left (modify.c)
+ *      under until_done, a message that returns takes its dedup id again, or is skipped (once.h)
+ *      the commands RETRYING_CHANGE and RECUR_RUN; errors are selected masked, or by a part (failed.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -67,6 +67,7 @@ bool client_may_repeat(const struct op_request *r)
     case OP_FAILED_LIST:
     case OP_FREEZE:
     case OP_THAW:
+    case OP_RETRYING_LIST:
     case OP_FROZEN_LIST:
     case OP_FROZEN_EXPORT:
     case OP_RECOVER:

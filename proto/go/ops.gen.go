@@ -120,7 +120,8 @@ func (o Ops) Settle(ctx context.Context, request wire.SettleRequest) (*wire.Sett
 	return ask[wire.SettleReply](ctx, o.client, &request)
 }
 
-// Kick: Make parked messages ready again. Their counters are reset to 0.
+// Kick: Make parked messages ready again. Their counters are reset to 0. Under dedup_mode until_done, a message
+// stays parked while another holds its dedup id; by id, that fails with InUse.
 func (o Ops) Kick(ctx context.Context, request wire.KickRequest) (*wire.CountReply, error) {
 	return ask[wire.CountReply](ctx, o.client, &request)
 }
@@ -519,16 +520,18 @@ func (o Ops) Explain(ctx context.Context, request wire.ExplainRequest) (*wire.Ex
 }
 
 // FailedList: List the dead letters of a queue, or count them by error. They are its parked messages, and the
-// messages in its dead-letter queue that came from it. Errors are grouped by the line that names the exception.
-// One request visits at most 16384 messages, so a page may be empty although it has a cursor. A message that
-// moves between two requests may appear twice or not at all.
+// messages in its dead-letter queue that came from it. Errors are grouped by the line that names the exception;
+// from cluster level 7 on, without the numbers, ids and addresses in it. One request visits at most 16384
+// messages, so a page may be empty although it has a cursor. A message that moves between two requests may
+// appear twice or not at all.
 func (o Ops) FailedList(ctx context.Context, request wire.FailedListRequest) (*wire.FailedListReply, error) {
 	return ask[wire.FailedListReply](ctx, o.client, &request)
 }
 
 // FailedRetry: Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its
 // counters at 0. Select them with one of entries, error_id, last_error and all. A message stays where it is if a
-// consumer holds it, or if the queue rejects it. While the response has a cursor, repeat the request with it.
+// consumer holds it, if the queue rejects it, or if another message holds its dedup id under until_done. While
+// the response has a cursor, repeat the request with it.
 func (o Ops) FailedRetry(ctx context.Context, request wire.FailedRetryRequest) (*wire.FailedReply, error) {
 	return ask[wire.FailedReply](ctx, o.client, &request)
 }
@@ -558,6 +561,27 @@ func (o Ops) Thaw(ctx context.Context, request wire.ThawRequest) (*wire.ExistedR
 // with Conflict if the command must not be skipped.
 func (o Ops) ClusterRecover(ctx context.Context, request wire.ClusterRecoverRequest) (*wire.ClusterRecoverReply, error) {
 	return ask[wire.ClusterRecoverReply](ctx, o.client, &request)
+}
+
+// RetryingList: List the messages that wait for a retry, or count them by error. Errors are grouped, and pages
+// are limited, as for FAILED_LIST.
+func (o Ops) RetryingList(ctx context.Context, request wire.RetryingListRequest) (*wire.FailedListReply, error) {
+	return ask[wire.FailedListReply](ctx, o.client, &request)
+}
+
+// RetryingChange: Retry now, park or delete messages that wait for a retry. Select them with one of entries,
+// error_id, last_error and all. A message that is retried now keeps its counters. One that is parked stays in
+// its queue as a dead letter, until FAILED_RETRY or FAILED_DELETE. While the response has a cursor, repeat the
+// request with it.
+func (o Ops) RetryingChange(ctx context.Context, request wire.RetryingChangeRequest) (*wire.FailedReply, error) {
+	return ask[wire.FailedReply](ctx, o.client, &request)
+}
+
+// RecurRun: Send the message of a recurring rule now. The rule's schedule stays as it is, and the message does
+// not count towards its count. Fails with NotFound if there is no such rule, with InUse if the rule has overlap
+// skip and its previous message still exists, and otherwise as a send does.
+func (o Ops) RecurRun(ctx context.Context, request wire.RecurRunRequest) (*wire.RecurRunReply, error) {
+	return ask[wire.RecurRunReply](ctx, o.client, &request)
 }
 
 // FrozenList: List what is frozen. Queues come first, then topics, then features, each in the order of their

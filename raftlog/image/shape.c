@@ -199,7 +199,7 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
                value.len == 10 + 24 * (uint32_t)bytes_get_u16(value.data + 8);
     case TREE_GONE:
         return key.data[4] == GONE_KIND_CANCEL
-                   ? key.len == GONE_CANCEL_KEY_BYTES && value.len == GONE_CANCEL_VALUE_BYTES
+                   ? key.len == GONE_CANCEL_KEY_BYTES && gone_is_cancel_length(value.len)
                    : key.len == 13 && value.len == (key.data[4] == 1 ? 32 : 5);
     case TREE_KEY:
         return is_prefixed(key, 8);

@@ -5,6 +5,7 @@
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/once.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/suspect.h"
@@ -266,6 +267,7 @@ static void come_back(struct machine *m, struct queue *q, uint64_t id, struct sl
         keys_move(m, q->number, q->number, id);
     }
     place_put(m, q, id, slot, ready);
+    once_take(m, q, id);
     m->chain = machine_mix(m->chain, id);
 }
 
@@ -320,6 +322,9 @@ static int replay_one(struct machine *m, struct queue *q, uint64_t id,
     }
     if (queue_is_full(q, slot.bytes)) {
         return refuse_full(m, q, slot.bytes, error);
+    }
+    if (once_is_taken(m, q, id)) {
+        return once_refuse_taken(m, error);
     }
     (void)leave(m, q, id, &slot);
     come_back(m, q, id, &slot);
@@ -389,12 +394,15 @@ void apply_replay(struct machine *m, const struct apply *a)
         int64_t acked_ms;
         uint64_t id;
         struct slot slot;
+        bool early;
 
         if (!oldest(m, q, from_ms, from_id, &acked_ms, &id, &slot) || acked_ms >= to_ms) {
             a->reply->count.count = count;
             return;
         }
-        if (was_due_before(m, id, op->due_from)) {
+        early = was_due_before(m, id, op->due_from);
+        if (early || (!place_is_purged(q, id, &slot) && once_is_taken(m, q, id))) {
+            a->reply->count.skipped += !early;
             from_ms = acked_ms;
             from_id = id + 1;
             continue;
@@ -415,6 +423,13 @@ void apply_replay(struct machine *m, const struct apply *a)
             slot.flags &= (uint16_t)~SLOT_KEYED;
             (void)place_sweep(m, q, id, &slot);
         }
+    }
+    if (!op->due_from.set && a->reply->count.skipped == STEP(REPLAY_RECORDS)) {
+        /* Without a cursor, the next request would skip the same messages. */
+        (void)refuse(&m->arena, error, HF_E_IN_USE, "from",
+                     "other messages in the queue have the dedup ids of the next %u: "
+                     "replay with due_from, which continues after them",
+                     STEP(REPLAY_RECORDS));
     }
     a->reply->count.count = count;
     a->reply->count.more = count != 0 || error->status == HF_OK;

@@ -426,6 +426,7 @@ uint64_t admin_unpark(struct machine *m, struct queue *q, uint64_t id,
     suspect_clear(slot);
     slot->flags &= (uint16_t)~SLOT_LAPSED;
     place_put(m, q, id, slot, place);
+    once_take(m, q, id);
     return 1;
 }
 
@@ -442,6 +443,10 @@ static uint64_t kick_one(struct machine *m, struct queue *q, struct message_id i
         (id.high == 0 ||
          id.high == machine_message_id(m, message.sent_ms, id.low).high)) {
         if (place_find(m, q, id.low, &slot, &place) && place.state == MESSAGE_PARKED) {
+            if (once_is_taken(m, q, id.low)) {
+                (void)once_refuse_taken(m, error);
+                return 0;
+            }
             return admin_unpark(m, q, id.low, &slot);
         }
         if (place.state != MESSAGE_DELETED) {
@@ -457,7 +462,8 @@ static uint64_t kick_one(struct machine *m, struct queue *q, struct message_id i
     return 0;
 }
 
-static uint64_t kick_oldest(struct machine *m, struct queue *q, uint32_t count)
+static uint64_t kick_oldest(struct machine *m, struct queue *q, uint32_t count,
+                            uint64_t *skipped)
 {
     uint8_t from[PARKED_KEY_BYTES];
     struct slice key;
@@ -479,14 +485,16 @@ static uint64_t kick_oldest(struct machine *m, struct queue *q, uint32_t count)
         if (place_is_purged(q, id, &slot)) {
             store_drop(m->store, TREE_PARKED);
             seen += place_sweep(m, q, id, &slot) / 16;
+        } else if (once_is_taken(m, q, id)) {
+            ++*skipped;
+            (void)parked_key(from, q->number, slot.position_ms, id + 1);
         } else {
             kicked += admin_unpark(m, q, id, &slot);
         }
         /* One that was over its time may have been parked anew, at the end. */
-        more = store_seek(m->store, TREE_PARKED, parked_key(from, q->number, 0, 0), &key,
-                          &value);
+        more = store_seek(m->store, TREE_PARKED, slice_of(from, sizeof from), &key, &value);
     }
-    if (!more || bytes_get_u32(key.data) != q->number) {
+    if (*skipped == 0 && (!more || bytes_get_u32(key.data) != q->number)) {
         store_expect(m->store, q->parked == 0); /* I1 */
     }
     return kicked;
@@ -501,7 +509,8 @@ void apply_kick(struct machine *m, const struct apply *a)
         return;
     }
     q = queue_find(&m->queues, op->queue);
-    a->reply->count.count = op->has_id ? kick_one(m, q, op->id, &a->reply->error)
-                                       : kick_oldest(m, q, op->count);
+    a->reply->count.count = op->has_id
+                                ? kick_one(m, q, op->id, &a->reply->error)
+                                : kick_oldest(m, q, op->count, &a->reply->count.skipped);
     m->chain = machine_mix(m->chain, a->reply->count.count);
 }

@@ -211,6 +211,20 @@ void apply_freeze(struct machine *m, const struct apply *a);
 int check_thaw(struct machine *m, const struct op_thaw *op, struct op_error *error);
 void apply_thaw(struct machine *m, const struct apply *a);
 
+int check_retrying_change(struct machine *m, const struct op_retrying_change *op,
+                          struct op_error *error);
+void apply_retrying_change(struct machine *m, const struct apply *a);
+
+static inline int check_recur_run(struct machine *m, const struct op_recur_run *op,
+                                  struct op_error *error)
+{
+    if (queue_find(&m->queues, op->queue) == NULL) {
+        return refuse_queue(&m->arena, error, op->queue);
+    }
+    return HF_OK;
+}
+void apply_recur_run(struct machine *m, const struct apply *a);
+
 int check_recover(struct machine *m, const struct op_recover *op,
                   struct op_error *error);
 void apply_recover(struct machine *m, const struct apply *a);

@@ -34,7 +34,7 @@ uint64_t admin_delete(struct machine *m, struct queue *q);
 void receive_checks(struct machine *m, const struct apply *a, struct queue *q, struct slice publisher);
 
 /* Make the parked message under the cursor ready, with its counters at 0. Returns 1, or 0 if
- * it has expired instead. */
+ * it has expired instead. It takes its dedup id, so ask once_is_taken first. */
 uint64_t admin_unpark(struct machine *m, struct queue *q, uint64_t id, struct slot *slot);
 
 /* One entry of a send, one receipt of a settle (op: the queue and the kind; random: of

@@ -15,8 +15,7 @@ static const uint8_t *name_of(uint8_t name[GONE_CANCEL_NAME_BYTES],
     uint8_t head[10] = {queue_is_holding(q), q->name_len};
     uint32_t hash;
 
-    bytes_put_u64(head + 2,
-                  op->cursor.len == 8 ? bytes_get_u64(op->cursor.data) : op->id.low);
+    bytes_put_u64(head + 2, op->cursor.len > 0 ? modify_cursor_id(op->cursor) : op->id.low);
     hash = crc32c(crc32c(0, head, sizeof head), q->name, q->name_len);
     memcpy(name, op->attempt.data, ATTEMPT_BYTES);
     bytes_put_u32(name + ATTEMPT_BYTES,
@@ -25,10 +24,12 @@ static const uint8_t *name_of(uint8_t name[GONE_CANCEL_NAME_BYTES],
 }
 
 bool cancel_attempt_find(struct machine *m, const struct queue *q,
-                         const struct op_modify *op, struct op_modify_reply *out)
+                         const struct op_modify *op, struct modify_result *result)
 {
     uint8_t name[GONE_CANCEL_NAME_BYTES];
-    const uint8_t *at = gone_find_cancel(m, name_of(name, q, op));
+    const struct slice value = gone_find_cancel(m, name_of(name, q, op));
+    const uint8_t *at = value.data;
+    struct op_modify_reply *out = result->reply;
 
     if (at == NULL) {
         return false;
@@ -36,30 +37,31 @@ bool cancel_attempt_find(struct machine *m, const struct queue *q,
     out->state_before = (enum message_state)at[0];
     out->count = bytes_get_u16(at + 1);
     out->id = (struct message_id){bytes_get_u64(at + 3), bytes_get_u64(at + 11)};
-    out->more = bytes_get_u64(at + 19) != 0;
-    if (out->more) {
-        out->cursor = slice_of(arena_copy(&m->arena, at + 19, 8), 8);
-        if (out->cursor.data == NULL) {
-            store_fail(m->store, HF_E_MEMORY_LOW);
-        }
+    result->last_id = bytes_get_u64(at + 19);
+    out->more = result->last_id != 0;
+    if (value.len == GONE_CANCEL_LONG_BYTES) {
+        out->skipped = bytes_get_u16(at + 27);
+        result->reasons = at[29];
     }
     return true;
 }
 
 void cancel_attempt_put(struct machine *m, const struct queue *q,
-                        const struct op_modify *op,
-                        const struct op_modify_reply *result)
+                        const struct op_modify *op, const struct modify_result *result)
 {
+    const struct op_modify_reply *reply = result->reply;
+    const bool is_long = m->level >= 7 && reply->skipped > 0;
     uint8_t name[GONE_CANCEL_NAME_BYTES];
-    uint8_t at[GONE_CANCEL_VALUE_BYTES] = {(uint8_t)result->state_before};
+    uint8_t at[GONE_CANCEL_LONG_BYTES] = {(uint8_t)reply->state_before};
 
-    bytes_put_u16(at + 1, (uint16_t)result->count);
-    bytes_put_u64(at + 3, result->id.high);
-    bytes_put_u64(at + 11, result->id.low);
-    if (result->cursor.data != NULL) {
-        memcpy(at + 19, result->cursor.data, 8);
-    }
-    gone_put_cancel(m, name_of(name, q, op), at);
+    bytes_put_u16(at + 1, (uint16_t)reply->count);
+    bytes_put_u64(at + 3, reply->id.high);
+    bytes_put_u64(at + 11, reply->id.low);
+    bytes_put_u64(at + 19, result->last_id);
+    bytes_put_u16(at + 27, (uint16_t)reply->skipped);
+    at[29] = result->reasons;
+    gone_put_cancel(m, name_of(name, q, op),
+                    slice_of(at, is_long ? sizeof at : GONE_CANCEL_VALUE_BYTES));
 }
 
 int64_t cancel_attempt_window_ms(const struct machine *m)

@@ -191,27 +191,26 @@ static struct slice cancel_key(uint8_t key[GONE_CANCEL_KEY_BYTES], uint32_t buck
 }
 
 void gone_put_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES],
-                     const uint8_t value[GONE_CANCEL_VALUE_BYTES])
+                     struct slice value)
 {
     uint8_t key[GONE_CANCEL_KEY_BYTES];
 
-    store_put(m->store, TREE_GONE, cancel_key(key, bucket_of(m->now_ms), name),
-              slice_of(value, GONE_CANCEL_VALUE_BYTES));
+    store_put(m->store, TREE_GONE, cancel_key(key, bucket_of(m->now_ms), name), value);
     expect(m, bucket_of(m->now_ms));
 }
 
-const uint8_t *gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES])
+struct slice gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES])
 {
     uint8_t key[GONE_CANCEL_KEY_BYTES];
     struct slice value;
 
     for (int64_t b = bucket_of(m->now_ms); b >= 0 && forget_ms((uint32_t)b) > m->now_ms; b--) {
         if (store_get(m->store, TREE_GONE, cancel_key(key, (uint32_t)b, name), &value)) {
-            store_expect(m->store, value.len == GONE_CANCEL_VALUE_BYTES);
-            return value.len == GONE_CANCEL_VALUE_BYTES ? value.data : NULL;
+            store_expect(m->store, gone_is_cancel_length(value.len));
+            return gone_is_cancel_length(value.len) ? value : (struct slice){0};
         }
     }
-    return NULL;
+    return (struct slice){0};
 }
 
 void gone_flush(struct machine *m)

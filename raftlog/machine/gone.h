@@ -29,6 +29,12 @@ struct machine;
 #define GONE_CANCEL_NAME_BYTES  20u
 #define GONE_CANCEL_KEY_BYTES   (5u + GONE_CANCEL_NAME_BYTES)
 #define GONE_CANCEL_VALUE_BYTES 27u
+#define GONE_CANCEL_LONG_BYTES  30u
+
+static inline bool gone_is_cancel_length(size_t len)
+{
+    return len == GONE_CANCEL_VALUE_BYTES || len == GONE_CANCEL_LONG_BYTES;
+}
 
 struct gone_row {
     bool used;
@@ -57,9 +63,9 @@ enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,
                                 int64_t *minute_ms);
 
 void gone_put_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES],
-                     const uint8_t value[GONE_CANCEL_VALUE_BYTES]);
-/* Borrows the value until the next write; NULL if there is none. */
-const uint8_t *gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES]);
+                     struct slice value);
+/* Borrows the value until the next write; absent if there is none. */
+struct slice gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES]);
 
 /* Forget what is old: at most `budget` records. Returns how many. */
 uint32_t gone_sweep(struct machine *m, uint32_t budget);

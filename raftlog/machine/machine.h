@@ -257,6 +257,8 @@ void machine_schedule_count(struct machine *m, const struct op_schedule_count *o
 void machine_recur_list(struct machine *m, const struct op_recur_list *op,
                         struct arena *arena, struct op_reply *reply);
 
+void machine_retrying_list(struct machine *m, const struct op_retrying_list *op,
+                           struct arena *arena, struct op_reply *reply);
 void machine_failed_list(struct machine *m, const struct op_failed_list *op,
                          struct arena *arena, struct op_reply *reply);
 /* The name of a queue's dead-letter queue, borrowed; absent unless both exist. */

@@ -5,16 +5,20 @@
  *                     cancel             reschedule, fire now   set priority
  *   SCHEDULED         removed            moved                  moved
  *   READY, new        include_ready      refused                moved
- *   READY, returned   include_returned   refused                moved
+ *   READY, returned   include_returned*  refused                moved
  *   PARKED            include_ready      refused                refused
  *   LEASED            revoke             InFlight               InFlight
+ *
+ * * or revoke, from level 7 on: whoever cancels a running job also means one between two attempts.
  *
  * Take leases a message to the caller, from every place but LEASED; one of a group only if
  * it is the group's next (level 4).
  *
  * A key may stand for several messages: LIMIT_BATCH of them are looked at per command,
- * in the order of their ids; the cursor tells where to go on. It is an error only when
- * none of the last ones could be changed.
+ * in the order of their ids; the cursor tells where to go on. The response counts those that
+ * were left, and says why. It is an error only if the last command changes none, and from
+ * level 7 on no earlier one did. The cursor is the u64 id of the last message that was
+ * visited, followed from level 7 on by one byte if a message has been changed so far.
  *
  * A message that is new moves to the position of its new time, and its ttl goes with
  * it; one that waits for a retry keeps its place in the order, as whatever comes back.
@@ -32,12 +36,31 @@
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lookup.h"
+#include "raftlog/machine/once.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/routing/publisher.h"
+
+#include <stdio.h>
+
+#define CURSOR_BYTES         8U
+#define CURSOR_CHANGED_BYTES 9U
+
+bool modify_cursor_is_valid(const struct machine *m, struct slice cursor)
+{
+    return cursor.data == NULL || cursor.len == CURSOR_BYTES ||
+           (cursor.len == CURSOR_CHANGED_BYTES && m->level >= 7);
+}
+
+uint64_t modify_cursor_id(struct slice cursor)
+{
+    return cursor.len == CURSOR_BYTES || cursor.len == CURSOR_CHANGED_BYTES
+               ? bytes_get_u64(cursor.data)
+               : 0;
+}
 
 int check_modify(struct machine *m, const struct op_modify *op, struct op_error *error)
 {
@@ -48,7 +71,7 @@ int check_modify(struct machine *m, const struct op_modify *op, struct op_error 
         return refuse_bounds(&m->arena, error, HF_E_INVALID_ARGUMENT, "kind",
                              MODIFY_CANCEL, MODIFY_TAKE);
     }
-    if (op->cursor.data != NULL && op->cursor.len != 8) {
+    if (!modify_cursor_is_valid(m, op->cursor)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
                       "the cursor is not valid for this request");
     }
@@ -57,12 +80,23 @@ int check_modify(struct machine *m, const struct op_modify *op, struct op_error 
 
 /* ---- what is asked for, and of what ---- */
 
+/* Why messages of a key were left. The numbers are bits of a stored result (cancel_attempt.h). */
+enum left_reason {
+    LEFT_STATE = 0,
+    LEFT_LEASED = 1,
+    LEFT_RETURNED = 2,
+    LEFT_READY = 3,
+    LEFT_VERSION = 4,
+    LEFT_REASONS = 5
+};
+
 struct change {
     struct machine *m;
     struct queue *q;
     const struct op_modify *op;
     struct slice actor;
     int64_t due_ms; /* RESCHEDULE, FIRE_NOW, TAKE */
+    enum left_reason reason; /* why the message at hand is refused */
 };
 
 static const char *element_of(const struct op_modify *op)
@@ -92,21 +126,25 @@ static int may_cancel(struct change *c, const struct lookup *found,
                       STEP(LOOKUP_LEASES));
     }
     if (state == MESSAGE_READY && found->slot.first_received_ms != 0) {
-        if (c->op->include_returned) {
+        if (c->op->include_returned || (c->op->revoke && c->m->level >= 7)) {
             return HF_OK;
         }
+        c->reason = LEFT_RETURNED;
         return refuse_state(c, state,
                             "the message is READY again after a delivery: a consumer "
-                            "may have acted on it, so it is not cancelled",
+                            "may have acted on it, so it is cancelled only with revoke "
+                            "(--revoke)",
                             error);
     }
     if (state == MESSAGE_READY && !c->op->include_ready) {
+        c->reason = LEFT_READY;
         return refuse_state(c, state,
                             "the message is already READY: cancel it with "
                             "include_ready (--include-ready)",
                             error);
     }
     if (state == MESSAGE_PARKED && !c->op->include_ready) {
+        c->reason = LEFT_READY;
         return refuse_state(c, state,
                             "the message is PARKED: remove it with include_ready "
                             "(--include-ready)",
@@ -159,6 +197,7 @@ static int may_change(struct change *c, uint64_t id, const struct lookup *found,
     int rc = HF_OK;
 
     if (state == MESSAGE_LEASED && (c->op->kind != MODIFY_CANCEL || !c->op->revoke)) {
+        c->reason = c->op->kind == MODIFY_CANCEL ? LEFT_LEASED : LEFT_STATE;
         error->state = state;
         return refuse(
             &c->m->arena, error, HF_E_IN_FLIGHT, element_of(c->op),
@@ -178,6 +217,10 @@ static int may_change(struct change *c, uint64_t id, const struct lookup *found,
         } else {
             rc = check_rates(c, id, found, error);
         }
+        if (rc == HF_OK && state == MESSAGE_PARKED && once_is_taken(c->m, c->q, id)) {
+            error->state = state;
+            rc = once_refuse_taken(c->m, error);
+        }
     } else if (state == MESSAGE_PARKED ||
                (state == MESSAGE_READY && c->op->kind != MODIFY_SET_PRIORITY)) {
         rc = refuse_state(c, state,
@@ -188,6 +231,7 @@ static int may_change(struct change *c, uint64_t id, const struct lookup *found,
                           error);
     }
     if (rc == HF_OK && c->op->if_version != 0 && c->op->if_version != version) {
+        c->reason = LEFT_VERSION;
         error->state = state;
         rc = refuse(&c->m->arena, error, HF_E_VERSION_MISMATCH, "if_version",
                     "the message has version %llu: read it again before you change it",
@@ -309,6 +353,9 @@ static int change_one(struct change *c, struct message_id id,
         return refuse_expired(c, id, error);
     }
     c->m->chain = machine_mix(c->m->chain, id.low);
+    if (c->op->kind == MODIFY_TAKE && before == MESSAGE_PARKED) {
+        once_take(c->m, c->q, id.low);
+    }
     if (c->op->kind == MODIFY_TAKE) {
         out->receipt = slice_of(delivery_receipt(c->m, c->q, id.low, found.slot.epoch,
                                                  found.place.due_ms, &c->m->arena),
@@ -331,15 +378,61 @@ static int change_one(struct change *c, struct message_id id,
     return HF_OK;
 }
 
+static struct slice explain_left(struct machine *m, uint8_t reasons)
+{
+    static const char *const texts[LEFT_REASONS] = {
+        [LEFT_STATE] = "this change is not possible for a message in that state",
+        [LEFT_LEASED] = "a message that a consumer holds needs revoke (--revoke)",
+        [LEFT_RETURNED] = "a message that is ready again after a delivery needs revoke "
+                          "(--revoke)",
+        [LEFT_READY] = "a ready or parked message needs include_ready (--include-ready)",
+        [LEFT_VERSION] = "a message has another version than if_version",
+    };
+    char text[384];
+    size_t len = 0;
+    struct slice copy;
+
+    for (unsigned i = 0; i < LEFT_REASONS; i++) {
+        if ((reasons & 1U << i) != 0) {
+            len += (size_t)snprintf(text + len, sizeof text - len, "%s%s",
+                                    len > 0 ? "; " : "", texts[i]);
+        }
+    }
+    copy = slice_of(arena_copy(&m->arena, text, len), len);
+    if (copy.data == NULL) {
+        store_fail(m->store, HF_E_MEMORY_LOW);
+    }
+    return copy;
+}
+
+static bool has_changed_any(const struct change *c, const struct op_modify_reply *out)
+{
+    return out->count > 0 || c->op->cursor.len == CURSOR_CHANGED_BYTES;
+}
+
+static struct slice cursor_after(struct change *c, uint64_t id,
+                                 const struct op_modify_reply *out)
+{
+    const size_t len =
+        c->m->level >= 7 && has_changed_any(c, out) ? CURSOR_CHANGED_BYTES : CURSOR_BYTES;
+    uint8_t *at = apply_array(c->m, len, 1);
+
+    if (at == NULL) {
+        return (struct slice){0};
+    }
+    memset(at, 1, len);
+    bytes_put_u64(at, id);
+    return slice_of(at, len);
+}
+
 /* The first refusal counts when nothing comes of it. */
-static int change_keyed(struct change *c, struct op_modify_reply *out,
+static int change_keyed(struct change *c, struct modify_result *result,
                         struct op_error *error)
 {
     const struct op_modify *op = c->op;
-    uint64_t id = op->cursor.data != NULL ? bytes_get_u64(op->cursor.data) : 0;
-    uint64_t done = 0;
+    struct op_modify_reply *out = result->reply;
+    uint64_t id = modify_cursor_id(op->cursor);
     uint32_t seen = 0;
-    uint8_t at[8];
     int first = HF_OK;
 
     while (keys_next(c->m, c->q->number, op->key, &id)) {
@@ -347,23 +440,23 @@ static int change_keyed(struct change *c, struct op_modify_reply *out,
         int rc;
 
         if (STEP_REACHED(MODIFY_KEYED, seen++)) {
-            id--; /* this one is looked at next time */
-            bytes_put_u64(at, id);
             out->more = true;
-            out->cursor = slice_of(arena_copy(&c->m->arena, at, 8), 8);
-            if (out->cursor.data == NULL) {
-                store_fail(c->m->store, HF_E_MEMORY_LOW);
-            }
+            result->last_id = id - 1; /* this one is looked at next time */
             break;
         }
+        c->reason = LEFT_STATE;
         rc = change_one(c, (struct message_id){0, id}, out, &one);
-        done += rc == HF_OK;
-        if (rc != HF_OK && rc != HF_E_MESSAGE_NOT_FOUND && first == HF_OK) {
+        if (rc == HF_OK || rc == HF_E_MESSAGE_NOT_FOUND) {
+            continue;
+        }
+        out->skipped++;
+        result->reasons |= (uint8_t)(1U << c->reason);
+        if (first == HF_OK) {
             first = rc;
             *error = one;
         }
     }
-    if (done > 0 || seen > STEP(MODIFY_KEYED)) { /* those of the next command may be changed */
+    if (has_changed_any(c, out) || out->more) { /* those of the next command may be changed */
         *error = (struct op_error){0};
         return HF_OK;
     }
@@ -395,17 +488,24 @@ int modify_do(struct machine *m, struct queue *q, const struct op_modify *op,
     BLAME(m, q->number);
     struct change c = {.m = m, .q = q, .op = op, .actor = actor};
     const bool recorded = op->kind == MODIFY_CANCEL && op->attempt.data != NULL;
+    struct modify_result result = {.reply = out};
     int rc = decide_due(&c, error);
 
     memset(out, 0, sizeof *out);
-    if (rc != HF_OK || (recorded && cancel_attempt_find(m, q, op, out))) {
-        return rc;
+    if (rc == HF_OK && !(recorded && cancel_attempt_find(m, q, op, &result))) {
+        rc = op->has_id ? change_one(&c, op->id, out, error)
+                        : change_keyed(&c, &result, error);
+        if (recorded && rc == HF_OK) {
+            cancel_attempt_put(m, q, op, &result);
+        } else if (recorded) {
+            error->attempt_window_ms = cancel_attempt_window_ms(m);
+        }
     }
-    rc = op->has_id ? change_one(&c, op->id, out, error) : change_keyed(&c, out, error);
-    if (recorded && rc == HF_OK) {
-        cancel_attempt_put(m, q, op, out);
-    } else if (recorded) {
-        error->attempt_window_ms = cancel_attempt_window_ms(m);
+    if (out->more) {
+        out->cursor = cursor_after(&c, result.last_id, out);
+    }
+    if (rc == HF_OK && result.reasons != 0) {
+        out->explanation = explain_left(m, result.reasons);
     }
     return rc;
 }

@@ -5,6 +5,7 @@
 #include "proto/planted.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/owner.h"
+#include "raftlog/rules/refuse.h"
 
 #include <stdio.h>
 
@@ -124,14 +125,20 @@ static void find_record(struct machine *m, const struct queue *q, struct slice s
     bytes_put_u32(once->key + 12, ordinal);
 }
 
-/* The message still stands where it was sent to. One that went to a dead-letter queue
+/* Whether a message that enters the queue without a send takes its dedup id. */
+static bool counts_returns(const struct machine *m, const struct queue *q)
+{
+    return m->level >= 7 && q->config.value[QUEUE_dedup_mode] == DEDUP_UNTIL_DONE;
+}
+
+/* The message is still in the queue. Unless returns count, one that went to a dead-letter queue
  * has left, also if it comes back. */
 static bool is_there(struct machine *m, struct queue *q, struct once *once)
 {
     if (!place_find(m, q, once->id, &once->slot, &once->place)) {
         return once->place.state == MESSAGE_LEASED;
     }
-    if (once->slot.arrival != 0) {
+    if (once->slot.arrival != 0 && !counts_returns(m, q)) {
         return false;
     }
     switch (once->place.state) {
@@ -261,6 +268,87 @@ void once_put(struct machine *m, struct queue *q, const struct op_send_entry *e,
     memcpy(at + HEAD_BYTES, scope.data, scope.len);
     memcpy(at + HEAD_BYTES + scope.len, e->dedup_id.data, e->dedup_id.len);
     look_put(m, q, once);
+}
+
+/* ---- messages that return ---- */
+
+/* The fields of a stored message that decide about its dedup id. */
+struct stored_id {
+    struct op_send_entry entry;
+    uint8_t dedup_id[UINT8_MAX];
+    uint8_t group[LIMIT_GROUP];
+};
+
+/* Find the record for the dedup id of a stored message. False: it needs no id in this queue. */
+static bool find_stored(struct machine *m, const struct queue *q, uint64_t id,
+                        struct stored_id *stored, struct once *once)
+{
+    struct op_send_entry *e = &stored->entry;
+    int rc;
+
+    if (!counts_returns(m, q)) {
+        return false;
+    }
+    memset(e, 0, sizeof *e);
+    rc = message_field(m->store, id, FIELD_DEDUP_ID, stored->dedup_id,
+                       sizeof stored->dedup_id, &e->dedup_id);
+    if (rc == HF_OK && e->dedup_id.data != NULL &&
+        q->config.value[QUEUE_dedup_scope] == DEDUP_SCOPE_GROUP) {
+        rc = message_field(m->store, id, FIELD_GROUP, stored->group,
+                           sizeof stored->group, &e->group);
+    }
+    if (rc != HF_OK) {
+        store_fail(m->store, rc);
+    }
+    if (rc != HF_OK || e->dedup_id.data == NULL) {
+        return false;
+    }
+    once_init(once);
+    find_record(m, q, scope_of(q, e), e->dedup_id, once);
+    return store_status(m->store) == HF_OK;
+}
+
+bool once_is_taken(struct machine *m, struct queue *q, uint64_t id)
+{
+    struct stored_id stored;
+    struct queue *holder;
+    struct once once;
+    bool taken;
+
+    if (!find_stored(m, q, id, &stored, &once) || !once.known || once.id == id) {
+        return false;
+    }
+    taken = is_there(m, q, &once);
+    /* The search for the other message has moved the cursors. An acked message has no place. */
+    holder = place_queue(m, id);
+    if (holder != NULL) {
+        (void)place_find(m, holder, id, &once.slot, &once.place);
+    }
+    return taken;
+}
+
+void once_take(struct machine *m, struct queue *q, uint64_t id)
+{
+    struct stored_id stored;
+    struct message message;
+    struct once once;
+
+    if (!find_stored(m, q, id, &stored, &once) || (once.known && once.id == id) ||
+        !message_peek(m->store, id, &message)) {
+        return;
+    }
+    once.id = id;
+    once.sent_ms = message.sent_ms;
+    once.state = MESSAGE_READY;
+    once.due_ms = m->now_ms;
+    once_put(m, q, &stored.entry, &once);
+}
+
+int once_refuse_taken(struct machine *m, struct op_error *error)
+{
+    return refuse(&m->arena, error, HF_E_IN_USE, "id",
+                  "another message in the queue has the same dedup id: try again when "
+                  "that one is done");
 }
 
 /* ---- chores ---- */

@@ -9,6 +9,10 @@
  * Nobody has to tell when a message leaves: whether it is still there is asked when the
  * id comes again, so each way of leaving frees it.
  *
+ * A message can also enter a queue without a send: by a retry of a dead letter, a kick, a redrive, a
+ * replay, or a late extend. From level 7 on, each of these asks once_is_taken first, leaves the
+ * message where it is if so, and otherwise calls once_take. So until_done holds for them too.
+ *
  * `once`, key: queue u32, hash of scope and id u64, ordinal u32 (among equal hashes):
  *     0  u8 version = 1    1  u8 state when it was sent
  *     2  u8 length of the scope    3  u8 length of the id
@@ -62,6 +66,14 @@ void once_find(struct machine *m, struct queue *q, const struct op_send_entry *e
 /* Remember the message that was stored, or replaced, for this id. */
 void once_put(struct machine *m, struct queue *q, const struct op_send_entry *e,
               struct once *once);
+
+/* Whether another message holds the dedup id that this stored message would need in q. If the
+ * message has a place, the cursor of that place is on it afterwards. */
+bool once_is_taken(struct machine *m, struct queue *q, uint64_t id);
+/* Give a message that has entered q its dedup id there. */
+void once_take(struct machine *m, struct queue *q, uint64_t id);
+/* The error for a request that names one message, for which once_is_taken was true. */
+int once_refuse_taken(struct machine *m, struct op_error *error);
 
 /* Keep the bound of LANE_CHORE below the earliest look. */
 void once_expect(struct machine *m, struct queue *q);

@@ -38,6 +38,7 @@
 #ifndef HF_RAFTLOG_QUEUE_H
 #define HF_RAFTLOG_QUEUE_H
 
+#include "proto/run_buckets.h"
 #include "raftlog/rules/attribute.h"
 #include "raftlog/rules/bucket.h"
 #include "raftlog/store/store.h"
@@ -137,6 +138,8 @@ struct queue {
 
     /* Memory only. */
     uint64_t empty_receives; /* answered by this node, since the state was loaded */
+    uint64_t run_ms; /* lease/run_time.h */
+    uint64_t run_buckets[RUN_BUCKETS];
     int64_t warned_ms; /* when oldest.c last told that messages go by their age; 0 = never */
     uint32_t position; /* in queue_table.all */
     struct queue *next_source; /* another one whose dead letters go to the same name */

@@ -257,6 +257,12 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->received = q->received;
     info->redelivered = q->redelivered;
     info->empty_receives = q->empty_receives;
+    info->run_ms = q->run_ms;
+    info->run_buckets = q->run_buckets;
+    info->runs = 0;
+    for (unsigned i = 0; i < RUN_BUCKETS; i++) {
+        info->runs += q->run_buckets[i];
+    }
     info->displaced = q->displaced;
     info->rate_limited_until = rate_limited_until(q, now_ms);
     info->rate_limited_ms = rate_limited_ms(q, now_ms);
@@ -925,6 +931,7 @@ static void answer_read(struct machine *m, const struct op_request *request, int
         ROW(PEEK, machine_peek, &request->peek, now_ms);
         ROW(GET, machine_get, &request->get);
         ROW(FAILED_LIST, machine_failed_list, &request->failed_list);
+        ROW(RETRYING_LIST, machine_retrying_list, &request->retrying_list);
         ROW(SCHEDULE_COUNT, machine_schedule_count, &request->schedule_count);
         ROW(RECUR_LIST, machine_recur_list, &request->recur_list);
         ROW(REDRIVE_LIST, machine_redrive_list, &request->redrive_list);

@@ -1,11 +1,11 @@
 /* removable.c: see removable.h. */
 #include "raftlog/machine/removable.h"
 
-#include "proto/bytes.h"
 #include "raftlog/machine/inventory.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lookup.h"
+#include "raftlog/machine/modify.h"
 #include "raftlog/machine/steps.h"
 
 struct reporter {
@@ -27,33 +27,52 @@ static void pass_on(void *reporter, const struct machine_purged *message)
     r->report(r->ctx, &copy);
 }
 
-/* They are reported as parked, which makes them dead letters of their queue again. */
-static void report_failed(struct machine *m, struct queue *q,
-                          const struct op_failed_delete *op)
+/* Dead letters are reported as parked, which makes them dead letters of their queue again. */
+static void report_one(struct machine *m, enum failed_set set, const struct failed *f)
 {
     const struct place parked = {.state = MESSAGE_PARKED};
+
+    inventory_report(m, f->id, &f->slot, set == FAILED_DEAD ? parked : f->place);
+}
+
+static void report_failed(struct machine *m, struct queue *q, enum failed_set set,
+                          const struct op_failed_delete *op)
+{
     struct op_error ignored;
     struct failed_walk w;
     struct failed f;
 
     for (uint32_t i = 0; i < op->count; i++) {
-        if (failed_find(m, q, op->entries[i].id, &f)) {
-            inventory_report(m, f.id, &f.slot, parked);
+        if (failed_find(m, q, set, op->entries[i].id, &f)) {
+            report_one(m, set, &f);
         }
     }
     if (op->count == 0 &&
-        failed_walk_open(&w, m, q, op->cursor, &m->arena, &ignored) == HF_OK) {
-        w.filter = failed_filter_of(op->error_id, op->last_error);
+        failed_walk_open(&w, m, q, set, op->cursor, &m->arena, &ignored) == HF_OK) {
+        w.filter = failed_filter_of(m, op->error_id, op->last_error, op->partial);
         for (w.budget = STEP(FAILED_CHANGES); failed_walk_next(&w, &f);
              failed_walk_pass(&w)) {
-            inventory_report(m, f.id, &f.slot, parked);
+            report_one(m, set, &f);
         }
     }
 }
 
+static void report_retrying(struct machine *m, struct queue *q,
+                            const struct op_retrying_change *op)
+{
+    const struct op_failed_delete same = {.entries = op->entries,
+                                          .count = op->count,
+                                          .error_id = op->error_id,
+                                          .last_error = op->last_error,
+                                          .cursor = op->cursor,
+                                          .partial = op->partial};
+
+    report_failed(m, q, FAILED_RETRYING, &same);
+}
+
 static void report_keyed(struct machine *m, struct queue *q, struct op_modify op)
 {
-    uint64_t id = op.cursor.len == 8 ? bytes_get_u64(op.cursor.data) : 0;
+    uint64_t id = modify_cursor_id(op.cursor);
     struct op_error ignored;
     struct lookup found;
 
@@ -74,6 +93,9 @@ static struct queue *queue_of(struct machine *m, const struct op_request *r)
                                                            : r->topic_modify.topic,
                                   QUEUE_TIMERS);
     }
+    if (r->op == OP_RETRYING_CHANGE) {
+        return queue_find(&m->queues, r->retrying_change.queue);
+    }
     return queue_find(&m->queues, r->op == OP_MODIFY          ? r->modify.queue
                                   : r->op == OP_FAILED_DELETE ? r->failed_delete.queue
                                                               : r->queue_delete.queue);
@@ -90,7 +112,9 @@ void machine_report_removable(struct machine *m, const struct op_request *reques
     }
     machine_observe_purges(m, pass_on, &reporter);
     if (q != NULL && request->op == OP_FAILED_DELETE) {
-        report_failed(m, q, &request->failed_delete);
+        report_failed(m, q, FAILED_DEAD, &request->failed_delete);
+    } else if (q != NULL && request->op == OP_RETRYING_CHANGE) {
+        report_retrying(m, q, &request->retrying_change);
     } else if (q != NULL &&
                (request->op == OP_MODIFY || request->op == OP_TOPIC_MODIFY)) {
         report_keyed(m, q,

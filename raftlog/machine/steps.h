@@ -36,7 +36,7 @@
     X(REPLAY_RECORDS, LIMIT_FIRE, 1, "acked messages that a replay visits")            \
     X(RECLAIM_LEASES, LIMIT_FIRE, 1, "leases that a reclaim visits or takes back")     \
     X(FAILED_CHANGES, LIMIT_FIRE, 1,                                                   \
-      "messages that FAILED_RETRY or FAILED_DELETE visits")                            \
+      "messages that FAILED_RETRY, FAILED_DELETE or RETRYING_CHANGE visits")           \
     X(RECEIVE_REMOVED, LIMIT_FIRE, 1,                                                  \
       "expired or purged entries that a receive removes")                              \
     X(REVIEW_GROUPS, LIMIT_FIRE, 1,                                                    \

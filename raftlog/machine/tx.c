@@ -292,6 +292,7 @@ static int do_cancel(struct machine *m, const struct op_tx_item *item,
     result->state_before = r.state_before;
     result->state = r.state;
     result->count = r.count;
+    result->skipped = r.skipped;
     return rc;
 }
 
@@ -358,7 +359,9 @@ static void keep_results(struct machine *m, struct session *session,
         bytes_put_u64(at + 10, r->id.low);
         bytes_put_i64(at + 18, r->due_ms);
         bytes_put_i64(at + 26, r->next_visible_at);
-        bytes_put_u64(at + 34, r->count);
+        /* These were once a single u64 count, which never exceeds LIMIT_BATCH. */
+        bytes_put_u32(at + 34, m->level >= 7 ? (uint32_t)r->skipped : 0);
+        bytes_put_u32(at + 38, (uint32_t)r->count);
         at += RESULT_BYTES;
     }
 }
@@ -391,7 +394,8 @@ static void read_results(struct machine *m, const struct op_tx *op,
         r->id = (struct message_id){bytes_get_u64(at + 2), bytes_get_u64(at + 10)};
         r->due_ms = bytes_get_i64(at + 18);
         r->next_visible_at = bytes_get_i64(at + 26);
-        r->count = bytes_get_u64(at + 34);
+        r->skipped = bytes_get_u32(at + 34);
+        r->count = bytes_get_u32(at + 38);
         at += RESULT_BYTES;
     }
 }

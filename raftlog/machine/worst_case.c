@@ -87,6 +87,16 @@ static uint64_t at_most(uint64_t value, uint64_t most)
     return value < most ? value : most;
 }
 
+/* Messages become ready again in a queue with until_done. Each has a dedup id behind long fields,
+ * looks for the message that had the id last, and takes it. */
+static struct cost returns(uint64_t count)
+{
+    struct cost each = {.reads = 64, .writes = 3, .written_bytes = KIB};
+
+    add(&each, message_change);
+    return times(&each, count);
+}
+
 /* Bytes are written, in parts. */
 static struct cost body_write(uint64_t bytes)
 {
@@ -396,7 +406,7 @@ static struct cost worst_reclaim(const struct op_reclaim *op)
 /* The oldest parked messages are purged or expired, so they do not count as kicked. */
 static struct cost worst_kick(const struct op_kick *op)
 {
-    return times(&message_change, op->has_id ? 1 : STEP(KICK_RECORDS));
+    return returns(op->has_id ? 1 : STEP(KICK_RECORDS));
 }
 
 /* A key has a full step of messages. A revoke by id searches the leases. */
@@ -462,7 +472,7 @@ static struct cost worst_tx(const struct op_tx *op)
 /* The queue keeps a full step of acked messages. */
 static struct cost worst_replay(const struct op_replay *op)
 {
-    return times(&message_change, op->has_id ? 1 : STEP(REPLAY_RECORDS));
+    return returns(op->has_id ? 1 : STEP(REPLAY_RECORDS));
 }
 
 /* The queue has a full step of dead letters, unless the request names them. */
@@ -473,12 +483,36 @@ static struct cost dead_letter_changes(uint32_t count)
 
 static struct cost worst_failed_retry(const struct op_failed_retry *op)
 {
-    return dead_letter_changes(op->count);
+    return returns(op->count > 0 ? op->count : STEP(FAILED_CHANGES));
+}
+
+/* The queue has a full step of messages that wait for a retry. Each is looked up a second time, and
+ * may have expired, which gives an error text. */
+static struct cost worst_retrying_change(const struct op_retrying_change *op)
+{
+    const uint64_t count = op->count > 0 ? op->count : STEP(FAILED_CHANGES);
+    struct cost cost = dead_letter_changes(op->count);
+
+    cost_add(&cost, &one_read, 16 * count);
+    cost_add(&cost, &batch_entry, count);
+    return cost;
 }
 
 static struct cost worst_failed_delete(const struct op_failed_delete *op)
 {
     return dead_letter_changes(op->count);
+}
+
+/* The rule has the largest template, and its queue is full. */
+static struct cost worst_recur_run(const struct op_recur_run *op)
+{
+    struct cost cost = arrivals(1);
+
+    (void)op;
+    add(&cost, body_read(LIMIT_TEMPLATE_BYTES + 2 * FIELD_BYTES + LIMIT_ZONE_DATA));
+    add(&cost, body_write(LIMIT_TEMPLATE_BYTES + FIELD_BYTES));
+    cost.memory_bytes += 2 * (LIMIT_TEMPLATE_BYTES + FIELD_BYTES) + LIMIT_ZONE_DATA;
+    return cost;
 }
 
 /* The most redrives are remembered, and they are counted twice. */

@@ -62,6 +62,7 @@ SAMPLES: dict[str, Fields] = {
     "RECEIVE_WITHDRAW": {"request_id": 1 << 40},
     "RECUR_LIST": {"queue": "ready", "limit": 1000},
     "REDRIVE_LIST": {},
+    "RETRYING_LIST": {"queue": "scheduled", "by_error": True},
     "SCHEDULE_COUNT": {"queue": "scheduled", "from": DUE_MS, "to": DUE_MS + 1},
     "STATS": {"limit": ITEMS // 4},
     "TOKEN_LIST": {"user": "user0"},

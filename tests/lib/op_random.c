@@ -646,6 +646,14 @@ static void make_consistent(struct dice *r, struct arena *arena,
             request->failed_list.last_error = (struct slice){0};
         }
         break;
+    case OP_RETRYING_LIST:
+        if (request->retrying_list.error_id.data != NULL) {
+            request->retrying_list.last_error = (struct slice){0};
+        }
+        break;
+    case OP_RETRYING_CHANGE:
+        MAKE_SELECTION(&request->retrying_change);
+        break;
     case OP_FAILED_RETRY:
         MAKE_SELECTION(&request->failed_retry);
         break;

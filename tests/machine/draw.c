@@ -276,7 +276,8 @@ static void draw_order(struct episode *e, struct op_receive *op)
 
 static void draw_settle(struct episode *e, struct op_request *q)
 {
-    static const char *const reasons[] = {"no", "broken pipe", ""};
+    static const char *const reasons[] = {"no", "broken pipe", "", "no order 17",
+                                          "no order 4711"};
     struct op_settle *op = &q->settle;
     uint64_t window = e->receipt_count < 40 ? e->receipt_count : 40;
     const struct receipt_seen *first;
@@ -304,7 +305,7 @@ static void draw_settle(struct episode *e, struct op_request *q)
         if (op->kind == SETTLE_FAIL || op->kind == SETTLE_REJECT ||
             op->kind == SETTLE_PARK ||
             (op->kind == SETTLE_RELEASE && e->model.level >= 5 && one_in(e, 2))) {
-            entry->reason = slice_text(reasons[below(e, 3)]);
+            entry->reason = slice_text(reasons[below(e, 5)]);
         }
         if (op->kind == SETTLE_RELEASE || op->kind == SETTLE_PARK) {
             draw_rank(e, &entry->has_rank, &entry->rank);

@@ -22,7 +22,7 @@ void draw_recur(struct episode *e, struct op_request *q)
     struct op_recur_set *op = &q->recur_set;
     struct op_request send = {.op = OP_SEND};
 
-    if (one_in(e, 4)) {
+    if (one_in(e, e->model.level >= 7 ? 3 : 4)) {
         q->op = OP_RECUR_REMOVE;
         q->recur_remove.queue = draw_queue_name(e);
         q->recur_remove.key = draw_key(e);
@@ -32,6 +32,12 @@ void draw_recur(struct episode *e, struct op_request *q)
 
             q->recur_remove.queue = slice_text(e->model.queues[r->queue].name);
             q->recur_remove.key = slice_text(key_names[r->key]);
+        }
+        if (e->model.level >= 7 && one_in(e, 2)) {
+            const struct op_recur_run run = {q->recur_remove.queue, q->recur_remove.key};
+
+            q->op = OP_RECUR_RUN;
+            q->recur_run = run;
         }
         return;
     }

@@ -303,6 +303,8 @@ bool model_apply(struct model *m, const struct op_request *request,
     case OP_TOKEN_REVOKE:
     case OP_GRANT_SET:
         return model_user(m, request, reply);
+    case OP_RECUR_RUN:
+        return model_recur_run(m, &request->recur_run, reply);
     case OP_RECUR_REMOVE:
         return model_recur_remove(m, &request->recur_remove, reply);
     case OP_PUSH_SET:

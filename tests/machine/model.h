@@ -134,6 +134,7 @@ struct model_message {
     int retry_policy;   /* in model_retries */
     uint32_t body_bytes, bytes;
     uint8_t fill;
+    char dedup_id[8]; /* empty = it has none */
     char error[40];
 };
 
@@ -202,6 +203,7 @@ struct model_queue {
 struct model_acked {
     struct model_message message;
     int64_t acked_ms;
+    bool skipped; /* by the replay that is being modelled */
 };
 
 struct model_result {

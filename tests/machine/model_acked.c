@@ -14,7 +14,7 @@ static struct model_acked *oldest_due(struct model *m, int queue, int64_t from_m
         struct model_acked *a = &m->acked[i];
 
         if (a->message.queue == queue && a->acked_ms >= from_ms &&
-            a->message.first_due_ms >= due_ms &&
+            a->message.first_due_ms >= due_ms && !a->skipped &&
             (best == NULL || a->acked_ms < best->acked_ms ||
              (a->acked_ms == best->acked_ms && a->message.id < best->message.id))) {
             best = a;
@@ -68,6 +68,7 @@ void model_acked(struct model *m, const struct model_message *msg)
         m->acked = realloc(m->acked, m->acked_capacity * sizeof *m->acked);
     }
     m->acked[m->acked_count].message = *msg;
+    m->acked[m->acked_count].skipped = false;
     m->acked[m->acked_count++].acked_ms = m->now_ms;
     for (int i = 0; i < 4 && is_over_space(m, queue); i++) { /* the rest at FIRE */
         take_away(m, oldest(m, queue, 0));
@@ -119,6 +120,7 @@ static void come_back(struct model *m, struct model_acked *a)
     msg->lapsed = false;
     msg->repeated = false;
     model_enter(m, msg, MESSAGE_READY);
+    model_once_take(m, msg);
 }
 
 static struct model_acked *find(struct model *m, int queue, uint64_t id)
@@ -148,6 +150,9 @@ static bool replay_one(struct model *m, int queue, uint64_t id,
     if (model_is_full(m, queue, a->message.bytes)) {
         return model_same_status(m, reply->error.status, full(m, a));
     }
+    if (model_once_taken(m, queue, &a->message)) {
+        return model_same_status(m, reply->error.status, HF_E_IN_USE);
+    }
     come_back(m, a);
     return model_same_status(m, reply->error.status, HF_OK) &&
            (reply->count.count == 1 || model_differ(m, "one message is not one"));
@@ -162,6 +167,8 @@ bool model_replay(struct model *m, const struct op_replay *op,
     struct model_acked *a;
     uint64_t bytes;
     uint64_t n = 0;
+    uint64_t skipped = 0;
+    int status = HF_OK;
 
     if (queue < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
@@ -175,17 +182,22 @@ bool model_replay(struct model *m, const struct op_replay *op,
     }
     while ((a = oldest_due(m, queue, from_ms, op->due_from.value)) != NULL &&
            a->acked_ms < to_ms) {
-        if (model_is_full(m, queue, a->message.bytes)) {
-            if (n == 0) {
-                return model_same_status(m, reply->error.status, full(m, a));
-            }
+        if (model_once_taken(m, queue, &a->message)) {
+            a->skipped = true;
+            skipped++;
+        } else if (model_is_full(m, queue, a->message.bytes)) {
+            status = n == 0 ? full(m, a) : HF_OK;
             break;
+        } else {
+            come_back(m, a);
+            n++;
         }
-        come_back(m, a);
-        n++;
     }
-    return model_same_status(m, reply->error.status, HF_OK) &&
-           (reply->count.count == n ||
+    for (uint32_t i = 0; i < m->acked_count; i++) {
+        m->acked[i].skipped = false;
+    }
+    return model_same_status(m, reply->error.status, status) &&
+           ((reply->count.count == n && reply->count.skipped == skipped) ||
             model_differ(m, "%llu replayed, should be %llu",
                          (unsigned long long)reply->count.count,
                          (unsigned long long)n));

@@ -1,4 +1,4 @@
-/* model_failed.c: the dead letters of a queue: counting, retrying and deleting them. */
+/* model_failed.c: the dead letters of a queue and its waiting retries: counting and changing them. */
 #include "tests/machine/model_failed.h"
 
 #include "proto/bytes.h"
@@ -8,6 +8,12 @@
 
 /* With more messages, one command might not reach the end. */
 #define WALKED_MAX 200u
+
+/* The fields that the three operations share, as an initializer. */
+#define SELECTION_OF(op)                                                               \
+    .queue = (op)->queue, .entries = (op)->entries, .count = (op)->count,              \
+    .error_id = (op)->error_id, .last_error = (op)->last_error, .all = (op)->all,      \
+    .cursor = (op)->cursor, .partial = (op)->partial
 
 static int target_of(const struct model *m, int queue)
 {
@@ -30,6 +36,20 @@ static const char *error_of(const struct model *m, int queue,
         }
     }
     return NULL;
+}
+
+/* The same among the messages that this operation changes. A walk finds only the retries that
+ * are in their index. */
+static const char *error_for(const struct model *m, enum op_code op, bool by_id, int queue,
+                             const struct model_message *msg)
+{
+    if (op != OP_RETRYING_CHANGE) {
+        return error_of(m, queue, msg);
+    }
+    return msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry &&
+                   (by_id || msg->listed)
+               ? msg->error
+               : NULL;
 }
 
 bool model_check_dead(struct model *m, int queue, const struct op_queue_info *info)
@@ -72,7 +92,8 @@ static bool has_known_order(const struct model *m, int queue)
     return m->count <= WALKED_MAX;
 }
 
-static void draw_entries(struct episode *e, int queue, struct op_failed_retry *op)
+static void draw_entries(struct episode *e, enum op_code code, int queue,
+                         struct op_failed_retry *op)
 {
     const struct model *m = &e->model;
 
@@ -81,7 +102,7 @@ static void draw_entries(struct episode *e, int queue, struct op_failed_retry *o
     for (uint32_t i = 0; i < op->count; i++) {
         op->entries[i] = (struct op_failed_entry){true, {0, below(e, m->next_id + 1)}};
         for (uint32_t j = 0; queue >= 0 && j < m->count; j++) {
-            if (error_of(m, queue, &m->messages[j]) != NULL && one_in(e, 2)) {
+            if (error_for(m, code, true, queue, &m->messages[j]) != NULL && one_in(e, 2)) {
                 op->entries[i].id.low = m->messages[j].id;
             }
         }
@@ -91,10 +112,10 @@ static void draw_entries(struct episode *e, int queue, struct op_failed_retry *o
 void draw_failed(struct episode *e, struct op_request *q)
 {
     static const char *const errors[] = {"no", "broken pipe", "", "lease_expired",
-                                         "expired"};
+                                         "expired", "no order 17", "no order *", "order"};
     const struct model *m = &e->model;
     struct op_failed_retry op = {.queue = draw_queue_name(e)};
-    struct slice error = slice_text(errors[below(e, 5)]);
+    struct slice error = slice_text(errors[below(e, 8)]);
     uint8_t *id = arena_get(&e->rig.arena, 8);
     int queue;
 
@@ -103,17 +124,23 @@ void draw_failed(struct episode *e, struct op_request *q)
             op.queue = slice_text(m->queues[i].name);
         }
     }
+    for (uint32_t i = 0; q->op == OP_RETRYING_CHANGE && i < m->count; i++) {
+        if (m->messages[i].retry && one_in(e, 2)) {
+            op.queue = slice_text(m->queues[m->messages[i].queue].name);
+        }
+    }
     queue = model_queue_of(m, op.queue);
     bytes_put_u64(id, error_text_hash(error));
     switch (has_known_order(m, queue) ? below(e, 5) : 0) {
     case 0:
-        draw_entries(e, queue, &op);
+        draw_entries(e, q->op, queue, &op);
         break;
     case 1:
         op.error_id = slice_of(id, 8);
         break;
     case 2:
         op.last_error = error;
+        op.partial = m->level >= 7 && one_in(e, 2);
         break;
     default:
         op.all = true;
@@ -121,16 +148,17 @@ void draw_failed(struct episode *e, struct op_request *q)
     }
     if (q->op == OP_FAILED_RETRY) {
         q->failed_retry = op;
+    } else if (q->op == OP_FAILED_DELETE) {
+        q->failed_delete = (struct op_failed_delete){SELECTION_OF(&op)};
     } else {
-        q->failed_delete =
-            (struct op_failed_delete){op.queue,      op.entries, op.count, op.error_id,
-                                      op.last_error, op.all,     op.cursor};
+        q->retrying_change = (struct op_retrying_change){
+            SELECTION_OF(&op), .kind = (enum retrying_action)(1 + below(e, 3))};
     }
 }
 
 /* ---- applying ---- */
 
-static bool change(struct model *m, int queue, struct model_message *msg, bool retries)
+static bool change_dead(struct model *m, int queue, struct model_message *msg, bool retries)
 {
     const struct model_config *c = &m->queues[queue].config;
     const bool ordered = m->level >= 5 && msg->group != 0;
@@ -145,6 +173,9 @@ static bool change(struct model *m, int queue, struct model_message *msg, bool r
         model_remember(m, msg->id, GONE_CANCELLED, 0);
         model_take_away(m, msg);
         return true;
+    }
+    if (model_once_taken(m, queue, msg)) {
+        return false;
     }
     if (msg->queue == queue) {
         if (ordered && c->retention != 0 && c->dead_letter[0] != '\0' &&
@@ -162,7 +193,28 @@ static bool change(struct model *m, int queue, struct model_message *msg, bool r
     msg->epoch++;
     msg->redriven_ms = m->now_ms;
     model_arrive_at(m, msg, queue, ordered && c->retention == 0 ? old_ms : m->now_ms);
+    model_once_take(m, msg);
     return true;
+}
+
+static bool change(struct model *m, int queue, struct model_message *msg,
+                   const struct op_request *q)
+{
+    struct op_modify op = {.kind = MODIFY_CANCEL};
+
+    if (q->op != OP_RETRYING_CHANGE) {
+        return change_dead(m, queue, msg, q->op == OP_FAILED_RETRY);
+    }
+    if (q->retrying_change.kind == RETRYING_PARK) {
+        model_leave(m, msg);
+        msg->retry = false;
+        msg->due_ms = 0;
+        msg->version++;
+        model_enter(m, msg, MESSAGE_PARKED);
+        return true;
+    }
+    op.kind = q->retrying_change.kind == RETRYING_RETRY ? MODIFY_FIRE_NOW : MODIFY_CANCEL;
+    return model_change(m, &op, msg, m->now_ms);
 }
 
 /* Where the walk meets a message. */
@@ -193,16 +245,26 @@ static bool precedes(struct spot a, struct spot b)
     return a.parts[i] < b.parts[i];
 }
 
-static bool is_selected(const struct op_failed_retry *op, const char *error)
+static bool is_named(const struct op_failed_retry *op, const char *error)
 {
-    return error != NULL &&
-           (op->all || (op->error_id.data != NULL
-                            ? bytes_get_u64(op->error_id.data) ==
-                                  error_text_hash(slice_text(error))
-                            : slice_equal(op->last_error, slice_text(error))));
+    if (op->error_id.data != NULL) {
+        return bytes_get_u64(op->error_id.data) == error_text_hash(slice_text(error));
+    }
+    return op->partial && op->last_error.len > 0
+               ? memmem(error, strlen(error), op->last_error.data, op->last_error.len) != NULL
+               : slice_equal(op->last_error, slice_text(error));
 }
 
-static struct model_message *next_selected(struct model *m, int queue,
+/* Of the errors that are drawn, only those about an order have something to mask. */
+static bool is_selected(const struct model *m, const struct op_failed_retry *op,
+                        const char *error)
+{
+    return error != NULL && (op->all || is_named(op, error) ||
+                             (m->level >= 7 && strncmp(error, "no order ", 9) == 0 &&
+                              is_named(op, "no order *")));
+}
+
+static struct model_message *next_selected(struct model *m, enum op_code code, int queue,
                                            const struct op_failed_retry *op,
                                            uint64_t floor_id, struct spot *at)
 {
@@ -211,8 +273,8 @@ static struct model_message *next_selected(struct model *m, int queue,
     for (uint32_t i = 0; i < m->count; i++) {
         struct model_message *msg = &m->messages[i];
 
-        if (is_selected(op, error_of(m, queue, msg)) && msg->arrival < floor_id &&
-            precedes(*at, spot_of(msg, queue)) &&
+        if (is_selected(m, op, error_for(m, code, false, queue, msg)) &&
+            msg->arrival < floor_id && precedes(*at, spot_of(msg, queue)) &&
             (next == NULL || precedes(spot_of(msg, queue), spot_of(next, queue)))) {
             next = msg;
         }
@@ -224,13 +286,11 @@ static struct model_message *next_selected(struct model *m, int queue,
 bool model_failed(struct model *m, const struct op_request *q,
                   const struct op_reply *reply)
 {
-    const struct op_failed_delete *d = &q->failed_delete;
-    const bool retries = q->op == OP_FAILED_RETRY;
     const struct op_failed_retry op =
-        retries
-            ? q->failed_retry
-            : (struct op_failed_retry){d->queue,      d->entries, d->count, d->error_id,
-                                       d->last_error, d->all,     d->cursor};
+        q->op == OP_FAILED_RETRY ? q->failed_retry
+        : q->op == OP_FAILED_DELETE
+            ? (struct op_failed_retry){SELECTION_OF(&q->failed_delete)}
+            : (struct op_failed_retry){SELECTION_OF(&q->retrying_change)};
     const uint64_t floor_id = m->next_id;
     int queue = model_queue_of(m, op.queue);
     struct spot at = {{-1}};
@@ -245,18 +305,18 @@ bool model_failed(struct model *m, const struct op_request *q,
     }
     for (uint32_t i = 0; i < op.count; i++) {
         msg = model_find(m, op.entries[i].id.low);
-        count += msg != NULL && error_of(m, queue, msg) != NULL &&
-                 change(m, queue, msg, retries);
+        count += msg != NULL && error_for(m, q->op, true, queue, msg) != NULL &&
+                 change(m, queue, msg, q);
     }
     while (op.count == 0 &&
-           (msg = next_selected(m, queue, &op, floor_id, &at)) != NULL) {
+           (msg = next_selected(m, q->op, queue, &op, floor_id, &at)) != NULL) {
         selected++;
-        count += change(m, queue, msg, retries);
+        count += change(m, queue, msg, q);
     }
     return model_same_status(m, reply->error.status, HF_OK) &&
            ((reply->failed.count == count &&
              reply->failed.skipped == selected - count &&
              reply->failed.cursor.data == NULL) ||
-            model_differ(m, "%llu of %llu dead letters should have been changed",
+            model_differ(m, "%llu of %llu messages should have been changed",
                          (unsigned long long)count, (unsigned long long)selected));
 }

@@ -1,4 +1,4 @@
-/* model_failed.h: FAILED_RETRY and FAILED_DELETE, and the counts of dead letters. */
+/* model_failed.h: FAILED_RETRY, FAILED_DELETE and RETRYING_CHANGE, and the counts of dead letters. */
 #ifndef HF_TESTS_MACHINE_MODEL_FAILED_H
 #define HF_TESTS_MACHINE_MODEL_FAILED_H
 

@@ -167,6 +167,10 @@ uint32_t model_keys(struct slice keys);
 /* An entry with a dedup id. */
 bool model_once_send(struct model *m, int queue, const struct op_send_entry *e,
                      const struct op_send_result *got, bool *accepted);
+/* Another message holds the dedup id that this one would need in `queue`. */
+bool model_once_taken(struct model *m, int queue, const struct model_message *msg);
+/* A message that has entered its queue without a send takes its dedup id. */
+void model_once_take(struct model *m, const struct model_message *msg);
 void model_once_fire(struct model *m, int queue);
 void model_once_drop(struct model *m, int queue);
 
@@ -290,10 +294,15 @@ bool model_redrive_control(struct model *m, const struct op_redrive_control *op,
 /* True: the request repeats a cancel that has succeeded, and *same says whether the reply is right. */
 bool model_cancel_repeats(struct model *m, bool topic, const struct op_modify *op,
                           const struct op_reply *reply, bool *same);
+/* Apply a change that is allowed. False: the message had expired instead. */
+bool model_change(struct model *m, const struct op_modify *op, struct model_message *msg,
+                  int64_t due_ms);
 bool model_modify(struct model *m, const struct op_modify *op,
                   const struct op_reply *reply);
 
 bool model_recur_set(struct model *m, const struct op_recur_set *op,
+                     const struct op_reply *reply);
+bool model_recur_run(struct model *m, const struct op_recur_run *op,
                      const struct op_reply *reply);
 bool model_recur_remove(struct model *m, const struct op_recur_remove *op,
                         const struct op_reply *reply);

@@ -44,7 +44,8 @@ static struct model_message *next_of_key(struct model *m, int queue, uint32_t ma
 static int verdict_of(struct model *m, const struct op_modify *op,
                       const struct model_message *msg)
 {
-    bool returned = msg->first_received_ms != 0;
+    const bool returned = msg->first_received_ms != 0;
+    const bool takes_returned = op->include_returned || (op->revoke && m->level >= 7);
 
     switch (msg->state) {
     case MESSAGE_LEASED:
@@ -53,7 +54,7 @@ static int verdict_of(struct model *m, const struct op_modify *op,
         }
         break;
     case MESSAGE_READY:
-        if ((op->kind == MODIFY_CANCEL && !(returned ? op->include_returned : op->include_ready)) ||
+        if ((op->kind == MODIFY_CANCEL && !(returned ? takes_returned : op->include_ready)) ||
             op->kind == MODIFY_RESCHEDULE || op->kind == MODIFY_FIRE_NOW) {
             return HF_E_INVALID_ARGUMENT;
         }
@@ -72,15 +73,20 @@ static int verdict_of(struct model *m, const struct op_modify *op,
          (msg->group != 0 && (m->level < 4 || !model_group_admits(m, msg))))) {
         return HF_E_INVALID_ARGUMENT;
     }
+    if (op->kind == MODIFY_TAKE && msg->state == MESSAGE_PARKED &&
+        model_once_taken(m, msg->queue, msg)) {
+        return HF_E_IN_USE;
+    }
     return op->if_version != 0 && op->if_version != msg->version + 1u
                ? HF_E_VERSION_MISMATCH
                : HF_OK;
 }
 
 /* False: it was over its time. */
-static bool change(struct model *m, const struct op_modify *op,
-                   struct model_message *msg, int64_t due_ms)
+bool model_change(struct model *m, const struct op_modify *op, struct model_message *msg,
+                  int64_t due_ms)
 {
+    const bool was_parked = msg->state == MESSAGE_PARKED;
     enum message_state state = msg->state;
 
     if (op->kind == MODIFY_CANCEL) {
@@ -110,6 +116,9 @@ static bool change(struct model *m, const struct op_modify *op,
     if (op->kind == MODIFY_TAKE) {
         msg->independent = false;
         model_lease(m, msg, op->lease.value);
+        if (was_parked) {
+            model_once_take(m, msg);
+        }
     } else {
         model_enter(m, msg, state);
     }
@@ -189,7 +198,7 @@ static bool modify_one(struct model *m, int queue, const struct op_modify *op,
                 model_differ(m, "refused as state %d, should be %d",
                              (int)reply->error.state, (int)msg->state));
     }
-    if (!change(m, op, msg, due_ms)) {
+    if (!model_change(m, op, msg, due_ms)) {
         msg = model_find(m, op->id.low); /* set aside, when it could go nowhere */
         return model_same_status(m, reply->error.status,
                                  msg != NULL && msg->queue == queue
@@ -211,6 +220,7 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
     struct model_message *msg;
     uint64_t after = 0;
     uint64_t done = 0;
+    uint64_t skipped = 0;
     int refused = HF_E_MESSAGE_NOT_FOUND;
 
     for (uint32_t i = 0; op->cursor.data != NULL && i < op->cursor.len; i++) {
@@ -221,14 +231,17 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
         int verdict = verdict_of(m, op, msg);
 
         after = msg->id;
-        if (verdict != HF_OK) {
-            refused = refused == HF_E_MESSAGE_NOT_FOUND ? verdict : refused;
-        } else if (change(m, op, msg, due_ms)) {
+        if (verdict == HF_OK && model_change(m, op, msg, due_ms)) {
             first = done++ == 0 ? before : first;
-        } else if (refused == HF_E_MESSAGE_NOT_FOUND) {
-            msg = model_find(m, after); /* set aside, when it could go nowhere */
-            refused = msg != NULL && msg->queue == queue ? HF_E_INVALID_ARGUMENT : refused;
+            continue;
         }
+        if (verdict == HF_OK) {
+            msg = model_find(m, after); /* set aside, when it could go nowhere */
+            verdict = msg != NULL && msg->queue == queue ? HF_E_INVALID_ARGUMENT
+                                                         : HF_E_MESSAGE_NOT_FOUND;
+        }
+        skipped += verdict != HF_E_MESSAGE_NOT_FOUND;
+        refused = refused == HF_E_MESSAGE_NOT_FOUND ? verdict : refused;
     }
     if (done == 0) {
         return model_same_status(m, reply->error.status, refused);
@@ -238,6 +251,10 @@ static bool modify_keyed(struct model *m, int queue, const struct op_modify *op,
             model_differ(m, "%llu changed, should be %llu",
                          (unsigned long long)reply->modify.count,
                          (unsigned long long)done)) &&
+           (reply->modify.skipped == skipped ||
+            model_differ(m, "%llu left, should be %llu",
+                         (unsigned long long)reply->modify.skipped,
+                         (unsigned long long)skipped)) &&
            check_shown(m, &reply->modify, &first, model_find(m, first.id));
 }
 
@@ -246,6 +263,7 @@ bool model_cancel_repeats(struct model *m, bool topic, const struct op_modify *o
 {
     struct model_cancel now = {.forgotten_ms = (m->now_ms / 60000 + 1) * 60000 + MODEL_MEMORY_MS,
                                .reply = reply->modify};
+    const uint64_t skipped = reply->modify.skipped;
 
     if (m->level < 6 || op->kind != MODIFY_CANCEL || op->attempt.data == NULL) {
         return false;
@@ -258,12 +276,14 @@ bool model_cancel_repeats(struct model *m, bool topic, const struct op_modify *o
         if (c->forgotten_ms > m->now_ms && strcmp(c->request, now.request) == 0) {
             *same = model_same_status(m, reply->error.status, HF_OK) &&
                     ((now.reply.count == c->reply.count && now.reply.id.low == c->reply.id.low &&
-                      now.reply.state_before == c->reply.state_before) ||
+                      now.reply.state_before == c->reply.state_before &&
+                      skipped == c->reply.skipped) ||
                      model_differ(m, "a repeated cancel has another result"));
             return true;
         }
     }
     if (reply->error.status == HF_OK) { /* The caller checks this reply. */
+        now.reply.skipped = m->level >= 7 ? skipped : 0;
         m->cancels[m->cancel_count++] = now;
     }
     return false;

@@ -36,12 +36,18 @@ static struct model_once *find_once(struct model *m, int queue,
     return &m->once[m->once_count++];
 }
 
-/* Where it was sent to, and not over its time. */
+static bool counts_returns(const struct model *m, int queue)
+{
+    return m->level >= 7 && m->queues[queue].config.dedup_mode == UNTIL_DONE;
+}
+
+/* In the record's queue, and not over its time. */
 static struct model_message *there(struct model *m, const struct model_once *o)
 {
     struct model_message *msg = model_find(m, o->message);
 
-    return msg != NULL && m->queues[msg->queue].number == o->queue && !msg->moved &&
+    return msg != NULL && m->queues[msg->queue].number == o->queue &&
+                   (!msg->moved || counts_returns(m, msg->queue)) &&
                    (msg->state == MESSAGE_LEASED || !model_is_expired(m, msg))
                ? msg
                : NULL;
@@ -56,6 +62,38 @@ static void set_look(struct model *m, const struct model_config *c,
     wait = m->now_ms - o->sent_ms > wait ? m->now_ms - o->sent_ms : wait;
     at = c->dedup_mode == WINDOW ? o->sent_ms + c->dedup_window : m->now_ms + wait;
     o->look_ms = (at / 10000 + 1) * 10000;
+}
+
+static struct model_once *find_returned(struct model *m, int queue,
+                                        const struct model_message *msg, bool make)
+{
+    struct op_send_entry e = {.dedup_id = slice_text(msg->dedup_id)};
+
+    if (msg->own_group != 0) {
+        e.group = slice_text(model_groups[msg->own_group]);
+    }
+    return counts_returns(m, queue) && e.dedup_id.len > 0 ? find_once(m, queue, &e, make)
+                                                          : NULL;
+}
+
+bool model_once_taken(struct model *m, int queue, const struct model_message *msg)
+{
+    const struct model_once *o = find_returned(m, queue, msg, false);
+
+    return o != NULL && o->message != msg->id && there(m, o) != NULL;
+}
+
+void model_once_take(struct model *m, const struct model_message *msg)
+{
+    struct model_once *o = find_returned(m, msg->queue, msg, true);
+
+    if (o != NULL && o->message != msg->id) {
+        o->message = msg->id;
+        o->sent_ms = msg->sent_ms;
+        o->state = MESSAGE_READY;
+        o->due_ms = m->now_ms;
+        set_look(m, &m->queues[msg->queue].config, o);
+    }
 }
 
 void model_once_fire(struct model *m, int queue)
@@ -199,6 +237,7 @@ bool model_once_send(struct model *m, int queue, const struct op_send_entry *e,
     }
     model_add_message(m, queue, e, due_ms);
     msg = &m->messages[m->count - 1];
+    copy_text(msg->dedup_id, e->dedup_id);
     if (o == NULL && c->dedup_mode == WINDOW && c->dedup_window == 0) {
         return (got->id.low == msg->id && !got->duplicate) ||
                model_differ(m, "not a message of its own");

@@ -254,33 +254,63 @@ static bool is_there(struct model *m, const struct model_recur *r)
            (msg->state != MESSAGE_PARKED || m->level < 5);
 }
 
-static void fire_one(struct model *m, struct model_recur *r)
+/* Returns the status of the send. */
+static int send_one(struct model *m, struct model_recur *r)
 {
     struct op_send_entry e = {
         .priority = r->priority, .has_rank = r->has_rank, .rank = r->rank, .ttl = r->ttl};
     uint8_t byte[1] = {r->fill};
     struct model_message *msg;
-    int64_t due_ms;
+    int64_t due_ms = 0;
+    int rc;
 
     e.body = slice_of(byte, r->body_len); /* only its first byte is looked at */
     e.attributes = slice_of(byte, r->attribute_bytes);
     if (r->group != 0) {
         e.group = slice_text(model_groups[r->group]);
     }
-    if ((r->overlap == OVERLAP_SKIP && is_there(m, r)) ||
-        !model_retry_fits(&m->queues[r->queue].config, r->retry_policy) ||
-        model_send_verdict(m, r->queue, &e, &due_ms) != HF_OK) {
-        r->skipped++;
-        return;
+    rc = r->overlap == OVERLAP_SKIP && is_there(m, r) ? HF_E_IN_USE
+         : !model_retry_fits(&m->queues[r->queue].config, r->retry_policy)
+             ? HF_E_INVALID_ARGUMENT
+             : model_send_verdict(m, r->queue, &e, &due_ms);
+    if (rc != HF_OK) {
+        return rc;
     }
     model_add_message(m, r->queue, &e, due_ms);
     msg = &m->messages[m->count - 1];
     msg->keys = r->keys;
     msg->tag = r->tag;
     msg->retry_policy = r->retry_policy;
-    r->fired++;
     r->last_ms = m->now_ms;
     r->last_id = msg->id;
+    return HF_OK;
+}
+
+static void fire_one(struct model *m, struct model_recur *r)
+{
+    if (send_one(m, r) == HF_OK) {
+        r->fired++;
+    } else {
+        r->skipped++;
+    }
+}
+
+bool model_recur_run(struct model *m, const struct op_recur_run *op,
+                     const struct op_reply *reply)
+{
+    const int queue = model_queue_of(m, op->queue);
+    struct model_recur *r =
+        queue >= 0 ? find_rule(m, queue, (uint8_t)(op->key.data[1] - '0')) : NULL;
+    int rc;
+
+    if (r == NULL) {
+        return model_same_status(m, reply->error.status,
+                                 queue < 0 ? HF_E_QUEUE_NOT_FOUND : HF_E_NOT_FOUND);
+    }
+    rc = send_one(m, r);
+    return model_same_status(m, reply->error.status, rc) &&
+           (rc != HF_OK || reply->recur_run.id.low == r->last_id ||
+            model_differ(m, "the rule's message has another id"));
 }
 
 static void pass_missed(const struct model *m, struct model_recur *r)

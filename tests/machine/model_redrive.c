@@ -169,6 +169,7 @@ static void carry(struct model *m, struct model_message *msg, int to)
     msg->lapsed = false;
     msg->repeated = false;
     model_enter(m, msg, state);
+    model_once_take(m, msg);
 }
 
 /* Of a whole queue; the message is not too old for it. */
@@ -188,7 +189,7 @@ static void bring(struct model *m, struct model_redrive *r, struct model_message
     if (to < 0 || to == msg->queue || m->queues[to].frozen ||
         (int64_t)msg->bytes > m->queues[to].config.max_message_bytes ||
         model_paused(m, to, PAUSE_SEND) || model_is_full(m, to, msg->bytes) ||
-        (r->whole && is_too_old(m, msg, to))) {
+        (r->whole && is_too_old(m, msg, to)) || model_once_taken(m, to, msg)) {
         r->failed++;
         return;
     }
@@ -204,6 +205,7 @@ static void bring(struct model *m, struct model_redrive *r, struct model_message
     msg->epoch++;
     msg->redriven_ms = m->level >= 4 ? m->now_ms : 0;
     model_arrive(m, msg, to);
+    model_once_take(m, msg);
 }
 
 static void bring_rule(struct model *m, struct model_redrive *r, int from)

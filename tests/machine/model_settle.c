@@ -316,6 +316,7 @@ static bool reaches_dead_letter(struct model *m, int queue,
     }
     return lease == 0 ||
            (msg->group == 0 && !c->single && !model_is_full(m, queue, msg->bytes) &&
+            !model_once_taken(m, queue, msg) &&
             m->now_ms + lease <= last->at_ms + c->max_lease_total &&
             (c->max_inflight == 0 ||
              model_count_state(m, queue, MESSAGE_LEASED) < (uint64_t)c->max_inflight));
@@ -344,6 +345,7 @@ static bool settle_dead_letter(struct model *m, int queue, struct model_message 
     }
     msg->due_ms = m->now_ms + lease;
     model_enter(m, msg, MESSAGE_LEASED);
+    model_once_take(m, msg);
     return expect_settle(m, got, HF_OK, true, false, false, MESSAGE_LEASED, msg->due_ms);
 }
 
@@ -447,10 +449,11 @@ bool model_unpark(struct model *m, struct model_message *msg)
     msg->excused = false;
     msg->lapsed = false;
     model_enter(m, msg, MESSAGE_READY);
+    model_once_take(m, msg);
     return true;
 }
 
-static struct model_message *oldest_parked(struct model *m, int queue)
+static struct model_message *oldest_parked(struct model *m, int queue, struct model_spot after)
 {
     struct model_message *best = NULL;
 
@@ -458,6 +461,8 @@ static struct model_message *oldest_parked(struct model *m, int queue)
         struct model_message *msg = &m->messages[i];
 
         if (msg->queue == queue && msg->state == MESSAGE_PARKED &&
+            (msg->position_ms > after.at ||
+             (msg->position_ms == after.at && msg->id > after.id)) &&
             (best == NULL || msg->position_ms < best->position_ms ||
              (msg->position_ms == best->position_ms && msg->id < best->id))) {
             best = msg;
@@ -469,7 +474,9 @@ static struct model_message *oldest_parked(struct model *m, int queue)
 bool model_kick(struct model *m, const struct op_kick *op, const struct op_reply *reply)
 {
     int queue = model_queue_of(m, op->queue);
+    struct model_spot after = {0};
     uint64_t kicked = 0;
+    uint64_t skipped = 0;
     struct model_message *msg;
 
     if (queue < 0) {
@@ -480,14 +487,22 @@ bool model_kick(struct model *m, const struct op_kick *op, const struct op_reply
         if (msg == NULL || msg->queue != queue || msg->state != MESSAGE_PARKED) {
             return model_same_status(m, reply->error.status, HF_E_MESSAGE_NOT_FOUND);
         }
+        if (model_once_taken(m, queue, msg)) {
+            return model_same_status(m, reply->error.status, HF_E_IN_USE);
+        }
         kicked = model_unpark(m, msg);
     } else {
-        while (kicked < op->count && (msg = oldest_parked(m, queue)) != NULL) {
-            kicked += model_unpark(m, msg);
+        while (kicked < op->count && (msg = oldest_parked(m, queue, after)) != NULL) {
+            if (model_once_taken(m, queue, msg)) {
+                after = (struct model_spot){.at = msg->position_ms, .id = msg->id};
+                skipped++;
+            } else {
+                kicked += model_unpark(m, msg);
+            }
         }
     }
     return model_same_status(m, reply->error.status, HF_OK) &&
-           (reply->count.count == kicked ||
+           ((reply->count.count == kicked && reply->count.skipped == skipped) ||
             model_differ(m, "%llu kicked, should be %llu",
                          (unsigned long long)reply->count.count,
                          (unsigned long long)kicked));

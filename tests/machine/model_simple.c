@@ -80,6 +80,7 @@ static const struct {
     {OP_FAILED_RETRY, 4, draw_failed, model_failed},
     {OP_FAILED_DELETE, 4, draw_failed, model_failed},
     {OP_RECOVER, 6, draw_recover, model_recover},
+    {OP_RETRYING_CHANGE, 7, draw_failed, model_failed},
 };
 
 #define ROWS (sizeof rows / sizeof rows[0])

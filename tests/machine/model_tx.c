@@ -87,6 +87,7 @@ static bool do_cancel(struct model *m, const struct op_tx_item *item,
     reply.modify.state_before = r->state_before;
     reply.modify.state = r->state;
     reply.modify.count = r->count;
+    reply.modify.skipped = r->skipped;
     return model_modify(m, &op, &reply);
 }
 

@@ -37,6 +37,10 @@ struct event event_of(const struct op_request *r)
     case OP_FAILED_DELETE:
         return (struct event){EVENT_FAILED, r->failed_delete.queue,
                               r->failed_delete.cursor};
+    case OP_RETRYING_CHANGE:
+        return (struct event){r->retrying_change.kind == RETRYING_DELETE ? EVENT_FAILED
+                                                                         : EVENT_NONE,
+                              r->retrying_change.queue, r->retrying_change.cursor};
     case OP_MODIFY:
         return cancel_of(EVENT_CANCEL, r->modify);
     case OP_TOPIC_MODIFY:
@@ -71,6 +75,7 @@ static void name_command(const struct op_request *r, char words[WORDS_BYTES])
     const struct event e = event_of(r);
     const char *detail = e.kind >= EVENT_CANCEL                              ? " --key "
                          : r->op == OP_FAILED_DELETE && r->failed_delete.all ? " --all"
+                         : r->op == OP_RETRYING_CHANGE ? " --retrying"
                          : r->op == OP_QUEUE_DELETE && r->queue_delete.if_use != 0
                              ? " (unused)"
                              : "";

@@ -8,13 +8,13 @@
 /* The operations that can be such an event, as the `ops` of a struct replay_filter. */
 #define EVENT_OPS                                                                      \
     OP_QUEUE_DELETE, OP_QUEUE_PURGE, OP_TOPIC_DELETE, OP_FAILED_DELETE, OP_MODIFY,     \
-        OP_TOPIC_MODIFY
+        OP_TOPIC_MODIFY, OP_RETRYING_CHANGE
 
 /* The numbers are part of the hash by which a cluster remembers an undo. */
 enum event_kind {
     EVENT_QUEUE = PLAN_KIND_QUEUE,
     EVENT_TOPIC = 2,
-    EVENT_FAILED = 3,
+    EVENT_FAILED = 3, /* Dead letters, or messages that wait for a retry. */
     /* This and the next kind are cancels by key. They are routine, so they are listed only on
      * request. */
     EVENT_CANCEL = 4,

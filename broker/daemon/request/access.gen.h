@@ -97,6 +97,9 @@
     [OP_FREEZE] = {.needs = RIGHT_CLUSTER}, \
     [OP_THAW] = {.needs = RIGHT_CLUSTER}, \
     [OP_CLUSTER_RECOVER] = {.needs = RIGHT_CLUSTER}, \
+    [OP_RETRYING_LIST] = {.needs = RIGHT_RECEIVE, .name = OF(retrying_list.queue)}, \
+    [OP_RETRYING_CHANGE] = {.needs = RIGHT_MANAGE, .name = OF(retrying_change.queue)}, \
+    [OP_RECUR_RUN] = {.needs = RIGHT_MANAGE, .name = OF(recur_run.queue)}, \
     [OP_FROZEN_LIST] = {.needs = RIGHT_CLUSTER}, \
     [OP_FROZEN_EXPORT] = {.needs = RIGHT_CLUSTER}, \
     [OP_RECOVER] = {.needs = RIGHT_MANAGE, .name = OF(recover.queue)}, \

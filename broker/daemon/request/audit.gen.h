@@ -117,11 +117,13 @@
     {OP_FAILED_RETRY, 494, "by_error", ""}, \
     {OP_FAILED_RETRY, 98, "by_error", ""}, \
     {OP_FAILED_RETRY, 30, "continued", ""}, \
+    {OP_FAILED_RETRY, 370, "partial", ""}, \
     {OP_FAILED_DELETE, 2, "messages{}", ""}, \
     {OP_FAILED_DELETE, 498, "all", ""}, \
     {OP_FAILED_DELETE, 494, "by_error", ""}, \
     {OP_FAILED_DELETE, 98, "by_error", ""}, \
     {OP_FAILED_DELETE, 30, "continued", ""}, \
+    {OP_FAILED_DELETE, 370, "partial", ""}, \
     {OP_FREEZE, 1, "queue", ""}, \
     {OP_FREEZE, 45, "topic", ""}, \
     {OP_FREEZE, 643, "feature", ""}, \
@@ -132,6 +134,14 @@
     {OP_CLUSTER_RECOVER, 34, "force", ""}, \
     {OP_CLUSTER_RECOVER, 665, "accept_loss", ""}, \
     {OP_CLUSTER_RECOVER, 664, "all_queues", ""}, \
+    {OP_RETRYING_CHANGE, 23, "{}", ""}, \
+    {OP_RETRYING_CHANGE, 2, "messages{}", ""}, \
+    {OP_RETRYING_CHANGE, 498, "all", ""}, \
+    {OP_RETRYING_CHANGE, 494, "by_error", ""}, \
+    {OP_RETRYING_CHANGE, 98, "by_error", ""}, \
+    {OP_RETRYING_CHANGE, 30, "continued", ""}, \
+    {OP_RETRYING_CHANGE, 370, "partial", ""}, \
+    {OP_RECUR_RUN, 41, "{}", ""}, \
     {OP_RECOVER, 181, "hash", ""}, \
     {OP_RECOVER, 15, "epoch={}", ""}, \
     {OP_RECOVER, 132, "total={}", ""}, \

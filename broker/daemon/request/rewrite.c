@@ -170,6 +170,20 @@ static void skip_early_fields(struct dispatch *d, struct op_request *request)
     request->skipped = true;
 }
 
+/* Below level 7, a part of an error selects only the messages whose whole error it is. */
+static void skip_early_partial(struct dispatch *d, struct op_request *request)
+{
+    bool *partial = request->op == OP_FAILED_RETRY    ? &request->failed_retry.partial
+                    : request->op == OP_FAILED_DELETE ? &request->failed_delete.partial
+                                                      : NULL;
+
+    if (partial != NULL && request->level >= 7 && dispatch_leads(d) &&
+        machine_level(raftlog_machine(d->log)) < 7) {
+        *partial = false;
+        request->skipped = true;
+    }
+}
+
 int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
                             struct slice *fields, struct op_error *error)
 {
@@ -179,6 +193,7 @@ int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
     int rc;
 
     skip_early_fields(d, request);
+    skip_early_partial(d, request);
     if (!request->skipped || !op_is_logged(op)) {
         return HF_OK;
     }

@@ -192,6 +192,12 @@ const (
 	OpThaw Op = 98
 	// OpClusterRecover: CLUSTER_RECOVER.
 	OpClusterRecover Op = 99
+	// OpRetryingList: RETRYING_LIST.
+	OpRetryingList Op = 100
+	// OpRetryingChange: RETRYING_CHANGE.
+	OpRetryingChange Op = 101
+	// OpRecurRun: RECUR_RUN.
+	OpRecurRun Op = 102
 	// OpFrozenList: FROZEN_LIST.
 	OpFrozenList Op = 108
 	// OpFrozenExport: FROZEN_EXPORT.
@@ -388,6 +394,12 @@ func (v Op) String() string {
 		return "THAW"
 	case OpClusterRecover:
 		return "CLUSTER_RECOVER"
+	case OpRetryingList:
+		return "RETRYING_LIST"
+	case OpRetryingChange:
+		return "RETRYING_CHANGE"
+	case OpRecurRun:
+		return "RECUR_RUN"
 	case OpFrozenList:
 		return "FROZEN_LIST"
 	case OpFrozenExport:
@@ -1349,6 +1361,30 @@ func (v PushControl) String() string {
 		return "resume"
 	}
 	return fmt.Sprintf("PushControl(%d)", uint32(v))
+}
+
+// RetryingAction: the values of a field.
+type RetryingAction uint32
+
+const (
+	// RetryingRetry: retry.
+	RetryingRetry RetryingAction = 1
+	// RetryingPark: park.
+	RetryingPark RetryingAction = 2
+	// RetryingDelete: delete.
+	RetryingDelete RetryingAction = 3
+)
+
+func (v RetryingAction) String() string {
+	switch v {
+	case RetryingRetry:
+		return "retry"
+	case RetryingPark:
+		return "park"
+	case RetryingDelete:
+		return "delete"
+	}
+	return fmt.Sprintf("RetryingAction(%d)", uint32(v))
 }
 
 // LimitFrameBytes is LIMIT_FRAME_BYTES of limits.h.

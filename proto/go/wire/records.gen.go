@@ -1519,7 +1519,8 @@ type ModifyRequest struct {
 	Priority uint32
 	// IncludeReady: cancel only: also parked messages, and ready ones that were never delivered.
 	IncludeReady bool
-	// Revoke: cancel only: also leased messages; their receipts become stale.
+	// Revoke: cancel only: also leased messages; their receipts become stale. From cluster level 7 on, it implies
+	// include_returned.
 	Revoke bool
 	// IfVersion: fail with VersionMismatch unless the message has this version.
 	IfVersion uint64
@@ -4470,6 +4471,8 @@ type FailedListRequest struct {
 	Cursor []byte
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
+	// Partial: with last_error: also those whose error contains it. Ignored below cluster level 7.
+	Partial bool
 }
 
 func (r *FailedListRequest) encode(e *encoder) {
@@ -4496,6 +4499,10 @@ func (r *FailedListRequest) encode(e *encoder) {
 		e.field(&m, 31)
 		e.uint(uint64(r.Limit))
 	}
+	if r.Partial {
+		e.field(&m, 370)
+		e.bool(r.Partial)
+	}
 	e.endRecord(m)
 }
 
@@ -4514,6 +4521,8 @@ func (r *FailedListRequest) decode(d *decoder) {
 			r.Cursor = d.bytes()
 		case 31:
 			r.Limit = uint32(d.uint())
+		case 370:
+			r.Partial = d.bool()
 		default:
 			d.skip()
 		}
@@ -4558,6 +4567,8 @@ type FailedRetryRequest struct {
 	All bool
 	// Cursor: from the previous response; not together with entries.
 	Cursor []byte
+	// Partial: with last_error: also those whose error contains it. Ignored below cluster level 7.
+	Partial bool
 }
 
 func (r *FailedRetryRequest) encode(e *encoder) {
@@ -4584,6 +4595,10 @@ func (r *FailedRetryRequest) encode(e *encoder) {
 		e.field(&m, 30)
 		e.bytes(r.Cursor)
 	}
+	if r.Partial {
+		e.field(&m, 370)
+		e.bool(r.Partial)
+	}
 	e.endRecord(m)
 }
 
@@ -4602,6 +4617,8 @@ func (r *FailedRetryRequest) decode(d *decoder) {
 			r.All = d.bool()
 		case 30:
 			r.Cursor = d.bytes()
+		case 370:
+			r.Partial = d.bool()
 		default:
 			d.skip()
 		}
@@ -4622,6 +4639,8 @@ type FailedDeleteRequest struct {
 	All bool
 	// Cursor: from the previous response; not together with entries.
 	Cursor []byte
+	// Partial: with last_error: also those whose error contains it. Ignored below cluster level 7.
+	Partial bool
 }
 
 func (r *FailedDeleteRequest) encode(e *encoder) {
@@ -4648,6 +4667,10 @@ func (r *FailedDeleteRequest) encode(e *encoder) {
 		e.field(&m, 30)
 		e.bytes(r.Cursor)
 	}
+	if r.Partial {
+		e.field(&m, 370)
+		e.bool(r.Partial)
+	}
 	e.endRecord(m)
 }
 
@@ -4666,6 +4689,8 @@ func (r *FailedDeleteRequest) decode(d *decoder) {
 			r.All = d.bool()
 		case 30:
 			r.Cursor = d.bytes()
+		case 370:
+			r.Partial = d.bool()
 		default:
 			d.skip()
 		}
@@ -4800,6 +4825,186 @@ func (r *ClusterRecoverRequest) decode(d *decoder) {
 			r.AcceptLoss = d.bool()
 		case 664:
 			r.AllQueues = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// RetryingListRequest is the protocol's record retrying_list.
+type RetryingListRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// ByError: return errors instead of messages; add up the pages by error_id.
+	ByError bool
+	// ErrorID: only those with this error, as in errors; not together with last_error.
+	ErrorID []byte
+	// LastError: only those whose whole error, or its line, is this.
+	LastError string
+	// Cursor: from the previous response; absent = from the start.
+	Cursor []byte
+	// Limit: maximum number of results. Default: 100.
+	Limit uint32
+	// Partial: with last_error: also those whose error contains it. Ignored below cluster level 7.
+	Partial bool
+}
+
+func (r *RetryingListRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if r.ByError {
+		e.field(&m, 493)
+		e.bool(r.ByError)
+	}
+	if r.ErrorID != nil {
+		e.field(&m, 494)
+		e.bytes(r.ErrorID)
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	if r.Limit != 0 {
+		e.field(&m, 31)
+		e.uint(uint64(r.Limit))
+	}
+	if r.Partial {
+		e.field(&m, 370)
+		e.bool(r.Partial)
+	}
+	e.endRecord(m)
+}
+
+func (r *RetryingListRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 493:
+			r.ByError = d.bool()
+		case 494:
+			r.ErrorID = d.bytes()
+		case 98:
+			r.LastError = d.text()
+		case 30:
+			r.Cursor = d.bytes()
+		case 31:
+			r.Limit = uint32(d.uint())
+		case 370:
+			r.Partial = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// RetryingChangeRequest is the protocol's record retrying_change.
+type RetryingChangeRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Kind: 1 retry now, 2 park, 3 delete.
+	Kind RetryingAction
+	// Entries: these messages.
+	Entries []FailedEntry
+	// ErrorID: all with this error, as RETRYING_LIST returns it.
+	ErrorID []byte
+	// LastError: all whose whole error, or its line, is this.
+	LastError string
+	// All: all messages of the queue that wait for a retry.
+	All bool
+	// Cursor: from the previous response; not together with entries.
+	Cursor []byte
+	// Partial: with last_error: also those whose error contains it.
+	Partial bool
+}
+
+func (r *RetryingChangeRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 23)
+	e.uint(uint64(r.Kind))
+	if len(r.Entries) > 0 {
+		e.field(&m, 2)
+		encodeList(e, r.Entries)
+	}
+	if r.ErrorID != nil {
+		e.field(&m, 494)
+		e.bytes(r.ErrorID)
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	if r.All {
+		e.field(&m, 498)
+		e.bool(r.All)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	if r.Partial {
+		e.field(&m, 370)
+		e.bool(r.Partial)
+	}
+	e.endRecord(m)
+}
+
+func (r *RetryingChangeRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 23:
+			r.Kind = RetryingAction(d.uint())
+		case 2:
+			r.Entries = decodeList[FailedEntry](d)
+		case 494:
+			r.ErrorID = d.bytes()
+		case 98:
+			r.LastError = d.text()
+		case 498:
+			r.All = d.bool()
+		case 30:
+			r.Cursor = d.bytes()
+		case 370:
+			r.Partial = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// RecurRunRequest is the protocol's record recur_run.
+type RecurRunRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Key: name of the rule.
+	Key string
+}
+
+func (r *RecurRunRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 41)
+	e.text(r.Key)
+	e.endRecord(m)
+}
+
+func (r *RecurRunRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 41:
+			r.Key = d.text()
 		default:
 			d.skip()
 		}
@@ -6294,6 +6499,8 @@ type CountReply struct {
 	More bool
 	// Cursor: QUEUE_PURGE, RECLAIM, REPLAY with more: pass it to continue.
 	Cursor []byte
+	// Skipped: KICK, REPLAY: messages that were left, because others hold their dedup ids.
+	Skipped uint64
 }
 
 func (r *CountReply) encode(e *encoder) {
@@ -6310,6 +6517,10 @@ func (r *CountReply) encode(e *encoder) {
 		e.field(&m, 30)
 		e.bytes(r.Cursor)
 	}
+	if r.Skipped != 0 {
+		e.field(&m, 165)
+		e.uint(r.Skipped)
+	}
 	e.endRecord(m)
 }
 
@@ -6322,6 +6533,8 @@ func (r *CountReply) decode(d *decoder) {
 			r.More = d.bool()
 		case 30:
 			r.Cursor = d.bytes()
+		case 165:
+			r.Skipped = d.uint()
 		default:
 			d.skip()
 		}
@@ -6360,6 +6573,10 @@ type Sample struct {
 	Displaced uint64
 	// EmptyReceives: receives without a message since this node loaded its state.
 	EmptyReceives uint64
+	// Runs: deliveries that ended with an ack or a failure since this node loaded its state.
+	Runs uint64
+	// RunMs: the sum of their run times, in ms from the delivery to its end.
+	RunMs uint64
 }
 
 func (r *Sample) encode(e *encoder) {
@@ -6424,6 +6641,14 @@ func (r *Sample) encode(e *encoder) {
 		e.field(&m, 240)
 		e.uint(r.EmptyReceives)
 	}
+	if r.Runs != 0 {
+		e.field(&m, 301)
+		e.uint(r.Runs)
+	}
+	if r.RunMs != 0 {
+		e.field(&m, 302)
+		e.uint(r.RunMs)
+	}
 	e.endRecord(m)
 }
 
@@ -6460,6 +6685,10 @@ func (r *Sample) decode(d *decoder) {
 			r.Displaced = d.uint()
 		case 240:
 			r.EmptyReceives = d.uint()
+		case 301:
+			r.Runs = d.uint()
+		case 302:
+			r.RunMs = d.uint()
 		default:
 			d.skip()
 		}
@@ -7356,6 +7585,10 @@ type ModifyReply struct {
 	Cursor []byte
 	// Receipt: take: the receipt for SETTLE.
 	Receipt []byte
+	// Skipped: with key: number of its messages that were left unchanged, so the result is partial.
+	Skipped uint64
+	// Explanation: with skipped: why they were left; the wording may change.
+	Explanation string
 }
 
 func (r *ModifyReply) encode(e *encoder) {
@@ -7396,6 +7629,14 @@ func (r *ModifyReply) encode(e *encoder) {
 		e.field(&m, 24)
 		e.bytes(r.Receipt)
 	}
+	if r.Skipped != 0 {
+		e.field(&m, 165)
+		e.uint(r.Skipped)
+	}
+	if r.Explanation != "" {
+		e.field(&m, 490)
+		e.text(r.Explanation)
+	}
 	e.endRecord(m)
 }
 
@@ -7420,6 +7661,10 @@ func (r *ModifyReply) decode(d *decoder) {
 			r.Cursor = d.bytes()
 		case 24:
 			r.Receipt = d.bytes()
+		case 165:
+			r.Skipped = d.uint()
+		case 490:
+			r.Explanation = d.text()
 		default:
 			d.skip()
 		}
@@ -7534,6 +7779,8 @@ type TxResult struct {
 	Capped bool
 	// Count: cancel: number of messages removed.
 	Count uint64
+	// Skipped: cancel by key: number of its messages that were left.
+	Skipped uint64
 }
 
 func (r *TxResult) encode(e *encoder) {
@@ -7582,6 +7829,10 @@ func (r *TxResult) encode(e *encoder) {
 		e.field(&m, 28)
 		e.uint(r.Count)
 	}
+	if r.Skipped != 0 {
+		e.field(&m, 165)
+		e.uint(r.Skipped)
+	}
 	e.endRecord(m)
 }
 
@@ -7610,6 +7861,8 @@ func (r *TxResult) decode(d *decoder) {
 			r.Capped = d.bool()
 		case 28:
 			r.Count = d.uint()
+		case 165:
+			r.Skipped = d.uint()
 		default:
 			d.skip()
 		}
@@ -9651,6 +9904,14 @@ type ExplainReply struct {
 	MovedTo string
 	// LastError: the whole error that the explanation mentions.
 	LastError string
+	// RunTime: mean ms from delivery to ack or failure of the queue's latest jobs; 0 or absent = unknown, or below 1
+	// ms.
+	RunTime time.Duration
+	// EarlierRunTime: the same for the jobs before those, within the last hour.
+	EarlierRunTime time.Duration
+	// BacklogTime: estimated ms until the ready messages are processed, or those before this one; 0 or absent =
+	// unknown.
+	BacklogTime time.Duration
 }
 
 func (r *ExplainReply) encode(e *encoder) {
@@ -9695,6 +9956,18 @@ func (r *ExplainReply) encode(e *encoder) {
 		e.field(&m, 98)
 		e.text(r.LastError)
 	}
+	if r.RunTime != 0 {
+		e.field(&m, 303)
+		e.duration(r.RunTime)
+	}
+	if r.EarlierRunTime != 0 {
+		e.field(&m, 304)
+		e.duration(r.EarlierRunTime)
+	}
+	if r.BacklogTime != 0 {
+		e.field(&m, 305)
+		e.duration(r.BacklogTime)
+	}
 	e.endRecord(m)
 }
 
@@ -9721,6 +9994,12 @@ func (r *ExplainReply) decode(d *decoder) {
 			r.MovedTo = d.text()
 		case 98:
 			r.LastError = d.text()
+		case 303:
+			r.RunTime = d.duration()
+		case 304:
+			r.EarlierRunTime = d.duration()
+		case 305:
+			r.BacklogTime = d.duration()
 		default:
 			d.skip()
 		}
@@ -9731,13 +10010,14 @@ func (r *ExplainReply) decode(d *decoder) {
 type ErrorCount struct {
 	// ErrorID: identifies the error in requests.
 	ErrorID []byte
-	// Summary: the line that they share, up to 200 bytes; empty if no error was given.
+	// Summary: the line that they share, up to 200 bytes, with * where it may differ; empty if no error was given.
 	Summary string
 	// LastError: the whole error of the first; expired or displaced if that was the cause.
 	LastError string
-	// Count: number of dead letters with this error.
+	// Count: number of messages with this error.
 	Count uint64
-	// FailedAt: Unix ms of the latest one; for a parked message, the start of its last delivery.
+	// FailedAt: Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last
+	// delivery.
 	FailedAt time.Time
 }
 
@@ -9829,14 +10109,13 @@ func (r *FailedListReply) decode(d *decoder) {
 
 // FailedReply is the protocol's record failed_reply.
 type FailedReply struct {
-	// Count: number of messages retried or deleted.
+	// Count: number of messages retried, parked or deleted.
 	Count uint64
 	// Skipped: number of selected messages that were not.
 	Skipped uint64
 	// Explanation: why the last of those was skipped.
 	Explanation string
-	// Cursor: repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left
-	// alone.
+	// Cursor: repeat the request with it; absent when done. Messages that fail meanwhile are left alone.
 	Cursor []byte
 }
 
@@ -9922,6 +10201,32 @@ func (r *ClusterRecoverReply) decode(d *decoder) {
 			r.FailedCommand = uint32(d.uint())
 		case 663:
 			r.Advice = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// RecurRunReply is the protocol's record recur_run_reply.
+type RecurRunReply struct {
+	// ID: id of the message.
+	ID ID
+}
+
+func (r *RecurRunReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.ID != (ID{}) {
+		e.field(&m, 27)
+		e.id(r.ID)
+	}
+	e.endRecord(m)
+}
+
+func (r *RecurRunReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 27:
+			r.ID = d.id()
 		default:
 			d.skip()
 		}

@@ -189,6 +189,12 @@ func Records(op Op) (Request, Record) {
 		return &ThawRequest{}, &ExistedReply{}
 	case OpClusterRecover:
 		return &ClusterRecoverRequest{}, &ClusterRecoverReply{}
+	case OpRetryingList:
+		return &RetryingListRequest{}, &FailedListReply{}
+	case OpRetryingChange:
+		return &RetryingChangeRequest{}, &FailedReply{}
+	case OpRecurRun:
+		return &RecurRunRequest{}, &RecurRunReply{}
 	case OpFrozenList:
 		return &FrozenListRequest{}, &FrozenListReply{}
 	case OpFrozenExport:
@@ -1584,6 +1590,51 @@ func (r *ClusterRecoverRequest) Repeatable() bool {
 
 // ReadOnly implements [Request].
 func (r *ClusterRecoverRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpRetryingList.
+func (r *RetryingListRequest) Op() Op {
+	return OpRetryingList
+}
+
+// Repeatable implements [Request].
+func (r *RetryingListRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *RetryingListRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpRetryingChange.
+func (r *RetryingChangeRequest) Op() Op {
+	return OpRetryingChange
+}
+
+// Repeatable implements [Request].
+func (r *RetryingChangeRequest) Repeatable() bool {
+	return false
+}
+
+// ReadOnly implements [Request].
+func (r *RetryingChangeRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpRecurRun.
+func (r *RecurRunRequest) Op() Op {
+	return OpRecurRun
+}
+
+// Repeatable implements [Request].
+func (r *RecurRunRequest) Repeatable() bool {
+	return false
+}
+
+// ReadOnly implements [Request].
+func (r *RecurRunRequest) ReadOnly() bool {
 	return false
 }
 

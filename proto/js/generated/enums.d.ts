@@ -197,3 +197,9 @@ export const PushControl: {
   readonly STOP: 4;
   readonly RESUME: 5;
 };
+
+export const RetryingAction: {
+  readonly RETRY: 1;
+  readonly PARK: 2;
+  readonly DELETE: 3;
+};

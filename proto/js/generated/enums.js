@@ -175,6 +175,12 @@ const PushControl = Object.freeze({
   RESUME: 5,
 });
 
+const RetryingAction = Object.freeze({
+  RETRY: 1,
+  PARK: 2,
+  DELETE: 3,
+});
+
 module.exports = {
   MessageState,
   GoneReason,
@@ -198,4 +204,5 @@ module.exports = {
   DependentKind,
   PushState,
   PushControl,
+  RetryingAction,
 };

@@ -454,7 +454,10 @@ export interface ModifyInput {
   priority?: number | bigint;
   /** cancel only: also parked messages, and ready ones that were never delivered */
   includeReady?: boolean;
-  /** cancel only: also leased messages; their receipts become stale */
+  /**
+   * cancel only: also leased messages; their receipts become stale. From cluster level 7 on, it implies
+   * `include_returned`
+   */
   revoke?: boolean;
   /** fail with VersionMismatch unless the message has this version */
   ifVersion?: number | bigint;
@@ -1120,6 +1123,8 @@ export interface FailedListInput {
   cursor?: Uint8Array;
   /** maximum number of results */
   limit?: number | bigint;
+  /** with `last_error`: also those whose error contains it. Ignored below cluster level 7 */
+  partial?: boolean;
 }
 
 export interface FailedEntryInput {
@@ -1140,6 +1145,8 @@ export interface FailedRetryInput {
   all?: boolean;
   /** from the previous response; not together with `entries` */
   cursor?: Uint8Array;
+  /** with `last_error`: also those whose error contains it. Ignored below cluster level 7 */
+  partial?: boolean;
 }
 
 export interface FailedDeleteInput {
@@ -1155,6 +1162,8 @@ export interface FailedDeleteInput {
   all?: boolean;
   /** from the previous response; not together with `entries` */
   cursor?: Uint8Array;
+  /** with `last_error`: also those whose error contains it. Ignored below cluster level 7 */
+  partial?: boolean;
 }
 
 export interface FreezeInput {
@@ -1184,6 +1193,49 @@ export interface ClusterRecoverInput {
   acceptLoss?: boolean;
   /** freeze the failing operation or timer, and not the queue or topic */
   allQueues?: boolean;
+}
+
+export interface RetryingListInput {
+  /** name of the queue */
+  queue: string;
+  /** return `errors` instead of `messages`; add up the pages by `error_id` */
+  byError?: boolean;
+  /** only those with this error, as in `errors`; not together with `last_error` */
+  errorId?: Uint8Array;
+  /** only those whose whole error, or its line, is this */
+  lastError?: string;
+  /** from the previous response; absent = from the start */
+  cursor?: Uint8Array;
+  /** maximum number of results */
+  limit?: number | bigint;
+  /** with `last_error`: also those whose error contains it. Ignored below cluster level 7 */
+  partial?: boolean;
+}
+
+export interface RetryingChangeInput {
+  /** name of the queue */
+  queue: string;
+  /** 1 retry now, 2 park, 3 delete (see `RetryingAction`) */
+  kind: number | bigint;
+  /** these messages */
+  entries?: FailedEntryInput[];
+  /** all with this error, as RETRYING_LIST returns it */
+  errorId?: Uint8Array;
+  /** all whose whole error, or its line, is this */
+  lastError?: string;
+  /** all messages of the queue that wait for a retry */
+  all?: boolean;
+  /** from the previous response; not together with `entries` */
+  cursor?: Uint8Array;
+  /** with `last_error`: also those whose error contains it */
+  partial?: boolean;
+}
+
+export interface RecurRunInput {
+  /** name of the queue */
+  queue: string;
+  /** name of the rule */
+  key: string;
 }
 
 export interface FrozenListInput {
@@ -1553,6 +1605,8 @@ export interface CountReply {
   more: boolean;
   /** QUEUE_PURGE, RECLAIM, REPLAY with `more`: pass it to continue */
   cursor: Buffer;
+  /** KICK, REPLAY: messages that were left, because others hold their dedup ids */
+  skipped: number;
 }
 
 export interface Sample {
@@ -1586,6 +1640,10 @@ export interface Sample {
   displaced: number;
   /** receives without a message since this node loaded its state */
   emptyReceives: number;
+  /** deliveries that ended with an ack or a failure since this node loaded its state */
+  runs: number;
+  /** the sum of their run times, in ms from the delivery to its end */
+  runMs: number;
 }
 
 export interface QueueHistoryReply {
@@ -1827,6 +1885,10 @@ export interface ModifyReply {
   cursor: Buffer;
   /** take: the receipt for SETTLE */
   receipt: string;
+  /** with `key`: number of its messages that were left unchanged, so the result is partial */
+  skipped: number;
+  /** with `skipped`: why they were left; the wording may change */
+  explanation: string;
 }
 
 export interface Bucket {
@@ -1870,6 +1932,8 @@ export interface TxResult {
   capped: boolean;
   /** cancel: number of messages removed */
   count: number;
+  /** cancel by key: number of its messages that were left */
+  skipped: number;
 }
 
 export interface TxReply {
@@ -2382,18 +2446,24 @@ export interface ExplainReply {
   movedTo: string;
   /** the whole error that the explanation mentions */
   lastError: string;
+  /** mean ms from delivery to ack or failure of the queue's latest jobs; 0 or absent = unknown, or below 1 ms */
+  runTime: number;
+  /** the same for the jobs before those, within the last hour */
+  earlierRunTime: number;
+  /** estimated ms until the ready messages are processed, or those before this one; 0 or absent = unknown */
+  backlogTime: number;
 }
 
 export interface ErrorCount {
   /** identifies the error in requests */
   errorId: Buffer;
-  /** the line that they share, up to 200 bytes; empty if no error was given */
+  /** the line that they share, up to 200 bytes, with `*` where it may differ; empty if no error was given */
   summary: string;
   /** the whole error of the first; `expired` or `displaced` if that was the cause */
   lastError: string;
-  /** number of dead letters with this error */
+  /** number of messages with this error */
   count: number;
-  /** Unix ms of the latest one; for a parked message, the start of its last delivery */
+  /** Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last delivery */
   failedAt?: Date;
 }
 
@@ -2407,13 +2477,13 @@ export interface FailedListReply {
 }
 
 export interface FailedReply {
-  /** number of messages retried or deleted */
+  /** number of messages retried, parked or deleted */
   count: number;
   /** number of selected messages that were not */
   skipped: number;
   /** why the last of those was skipped */
   explanation: string;
-  /** repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone */
+  /** repeat the request with it; absent when done. Messages that fail meanwhile are left alone */
   cursor: Buffer;
 }
 
@@ -2426,6 +2496,11 @@ export interface ClusterRecoverReply {
   failedCommand: number;
   /** what was skipped and frozen */
   advice: string;
+}
+
+export interface RecurRunReply {
+  /** id of the message */
+  id: string;
 }
 
 export interface FrozenInfo {
@@ -2558,7 +2633,10 @@ export interface Ops {
    * change of leader.
    */
   settle(request: SettleInput): Promise<SettleReply>;
-  /** Make parked messages ready again. Their counters are reset to 0. */
+  /**
+   * Make parked messages ready again. Their counters are reset to 0. Under `dedup_mode` until_done, a message
+   * stays parked while another holds its dedup id; by `id`, that fails with InUse.
+   */
   kick(request: KickInput): Promise<CountReply>;
   /**
    * List messages without receiving them. Nothing is leased or counted. Scheduled messages are ordered by due
@@ -2857,15 +2935,17 @@ export interface Ops {
   explain(request: ExplainInput): Promise<ExplainReply>;
   /**
    * List the dead letters of a queue, or count them by error. They are its parked messages, and the messages in
-   * its dead-letter queue that came from it. Errors are grouped by the line that names the exception. One request
-   * visits at most 16384 messages, so a page may be empty although it has a `cursor`. A message that moves between
-   * two requests may appear twice or not at all.
+   * its dead-letter queue that came from it. Errors are grouped by the line that names the exception; from cluster
+   * level 7 on, without the numbers, ids and addresses in it. One request visits at most 16384 messages, so a page
+   * may be empty although it has a `cursor`. A message that moves between two requests may appear twice or not at
+   * all.
    */
   failedList(request: FailedListInput): Promise<FailedListReply>;
   /**
    * Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at 0.
    * Select them with one of `entries`, `error_id`, `last_error` and `all`. A message stays where it is if a
-   * consumer holds it, or if the queue rejects it. While the response has a `cursor`, repeat the request with it.
+   * consumer holds it, if the queue rejects it, or if another message holds its dedup id under `until_done`. While
+   * the response has a `cursor`, repeat the request with it.
    */
   failedRetry(request: FailedRetryInput): Promise<FailedReply>;
   /**
@@ -2891,6 +2971,24 @@ export interface Ops {
    * if the command must not be skipped.
    */
   clusterRecover(request?: ClusterRecoverInput): Promise<ClusterRecoverReply>;
+  /**
+   * List the messages that wait for a retry, or count them by error. Errors are grouped, and pages are limited, as
+   * for FAILED_LIST.
+   */
+  retryingList(request: RetryingListInput): Promise<FailedListReply>;
+  /**
+   * Retry now, park or delete messages that wait for a retry. Select them with one of `entries`, `error_id`,
+   * `last_error` and `all`. A message that is retried now keeps its counters. One that is parked stays in its
+   * queue as a dead letter, until FAILED_RETRY or FAILED_DELETE. While the response has a `cursor`, repeat the
+   * request with it.
+   */
+  retryingChange(request: RetryingChangeInput): Promise<FailedReply>;
+  /**
+   * Send the message of a recurring rule now. The rule's schedule stays as it is, and the message does not count
+   * towards its `count`. Fails with NotFound if there is no such rule, with InUse if the rule has `overlap` skip
+   * and its previous message still exists, and otherwise as a send does.
+   */
+  recurRun(request: RecurRunInput): Promise<RecurRunReply>;
   /** List what is frozen. Queues come first, then topics, then features, each in the order of their names. */
   frozenList(request?: FrozenListInput): Promise<FrozenListReply>;
   /**

@@ -753,6 +753,7 @@ const failedListRecord = {
   lastError: { number: 98, type: "text" },
   cursor: { number: 30, type: "bytes" },
   limit: { number: 31, type: "uint" },
+  partial: { number: 370, type: "bool" },
 };
 
 /** @type {Table} */
@@ -768,6 +769,7 @@ const failedRetryRecord = {
   lastError: { number: 98, type: "text" },
   all: { number: 498, type: "bool" },
   cursor: { number: 30, type: "bytes" },
+  partial: { number: 370, type: "bool" },
 };
 
 /** @type {Table} */
@@ -778,6 +780,7 @@ const failedDeleteRecord = {
   lastError: { number: 98, type: "text" },
   all: { number: 498, type: "bool" },
   cursor: { number: 30, type: "bytes" },
+  partial: { number: 370, type: "bool" },
 };
 
 /** @type {Table} */
@@ -800,6 +803,35 @@ const clusterRecoverRecord = {
   force: { number: 34, type: "bool" },
   acceptLoss: { number: 665, type: "bool" },
   allQueues: { number: 664, type: "bool" },
+};
+
+/** @type {Table} */
+const retryingListRecord = {
+  queue: { number: 1, type: "text" },
+  byError: { number: 493, type: "bool" },
+  errorId: { number: 494, type: "bytes" },
+  lastError: { number: 98, type: "text" },
+  cursor: { number: 30, type: "bytes" },
+  limit: { number: 31, type: "uint" },
+  partial: { number: 370, type: "bool" },
+};
+
+/** @type {Table} */
+const retryingChangeRecord = {
+  queue: { number: 1, type: "text" },
+  kind: { number: 23, type: "uint" },
+  entries: { number: 2, type: "maps", record: failedEntryRecord },
+  errorId: { number: 494, type: "bytes" },
+  lastError: { number: 98, type: "text" },
+  all: { number: 498, type: "bool" },
+  cursor: { number: 30, type: "bytes" },
+  partial: { number: 370, type: "bool" },
+};
+
+/** @type {Table} */
+const recurRunRecord = {
+  queue: { number: 1, type: "text" },
+  key: { number: 41, type: "text" },
 };
 
 /** @type {Table} */
@@ -1018,6 +1050,7 @@ const countReplyRecord = {
   count: { number: 28, type: "uint" },
   more: { number: 84, type: "bool" },
   cursor: { number: 30, type: "bytes" },
+  skipped: { number: 165, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1037,6 +1070,8 @@ const sampleRecord = {
   redelivered: { number: 194, type: "uint" },
   displaced: { number: 239, type: "uint" },
   emptyReceives: { number: 240, type: "uint" },
+  runs: { number: 301, type: "uint" },
+  runMs: { number: 302, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1183,6 +1218,8 @@ const modifyReplyRecord = {
   more: { number: 84, type: "bool" },
   cursor: { number: 30, type: "bytes" },
   receipt: { number: 24, type: "hex" },
+  skipped: { number: 165, type: "uint" },
+  explanation: { number: 490, type: "text" },
 };
 
 /** @type {Table} */
@@ -1212,6 +1249,7 @@ const txResultRecord = {
   already: { number: 100, type: "bool" },
   capped: { number: 101, type: "bool" },
   count: { number: 28, type: "uint" },
+  skipped: { number: 165, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1543,6 +1581,9 @@ const explainReplyRecord = {
   user: { number: 172, type: "text" },
   movedTo: { number: 58, type: "text" },
   lastError: { number: 98, type: "text" },
+  runTime: { number: 303, type: "duration" },
+  earlierRunTime: { number: 304, type: "duration" },
+  backlogTime: { number: 305, type: "duration" },
 };
 
 /** @type {Table} */
@@ -1575,6 +1616,11 @@ const clusterRecoverReplyRecord = {
   failedEntry: { number: 661, type: "uint" },
   failedCommand: { number: 662, type: "uint" },
   advice: { number: 663, type: "text" },
+};
+
+/** @type {Table} */
+const recurRunReplyRecord = {
+  id: { number: 27, type: "hex" },
 };
 
 /** @type {Table} */
@@ -2254,6 +2300,27 @@ const Op = {
     reply: clusterRecoverReplyRecord,
     mayRepeat: () => false,
   },
+  RETRYING_LIST: {
+    number: 100,
+    readOnly: true,
+    request: retryingListRecord,
+    reply: failedListReplyRecord,
+    mayRepeat: () => true,
+  },
+  RETRYING_CHANGE: {
+    number: 101,
+    readOnly: false,
+    request: retryingChangeRecord,
+    reply: failedReplyRecord,
+    mayRepeat: () => false,
+  },
+  RECUR_RUN: {
+    number: 102,
+    readOnly: false,
+    request: recurRunRecord,
+    reply: recurRunReplyRecord,
+    mayRepeat: () => false,
+  },
   FROZEN_LIST: {
     number: 108,
     readOnly: true,
@@ -2370,6 +2437,9 @@ const publicOperations = {
   freeze: Op.FREEZE,
   thaw: Op.THAW,
   clusterRecover: Op.CLUSTER_RECOVER,
+  retryingList: Op.RETRYING_LIST,
+  retryingChange: Op.RETRYING_CHANGE,
+  recurRun: Op.RECUR_RUN,
   frozenList: Op.FROZEN_LIST,
   frozenExport: Op.FROZEN_EXPORT,
   recover: Op.RECOVER,
@@ -2571,6 +2641,9 @@ module.exports = {
   freezeRecord,
   thawRecord,
   clusterRecoverRecord,
+  retryingListRecord,
+  retryingChangeRecord,
+  recurRunRecord,
   frozenListRecord,
   frozenExportRecord,
   recoverRecord,
@@ -2644,6 +2717,7 @@ module.exports = {
   failedListReplyRecord,
   failedReplyRecord,
   clusterRecoverReplyRecord,
+  recurRunReplyRecord,
   frozenInfoRecord,
   frozenListReplyRecord,
   frozenExportReplyRecord,

@@ -425,7 +425,8 @@ def kick(
     id: str | None = None,
     count: int | None = None,
 ) -> Plan[records.CountReply]:
-    """Make parked messages ready again. Their counters are reset to 0."""
+    """Make parked messages ready again. Their counters are reset to 0. Under `dedup_mode` until_done, a message stays
+    parked while another holds its dedup id; by `id`, that fails with InUse."""
     fields: Fields = {}
     fields[1] = queue
     if id is not None:
@@ -1740,11 +1741,12 @@ def failed_list(
     last_error: str | None = None,
     cursor: bytes | None = None,
     limit: int | None = None,
+    partial: bool | None = None,
 ) -> Plan[records.FailedListReply]:
     """List the dead letters of a queue, or count them by error. They are its parked messages, and the messages in its
-    dead-letter queue that came from it. Errors are grouped by the line that names the exception. One request visits at
-    most 16384 messages, so a page may be empty although it has a `cursor`. A message that moves between two requests
-    may appear twice or not at all."""
+    dead-letter queue that came from it. Errors are grouped by the line that names the exception; from cluster level 7
+    on, without the numbers, ids and addresses in it. One request visits at most 16384 messages, so a page may be empty
+    although it has a `cursor`. A message that moves between two requests may appear twice or not at all."""
     fields: Fields = {}
     fields[1] = queue
     if by_error is not None:
@@ -1757,6 +1759,8 @@ def failed_list(
         fields[30] = cursor
     if limit is not None:
         fields[31] = limit
+    if partial is not None:
+        fields[370] = partial
     return records.FailedListReply.decode((yield Request(Op.FAILED_LIST, fields)).fields)
 
 
@@ -1770,10 +1774,12 @@ def failed_retry(
     last_error: str | None = None,
     all: bool | None = None,
     cursor: bytes | None = None,
+    partial: bool | None = None,
 ) -> Plan[records.FailedReply]:
     """Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at 0.
     Select them with one of `entries`, `error_id`, `last_error` and `all`. A message stays where it is if a consumer
-    holds it, or if the queue rejects it. While the response has a `cursor`, repeat the request with it."""
+    holds it, if the queue rejects it, or if another message holds its dedup id under `until_done`. While the response
+    has a `cursor`, repeat the request with it."""
     fields: Fields = {}
     fields[1] = queue
     if entries is not None:
@@ -1786,6 +1792,8 @@ def failed_retry(
         fields[498] = all
     if cursor is not None:
         fields[30] = cursor
+    if partial is not None:
+        fields[370] = partial
     return records.FailedReply.decode((yield Request(Op.FAILED_RETRY, fields)).fields)
 
 
@@ -1799,6 +1807,7 @@ def failed_delete(
     last_error: str | None = None,
     all: bool | None = None,
     cursor: bytes | None = None,
+    partial: bool | None = None,
 ) -> Plan[records.FailedReply]:
     """Delete dead letters of a queue. They are selected as for FAILED_RETRY. A message that a consumer holds is kept.
     While the response has a `cursor`, repeat the request with it."""
@@ -1814,6 +1823,8 @@ def failed_delete(
         fields[498] = all
     if cursor is not None:
         fields[30] = cursor
+    if partial is not None:
+        fields[370] = partial
     return records.FailedReply.decode((yield Request(Op.FAILED_DELETE, fields)).fields)
 
 
@@ -1881,6 +1892,87 @@ def cluster_recover(
     if all_queues is not None:
         fields[664] = all_queues
     return records.ClusterRecoverReply.decode((yield Request(Op.CLUSTER_RECOVER, fields)).fields)
+
+
+def retrying_list(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    by_error: bool | None = None,
+    error_id: bytes | None = None,
+    last_error: str | None = None,
+    cursor: bytes | None = None,
+    limit: int | None = None,
+    partial: bool | None = None,
+) -> Plan[records.FailedListReply]:
+    """List the messages that wait for a retry, or count them by error. Errors are grouped, and pages are limited, as
+    for FAILED_LIST."""
+    fields: Fields = {}
+    fields[1] = queue
+    if by_error is not None:
+        fields[493] = by_error
+    if error_id is not None:
+        fields[494] = error_id
+    if last_error is not None:
+        fields[98] = last_error
+    if cursor is not None:
+        fields[30] = cursor
+    if limit is not None:
+        fields[31] = limit
+    if partial is not None:
+        fields[370] = partial
+    return records.FailedListReply.decode((yield Request(Op.RETRYING_LIST, fields)).fields)
+
+
+def retrying_change(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    kind: records.RetryingAction,
+    entries: list[records.FailedEntry] | None = None,
+    error_id: bytes | None = None,
+    last_error: str | None = None,
+    all: bool | None = None,
+    cursor: bytes | None = None,
+    partial: bool | None = None,
+) -> Plan[records.FailedReply]:
+    """Retry now, park or delete messages that wait for a retry. Select them with one of `entries`, `error_id`,
+    `last_error` and `all`. A message that is retried now keeps its counters. One that is parked stays in its queue as a
+    dead letter, until FAILED_RETRY or FAILED_DELETE. While the response has a `cursor`, repeat the request with it."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[23] = kind
+    if entries is not None:
+        fields[2] = [item.encode() for item in entries]
+    if error_id is not None:
+        fields[494] = error_id
+    if last_error is not None:
+        fields[98] = last_error
+    if all is not None:
+        fields[498] = all
+    if cursor is not None:
+        fields[30] = cursor
+    if partial is not None:
+        fields[370] = partial
+    return records.FailedReply.decode((yield Request(Op.RETRYING_CHANGE, fields)).fields)
+
+
+def recur_run(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    key: str,
+) -> Plan[records.RecurRunReply]:
+    """Send the message of a recurring rule now. The rule's schedule stays as it is, and the message does not count
+    towards its `count`. Fails with NotFound if there is no such rule, with InUse if the rule has `overlap` skip and its
+    previous message still exists, and otherwise as a send does."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[41] = key
+    return records.RecurRunReply.decode((yield Request(Op.RECUR_RUN, fields)).fields)
 
 
 def frozen_list(
@@ -2062,6 +2154,9 @@ class Ops(SyncCaller):
     freeze = blocking(freeze)
     thaw = blocking(thaw)
     cluster_recover = blocking(cluster_recover)
+    retrying_list = blocking(retrying_list)
+    retrying_change = blocking(retrying_change)
+    recur_run = blocking(recur_run)
     frozen_list = blocking(frozen_list)
     frozen_export = blocking(frozen_export)
     recover = blocking(recover)
@@ -2155,6 +2250,9 @@ class AsyncOps(AsyncCaller):
     freeze = awaitable(freeze)
     thaw = awaitable(thaw)
     cluster_recover = awaitable(cluster_recover)
+    retrying_list = awaitable(retrying_list)
+    retrying_change = awaitable(retrying_change)
+    recur_run = awaitable(recur_run)
     frozen_list = awaitable(frozen_list)
     frozen_export = awaitable(frozen_export)
     recover = awaitable(recover)

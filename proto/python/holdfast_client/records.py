@@ -208,6 +208,12 @@ class PushControl(OpenEnum):
     RESUME = 5
 
 
+class RetryingAction(OpenEnum):
+    RETRY = 1
+    PARK = 2
+    DELETE = 3
+
+
 class QueueAttributes(TypedDict, total=False):
     """The settings of a queue."""
     lease: Duration
@@ -1113,6 +1119,8 @@ class CountReply:
     """QUEUE_PURGE, REPLAY, RECLAIM: work may remain, so repeat the request"""
     cursor: bytes
     """QUEUE_PURGE, RECLAIM, REPLAY with `more`: pass it to continue"""
+    skipped: int
+    """KICK, REPLAY: messages that were left, because others hold their dedup ids"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1120,6 +1128,7 @@ class CountReply:
             count=fields.get(28, 0),
             more=fields.get(84, False),
             cursor=fields.get(30, b""),
+            skipped=fields.get(165, 0),
         )
 
 
@@ -1155,6 +1164,10 @@ class Sample:
     """total messages displaced by newer ones"""
     empty_receives: int
     """receives without a message since this node loaded its state"""
+    runs: int
+    """deliveries that ended with an ack or a failure since this node loaded its state"""
+    run_ms: int
+    """the sum of their run times, in ms from the delivery to its end"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1174,6 +1187,8 @@ class Sample:
             redelivered=fields.get(194, 0),
             displaced=fields.get(239, 0),
             empty_receives=fields.get(240, 0),
+            runs=fields.get(301, 0),
+            run_ms=fields.get(302, 0),
         )
 
 
@@ -1565,6 +1580,10 @@ class ModifyReply:
     """with `more`: pass it to continue"""
     receipt: bytes
     """take: the receipt for SETTLE"""
+    skipped: int
+    """with `key`: number of its messages that were left unchanged, so the result is partial"""
+    explanation: str
+    """with `skipped`: why they were left; the wording may change"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1578,6 +1597,8 @@ class ModifyReply:
             more=fields.get(84, False),
             cursor=fields.get(30, b""),
             receipt=fields.get(24, b""),
+            skipped=fields.get(165, 0),
+            explanation=fields.get(490, ""),
         )
 
 
@@ -1641,6 +1662,8 @@ class TxResult:
     """extend: the lease was shortened to the queue's `max_lease_total`"""
     count: int
     """cancel: number of messages removed"""
+    skipped: int
+    """cancel by key: number of its messages that were left"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1656,6 +1679,7 @@ class TxResult:
             already=fields.get(100, False),
             capped=fields.get(101, False),
             count=fields.get(28, 0),
+            skipped=fields.get(165, 0),
         )
 
 
@@ -2526,6 +2550,12 @@ class ExplainReply:
     """the dead-letter queue that it moved to"""
     last_error: str
     """the whole error that the explanation mentions"""
+    run_time: timedelta
+    """mean ms from delivery to ack or failure of the queue's latest jobs; 0 or absent = unknown, or below 1 ms"""
+    earlier_run_time: timedelta
+    """the same for the jobs before those, within the last hour"""
+    backlog_time: timedelta
+    """estimated ms until the ready messages are processed, or those before this one; 0 or absent = unknown"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2540,6 +2570,9 @@ class ExplainReply:
             user=fields.get(172, ""),
             moved_to=fields.get(58, ""),
             last_error=fields.get(98, ""),
+            run_time=timedelta(milliseconds=fields.get(303, 0)),
+            earlier_run_time=timedelta(milliseconds=fields.get(304, 0)),
+            backlog_time=timedelta(milliseconds=fields.get(305, 0)),
         )
 
 
@@ -2548,13 +2581,13 @@ class ErrorCount:
     error_id: bytes
     """identifies the error in requests"""
     summary: str
-    """the line that they share, up to 200 bytes; empty if no error was given"""
+    """the line that they share, up to 200 bytes, with `*` where it may differ; empty if no error was given"""
     last_error: str
     """the whole error of the first; `expired` or `displaced` if that was the cause"""
     count: int
-    """number of dead letters with this error"""
+    """number of messages with this error"""
     failed_at: datetime | None
-    """Unix ms of the latest one; for a parked message, the start of its last delivery"""
+    """Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last delivery"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2588,13 +2621,13 @@ class FailedListReply:
 @dataclass(slots=True, kw_only=True)
 class FailedReply:
     count: int
-    """number of messages retried or deleted"""
+    """number of messages retried, parked or deleted"""
     skipped: int
     """number of selected messages that were not"""
     explanation: str
     """why the last of those was skipped"""
     cursor: bytes
-    """repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone"""
+    """repeat the request with it; absent when done. Messages that fail meanwhile are left alone"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2624,6 +2657,18 @@ class ClusterRecoverReply:
             failed_entry=fields.get(661, 0),
             failed_command=fields.get(662, 0),
             advice=fields.get(663, ""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class RecurRunReply:
+    id: str
+    """id of the message"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            id=fields.get(27, b"").hex(),
         )
 
 

@@ -112,7 +112,8 @@ def emit(spec: Spec) -> list[Output]:
     in_requests = {r.name for op in spec.operations if op.request for r in op.request.walk()}
     shown = {r.name for record in shared for r in record.walk()} - in_requests
     operations = [block for op in spec.operations for block in operation_blocks(op, shown)]
-    answers = [block for r in shared for block in (f"### {r.section}", *record_blocks(r, "", set(in_requests)))]
+    shown = set(in_requests)
+    answers = [block for r in shared for block in (f"### {r.section}", *record_blocks(r, "", shown))]
     statuses = ((s.number, s.name, s.category, s.doc) for s in spec.statuses)
     return [
         region("statuses", [table(("number", "name", "class", "meaning"), statuses)]),

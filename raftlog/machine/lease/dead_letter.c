@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/numbering.h"
+#include "raftlog/machine/once.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/place.h"
@@ -356,6 +357,7 @@ void dead_letter_bring(struct machine *m, struct queue *q, struct queue *to,
         slot->redriven_ms = m->now_ms;
     }
     carry(m, q, to, id, slot, position_ms);
+    once_take(m, to, id);
 }
 
 struct queue *dead_letter_untouched(struct machine *m, const struct queue *q,
@@ -422,6 +424,7 @@ void dead_letter_carry(struct machine *m, struct queue *q, struct queue *to,
     to->bytes += slot->bytes;
     place_put(m, to, id, slot, place);
     gone_moved(m, id, to->number);
+    once_take(m, to, id);
 }
 
 uint64_t machine_letters_parked(const struct machine *m, char *queue, size_t size)

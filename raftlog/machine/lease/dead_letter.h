@@ -63,7 +63,7 @@ void dead_letter_put(struct machine *m, struct queue *q, struct queue *to, uint6
 
 /* Bring a message whose entry was dropped to another queue that has room for it
  * (redrive.h): a new arrival there at `position_ms`, with its history, and receipts from before are
- * stale. */
+ * stale. It takes its dedup id there, so ask once_is_taken first. */
 void dead_letter_bring(struct machine *m, struct queue *q, struct queue *to,
                        uint64_t id, struct slot *slot, int64_t position_ms);
 

@@ -1,10 +1,11 @@
-/* failed.c: finding the dead letters of a queue. */
+/* failed.c: finding the dead letters of a queue, or its messages that wait for a retry. */
 #include "raftlog/machine/lease/failed.h"
 
 #include "proto/bytes.h"
 #include "proto/error_text.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/lease/retrying.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
@@ -12,7 +13,8 @@
 #define CURSOR_HEAD     13u
 #define BYTES_PER_VISIT 512u
 
-/* The first phase is in the queue itself, the others in its dead-letter queue. */
+/* The first phase is in the queue itself, and the next five are in its dead-letter queue. The last
+ * one is the whole walk of FAILED_RETRYING. */
 static const struct phase {
     enum message_state state;
     uint32_t bit;
@@ -25,27 +27,56 @@ static const struct phase {
     {MESSAGE_READY, 0, 0, READY_KEY_BYTES},
     {MESSAGE_READY, GROUPED_BIT, 0, GROUPED_KEY_BYTES},
     {MESSAGE_PARKED, 0, 0, PARKED_KEY_BYTES},
+    {MESSAGE_SCHEDULED, 0, LANE_SCHEDULED, DUE_KEY_BYTES},
 };
 
-#define PHASES (sizeof phases / sizeof phases[0])
+#define PHASES         (sizeof phases / sizeof phases[0])
+#define PHASE_RETRYING (PHASES - 1)
 
-struct failed_filter failed_filter_of(struct slice error_id, struct slice error)
+struct failed_filter failed_filter_of(const struct machine *m, struct slice error_id,
+                                      struct slice error, bool partial)
 {
     if (error_id.len == ERROR_TEXT_ID_BYTES) {
         return (struct failed_filter){.error_id = bytes_get_u64(error_id.data)};
     }
-    return (struct failed_filter){.any = error.data == NULL,
-                                  .error_id = error_text_hash(error)};
+    return (struct failed_filter){
+        .any = error.data == NULL,
+        .error_id = error_text_hash(error),
+        .part = partial && m->level >= 7 ? error : (struct slice){0}};
 }
 
-static bool passes(struct failed_filter filter, struct slice error)
+struct slice failed_group_text(const struct machine *m, struct slice error,
+                               uint8_t room[LIMIT_ERROR])
 {
-    return filter.any || error_text_hash(error_text_line(error)) == filter.error_id ||
-           error_text_hash(error) == filter.error_id;
+    const struct slice line = error_text_line(error);
+
+    return m->level >= 7 ? error_text_mask(error_text_head(line, LIMIT_ERROR), room) : line;
 }
 
-/* Is this message, whose holder, id, slot and place are set, a dead letter of q? */
-static bool recognise(struct machine *m, const struct queue *q, struct failed *f)
+static bool contains(struct slice text, struct slice part)
+{
+    return part.len > 0 && text.len >= part.len &&
+           memmem(text.data, text.len, part.data, part.len) != NULL;
+}
+
+static bool passes(const struct failed_walk *w, struct slice error)
+{
+    const struct failed_filter *filter = &w->filter;
+    uint8_t room[LIMIT_ERROR];
+    struct slice shared;
+
+    if (filter->any || contains(error, filter->part)) {
+        return true;
+    }
+    shared = failed_group_text(w->m, error, room);
+    return error_text_hash(shared) == filter->error_id || contains(shared, filter->part) ||
+           error_text_hash(error_text_line(error)) == filter->error_id ||
+           error_text_hash(error) == filter->error_id;
+}
+
+/* Does this message, whose holder, id, slot and place are set, belong to this set of q? */
+static bool recognise(struct machine *m, const struct queue *q, enum failed_set set,
+                      struct failed *f)
 {
     struct dead_letter letter;
 
@@ -53,10 +84,12 @@ static bool recognise(struct machine *m, const struct queue *q, struct failed *f
         f->error = slice_of(f->slot.error, f->slot.error_len);
         f->at_ms = f->slot.since_ms > f->slot.position_ms ? f->slot.since_ms
                                                           : f->slot.position_ms;
-        return f->place.state == MESSAGE_PARKED;
+        return set == FAILED_DEAD ? f->place.state == MESSAGE_PARKED
+                                  : f->place.state == MESSAGE_SCHEDULED &&
+                                        (f->slot.flags & SLOT_RETRY) != 0;
     }
-    if (f->slot.arrival == 0 || !dead_letter_last(m, f->id, f->holder, &letter) ||
-        letter.queue != q->number) {
+    if (set != FAILED_DEAD || f->slot.arrival == 0 ||
+        !dead_letter_last(m, f->id, f->holder, &letter) || letter.queue != q->number) {
         return false;
     }
     f->error = letter.reason == DEAD_EXPIRED || letter.reason == DEAD_DISPLACED
@@ -70,12 +103,20 @@ static bool recognise(struct machine *m, const struct queue *q, struct failed *f
 
 static struct queue *holder_of(const struct failed_walk *w)
 {
-    return w->phase == 0 ? w->q : w->dead_letter_queue;
+    return w->phase == 0 || w->phase == PHASE_RETRYING ? w->q : w->dead_letter_queue;
+}
+
+static bool has_phase(const struct failed_walk *w, uint8_t phase)
+{
+    if (w->set == FAILED_RETRYING) {
+        return phase == PHASE_RETRYING;
+    }
+    return phase == 0 || (phase < PHASE_RETRYING && w->dead_letter_queue != NULL);
 }
 
 static void begin_phase(struct failed_walk *w, uint8_t phase)
 {
-    w->phase = phase > 0 && w->dead_letter_queue == NULL ? (uint8_t)PHASES : phase;
+    w->phase = has_phase(w, phase) ? phase : (uint8_t)PHASES;
     if (w->phase < PHASES) {
         memset(w->key, 0, sizeof w->key);
         bytes_put_u32(w->key, holder_of(w)->number | phases[phase].bit);
@@ -108,24 +149,30 @@ static bool resume(struct failed_walk *w, struct slice cursor)
     if (w->phase >= PHASES || !is_in_phase(w, key)) {
         return false;
     }
-    w->floor_id = bytes_get_u64(cursor.data + 5);
+    w->began = bytes_get_u64(cursor.data + 5);
     memcpy(w->key, key.data, key.len);
     return true;
 }
 
 int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
-                     struct slice cursor, struct arena *arena, struct op_error *error)
+                     enum failed_set set, struct slice cursor, struct arena *arena,
+                     struct op_error *error)
 {
+    const bool dead = set == FAILED_DEAD;
+
     *w = (struct failed_walk){.m = m,
                               .q = q,
-                              .dead_letter_queue = dead_letter_queue(m, q),
+                              .set = set,
+                              .dead_letter_queue = dead ? dead_letter_queue(m, q) : NULL,
                               .filter.any = true,
-                              .floor_id = m->next_id};
-    begin_phase(w, 0);
+                              .began = dead ? m->next_id : (uint64_t)m->now_ms};
+    begin_phase(w, dead ? 0 : PHASE_RETRYING);
     if (cursor.len > 0 && !resume(w, cursor)) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "cursor",
-                      "this cursor is not for the dead letters of this queue, or its "
-                      "dead-letter queue has changed: start again without it");
+                      "this cursor is not for the %s: start again without it",
+                      dead ? "dead letters of this queue, or its dead-letter queue has "
+                             "changed"
+                           : "retries of this queue");
     }
     return HF_OK;
 }
@@ -154,6 +201,23 @@ void failed_walk_pass(struct failed_walk *w)
     bytes_put_u64(id, bytes_get_u64(id) + 1);
 }
 
+static bool seek(const struct failed_walk *w, struct slice *key, struct slice *value)
+{
+    const struct slice from = slice_of(w->key, w->key_len);
+
+    return w->phase == PHASE_RETRYING
+               ? retrying_seek(w->m, w->q, from, key, value)
+               : store_seek(w->m->store, place_tree(phases[w->phase].state), from, key,
+                            value);
+}
+
+/* A message that this walk has retried may fail again, and must not be met a second time. */
+static bool failed_before(const struct failed_walk *w, const struct failed *f)
+{
+    return w->set == FAILED_DEAD ? place_came(f->id, &f->slot) < w->began
+                                 : (uint64_t)f->slot.since_ms <= w->began;
+}
+
 bool failed_walk_next(struct failed_walk *w, struct failed *out)
 {
     while (w->phase < PHASES && w->budget > 0) {
@@ -162,9 +226,8 @@ bool failed_walk_next(struct failed_walk *w, struct failed *out)
         struct slice value;
         uint32_t cost;
 
-        if (!store_seek(w->m->store, place_tree(phase->state),
-                        slice_of(w->key, w->key_len), &key, &value) ||
-            !is_in_phase(w, key) || !place_slot(w->m, value, &out->slot)) {
+        if (!seek(w, &key, &value) || !is_in_phase(w, key) ||
+            !place_slot(w->m, value, &out->slot)) {
             begin_phase(w, (uint8_t)(w->phase + 1));
             continue;
         }
@@ -176,9 +239,8 @@ bool failed_walk_next(struct failed_walk *w, struct failed *out)
         out->place = (struct place){
             .state = phase->state,
             .due_ms = phase->lane != 0 ? bytes_get_i64(key.data + 5) : 0};
-        if (!place_is_purged(out->holder, out->id, &out->slot) &&
-            place_came(out->id, &out->slot) < w->floor_id &&
-            recognise(w->m, w->q, out) && passes(w->filter, out->error)) {
+        if (!place_is_purged(out->holder, out->id, &out->slot) && failed_before(w, out) &&
+            recognise(w->m, w->q, w->set, out) && passes(w, out->error)) {
             return true;
         }
         failed_walk_pass(w);
@@ -201,7 +263,7 @@ bool failed_walk_cursor(const struct failed_walk *w, struct arena *arena,
     }
     at[0] = w->phase;
     bytes_put_u32(at + 1, target_number(w));
-    bytes_put_u64(at + 5, w->floor_id);
+    bytes_put_u64(at + 5, w->began);
     memcpy(at + CURSOR_HEAD, w->key, w->key_len);
     *out = slice_of(at, CURSOR_HEAD + w->key_len);
     return true;
@@ -209,8 +271,8 @@ bool failed_walk_cursor(const struct failed_walk *w, struct arena *arena,
 
 /* ---- one message ---- */
 
-bool failed_find(struct machine *m, struct queue *q, struct message_id id,
-                 struct failed *out)
+bool failed_find(struct machine *m, struct queue *q, enum failed_set set,
+                 struct message_id id, struct failed *out)
 {
     struct message message;
 
@@ -222,7 +284,7 @@ bool failed_find(struct machine *m, struct queue *q, struct message_id id,
            (id.high == 0 ||
             id.high == machine_message_id(m, message.sent_ms, id.low).high) &&
            place_find(m, out->holder, id.low, &out->slot, &out->place) &&
-           recognise(m, q, out);
+           recognise(m, q, set, out);
 }
 
 struct queue *failed_find_key(struct machine *m, const struct queue *q,

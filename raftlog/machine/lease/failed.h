@@ -4,8 +4,11 @@
  * No index leads to them. A walk visits the places of the two queues in steps, in the order in
  * which messages mostly move, so that one which becomes ready meanwhile is still met.
  *
- * Cursor: u8 phase, u32 number of the dead-letter queue (0 = none), u64 the next message id
- * when the walk began, then the key of the next entry. */
+ * The same walk can visit the messages that wait for a retry instead, along their index
+ * (retrying.h). They are listed and selected by their errors just as dead letters are.
+ *
+ * Cursor: u8 phase, u32 number of the dead-letter queue (0 = none), u64 `began` of the walk, then
+ * the key of the next entry. */
 #ifndef HF_RAFTLOG_FAILED_H
 #define HF_RAFTLOG_FAILED_H
 
@@ -22,11 +25,14 @@ struct failed {
     int64_t at_ms;
 };
 
-/* Selects dead letters by their last error. */
+/* Selects messages by their last error. */
 struct failed_filter {
     bool any;
-    uint64_t error_id; /* the hash of an error, or of its line (error_text.h) */
+    uint64_t error_id; /* the hash of an error, of its line, or of that masked (error_text.h) */
+    struct slice part; /* If it is not empty, an error that contains it passes too. */
 };
+
+enum failed_set { FAILED_DEAD, FAILED_RETRYING };
 
 struct failed_walk {
     struct machine *m;
@@ -35,20 +41,28 @@ struct failed_walk {
     struct failed_filter filter;
     /* How many index entries this step may still visit. A large entry counts as several. */
     uint32_t budget;
-    uint64_t floor_id;
+    enum failed_set set;
+    /* What fails after the walk began is left out. For dead letters, this is the next message id
+     * at that moment, and for retries the time. */
+    uint64_t began;
     uint8_t phase;
     uint8_t key_len;
     uint8_t key[GROUPED_KEY_BYTES];
 };
 
-/* Build a filter from a request's fields. If both are absent, every dead letter passes. */
-struct failed_filter failed_filter_of(struct slice error_id, struct slice error);
+/* Build a filter from a request's fields. If both are absent, every message passes. */
+struct failed_filter failed_filter_of(const struct machine *m, struct slice error_id,
+                                      struct slice error, bool partial);
+/* The text that the errors of one group share. It may be written to `room`. */
+struct slice failed_group_text(const struct machine *m, struct slice error,
+                               uint8_t room[LIMIT_ERROR]);
 
 /* Begin a walk, or continue one at `cursor`. Returns HF_E_INVALID_ARGUMENT if the cursor is not
  * from a walk of this queue. */
 int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
-                     struct slice cursor, struct arena *arena, struct op_error *error);
-/* The next dead letter, with the cursor of its place's tree on it. It is returned again until
+                     enum failed_set set, struct slice cursor, struct arena *arena,
+                     struct op_error *error);
+/* The next message, with the cursor of its place's tree on it. It is returned again until
  * failed_walk_pass is called. False: the walk has ended, or its budget is spent. */
 bool failed_walk_next(struct failed_walk *w, struct failed *out);
 void failed_walk_pass(struct failed_walk *w);
@@ -60,9 +74,9 @@ bool failed_walk_cursor(const struct failed_walk *w, struct arena *arena,
 void failed_ranges(struct machine *m, struct queue *q, struct slice cursor,
                    struct place_ranges *out);
 
-/* Find a dead letter of q by its id, and leave the cursor of its index on it. */
-bool failed_find(struct machine *m, struct queue *q, struct message_id id,
-                 struct failed *out);
+/* Find a message of this set by its id, and leave the cursor of its index on it. */
+bool failed_find(struct machine *m, struct queue *q, enum failed_set set,
+                 struct message_id id, struct failed *out);
 
 /* The first message with this key that left q as a dead letter, also if it has moved on to a
  * further dead-letter queue. Returns the queue that holds it, or NULL. */

@@ -1,19 +1,22 @@
-/* failed_change.c: FAILED_RETRY and FAILED_DELETE (level 4).
+/* failed_change.c: FAILED_RETRY and FAILED_DELETE (level 4), and RETRYING_CHANGE (level 7).
  *
  * A parked message is retried as by a kick, and one in the dead-letter queue as by a redrive.
  * Either leaves its place and enters the next within one command, so it is never lost or
- * doubled. */
+ * doubled. A message that waits for a retry is fired or cancelled as by MODIFY. */
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
+#include "raftlog/machine/modify.h"
+#include "raftlog/machine/once.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
-/* The fields that FAILED_RETRY and FAILED_DELETE have in common. */
+/* The fields that the three commands have in common. */
 struct selection {
+    enum failed_set set;
     struct slice queue;
     const struct op_failed_entry *entries;
     uint32_t count;
@@ -21,12 +24,13 @@ struct selection {
     struct slice cursor;
 };
 
-#define SELECTION_OF(op)                                                               \
-    (&(struct selection){(op)->queue, (op)->entries, (op)->count,                      \
-                         failed_filter_of((op)->error_id, (op)->last_error),           \
-                         (op)->cursor})
+#define SELECTION_OF(m, set, op)                                                       \
+    (&(struct selection){                                                              \
+        (set), (op)->queue, (op)->entries, (op)->count,                                \
+        failed_filter_of((m), (op)->error_id, (op)->last_error, (op)->partial),        \
+        (op)->cursor})
 
-/* Retry or delete the message under the cursor. Returns NULL, or why it was skipped. */
+/* Change the message under the cursor. Returns NULL, or why it was skipped. */
 typedef const char *change_fn(struct machine *m, struct queue *q, struct failed *f);
 
 /* The failed messages of a group must return in order, whether they were parked or moved to the
@@ -60,6 +64,9 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
 {
     const int64_t position_ms = retry_position_ms(m, q, f);
 
+    if (once_is_taken(m, q, f->id)) {
+        return "another message in the queue has the same dedup id";
+    }
     if (f->holder == q) {
         if (position_ms != f->slot.position_ms) {
             /* A changed version gives the message a `moved` record, through which its new
@@ -93,6 +100,39 @@ static const char *discard(struct machine *m, struct queue *q, struct failed *f)
     return NULL;
 }
 
+static const char *modify(struct machine *m, struct queue *q, const struct failed *f,
+                          enum modify_kind kind)
+{
+    const struct op_modify op = {.kind = kind, .has_id = true, .id = {0, f->id}};
+    struct op_modify_reply reply;
+    struct op_error ignored = {0};
+
+    /* The message is scheduled, so only its age can be in the way. */
+    return modify_do(m, q, &op, (struct slice){0}, &reply, &ignored) == HF_OK
+               ? NULL
+               : "it has expired";
+}
+
+static const char *retry_now(struct machine *m, struct queue *q, struct failed *f)
+{
+    return modify(m, q, f, MODIFY_FIRE_NOW);
+}
+
+static const char *cancel_retry(struct machine *m, struct queue *q, struct failed *f)
+{
+    return modify(m, q, f, MODIFY_CANCEL);
+}
+
+/* As when a worker parks it: it stays in this queue, whether or not that has a dead-letter queue. */
+static const char *park(struct machine *m, struct queue *q, struct failed *f)
+{
+    place_drop(m, q, MESSAGE_SCHEDULED);
+    f->slot.flags &= (uint16_t)~SLOT_RETRY;
+    counter_renew(m, &f->slot.version);
+    place_put(m, q, f->id, &f->slot, (struct place){.state = MESSAGE_PARKED});
+    return NULL;
+}
+
 static void skip(struct op_failed_reply *reply, const char *why)
 {
     reply->skipped++;
@@ -123,7 +163,7 @@ static int open_walk(struct machine *m, const struct selection *s,
         (void)refuse_queue(&m->arena, error, s->queue);
         return HF_E_QUEUE_NOT_FOUND;
     }
-    return failed_walk_open(w, m, q, s->cursor, &m->arena, error);
+    return failed_walk_open(w, m, q, s->set, s->cursor, &m->arena, error);
 }
 
 static void change_all(struct machine *m, const struct selection *s, change_fn *change,
@@ -136,10 +176,12 @@ static void change_all(struct machine *m, const struct selection *s, change_fn *
         return;
     }
     for (uint32_t i = 0; i < s->count; i++) {
-        if (failed_find(m, w.q, s->entries[i].id, &f)) {
+        if (failed_find(m, w.q, s->set, s->entries[i].id, &f)) {
             change_one(m, w.q, &f, change, &reply->failed);
         } else {
-            skip(&reply->failed, "it is not a dead letter of this queue");
+            skip(&reply->failed, s->set == FAILED_DEAD
+                                     ? "it is not a dead letter of this queue"
+                                     : "it does not wait for a retry in this queue");
         }
     }
     if (s->count > 0) {
@@ -167,12 +209,13 @@ int check_failed_retry(struct machine *m, const struct op_failed_retry *op,
 {
     struct failed_walk w;
 
-    return open_walk(m, SELECTION_OF(op), &w, error);
+    return open_walk(m, SELECTION_OF(m, FAILED_DEAD, op), &w, error);
 }
 
 void apply_failed_retry(struct machine *m, const struct apply *a)
 {
-    change_all(m, SELECTION_OF(&a->request->failed_retry), retry, a->reply);
+    change_all(m, SELECTION_OF(m, FAILED_DEAD, &a->request->failed_retry), retry,
+               a->reply);
 }
 
 int check_failed_delete(struct machine *m, const struct op_failed_delete *op,
@@ -180,10 +223,29 @@ int check_failed_delete(struct machine *m, const struct op_failed_delete *op,
 {
     struct failed_walk w;
 
-    return open_walk(m, SELECTION_OF(op), &w, error);
+    return open_walk(m, SELECTION_OF(m, FAILED_DEAD, op), &w, error);
 }
 
 void apply_failed_delete(struct machine *m, const struct apply *a)
 {
-    change_all(m, SELECTION_OF(&a->request->failed_delete), discard, a->reply);
+    change_all(m, SELECTION_OF(m, FAILED_DEAD, &a->request->failed_delete), discard,
+               a->reply);
+}
+
+int check_retrying_change(struct machine *m, const struct op_retrying_change *op,
+                          struct op_error *error)
+{
+    struct failed_walk w;
+
+    return open_walk(m, SELECTION_OF(m, FAILED_RETRYING, op), &w, error);
+}
+
+void apply_retrying_change(struct machine *m, const struct apply *a)
+{
+    const struct op_retrying_change *op = &a->request->retrying_change;
+    change_fn *change = op->kind == RETRYING_RETRY  ? retry_now
+                        : op->kind == RETRYING_PARK ? park
+                                                    : cancel_retry;
+
+    change_all(m, SELECTION_OF(m, FAILED_RETRYING, op), change, a->reply);
 }

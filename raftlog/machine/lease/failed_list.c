@@ -1,4 +1,4 @@
-/* failed_list.c: FAILED_LIST: a page of the dead letters of a queue, or their errors. */
+/* failed_list.c: FAILED_LIST and RETRYING_LIST: a page of failed messages, or their errors. */
 #include "proto/bytes.h"
 #include "proto/error_text.h"
 #include "raftlog/machine/lease/dead_letter.h"
@@ -58,6 +58,21 @@ static bool describe_error(struct slice error, uint64_t id, struct arena *arena,
     return true;
 }
 
+/* Replace the summary of a group, which is the line of its first error, by what all share. */
+static bool mask_summary(const struct machine *m, struct arena *arena,
+                         struct op_error_count *group)
+{
+    uint8_t room[LIMIT_ERROR];
+    const struct slice shared =
+        error_text_head(failed_group_text(m, group->last_error, room), ERROR_TEXT_SUMMARY);
+
+    if (!slice_equal(shared, group->summary)) {
+        group->summary = slice_of(arena_copy(arena, shared.data, shared.len), shared.len);
+        return group->summary.data != NULL;
+    }
+    return true;
+}
+
 static int by_count(const void *left, const void *right)
 {
     const struct op_error_count *a = left;
@@ -73,6 +88,8 @@ static int count_errors(struct failed_walk *w, uint32_t limit, struct arena *are
                         struct op_failed_list_reply *out)
 {
     struct op_error_count *buckets[BUCKETS] = {0};
+    bool masked[BUCKETS] = {0};
+    uint8_t room[LIMIT_ERROR];
     uint64_t bytes = 0;
     struct failed f;
 
@@ -81,7 +98,7 @@ static int count_errors(struct failed_walk *w, uint32_t limit, struct arena *are
         return HF_E_MEMORY_LOW;
     }
     for (; failed_walk_next(w, &f); failed_walk_pass(w)) {
-        uint64_t id = error_text_hash(error_text_line(f.error));
+        uint64_t id = error_text_hash(failed_group_text(w->m, f.error, room));
         uint32_t at = (uint32_t)(machine_mix(0, id) % BUCKETS);
 
         while (buckets[at] != NULL && bytes_get_u64(buckets[at]->error_id.data) != id) {
@@ -98,6 +115,12 @@ static int count_errors(struct failed_walk *w, uint32_t limit, struct arena *are
                 return HF_E_MEMORY_LOW;
             }
         }
+        if (!masked[at] && !slice_equal(buckets[at]->summary, error_text_summary(f.error))) {
+            masked[at] = true;
+            if (!mask_summary(w->m, arena, buckets[at])) {
+                return HF_E_MEMORY_LOW;
+            }
+        }
         buckets[at]->count++;
         if (f.at_ms > buckets[at]->failed_at) {
             buckets[at]->failed_at = f.at_ms;
@@ -107,8 +130,8 @@ static int count_errors(struct failed_walk *w, uint32_t limit, struct arena *are
     return HF_OK;
 }
 
-void machine_failed_list(struct machine *m, const struct op_failed_list *op,
-                         struct arena *arena, struct op_reply *reply)
+static void list(struct machine *m, const struct op_failed_list *op, enum failed_set set,
+                 struct arena *arena, struct op_reply *reply)
 {
     struct op_failed_list_reply *out = &reply->failed_list;
     struct queue *q = queue_find(&m->queues, op->queue);
@@ -124,10 +147,10 @@ void machine_failed_list(struct machine *m, const struct op_failed_list *op,
                             LIMIT_LIST);
         return;
     }
-    if (failed_walk_open(&w, m, q, op->cursor, arena, &reply->error) != HF_OK) {
+    if (failed_walk_open(&w, m, q, set, op->cursor, arena, &reply->error) != HF_OK) {
         return;
     }
-    w.filter = failed_filter_of(op->error_id, op->last_error);
+    w.filter = failed_filter_of(m, op->error_id, op->last_error, op->partial);
     w.budget = STEP(FAILED_LISTED);
     rc = op->by_error ? count_errors(&w, op->limit, arena, out)
                       : list_messages(&w, op->limit, arena, out);
@@ -135,7 +158,33 @@ void machine_failed_list(struct machine *m, const struct op_failed_list *op,
     if (rc == HF_OK && !failed_walk_cursor(&w, arena, &out->cursor)) {
         rc = HF_E_MEMORY_LOW;
     }
+    /* On another page, the errors of a group may differ from those on this one. */
+    if (op->cursor.len > 0 || out->cursor.len > 0) {
+        for (uint32_t i = 0; rc == HF_OK && i < out->error_count; i++) {
+            rc = mask_summary(m, arena, &out->errors[i]) ? HF_OK : HF_E_MEMORY_LOW;
+        }
+    }
     reply->error.status = rc;
+}
+
+void machine_failed_list(struct machine *m, const struct op_failed_list *op,
+                         struct arena *arena, struct op_reply *reply)
+{
+    list(m, op, FAILED_DEAD, arena, reply);
+}
+
+void machine_retrying_list(struct machine *m, const struct op_retrying_list *op,
+                           struct arena *arena, struct op_reply *reply)
+{
+    const struct op_failed_list same = {.queue = op->queue,
+                                        .by_error = op->by_error,
+                                        .error_id = op->error_id,
+                                        .last_error = op->last_error,
+                                        .cursor = op->cursor,
+                                        .limit = op->limit,
+                                        .partial = op->partial};
+
+    list(m, &same, FAILED_RETRYING, arena, reply);
 }
 
 struct slice machine_dead_letter_queue(struct machine *m, struct slice name)

@@ -6,6 +6,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/numbering.h"
+#include "raftlog/machine/once.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/filter.h"
@@ -544,6 +545,11 @@ static uint32_t take(struct machine *m, struct redrive *r, struct queue *q,
     }
     if (to != NULL && r->whole && place_is_expired(m, to, slot)) {
         set_error(r, "a message is older than the retention of %s",
+                  slice_of(to->name, to->name_len));
+        to = NULL;
+    }
+    if (to != NULL && once_is_taken(m, to, id)) {
+        set_error(r, "another message in %s has the same dedup id",
                   slice_of(to->name, to->name_len));
         to = NULL;
     }

@@ -36,8 +36,10 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/run_return.h"
+#include "raftlog/machine/lease/run_time.h"
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/lookup.h"
+#include "raftlog/machine/once.h"
 #include "raftlog/rules/refuse.h"
 
 int check_settle(struct machine *m, const struct op_settle *op, struct op_error *error)
@@ -152,6 +154,7 @@ static void ack(struct settling *s, uint64_t id, struct hold *h,
     r->late = h->place.state != MESSAGE_LEASED || h->place.due_ms <= s->m->now_ms;
     place_drop(s->m, s->q, h->place.state);
     consumer_settled(s->m, id, &h->slot);
+    run_time_add(s->m, s->q, &h->slot, h->place.state);
     acked_keep(s->m, s->q, id, &h->slot);
     gone_acked(s->m, id, h->slot.epoch);
     s->q->acked_total++;
@@ -190,6 +193,9 @@ static void end(struct settling *s, uint64_t id, struct hold *h, int64_t delay_m
     if ((s->op->undelivered || s->op->closed) && (h->slot.flags & SLOT_REPEATED) != 0) {
         answer_stale(s->m, r, h->place, "the receive was repeated");
         return;
+    }
+    if (how != LEASE_RELEASED) {
+        run_time_add(s->m, s->q, &h->slot, h->place.state);
     }
     if (how == LEASE_RELEASED && s->op->undelivered) {
         how = LEASE_UNDELIVERED;
@@ -432,7 +438,8 @@ static bool settle_dead_letter(struct settling *s, const struct receipt *receipt
         .state = MESSAGE_LEASED, .due_ms = s->m->now_ms + lease_ms, .extended = true};
 
     if (holder == NULL || !is_of_this_job(s->q, receipt, &h->slot, deliveries, true) ||
-        (lease_ms > 0 && !can_return(s, &h->slot, lease_ms))) {
+        (lease_ms > 0 &&
+         (!can_return(s, &h->slot, lease_ms) || once_is_taken(s->m, s->q, id)))) {
         return false;
     }
     r->late = true;
@@ -453,6 +460,7 @@ static bool settle_dead_letter(struct settling *s, const struct receipt *receipt
         return true;
     }
     place_put(s->m, s->q, id, &h->slot, leased);
+    once_take(s->m, s->q, id);
     r->state = MESSAGE_LEASED;
     r->next_visible_at = leased.due_ms;
     return true;

@@ -185,7 +185,7 @@ static void walk_named(struct walk *w, uint64_t id, struct slice key,
     if (key.len == 0) {
         walk_id(w, id);
     } else {
-        id = cursor.len == 8 ? bytes_get_u64(cursor.data) : 0;
+        id = cursor.len >= 8 ? bytes_get_u64(cursor.data) : 0;
         key = keys_index_key(at, w->queue->number, key, id + 1);
         walk_index(w, TREE_KEY, key, key.len - 8, UINT64_MAX);
     }

@@ -93,7 +93,7 @@ int check_topic_modify(struct machine *m, const struct op_topic_modify *op,
     if (!topic_find(m, op->topic, &topic)) {
         return topic_refuse(m, op->topic, error);
     }
-    if (op->cursor.data != NULL && op->cursor.len != 8) {
+    if (!modify_cursor_is_valid(m, op->cursor)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
                       "the cursor is not valid for this request");
     }

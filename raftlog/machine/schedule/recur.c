@@ -443,20 +443,28 @@ int check_recur_remove(struct machine *m, const struct op_recur_remove *op,
                : refuse_queue(&m->arena, error, op->queue);
 }
 
+static bool find_rule(struct machine *m, const struct queue *q, struct slice key,
+                      struct recur *r, struct op_error *error)
+{
+    char shown[65];
+
+    if (recur_load(m, q->number, key, r)) {
+        return true;
+    }
+    refuse_printable(key, shown);
+    (void)refuse(&m->arena, error, HF_E_NOT_FOUND, "key",
+                 "this queue has no recurring message with the key %s", shown);
+    return false;
+}
+
 void apply_recur_remove(struct machine *m, const struct apply *a)
 {
     const struct op_recur_remove *op = &a->request->recur_remove;
     struct op_error *error = &a->reply->error;
     struct recur r;
-    char shown[65];
 
-    if (check_recur_remove(m, op, error) != HF_OK) {
-        return;
-    }
-    if (!recur_load(m, queue_find(&m->queues, op->queue)->number, op->key, &r)) {
-        refuse_printable(op->key, shown);
-        (void)refuse(&m->arena, error, HF_E_NOT_FOUND, "key",
-                     "this queue has no recurring message with the key %s", shown);
+    if (check_recur_remove(m, op, error) != HF_OK ||
+        !find_rule(m, queue_find(&m->queues, op->queue), op->key, &r, error)) {
         return;
     }
     recur_remove(m, &r);
@@ -529,6 +537,43 @@ static void fire_one(struct machine *m, struct queue *q, struct recur *r,
     r->fired++;
     r->last_ms = m->now_ms;
     r->last_id = result.id.low;
+}
+
+/* The rule remembers the message, so that with `overlap` skip no firing runs beside it. */
+void apply_recur_run(struct machine *m, const struct apply *a)
+{
+    const struct op_recur_run *op = &a->request->recur_run;
+    struct queue *q = queue_find(&m->queues, op->queue);
+    struct op_error *error = &a->reply->error;
+    struct op_send_result result = {.duplicate = false};
+    struct op_send_entry entry;
+    struct op_recur_set rule;
+    struct recur r;
+    int rc;
+
+    if (check_recur_run(m, op, error) != HF_OK || !find_rule(m, q, op->key, &r, error)) {
+        return;
+    }
+    rc = rule_load(m, r.number, &m->arena, &rule);
+    if (rc != HF_OK) {
+        store_fail(m->store, rc);
+        return;
+    }
+    if (rule.overlap == OVERLAP_SKIP && is_there(m, q, &r)) {
+        (void)refuse(&m->arena, error, HF_E_IN_USE, "key",
+                     "the rule has overlap skip, and its previous message is not done yet");
+        return;
+    }
+    entry = message_of(&rule);
+    entry.keys = keys_with(m, entry.keys, op->key);
+    send_entry(m, q, &entry, &result);
+    *error = result.error;
+    if (result.error.status == HF_OK) {
+        r.last_ms = m->now_ms;
+        r.last_id = result.id.low;
+        recur_store(m, &r);
+        a->reply->recur_run.id = result.id;
+    }
 }
 
 /* What a firing costs beyond a small message: its bytes, and the search of a calendar whose next

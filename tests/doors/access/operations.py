@@ -64,6 +64,7 @@ ALSO = {
     "RECLAIM": {"consumer": "c"},
     "FAILED_RETRY": {"all": True},
     "FAILED_DELETE": {"all": True},
+    "RETRYING_CHANGE": {"all": True},
     "RECUR_SET": {"every": 3600000},
     "FREEZE": {"queue": "no-such-queue"},
     "THAW": {"queue": "no-such-queue"},

@@ -76,6 +76,8 @@ static const struct {
     {"op_failed_list", "error_id last_error"},
     {"op_failed_retry", SELECTING},
     {"op_failed_delete", SELECTING},
+    {"op_retrying_list", "error_id last_error"},
+    {"op_retrying_change", SELECTING},
     {"op_freeze", ONE_SUBJECT},
     {"op_thaw", ONE_SUBJECT},
     {"op_frozen_export", ONE_OF("queue", "topic")},

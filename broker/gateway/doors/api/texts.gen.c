@@ -207,7 +207,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_KICK] = {
         "Messages",
         "Make parked messages ready again",
-        "Their counters are reset to 0.\n"
+        "Their counters are reset to 0. Under `dedup_mode` until_done, a message stays parked\n"
+        "while another holds its dedup id; by `id`, that fails with InUse.\n"
         "\n"
         "Permission: `manage` on `queue`.\n",
     },
@@ -233,7 +234,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "\n"
         "| kind | name | effect |\n"
         "|---|---|---|\n"
-        "| 1 | cancel | removes a scheduled message, also one that waits for a retry. With `include_ready` also a parked one, or a ready one that was never delivered; with `include_returned` one that is ready after a delivery; with `revoke` a leased one |\n"
+        "| 1 | cancel | removes a scheduled message, also one that waits for a retry. With `include_ready` also a parked one, or a ready one that was never delivered; with `include_returned` one that is ready after a delivery; with `revoke` a leased one, and from cluster level 7 on also one that is ready after a delivery |\n"
         "| 2 | reschedule | a scheduled message becomes ready at `deliver_at`, or after `delay` |\n"
         "| 3 | fire | a scheduled message becomes ready at once |\n"
         "| 4 | priority | a scheduled or ready message gets `priority` |\n"
@@ -242,7 +243,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "A leased message gives InFlight, with `message_state`. A message in another state than the kind needs gives\n"
         "InvalidArgument, with the element `id` or `key` and `message_state`. A message that is gone gives MessageNotFound,\n"
         "with the reason in `gone`. A version other than `if_version` gives VersionMismatch. With a key, these errors occur\n"
-        "only if no message could be changed; otherwise `count` says how many were. With `more`, `count` may be 0.\n"
+        "only if no message could be changed; otherwise `count` says how many were, and `skipped` how many were left. With\n"
+        "`more`, `count` may be 0, so add up both numbers over all responses.\n"
         "\n"
         "Permission: `schedule` on `queue`; also `manage` on `queue` to set a priority or take.\n",
     },
@@ -300,6 +302,10 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Their counters are reset to 0. Select one message by `id`, or all that\n"
         "were acked since `from`, oldest ack first. While the response has `more`, repeat the request with `to` just after\n"
         "the time of the first response, so that messages consumed in the meantime are not replayed twice.\n"
+        "\n"
+        "Under `dedup_mode` until_done, a message is skipped while another holds its dedup id; by `id`, that fails with InUse.\n"
+        "Give `due_from`, which may be 0, to get a `cursor` that leads past skipped messages. Without it, a request fails with\n"
+        "InUse if it has skipped as many as it may visit.\n"
         "\n"
         "Permission: `manage` on `queue`.\n",
     },
@@ -799,9 +805,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Troubleshooting",
         "List the dead letters of a queue, or count them by error",
         "They are its parked messages, and the messages in its\n"
-        "dead-letter queue that came from it. Errors are grouped by the line that names the exception. One request visits at\n"
-        "most 16384 messages, so a page may be empty although it has a `cursor`. A message that moves between two requests may\n"
-        "appear twice or not at all.\n"
+        "dead-letter queue that came from it. Errors are grouped by the line that names the exception; from cluster level 7 on,\n"
+        "without the numbers, ids and addresses in it. One request visits at most 16384 messages, so a page may be empty although\n"
+        "it has a `cursor`. A message that moves between two requests may appear twice or not at all.\n"
         "\n"
         "Permission: `receive` on `queue`; also `receive` on its dead-letter queue.\n",
     },
@@ -809,8 +815,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Troubleshooting",
         "Retry dead letters of a queue",
         "Each becomes ready in that queue in one atomic step, with its counters at 0. Select\n"
-        "them with one of `entries`, `error_id`, `last_error` and `all`. A message stays where it is if a consumer holds it, or\n"
-        "if the queue rejects it. While the response has a `cursor`, repeat the request with it.\n"
+        "them with one of `entries`, `error_id`, `last_error` and `all`. A message stays where it is if a consumer holds it, if\n"
+        "the queue rejects it, or if another message holds its dedup id under `until_done`. While the response has a `cursor`,\n"
+        "repeat the request with it.\n"
         "\n"
         "Permission: `manage` on `queue`; also `manage` on its dead-letter queue.\n",
     },
@@ -847,6 +854,32 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "command must not be skipped.\n"
         "\n"
         "Permission: `cluster`.\n",
+    },
+    [OP_RETRYING_LIST] = {
+        "Troubleshooting",
+        "List the messages that wait for a retry, or count them by error",
+        "Errors are grouped, and pages are limited, as for\n"
+        "FAILED_LIST.\n"
+        "\n"
+        "Permission: `receive` on `queue`.\n",
+    },
+    [OP_RETRYING_CHANGE] = {
+        "Troubleshooting",
+        "Retry now, park or delete messages that wait for a retry",
+        "Select them with one of `entries`, `error_id`, `last_error`\n"
+        "and `all`. A message that is retried now keeps its counters. One that is parked stays in its queue as a dead letter,\n"
+        "until FAILED_RETRY or FAILED_DELETE. While the response has a `cursor`, repeat the request with it.\n"
+        "\n"
+        "Permission: `manage` on `queue`.\n",
+    },
+    [OP_RECUR_RUN] = {
+        "Schedules",
+        "Send the message of a recurring rule now",
+        "The rule's schedule stays as it is, and the message does not count towards\n"
+        "its `count`. Fails with NotFound if there is no such rule, with InUse if the rule has `overlap` skip and its previous\n"
+        "message still exists, and otherwise as a send does.\n"
+        "\n"
+        "Permission: `manage` on `queue`.\n",
     },
     [OP_FROZEN_LIST] = {
         "Frozen",

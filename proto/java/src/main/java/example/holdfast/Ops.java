@@ -152,7 +152,10 @@ public final class Ops {
         return caller.call(request);
     }
 
-    /** Make parked messages ready again. Their counters are reset to 0. */
+    /**
+     * Make parked messages ready again. Their counters are reset to 0. Under dedup_mode until_done, a message
+     * stays parked while another holds its dedup id; by id, that fails with InUse.
+     */
     public Wire.CountReply kick(Wire.KickRequest request) {
         return caller.call(request);
     }
@@ -644,9 +647,10 @@ public final class Ops {
 
     /**
      * List the dead letters of a queue, or count them by error. They are its parked messages, and the messages
-     * in its dead-letter queue that came from it. Errors are grouped by the line that names the exception. One
-     * request visits at most 16384 messages, so a page may be empty although it has a cursor. A message that
-     * moves between two requests may appear twice or not at all.
+     * in its dead-letter queue that came from it. Errors are grouped by the line that names the exception;
+     * from cluster level 7 on, without the numbers, ids and addresses in it. One request visits at most 16384
+     * messages, so a page may be empty although it has a cursor. A message that moves between two requests may
+     * appear twice or not at all.
      */
     public Wire.FailedListReply failedList(Wire.FailedListRequest request) {
         return caller.call(request);
@@ -655,8 +659,8 @@ public final class Ops {
     /**
      * Retry dead letters of a queue. Each becomes ready in that queue in one atomic step, with its counters at
      * 0. Select them with one of entries, error_id, last_error and all. A message stays where it is if a
-     * consumer holds it, or if the queue rejects it. While the response has a cursor, repeat the request with
-     * it.
+     * consumer holds it, if the queue rejects it, or if another message holds its dedup id under until_done.
+     * While the response has a cursor, repeat the request with it.
      */
     public Wire.FailedReply failedRetry(Wire.FailedRetryRequest request) {
         return caller.call(request);
@@ -694,6 +698,33 @@ public final class Ops {
      * Fails with Conflict if the command must not be skipped.
      */
     public Wire.ClusterRecoverReply clusterRecover(Wire.ClusterRecoverRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * List the messages that wait for a retry, or count them by error. Errors are grouped, and pages are
+     * limited, as for FAILED_LIST.
+     */
+    public Wire.FailedListReply retryingList(Wire.RetryingListRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Retry now, park or delete messages that wait for a retry. Select them with one of entries, error_id,
+     * last_error and all. A message that is retried now keeps its counters. One that is parked stays in its
+     * queue as a dead letter, until FAILED_RETRY or FAILED_DELETE. While the response has a cursor, repeat the
+     * request with it.
+     */
+    public Wire.FailedReply retryingChange(Wire.RetryingChangeRequest request) {
+        return caller.call(request);
+    }
+
+    /**
+     * Send the message of a recurring rule now. The rule's schedule stays as it is, and the message does not
+     * count towards its count. Fails with NotFound if there is no such rule, with InUse if the rule has
+     * overlap skip and its previous message still exists, and otherwise as a send does.
+     */
+    public Wire.RecurRunReply recurRun(Wire.RecurRunRequest request) {
         return caller.call(request);
     }
 

@@ -1027,6 +1027,35 @@ public final class Wire {
         }
     }
 
+    /** The values of a field. */
+    public enum RetryingAction {
+        /** Retry. */
+        RETRY(1, "retry"),
+        /** Park. */
+        PARK(2, "park"),
+        /** Delete. */
+        DELETE(3, "delete"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        RetryingAction(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static RetryingAction of(long number) {
+            return switch ((int) number) {
+                case 1 -> RETRY;
+                case 2 -> PARK;
+                case 3 -> DELETE;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
     /** A reply without fields. */
     public static final class Empty extends Fields {}
 
@@ -2585,7 +2614,10 @@ public final class Wire {
         public ModifyRequest includeReady(boolean value) { includeReady = value; return this; }
 
         Boolean revoke;
-        /** Cancel only: also leased messages; their receipts become stale. */
+        /**
+         * Cancel only: also leased messages; their receipts become stale. From cluster level 7 on, it implies
+         * include_returned.
+         */
         public boolean revoke() { return revoke == null ? false : revoke; }
         public ModifyRequest revoke(boolean value) { revoke = value; return this; }
 
@@ -5593,6 +5625,11 @@ public final class Wire {
         public long limit() { return limit == null ? 100L : limit; }
         public FailedListRequest limit(long value) { limit = value; return this; }
 
+        Boolean partial;
+        /** With last_error: also those whose error contains it. Ignored below cluster level 7. */
+        public boolean partial() { return partial == null ? false : partial; }
+        public FailedListRequest partial(boolean value) { partial = value; return this; }
+
         @Override public int operation() { return 94; }
         @Override public FailedListReply newReply() { return new FailedListReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -5601,13 +5638,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit});
+            out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit, partial});
             out.text(1, queue);
             out.bool(493, byError);
             out.bytes(494, errorId);
             out.text(98, lastError);
             out.bytes(30, cursor);
             out.unsigned(31, limit);
+            out.bool(370, partial);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5618,6 +5656,7 @@ public final class Wire {
                 case 98 -> lastError = in.text();
                 case 30 -> cursor = in.bytes();
                 case 31 -> limit = in.unsigned();
+                case 370 -> partial = in.bool();
                 default -> in.skip();
             }
         }
@@ -5675,6 +5714,11 @@ public final class Wire {
         public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
         public FailedRetryRequest cursor(byte[] value) { cursor = value; return this; }
 
+        Boolean partial;
+        /** With last_error: also those whose error contains it. Ignored below cluster level 7. */
+        public boolean partial() { return partial == null ? false : partial; }
+        public FailedRetryRequest partial(boolean value) { partial = value; return this; }
+
         @Override public int operation() { return 95; }
         @Override public FailedReply newReply() { return new FailedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5683,13 +5727,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor});
+            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor, partial});
             out.text(1, queue);
             out.records(2, entries);
             out.bytes(494, errorId);
             out.text(98, lastError);
             out.bool(498, all);
             out.bytes(30, cursor);
+            out.bool(370, partial);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5700,6 +5745,7 @@ public final class Wire {
                 case 98 -> lastError = in.text();
                 case 498 -> all = in.bool();
                 case 30 -> cursor = in.bytes();
+                case 370 -> partial = in.bool();
                 default -> in.skip();
             }
         }
@@ -5737,6 +5783,11 @@ public final class Wire {
         public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
         public FailedDeleteRequest cursor(byte[] value) { cursor = value; return this; }
 
+        Boolean partial;
+        /** With last_error: also those whose error contains it. Ignored below cluster level 7. */
+        public boolean partial() { return partial == null ? false : partial; }
+        public FailedDeleteRequest partial(boolean value) { partial = value; return this; }
+
         @Override public int operation() { return 96; }
         @Override public FailedReply newReply() { return new FailedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5745,13 +5796,14 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor});
+            out.begin(new Object[] {queue, entries, errorId, lastError, all, cursor, partial});
             out.text(1, queue);
             out.records(2, entries);
             out.bytes(494, errorId);
             out.text(98, lastError);
             out.bool(498, all);
             out.bytes(30, cursor);
+            out.bool(370, partial);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5762,6 +5814,7 @@ public final class Wire {
                 case 98 -> lastError = in.text();
                 case 498 -> all = in.bool();
                 case 30 -> cursor = in.bytes();
+                case 370 -> partial = in.bool();
                 default -> in.skip();
             }
         }
@@ -5892,6 +5945,185 @@ public final class Wire {
                 case 34 -> force = in.bool();
                 case 665 -> acceptLoss = in.bool();
                 case 664 -> allQueues = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record retrying_list. */
+    public static final class RetryingListRequest extends Request<FailedListReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public RetryingListRequest queue(String value) { queue = value; return this; }
+
+        Boolean byError;
+        /** Return errors instead of messages; add up the pages by error_id. */
+        public boolean byError() { return byError == null ? false : byError; }
+        public RetryingListRequest byError(boolean value) { byError = value; return this; }
+
+        byte[] errorId;
+        /** Only those with this error, as in errors; not together with last_error. */
+        public byte[] errorId() { return errorId == null ? new byte[0] : errorId; }
+        public RetryingListRequest errorId(byte[] value) { errorId = value; return this; }
+
+        String lastError;
+        /** Only those whose whole error, or its line, is this. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public RetryingListRequest lastError(String value) { lastError = value; return this; }
+
+        byte[] cursor;
+        /** From the previous response; absent = from the start. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public RetryingListRequest cursor(byte[] value) { cursor = value; return this; }
+
+        Long limit;
+        /** Maximum number of results. */
+        public long limit() { return limit == null ? 100L : limit; }
+        public RetryingListRequest limit(long value) { limit = value; return this; }
+
+        Boolean partial;
+        /** With last_error: also those whose error contains it. Ignored below cluster level 7. */
+        public boolean partial() { return partial == null ? false : partial; }
+        public RetryingListRequest partial(boolean value) { partial = value; return this; }
+
+        @Override public int operation() { return 100; }
+        @Override public FailedListReply newReply() { return new FailedListReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit, partial});
+            out.text(1, queue);
+            out.bool(493, byError);
+            out.bytes(494, errorId);
+            out.text(98, lastError);
+            out.bytes(30, cursor);
+            out.unsigned(31, limit);
+            out.bool(370, partial);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 493 -> byError = in.bool();
+                case 494 -> errorId = in.bytes();
+                case 98 -> lastError = in.text();
+                case 30 -> cursor = in.bytes();
+                case 31 -> limit = in.unsigned();
+                case 370 -> partial = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record retrying_change. */
+    public static final class RetryingChangeRequest extends Request<FailedReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public RetryingChangeRequest queue(String value) { queue = value; return this; }
+
+        Long kind;
+        /** 1 retry now, 2 park, 3 delete. */
+        public RetryingAction kind() { return RetryingAction.of(kind == null ? 0 : kind); }
+        public RetryingChangeRequest kind(RetryingAction value) { kind = value.number(); return this; }
+
+        List<FailedEntry> entries;
+        /** These messages. */
+        public List<FailedEntry> entries() { return entries == null ? List.of() : entries; }
+        public RetryingChangeRequest entries(List<FailedEntry> value) { entries = value; return this; }
+
+        byte[] errorId;
+        /** All with this error, as RETRYING_LIST returns it. */
+        public byte[] errorId() { return errorId == null ? new byte[0] : errorId; }
+        public RetryingChangeRequest errorId(byte[] value) { errorId = value; return this; }
+
+        String lastError;
+        /** All whose whole error, or its line, is this. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public RetryingChangeRequest lastError(String value) { lastError = value; return this; }
+
+        Boolean all;
+        /** All messages of the queue that wait for a retry. */
+        public boolean all() { return all == null ? false : all; }
+        public RetryingChangeRequest all(boolean value) { all = value; return this; }
+
+        byte[] cursor;
+        /** From the previous response; not together with entries. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public RetryingChangeRequest cursor(byte[] value) { cursor = value; return this; }
+
+        Boolean partial;
+        /** With last_error: also those whose error contains it. */
+        public boolean partial() { return partial == null ? false : partial; }
+        public RetryingChangeRequest partial(boolean value) { partial = value; return this; }
+
+        @Override public int operation() { return 101; }
+        @Override public FailedReply newReply() { return new FailedReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return false;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, kind, entries, errorId, lastError, all, cursor, partial});
+            out.text(1, queue);
+            out.unsigned(23, kind);
+            out.records(2, entries);
+            out.bytes(494, errorId);
+            out.text(98, lastError);
+            out.bool(498, all);
+            out.bytes(30, cursor);
+            out.bool(370, partial);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 23 -> kind = in.unsigned();
+                case 2 -> entries = in.records(FailedEntry::new);
+                case 494 -> errorId = in.bytes();
+                case 98 -> lastError = in.text();
+                case 498 -> all = in.bool();
+                case 30 -> cursor = in.bytes();
+                case 370 -> partial = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record recur_run. */
+    public static final class RecurRunRequest extends Request<RecurRunReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public RecurRunRequest queue(String value) { queue = value; return this; }
+
+        String key;
+        /** Name of the rule. */
+        public String key() { return key == null ? "" : key; }
+        public RecurRunRequest key(String value) { key = value; return this; }
+
+        @Override public int operation() { return 102; }
+        @Override public RecurRunReply newReply() { return new RecurRunReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return false;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, key});
+            out.text(1, queue);
+            out.text(41, key);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 41 -> key = in.text();
                 default -> in.skip();
             }
         }
@@ -7226,11 +7458,17 @@ public final class Wire {
         public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
         public CountReply cursor(byte[] value) { cursor = value; return this; }
 
+        Long skipped;
+        /** KICK, REPLAY: messages that were left, because others hold their dedup ids. */
+        public long skipped() { return skipped == null ? 0 : skipped; }
+        public CountReply skipped(long value) { skipped = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {count, more, cursor});
+            out.begin(new Object[] {count, more, cursor, skipped});
             out.unsigned(28, count);
             out.bool(84, more);
             out.bytes(30, cursor);
+            out.unsigned(165, skipped);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7238,6 +7476,7 @@ public final class Wire {
                 case 28 -> count = in.unsigned();
                 case 84 -> more = in.bool();
                 case 30 -> cursor = in.bytes();
+                case 165 -> skipped = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -7320,9 +7559,19 @@ public final class Wire {
         public long emptyReceives() { return emptyReceives == null ? 0 : emptyReceives; }
         public Sample emptyReceives(long value) { emptyReceives = value; return this; }
 
+        Long runs;
+        /** Deliveries that ended with an ack or a failure since this node loaded its state. */
+        public long runs() { return runs == null ? 0 : runs; }
+        public Sample runs(long value) { runs = value; return this; }
+
+        Long runMs;
+        /** The sum of their run times, in ms from the delivery to its end. */
+        public long runMs() { return runMs == null ? 0 : runMs; }
+        public Sample runMs(long value) { runMs = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {clusterMs, ready, leased, scheduled, parked, overdue, oldestReady, sent,
-                received, ackedTotal, failed, deadLettered, redelivered, displaced, emptyReceives});
+                received, ackedTotal, failed, deadLettered, redelivered, displaced, emptyReceives, runs, runMs});
             out.time(111, clusterMs);
             out.unsigned(71, ready);
             out.unsigned(72, leased);
@@ -7338,6 +7587,8 @@ public final class Wire {
             out.unsigned(194, redelivered);
             out.unsigned(239, displaced);
             out.unsigned(240, emptyReceives);
+            out.unsigned(301, runs);
+            out.unsigned(302, runMs);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7357,6 +7608,8 @@ public final class Wire {
                 case 194 -> redelivered = in.unsigned();
                 case 239 -> displaced = in.unsigned();
                 case 240 -> emptyReceives = in.unsigned();
+                case 301 -> runs = in.unsigned();
+                case 302 -> runMs = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -8070,8 +8323,19 @@ public final class Wire {
         public byte[] receipt() { return receipt == null ? new byte[0] : receipt; }
         public ModifyReply receipt(byte[] value) { receipt = value; return this; }
 
+        Long skipped;
+        /** With key: number of its messages that were left unchanged, so the result is partial. */
+        public long skipped() { return skipped == null ? 0 : skipped; }
+        public ModifyReply skipped(long value) { skipped = value; return this; }
+
+        String explanation;
+        /** With skipped: why they were left; the wording may change. */
+        public String explanation() { return explanation == null ? "" : explanation; }
+        public ModifyReply explanation(String value) { explanation = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {stateBefore, state, due, version, id, count, more, cursor, receipt});
+            out.begin(new Object[] {stateBefore, state, due, version, id, count, more, cursor, receipt, skipped,
+                explanation});
             out.unsigned(118, stateBefore);
             out.unsigned(29, state);
             out.time(87, due);
@@ -8081,6 +8345,8 @@ public final class Wire {
             out.bool(84, more);
             out.bytes(30, cursor);
             out.bytes(24, receipt);
+            out.unsigned(165, skipped);
+            out.text(490, explanation);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8094,6 +8360,8 @@ public final class Wire {
                 case 84 -> more = in.bool();
                 case 30 -> cursor = in.bytes();
                 case 24 -> receipt = in.bytes();
+                case 165 -> skipped = in.unsigned();
+                case 490 -> explanation = in.text();
                 default -> in.skip();
             }
         }
@@ -8224,9 +8492,14 @@ public final class Wire {
         public long count() { return count == null ? 0 : count; }
         public TxResult count(long value) { count = value; return this; }
 
+        Long skipped;
+        /** Cancel by key: number of its messages that were left. */
+        public long skipped() { return skipped == null ? 0 : skipped; }
+        public TxResult skipped(long value) { skipped = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {id, stateBefore, state, due, nextVisibleAt, duplicate, replaced, late, already,
-                capped, count});
+                capped, count, skipped});
             out.id(27, id);
             out.unsigned(118, stateBefore);
             out.unsigned(29, state);
@@ -8238,6 +8511,7 @@ public final class Wire {
             out.bool(100, already);
             out.bool(101, capped);
             out.unsigned(28, count);
+            out.unsigned(165, skipped);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8253,6 +8527,7 @@ public final class Wire {
                 case 100 -> already = in.bool();
                 case 101 -> capped = in.bool();
                 case 28 -> count = in.unsigned();
+                case 165 -> skipped = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -9945,9 +10220,30 @@ public final class Wire {
         public String lastError() { return lastError == null ? "" : lastError; }
         public ExplainReply lastError(String value) { lastError = value; return this; }
 
+        Duration runTime;
+        /**
+         * Mean ms from delivery to ack or failure of the queue's latest jobs; 0 or absent = unknown, or below 1
+         * ms. Null if absent.
+         */
+        public Duration runTime() { return runTime; }
+        public ExplainReply runTime(Duration value) { runTime = value; return this; }
+
+        Duration earlierRunTime;
+        /** The same for the jobs before those, within the last hour. Null if absent. */
+        public Duration earlierRunTime() { return earlierRunTime; }
+        public ExplainReply earlierRunTime(Duration value) { earlierRunTime = value; return this; }
+
+        Duration backlogTime;
+        /**
+         * Estimated ms until the ready messages are processed, or those before this one; 0 or absent = unknown.
+         * Null if absent.
+         */
+        public Duration backlogTime() { return backlogTime; }
+        public ExplainReply backlogTime(Duration value) { backlogTime = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {reason, explanation, id, until, ahead, behind, consumer, user, movedTo,
-                lastError});
+                lastError, runTime, earlierRunTime, backlogTime});
             out.text(25, reason);
             out.text(490, explanation);
             out.id(27, id);
@@ -9958,6 +10254,9 @@ public final class Wire {
             out.text(172, user);
             out.text(58, movedTo);
             out.text(98, lastError);
+            out.duration(303, runTime);
+            out.duration(304, earlierRunTime);
+            out.duration(305, backlogTime);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -9972,6 +10271,9 @@ public final class Wire {
                 case 172 -> user = in.text();
                 case 58 -> movedTo = in.text();
                 case 98 -> lastError = in.text();
+                case 303 -> runTime = in.duration();
+                case 304 -> earlierRunTime = in.duration();
+                case 305 -> backlogTime = in.duration();
                 default -> in.skip();
             }
         }
@@ -9985,7 +10287,7 @@ public final class Wire {
         public ErrorCount errorId(byte[] value) { errorId = value; return this; }
 
         String summary;
-        /** The line that they share, up to 200 bytes; empty if no error was given. */
+        /** The line that they share, up to 200 bytes, with * where it may differ; empty if no error was given. */
         public String summary() { return summary == null ? "" : summary; }
         public ErrorCount summary(String value) { summary = value; return this; }
 
@@ -9995,12 +10297,15 @@ public final class Wire {
         public ErrorCount lastError(String value) { lastError = value; return this; }
 
         Long count;
-        /** Number of dead letters with this error. */
+        /** Number of messages with this error. */
         public long count() { return count == null ? 0 : count; }
         public ErrorCount count(long value) { count = value; return this; }
 
         Instant failedAt;
-        /** Unix ms of the latest one; for a parked message, the start of its last delivery. Null if absent. */
+        /**
+         * Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last
+         * delivery. Null if absent.
+         */
         public Instant failedAt() { return failedAt; }
         public ErrorCount failedAt(Instant value) { failedAt = value; return this; }
 
@@ -10062,7 +10367,7 @@ public final class Wire {
     /** The protocol's record failed_reply. */
     public static final class FailedReply extends Fields {
         Long count;
-        /** Number of messages retried or deleted. */
+        /** Number of messages retried, parked or deleted. */
         public long count() { return count == null ? 0 : count; }
         public FailedReply count(long value) { count = value; return this; }
 
@@ -10077,7 +10382,7 @@ public final class Wire {
         public FailedReply explanation(String value) { explanation = value; return this; }
 
         byte[] cursor;
-        /** Repeat the request with it; absent when done. Messages that are dead-lettered meanwhile are left alone. */
+        /** Repeat the request with it; absent when done. Messages that fail meanwhile are left alone. */
         public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
         public FailedReply cursor(byte[] value) { cursor = value; return this; }
 
@@ -10136,6 +10441,26 @@ public final class Wire {
                 case 661 -> failedEntry = in.unsigned();
                 case 662 -> failedCommand = in.unsigned();
                 case 663 -> advice = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record recur_run_reply. */
+    public static final class RecurRunReply extends Fields {
+        String id;
+        /** Id of the message. */
+        public String id() { return id == null ? "" : id; }
+        public RecurRunReply id(String value) { id = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {id});
+            out.id(27, id);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 27 -> id = in.id();
                 default -> in.skip();
             }
         }
