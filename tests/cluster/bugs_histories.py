@@ -68,12 +68,12 @@ class Plan:
         )
 
 
-def check_source(failure: Failure, how: str) -> None:
-    """Only a crash needs debug information to name its line."""
+def check_source(failure: Failure, how: str, cut_at_once: bool) -> None:
+    """A crash names an address without debug information, or if the node is killed before it has found the line."""
     lines = Path(__file__).with_name("planted_bug.c").read_text().splitlines()
     number = next(number for number, line in enumerate(lines, 1) if f"/* The {how}. */" in line)
-    if how == "crash" and ".debug_line" not in run("readelf", "--sections", BUGGY).stdout:
-        assert re.fullmatch(r"holdfastd\+0x[0-9a-f]+", failure.source), failure
+    if how == "crash" and re.fullmatch(r"holdfastd\+0x[0-9a-f]+", failure.source):
+        assert cut_at_once or ".debug_line" not in run("readelf", "--sections", BUGGY).stdout, failure
     else:
         assert failure.source == f"tests/cluster/planted_bug.c:{number}", failure
     assert failure.cause == CAUSES[how], failure
@@ -209,7 +209,7 @@ class History:
         assert 1 <= len(failures) <= self.place.recoveries, failures
         for failure in failures:
             assert failure.operation == self.place.command and failure.subject in self.place.subjects, failure
-            check_source(failure, self.plan.how)
+            check_source(failure, self.plan.how, self.plan.cut == "after the failure")
         for node in self.cluster.running():
             assert not node.refills(), f"node {node.number} was refilled"
         assert ("--force" in self.operator.flags) <= bool(self.absent)
