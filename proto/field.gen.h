@@ -276,6 +276,19 @@
     X(ORIGIN, 340, "origin", "text") \
     X(PARENT, 341, "parent", "bytes") \
     X(DEPENDENTS, 342, "dependents", "maps") \
+    X(RESULT, 343, "result", "bytes") \
+    X(PROGRESS, 344, "progress", "text") \
+    X(JOB, 345, "job", "fields") \
+    X(JOBS, 346, "jobs", "maps") \
+    X(ATTEMPTS, 347, "attempts", "maps") \
+    X(REPORT_CANCELS, 348, "report_cancels", "bool") \
+    X(CANCELLED, 349, "cancelled", "maps") \
+    X(RESULT_DROPPED, 350, "result_dropped", "bool") \
+    X(FINISHED, 351, "finished", "uint") \
+    X(HISTORY_BYTES, 352, "history_bytes", "uint") \
+    X(HISTORY, 353, "history", "bool") \
+    X(KEPT_UNTIL, 354, "kept_until", "int") \
+    X(OUTCOME, 355, "outcome", "uint") \
     X(CREDENTIAL, 360, "credential", "bytes") \
     X(PARTIAL, 370, "partial", "bool") \
     X(PUSH_VERSION, 400, "push_version", "uint") \

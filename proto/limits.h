@@ -35,6 +35,10 @@
 #define LIMIT_RECEIPT 96u               /* what a request may carry as a receipt; ours have 31 bytes */
 #define LIMIT_REASON 256u               /* of a pause, and of a failure below level 4; longer ones are cut */
 #define LIMIT_ERROR 2048u               /* the reason of a failure; longer ones lose their middle */
+#define LIMIT_RESULT 65536u             /* the result of a job */
+#define LIMIT_PROGRESS 256u             /* the progress of a job; a longer text is cut */
+#define LIMIT_JOB_ATTEMPTS 5u           /* attempts that are kept of one job */
+#define LIMIT_JOB_WAITS 768u            /* requests of one connection that wait for jobs */
 #define LIMIT_ACTOR 64u                 /* consumer or producer name */
 #define LIMIT_RECEIVE_QUEUES 8u
 #define LIMIT_DEAD_LETTERS 8u           /* moves to a dead-letter queue that a message remembers */

@@ -1163,6 +1163,10 @@ static int check_queue_purge(struct decode *d, const struct op_queue_purge *purg
                       "(PARKED) and 32 (ACKED): omit other states",
                       purge->states);
     }
+    if (purge->history && purge->states != 0) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "states",
+                      "cannot be combined with history: omit it");
+    }
     return HF_OK;
 }
 
@@ -1218,6 +1222,14 @@ static int check_settle_entry(struct decode *d, enum settle_kind kind,
     if (entry->has_rank && kind != SETTLE_RELEASE && kind != SETTLE_PARK) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "rank",
                       "is not allowed here: it applies only to release and park");
+    }
+    if (entry->result.data != NULL && kind != SETTLE_ACK) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "result",
+                      "is not allowed here: it applies only to ack");
+    }
+    if (entry->progress.data != NULL && kind != SETTLE_EXTEND) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "progress",
+                      "is not allowed here: it applies only to extend");
     }
     if (entry->reason.data != NULL && !takes_reason) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "reason",
@@ -1686,6 +1698,10 @@ static int check_request(struct decode *d, struct op_request *request)
         return check_modify(d, &request->modify);
     case OP_GET:
         return check_get(d, &request->get);
+    case OP_JOB_STATUS:
+        return check_named(d, request->job_status.has_id, request->job_status.key);
+    case OP_JOB_WAIT:
+        return check_named(d, request->job_wait.has_id, request->job_wait.key);
     case OP_SCHEDULE_COUNT:
         return check_from_to(d, request->schedule_count.from,
                              request->schedule_count.to);

@@ -105,6 +105,9 @@
     X(FROZEN_LIST, 108, READ) \
     X(FROZEN_EXPORT, 109, READ) \
     X(RECOVER, 110, LOGGED) \
+    X(JOB_STATUS, 111, READ) \
+    X(JOB_WAIT, 112, READ) \
+    X(JOB_LIST, 113, READ) \
     X(RECEIVE_WITHDRAW, 127, OTHER)
 
 #define OP_AUDITED_MAP(X) \
@@ -347,6 +350,29 @@ enum retrying_action {
     RETRYING_DELETE = 3,
 };
 
+/* The state of a job. From JOB_DEAD on, the job has ended. */
+enum job_state {
+    JOB_UNKNOWN = 0, /* it was never sent to this queue, or has been forgotten */
+    JOB_WAITING = 1, /* it is ready, or scheduled for later */
+    JOB_RUNNING = 2,
+    JOB_RETRYING = 3, /* an attempt has failed, and it waits for the next one */
+    JOB_DEAD = 4, /* it is parked, or has moved to the dead-letter queue */
+    JOB_DONE = 5,
+    JOB_CANCELLED = 6,
+    JOB_EXPIRED = 7,
+    /* it was purged, displaced, deleted as a dead letter, or moved by a redrive */
+    JOB_REMOVED = 8,
+};
+
+/* How one delivery of a job ended. */
+enum attempt_outcome {
+    JOB_ATTEMPT_DONE = 1,
+    JOB_ATTEMPT_FAILED = 2, /* also if it was rejected or parked */
+    JOB_ATTEMPT_TIMED_OUT = 3, /* its lease expired */
+    JOB_ATTEMPT_RELEASED = 4, /* the worker gave it back, or an operator reclaimed it */
+    JOB_ATTEMPT_INTERRUPTED = 5, /* the job was cancelled while it ran */
+};
+
 /* The detail of a status other than OK, of a reply or of one entry. Absent fields
  * are NULL slices. */
 struct op_error {
@@ -509,6 +535,9 @@ struct op_queue_purge {
     /* from the previous response; messages that arrived after the first step are
      * kept; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
+    /* delete no messages, but the history of the jobs that have ended, or that ended
+     * `before` that time. Not together with `states` */
+    bool history;
 };
 
 struct op_pause {
@@ -694,6 +723,12 @@ struct op_settle_entry {
     bool has_rank;
     /* the message's new rank or priority. Only for release and park; 0..UINT32_MAX */
     int64_t rank;
+    /* the job's result, which JOB_STATUS returns if the queue keeps a history. Only
+     * for ack; 0..LIMIT_RESULT bytes */
+    struct slice result;
+    /* a short text on the job's progress, which JOB_STATUS returns; a longer one is
+     * cut. Only for extend; 0..LIMIT_PROGRESS bytes */
+    struct slice progress;
 };
 
 struct op_settle {
@@ -948,6 +983,9 @@ struct op_subscribe {
     uint64_t push_version; /* as in RECEIVE. A stale version ends the subscription */
     bool isolate; /* as in RECEIVE; ignored below cluster level 5 */
     uint32_t max_run; /* as in RECEIVE; ignored below cluster level 5; 1..LIMIT_BATCH */
+    /* report in `cancelled` when a message that is leased under this subscription's
+     * `consumer` name is cancelled */
+    bool report_cancels;
 };
 
 struct op_credit {
@@ -1634,6 +1672,40 @@ struct op_recover {
     bool done; /* mark the undo as finished if all its messages are stored */
 };
 
+struct op_job_status {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    bool has_id;
+    /* id of the message; give this or `key` (exactly one of id and key) */
+    struct message_id id;
+    /* a key that the message was sent with; give this or `id`; 1..LIMIT_KEY bytes */
+    struct slice key;
+};
+
+struct op_job_wait {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    bool has_id;
+    /* id of the message; give this or `key` (exactly one of id and key) */
+    struct message_id id;
+    /* a key that the message was sent with; give this or `id`; 1..LIMIT_KEY bytes */
+    struct slice key;
+    /* ms to wait for the end of the job; default 20000; 0..LIMIT_WAIT_MS; default
+     * 20000 */
+    int64_t wait_ms;
+};
+
+struct op_job_list {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice key; /* only those that were sent with this key; 1..LIMIT_KEY bytes */
+    enum job_state state; /* only those that ended in this state; absent = all; 4..8 */
+    /* begin with the last job that ended before this time, in Unix ms;
+     * 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms before;
+    /* from the previous response; absent = from the start; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+    /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
+    uint32_t limit;
+};
+
 struct op_receive_withdraw {
     uint64_t request_id; /* id of the request that waits */
 };
@@ -1865,6 +1937,9 @@ struct op_queue_info {
     uint64_t retrying; /* how many of `scheduled` wait for a retry */
     int64_t frozen_at; /* Unix ms when it was frozen; 0 or absent = it is not frozen */
     struct slice frozen_reason; /* the reason that was given to FREEZE */
+    uint64_t finished; /* number of jobs in its history */
+    /* bytes of that history, and of the attempts and the progress of its live jobs */
+    uint64_t history_bytes;
     uint64_t runs; /* the same */
     uint64_t run_ms; /* the same */
     const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */
@@ -2001,7 +2076,8 @@ struct op_message {
      * process it until that one is done (receive only: not to be begun before the
      * one before it is gone) */
     bool follows;
-    /* only in a receive with `push_version`: one more failure reaches `max_failures` */
+    /* only in a message that was received: this is its last attempt, because one
+     * more failure reaches `max_failures` */
     bool last_try;
     int64_t sent_at; /* Unix ms when it was stored */
     int64_t first_received_at; /* Unix ms of the first delivery; 0 or absent = never */
@@ -2053,6 +2129,9 @@ struct op_settle_result {
      * for example in an attempt whose response was lost. Not set for an ack or a
      * real extension */
     bool given_back;
+    /* the ack has succeeded, but its `result` was not stored, because the queue
+     * keeps no history */
+    bool result_dropped;
 };
 
 struct op_settle_reply {
@@ -2132,6 +2211,7 @@ struct op_lost {
     /* the receipt that is no longer valid; absent if the queue was deleted;
      * 0..LIMIT_RECEIPT bytes */
     struct slice receipt;
+    enum gone_reason gone; /* the reason if the message is gone, such as `cancelled` */
 };
 
 struct op_heartbeat_reply {
@@ -2161,6 +2241,10 @@ struct op_publish_reply {
     uint32_t count;
 };
 
+struct op_cancelled_job {
+    struct message_id id; /* id of the message */
+};
+
 /* One of the replies to SUBSCRIBE. Without `more` it is the last one, as a refusal
  * is. */
 struct op_subscribe_reply {
@@ -2176,6 +2260,9 @@ struct op_subscribe_reply {
     bool probe;
     /* the queue has a `rate` or `group_rate`, so a worker must not prefetch */
     bool rate_limited;
+    /* with `report_cancels`: leased messages that were cancelled; 0..LIMIT_LIST */
+    struct op_cancelled_job *cancelled;
+    uint32_t cancelled_count;
 };
 
 struct op_backup_reply {
@@ -2580,6 +2667,65 @@ struct op_recover_reply {
     uint32_t count;
 };
 
+/* One delivery of a job that has ended. */
+struct op_job_attempt {
+    enum attempt_outcome outcome; /* how it ended */
+    int64_t started_at; /* Unix ms when the job was delivered */
+    int64_t ended_at; /* Unix ms when the attempt ended */
+    struct slice consumer; /* name of the worker */
+    /* the error that it reported, without its middle if it is longer than 512 bytes */
+    struct slice last_error;
+};
+
+/* The status of a job. */
+struct op_job {
+    /* id of the message; absent if no job with the key is known */
+    struct message_id id;
+    enum job_state state; /* the job's state */
+    /* of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`,
+     * `displaced` or `parked`. Of a removed one: `purged`, `displaced`, `deleted`
+     * (as a dead letter) or `moved`. It may be absent if the queue keeps no history */
+    struct slice reason;
+    struct slice moved_to; /* the queue that a dead or moved job went to */
+    /* the keys by which it can be found; raw msgpack; 0..LIMIT_KEYS */
+    struct slice keys;
+    int64_t sent_at; /* Unix ms when it was stored; 0 or absent = unknown */
+    /* Unix ms when a job that is scheduled or retrying becomes ready; otherwise 0 or
+     * absent */
+    int64_t due;
+    /* Unix ms when its last attempt began; 0 or absent = it has not run */
+    int64_t started_at;
+    /* Unix ms when it ended; 0 or absent = it has not ended, or the time is unknown */
+    int64_t ended_at;
+    /* Unix ms when the queue forgets a job that has ended; 0 or absent = it is not
+     * in the history */
+    int64_t kept_until;
+    struct slice consumer; /* name of the worker that holds it, or held it last */
+    uint32_t deliveries; /* number of attempts that have begun */
+    uint32_t failures; /* number of attempts that have failed */
+    struct slice last_error; /* reason of the last failure */
+    /* its last attempts that have ended, oldest first; only if the queue keeps a
+     * history; 0..LIMIT_JOB_ATTEMPTS */
+    struct op_job_attempt *attempts;
+    uint32_t attempt_count;
+    /* what its last attempt has reported, until the job leaves the queue */
+    struct slice progress;
+    /* what the ack of a job that is done has carried; absent if there is none;
+     * 0..LIMIT_RESULT bytes */
+    struct slice result;
+};
+
+struct op_job_reply {
+    struct op_job *job; /* the job */
+};
+
+struct op_job_list_reply {
+    struct op_job *jobs; /* at most 1048576 bytes of jobs; 0..LIMIT_LIST */
+    uint32_t count;
+    /* repeat the request with it; absent on the last page; 0..LIMIT_CURSOR bytes */
+    struct slice cursor;
+};
+
 #define OP_REQUEST_MEMBERS \
     struct op_hello hello; \
     struct op_node_status node_status; \
@@ -2677,6 +2823,9 @@ struct op_recover_reply {
     struct op_frozen_list frozen_list; \
     struct op_frozen_export frozen_export; \
     struct op_recover recover; \
+    struct op_job_status job_status; \
+    struct op_job_wait job_wait; \
+    struct op_job_list job_list; \
     struct op_receive_withdraw receive_withdraw;
 
 #define OP_REPLY_MEMBERS \
@@ -2725,6 +2874,8 @@ struct op_recover_reply {
     struct op_recur_run_reply recur_run; /* RECUR_RUN */ \
     struct op_frozen_list_reply frozen_list; /* FROZEN_LIST */ \
     struct op_frozen_export_reply frozen_export; /* FROZEN_EXPORT */ \
-    struct op_recover_reply recover; /* RECOVER */
+    struct op_recover_reply recover; /* RECOVER */ \
+    struct op_job_reply job; /* JOB_STATUS, JOB_WAIT */ \
+    struct op_job_list_reply job_list; /* JOB_LIST */
 
 #endif

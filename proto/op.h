@@ -168,12 +168,19 @@ static inline bool op_polls(enum op_code op)
     return op == OP_RECEIVE || op == OP_TOPIC_CHECK;
 }
 
-/* How long the request asks to wait for messages; may be OP_WAIT_QUEUE. */
+/* How long the request asks to wait for messages or for a job; may be OP_WAIT_QUEUE. */
 static inline int64_t op_wait_ms(const struct op_request *request)
 {
-    return request->op == OP_RECEIVE       ? request->receive.wait_ms
-           : request->op == OP_TOPIC_CHECK ? request->topic_check.wait_ms
-                                           : 0;
+    switch (request->op) {
+    case OP_RECEIVE:
+        return request->receive.wait_ms;
+    case OP_TOPIC_CHECK:
+        return request->topic_check.wait_ms;
+    case OP_JOB_WAIT:
+        return request->job_wait.wait_ms;
+    default:
+        return 0;
+    }
 }
 
 #endif

@@ -54,6 +54,7 @@
     X(attempt_forgotten, "a receive that is asked again takes other messages")         \
     X(counter_kept, "a message that leaves SCHEDULED stays counted there")             \
     X(dead_letter_dropped, "given up with no dead-letter queue there: deleted")        \
+    X(expiry_has_no_status, "the history lacks the jobs that have expired")            \
     X(ttl_under_lease,                                                                 \
       "a time to live that runs out takes the message from its holder")                \
     X(open_group_unreviewed,                                                           \

@@ -111,7 +111,10 @@
     X(group_rate, 34, COUNT, 0, 0, QUEUE_RATE_MAX, "", 4,                              \
       "maximum deliveries per rate_period of each group; 0 = no limit")                \
     X(temporary, 38, BOOL, 0, 0, 1, "", 4,                                             \
-      "delete the queue when it is empty and unused; any other change turns this off")
+      "delete the queue when it is empty and unused; any other change turns this off") \
+    X(keep_finished, 35, MS, 0, 0, LIMIT_RETENTION_MAX_MS, "", 7,                      \
+      "how long the status and result of a job are kept after it has ended; 0 = only " \
+      "as long as retain_acked says")
 
 /* X(word, attribute): what other brokers call them: SQS, beanstalkd, RabbitMQ, NATS,
  * Pub/Sub. Case, '-', '_' and '.' do not count. */

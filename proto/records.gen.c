@@ -29,6 +29,8 @@ _Static_assert(sizeof(enum dependent_kind) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum push_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum push_control) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum retrying_action) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum job_state) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum attempt_outcome) == 4, "decoded as KIND_U32");
 
 static const struct enumeration message_state_names = {"message_state",
                                                        "deleted|ready|leased|scheduled|parked|acked"};
@@ -59,6 +61,8 @@ static const struct enumeration topic_access_names = {"topic_access",
                                                       "|shared|publisher"};
 static const struct enumeration retrying_action_names = {"retrying_action",
                                                          "|retry|park|delete"};
+static const struct enumeration job_state_names = {"job_state",
+                                                   "unknown|waiting|running|retrying|dead|done|cancelled|expired|removed"};
 static const struct enumeration node_role_names = {"node_role",
                                                    "blank|spare|standby|voter"};
 static const struct enumeration condition_names = {"condition",
@@ -70,6 +74,8 @@ static const struct enumeration dependent_kind_names = {"dependent_kind",
                                                         "|subscription|dead_letter|redrive|push_target"};
 static const struct enumeration push_state_names = {"push_state",
                                                     "|active|held|trying|stopped|unreachable"};
+static const struct enumeration attempt_outcome_names = {"attempt_outcome",
+                                                         "|done|failed|timed_out|released|interrupted"};
 
 #define RECORD(s) \
     {.name = #s, .fields = s##_fields, .count = sizeof s##_fields / sizeof s##_fields[0], \
@@ -295,6 +301,9 @@ static const struct field op_queue_purge_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_queue_purge, cursor), .high = LIMIT_CURSOR,
      .meaning = "from the previous response; messages that arrived after the first step are kept"},
+    {.number = FIELD_HISTORY, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_queue_purge, history), .high = 1,
+     .meaning = "delete no messages, but the history of the jobs that have ended, or that ended `before` that time. Not together with `states`"},
 };
 
 static const struct field op_pause_fields[] = {
@@ -533,6 +542,14 @@ static const struct field op_settle_entry_fields[] = {
      .offset = offsetof(struct op_settle_entry, rank),
      .offset_more = offsetof(struct op_settle_entry, has_rank), .high = UINT32_MAX,
      .meaning = "the message's new rank or priority. Only for release and park"},
+    {.number = FIELD_RESULT, .kind = KIND_BYTES,
+     .flags = FIELD_TOO_LARGE | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_settle_entry, result), .high = LIMIT_RESULT,
+     .meaning = "the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack"},
+    {.number = FIELD_PROGRESS, .kind = KIND_TEXT,
+     .flags = FIELD_CUT | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_settle_entry, progress), .high = LIMIT_PROGRESS,
+     .meaning = "a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend"},
 };
 
 static const struct record op_settle_entry_record = RECORD(op_settle_entry);
@@ -879,6 +896,9 @@ static const struct field op_subscribe_fields[] = {
     {.number = FIELD_MAX_RUN, .kind = KIND_U32,
      .offset = offsetof(struct op_subscribe, max_run), .low = 1, .high = LIMIT_BATCH,
      .meaning = "as in RECEIVE; ignored below cluster level 5"},
+    {.number = FIELD_REPORT_CANCELS, .kind = KIND_BOOL, .flags = FIELD_NOT_JSON,
+     .offset = offsetof(struct op_subscribe, report_cancels), .high = 1,
+     .meaning = "report in `cancelled` when a message that is leased under this subscription's `consumer` name is cancelled"},
 };
 
 static const struct field op_credit_fields[] = {
@@ -1959,6 +1979,60 @@ static const struct field op_recover_fields[] = {
      .meaning = "mark the undo as finished if all its messages are stored"},
 };
 
+static const struct field op_job_status_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_job_status, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID,
+     .offset = offsetof(struct op_job_status, id),
+     .offset_more = offsetof(struct op_job_status, has_id), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "id of the message; give this or `key`"},
+    {.number = FIELD_KEY, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job_status, key), .low = 1, .high = LIMIT_KEY,
+     .meaning = "a key that the message was sent with; give this or `id`"},
+};
+
+static const struct field op_job_wait_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_job_wait, queue), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "name of the queue"},
+    {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID,
+     .offset = offsetof(struct op_job_wait, id),
+     .offset_more = offsetof(struct op_job_wait, has_id), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "id of the message; give this or `key`"},
+    {.number = FIELD_KEY, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job_wait, key), .low = 1, .high = LIMIT_KEY,
+     .meaning = "a key that the message was sent with; give this or `id`"},
+    {.number = FIELD_WAIT, .kind = KIND_I64,
+     .offset = offsetof(struct op_job_wait, wait_ms), .high = LIMIT_WAIT_MS,
+     .absent = 20000, .meaning = "ms to wait for the end of the job; default 20000"},
+};
+
+static const struct field op_job_list_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_job_list, queue), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "name of the queue"},
+    {.number = FIELD_KEY, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job_list, key), .low = 1, .high = LIMIT_KEY,
+     .meaning = "only those that were sent with this key"},
+    {.number = FIELD_STATE, .kind = KIND_U32,
+     .offset = offsetof(struct op_job_list, state), .low = 4, .high = 8,
+     .words = "dead|done|cancelled|expired|removed", .enumeration = &job_state_names,
+     .meaning = "only those that ended in this [state](#states-of-a-job); absent = all"},
+    {.number = FIELD_BEFORE, .kind = KIND_OPTIONAL_MS,
+     .offset = offsetof(struct op_job_list, before), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "begin with the last job that ended before this time, in Unix ms"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_job_list, cursor), .high = LIMIT_CURSOR,
+     .meaning = "from the previous response; absent = from the start"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_job_list, limit), .low = 1, .high = LIMIT_LIST,
+     .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+};
+
 static const struct field op_receive_withdraw_fields[] = {
     {.number = FIELD_REQUEST_ID, .kind = KIND_U64,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_ANY,
@@ -2435,6 +2509,13 @@ static const struct field op_queue_info_fields[] = {
     {.number = FIELD_FROZEN_REASON, .kind = KIND_TEXT,
      .offset = offsetof(struct op_queue_info, frozen_reason),
      .high = LIMIT_FRAME_BYTES, .meaning = "the reason that was given to FREEZE"},
+    {.number = FIELD_FINISHED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, finished),
+     .meaning = "number of jobs in its [history](jobs.md)"},
+    {.number = FIELD_HISTORY_BYTES, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, history_bytes),
+     .meaning = "bytes of that history, and of the attempts and the progress of its live jobs"},
 };
 
 static const struct record op_queue_info_record = RECORD(op_queue_info);
@@ -2708,7 +2789,7 @@ static const struct field op_message_fields[] = {
      .meaning = "it is scheduled because it waits for a retry"},
     {.number = FIELD_LAST_TRY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_message, last_try), .high = 1,
-     .meaning = "only in a receive with `push_version`: one more failure reaches `max_failures`"},
+     .meaning = "only in a message that was received: this is its last attempt, because one more failure reaches `max_failures`"},
     {.number = FIELD_SENT_AT, .kind = KIND_I64,
      .offset = offsetof(struct op_message, sent_at), .low = INT64_MIN,
      .high = INT64_MAX, .meaning = "Unix ms when it was stored"},
@@ -2805,6 +2886,9 @@ static const struct field op_settle_result_fields[] = {
     {.number = FIELD_GIVEN_BACK, .kind = KIND_BOOL,
      .offset = offsetof(struct op_settle_result, given_back), .high = 1,
      .meaning = "with StaleReceipt: this receipt has already returned or parked the message, for example in an attempt whose response was lost. Not set for an ack or a real extension"},
+    {.number = FIELD_RESULT_DROPPED, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_settle_result, result_dropped), .high = 1,
+     .meaning = "the ack has succeeded, but its `result` was not stored, because the queue keeps no history"},
     {.number = FIELD_STATUS, .kind = KIND_STATUS,
      .offset = offsetof(struct op_settle_result, error.status), .high = UINT32_MAX,
      .meaning = "how this entry ended; absent = 0 = OK"},
@@ -2994,6 +3078,9 @@ static const struct field op_lost_fields[] = {
     {.number = FIELD_ID, .kind = KIND_ID, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_lost, id),
      .meaning = "[id](#message-ids) of the message"},
+    {.number = FIELD_GONE, .kind = KIND_U32, .offset = offsetof(struct op_lost, gone),
+     .high = UINT32_MAX, .enumeration = &gone_reason_names,
+     .meaning = "the [reason](#why-a-message-is-gone) if the message is gone, such as `cancelled`"},
 };
 
 static const struct record op_lost_record = RECORD(op_lost);
@@ -3091,6 +3178,14 @@ static const struct field op_publish_reply_fields[] = {
      .meaning = "one for each entry, in the order of the request"},
 };
 
+static const struct field op_cancelled_job_fields[] = {
+    {.number = FIELD_ID, .kind = KIND_ID,
+     .offset = offsetof(struct op_cancelled_job, id),
+     .meaning = "[id](#message-ids) of the message"},
+};
+
+static const struct record op_cancelled_job_record = RECORD(op_cancelled_job);
+
 static const struct field op_subscribe_reply_fields[] = {
     {.number = FIELD_MESSAGES, .kind = KIND_RECORDS,
      .offset = offsetof(struct op_subscribe_reply, messages),
@@ -3108,6 +3203,11 @@ static const struct field op_subscribe_reply_fields[] = {
     {.number = FIELD_RATE_LIMITED, .kind = KIND_BOOL,
      .offset = offsetof(struct op_subscribe_reply, rate_limited), .high = 1,
      .meaning = "the queue has a `rate` or `group_rate`, so a worker must not prefetch"},
+    {.number = FIELD_CANCELLED, .kind = KIND_RECORDS, .flags = FIELD_NOT_JSON,
+     .offset = offsetof(struct op_subscribe_reply, cancelled),
+     .offset_more = offsetof(struct op_subscribe_reply, cancelled_count),
+     .high = LIMIT_LIST, .record = &op_cancelled_job_record,
+     .meaning = "with `report_cancels`: leased messages that were cancelled"},
 };
 
 static const struct field op_backup_reply_fields[] = {
@@ -3869,6 +3969,102 @@ static const struct field op_recover_reply_fields[] = {
      .record = &op_send_result_record, .meaning = "one for each entry that was tried"},
 };
 
+static const struct field op_job_attempt_fields[] = {
+    {.number = FIELD_OUTCOME, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_job_attempt, outcome), .high = UINT32_MAX,
+     .enumeration = &attempt_outcome_names,
+     .meaning = "[how it ended](#states-of-a-job)"},
+    {.number = FIELD_STARTED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_job_attempt, started_at), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "Unix ms when the job was delivered"},
+    {.number = FIELD_ENDED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_job_attempt, ended_at), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "Unix ms when the attempt ended"},
+    {.number = FIELD_CONSUMER, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job_attempt, consumer), .high = LIMIT_FRAME_BYTES,
+     .meaning = "name of the worker"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job_attempt, last_error), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the error that it reported, without its middle if it is longer than 512 bytes"},
+};
+
+static const struct record op_job_attempt_record = RECORD(op_job_attempt);
+
+static const struct field op_job_fields[] = {
+    {.number = FIELD_ID, .kind = KIND_ID, .offset = offsetof(struct op_job, id),
+     .meaning = "[id](#message-ids) of the message; absent if no job with the key is known"},
+    {.number = FIELD_STATE, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_job, state), .high = UINT32_MAX,
+     .enumeration = &job_state_names, .meaning = "the job's [state](#states-of-a-job)"},
+    {.number = FIELD_REASON, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job, reason), .high = LIMIT_FRAME_BYTES,
+     .meaning = "of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. It may be absent if the queue keeps no history"},
+    {.number = FIELD_MOVED_TO, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job, moved_to), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the queue that a dead or moved job went to"},
+    {.number = FIELD_KEYS, .kind = KIND_TEXTS_RAW,
+     .offset = offsetof(struct op_job, keys), .high = LIMIT_KEYS,
+     .item_bytes_max = LIMIT_KEY, .meaning = "the keys by which it can be found"},
+    {.number = FIELD_SENT_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_job, sent_at), .low = INT64_MIN, .high = INT64_MAX,
+     .meaning = "Unix ms when it was stored; 0 or absent = unknown"},
+    {.number = FIELD_DUE, .kind = KIND_I64, .offset = offsetof(struct op_job, due),
+     .low = INT64_MIN, .high = INT64_MAX,
+     .meaning = "Unix ms when a job that is scheduled or retrying becomes ready; otherwise 0 or absent"},
+    {.number = FIELD_STARTED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_job, started_at), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when its last attempt began; 0 or absent = it has not run"},
+    {.number = FIELD_ENDED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_job, ended_at), .low = INT64_MIN, .high = INT64_MAX,
+     .meaning = "Unix ms when it ended; 0 or absent = it has not ended, or the time is unknown"},
+    {.number = FIELD_KEPT_UNTIL, .kind = KIND_I64,
+     .offset = offsetof(struct op_job, kept_until), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when the queue forgets a job that has ended; 0 or absent = it is not in the history"},
+    {.number = FIELD_CONSUMER, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job, consumer), .high = LIMIT_FRAME_BYTES,
+     .meaning = "name of the worker that holds it, or held it last"},
+    {.number = FIELD_DELIVERIES, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_job, deliveries), .high = UINT32_MAX,
+     .meaning = "number of attempts that have begun"},
+    {.number = FIELD_FAILURES, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_job, failures), .high = UINT32_MAX,
+     .meaning = "number of attempts that have failed"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job, last_error), .high = LIMIT_FRAME_BYTES,
+     .meaning = "reason of the last failure"},
+    {.number = FIELD_ATTEMPTS, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_job, attempts),
+     .offset_more = offsetof(struct op_job, attempt_count), .high = LIMIT_JOB_ATTEMPTS,
+     .record = &op_job_attempt_record,
+     .meaning = "its last attempts that have ended, oldest first; only if the queue keeps a history"},
+    {.number = FIELD_PROGRESS, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_job, progress), .high = LIMIT_FRAME_BYTES,
+     .meaning = "what its last attempt has reported, until the job leaves the queue"},
+    {.number = FIELD_RESULT, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_job, result), .high = LIMIT_RESULT,
+     .meaning = "what the ack of a job that is done has carried; absent if there is none"},
+};
+
+static const struct record op_job_record = RECORD(op_job);
+
+static const struct field op_job_reply_fields[] = {
+    {.number = FIELD_JOB, .kind = KIND_RECORD, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_job_reply, job), .record = &op_job_record,
+     .meaning = "the job"},
+};
+
+static const struct field op_job_list_reply_fields[] = {
+    {.number = FIELD_JOBS, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_job_list_reply, jobs),
+     .offset_more = offsetof(struct op_job_list_reply, count), .high = LIMIT_LIST,
+     .record = &op_job_record, .meaning = "at most 1048576 bytes of jobs"},
+    {.number = FIELD_CURSOR, .kind = KIND_BYTES,
+     .offset = offsetof(struct op_job_list_reply, cursor), .high = LIMIT_CURSOR,
+     .meaning = "repeat the request with it; absent on the last page"},
+};
+
 static const struct record requests[OP_NUMBERS] = {
     [OP_HELLO] = RECORD(op_hello),
     [OP_PING] = {.name = "ping"},
@@ -3968,6 +4164,9 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_FROZEN_LIST] = RECORD(op_frozen_list),
     [OP_FROZEN_EXPORT] = RECORD(op_frozen_export),
     [OP_RECOVER] = RECORD(op_recover),
+    [OP_JOB_STATUS] = RECORD(op_job_status),
+    [OP_JOB_WAIT] = RECORD(op_job_wait),
+    [OP_JOB_LIST] = RECORD(op_job_list),
     [OP_RECEIVE_WITHDRAW] = RECORD(op_receive_withdraw),
 };
 
@@ -4070,6 +4269,9 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_FROZEN_LIST] = RECORD(op_frozen_list_reply),
     [OP_FROZEN_EXPORT] = RECORD(op_frozen_export_reply),
     [OP_RECOVER] = RECORD(op_recover_reply),
+    [OP_JOB_STATUS] = RECORD(op_job_reply),
+    [OP_JOB_WAIT] = RECORD(op_job_reply),
+    [OP_JOB_LIST] = RECORD(op_job_list_reply),
     [OP_RECEIVE_WITHDRAW] = {.name = "nothing"},
 };
 

@@ -96,6 +96,8 @@
  *      `revoke` implies `include_returned`; a change by key remembers how many it left (modify.c)
  *      under until_done, a message that returns takes its dedup id again, or is skipped (once.h)
  *      the commands RETRYING_CHANGE and RECUR_RUN; errors are selected masked, or by a part (failed.h)
+ *      the history of jobs (history/history.h): `keep_finished`, which `retain_acked` implies; an ack
+ *      with `result`, an extend with `progress`, a purge with `history`
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

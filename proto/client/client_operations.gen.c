@@ -71,6 +71,9 @@ bool client_may_repeat(const struct op_request *r)
     case OP_FROZEN_LIST:
     case OP_FROZEN_EXPORT:
     case OP_RECOVER:
+    case OP_JOB_STATUS:
+    case OP_JOB_WAIT:
+    case OP_JOB_LIST:
         return true;
     case OP_QUEUE_PURGE:
         return r->queue_purge.before.set ||

@@ -238,3 +238,9 @@ func WithGroupRate(value int64) QueueOption {
 func WithTemporary(value bool) QueueOption {
 	return QueueOption{"temporary", value}
 }
+
+// WithKeepFinished sets keep_finished: how long the status and result of a job are kept after it has ended; 0 =
+// only as long as retain_acked says.
+func WithKeepFinished(value time.Duration) QueueOption {
+	return QueueOption{"keep_finished", value}
+}

@@ -606,6 +606,31 @@ func (o Ops) Recover(ctx context.Context, request wire.RecoverRequest) (*wire.Re
 	return ask[wire.RecoverReply](ctx, o.client, &request)
 }
 
+// JobStatus: Get the status of a job in any state, by id or key. If several jobs have the key, it is the oldest
+// one that has not ended, or else the one that ended last. A job that has ended is known for as long as the
+// queue's keep_finished or retain_acked says. Without such a history, only its state is known, by its id and for
+// about five minutes. A job that is not known has the state unknown, which is not an error.
+func (o Ops) JobStatus(ctx context.Context, request wire.JobStatusRequest) (*wire.JobReply, error) {
+	return ask[wire.JobReply](ctx, o.client, &request)
+}
+
+// JobWait: Wait until a job has ended, and get its status. The job is selected as in JOB_STATUS. The response
+// comes as soon as the job is dead, done, cancelled, expired, removed or unknown. When wait is over, it comes
+// with the current status, which is not an error. Other requests on the connection are served meanwhile. A
+// change of leader ends the wait with NotLeader or NoLeader, so repeat the request then. A connection may have
+// at most 768 such waits.
+func (o Ops) JobWait(ctx context.Context, request wire.JobWaitRequest) (*wire.JobReply, error) {
+	return ask[wire.JobReply](ctx, o.client, &request)
+}
+
+// JobList: List the jobs of a queue that have ended, newest first. The queue keeps them for as long as its
+// keep_finished or retain_acked says. A job that ended several times, for example because it was retried as a
+// dead letter, appears once for each time. Parked messages are still in the queue, so FAILED_LIST lists them.
+// One request visits at most 16384 jobs, so a page may be empty although it has a cursor.
+func (o Ops) JobList(ctx context.Context, request wire.JobListRequest) (*wire.JobListReply, error) {
+	return ask[wire.JobListReply](ctx, o.client, &request)
+}
+
 // ReceiveWithdraw: End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response
 // as if its wait were over, so it may still return messages that were being leased. Nothing is logged, and an
 // unknown request is not an error.

@@ -25,6 +25,7 @@
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/retrying.h"
+#include "raftlog/machine/history/record.h"
 #include "raftlog/machine/owner.h"
 
 #define ANY UINT32_MAX
@@ -82,6 +83,7 @@ static const struct {
     [TREE_RETRYING] = {RETRYING_KEY_BYTES, RETRYING_KEY_BYTES, 8, 8},
     [TREE_CHECKS] = {4 + 1 + 1 + 20, 4 + 1 + LIMIT_USER + 20, 1, 1},
     [TREE_DEFERRED] = {1, ANY, 1, ANY},
+    [TREE_HISTORY] = {HISTORY_KEY_BYTES, HISTORY_KEY_BYTES_MAX, 1, ANY},
     [TREE_AGE] = {AGE_KEY_BYTES, AGE_KEY_BYTES, 4, 4},
     [TREE_SIGN_IN] = {1 + 1 + USER_HASH_BYTES, LIMIT_USER + 1 + USER_HASH_BYTES,
                       SIGN_IN_RECORD_BYTES, SIGN_IN_RECORD_BYTES},
@@ -189,6 +191,8 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         return group_rate_is_sound(key, value);
     case TREE_DEFERRED:
         return deferred_is_sound(key, value);
+    case TREE_HISTORY:
+        return history_is_sound(key, value);
     case TREE_AGE:
     case TREE_RETRYING:
         return is_time(key.data + 4);

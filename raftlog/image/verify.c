@@ -22,6 +22,7 @@
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/routing/publisher.h"
 #include "raftlog/machine/owner.h"
+#include "raftlog/machine/history/history_check.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -1035,7 +1036,12 @@ static int read_all(struct verify *v)
         {TREE_HOLDER, see_holder}, {TREE_CONSUMER, see_consumer},
         {TREE_RETRYING, see_retrying}, {TREE_CHECKS, see_check},
     };
+    uint32_t queue;
+    const char *fault = history_check(v->m, v->view, &queue);
 
+    if (fault != NULL) {
+        return wrong(v, "the history of queue %u is damaged: %s", queue, fault);
+    }
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         int rc = owner_each_unfrozen(v->m, v->view, steps[i].tree, steps[i].each, v);
 

@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/counter.h"
+#include "raftlog/machine/history/history.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/once.h"
@@ -102,6 +103,14 @@ bool acked_when(struct machine *m, const struct queue *q, uint64_t id, int64_t *
     return true;
 }
 
+bool acked_has_record(struct machine *m, const struct queue *q, uint64_t id)
+{
+    uint8_t key[12];
+    struct slice value;
+
+    return store_get(m->store, TREE_ACKED_AT, look_key(key, q->number, id), &value);
+}
+
 bool acked_holds(struct machine *m, const struct queue *q, uint64_t id)
 {
     int64_t acked_ms;
@@ -156,7 +165,7 @@ bool acked_drop_oldest(struct machine *m, struct queue *q, int64_t before_ms)
     }
     (void)leave(m, q, id, &slot);
     slot.flags &= (uint16_t)~SLOT_KEYED; /* its keys are gone already */
-    (void)place_sweep(m, q, id, &slot);
+    (void)place_sweep_acked(m, q, id, &slot);
     return true;
 }
 
@@ -193,7 +202,7 @@ uint32_t acked_remove_purged(struct machine *m, struct queue *q, struct slice va
     }
     (void)leave(m, q, id, &slot);
     slot.flags &= (uint16_t)~SLOT_KEYED;
-    return place_sweep(m, q, id, &slot) / 16;
+    return place_sweep_acked(m, q, id, &slot) / 16;
 }
 
 bool machine_find_expendable(struct machine *m, uint64_t bytes,
@@ -204,6 +213,9 @@ bool machine_find_expendable(struct machine *m, uint64_t bytes,
     uint64_t id = 0;
     struct slot slot;
 
+    if (history_find_expendable(m, bytes, out)) {
+        return true;
+    }
     for (uint32_t i = 0; i < m->queues.count; i++) {
         const struct queue *other = m->queues.all[i];
 
@@ -421,7 +433,7 @@ void apply_replay(struct machine *m, const struct apply *a)
             count++;
         } else {
             slot.flags &= (uint16_t)~SLOT_KEYED;
-            (void)place_sweep(m, q, id, &slot);
+            (void)place_sweep_acked(m, q, id, &slot);
         }
     }
     if (!op->due_from.set && a->reply->count.skipped == STEP(REPLAY_RECORDS)) {

@@ -25,7 +25,9 @@ void acked_replay_ranges(const struct queue *q, const struct op_replay *op, stru
 void acked_keep(struct machine *m, struct queue *q, uint64_t id, struct slot *slot);
 /* It is kept: no live message. */
 bool acked_holds(struct machine *m, const struct queue *q, uint64_t id);
-/* The same, with the time of its ack. */
+/* It is kept, or was kept and waits for the sweep of a purge. */
+bool acked_has_record(struct machine *m, const struct queue *q, uint64_t id);
+/* As acked_holds, with the time of its ack. */
 bool acked_when(struct machine *m, const struct queue *q, uint64_t id, int64_t *acked_ms);
 /* Remove what is over its time or beyond the space. */
 void acked_sweep(struct machine *m, struct queue *q, uint32_t *budget);

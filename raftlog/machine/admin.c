@@ -1,5 +1,6 @@
 /* admin.c: commands on queues: create, set, delete, purge, kick. */
 #include "raftlog/machine/acked.h"
+#include "raftlog/machine/history/history.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/active.h"
@@ -267,6 +268,7 @@ static uint64_t raise_floor(struct machine *m, struct queue *q, uint64_t floor_i
     if (q->leased > 0 && m->on_lease != NULL) {
         m->on_lease(m->on_lease_ctx, q->number, 0);
     }
+    ending_announce(m, q, 0);
     dead_count_purged(m, q);
     q->purged += count;
     q->ready = 0;
@@ -378,7 +380,7 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
         deferred_review(m);
         timers_wake(m);
     }
-    if (q->rate.group_due_ms != 0) {
+    if (q->rate.group_due_ms != 0 || history_count(q) != 0) {
         q->flags |= QUEUE_SWEEPING;
         sweep_expect(m, q);
     }

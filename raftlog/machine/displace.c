@@ -3,6 +3,7 @@
  * Ready messages stand by age in several lines: one for each priority, one for all higher
  * ranks (age.h), and one for all that have a group (group.h). The oldest ones are found by merging these lines. */
 #include "raftlog/machine/displace.h"
+#include "raftlog/machine/ending.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/age.h"
@@ -263,8 +264,9 @@ static void displace_chosen(struct machine *m, struct queue *q, const struct cho
         place_drop(m, q, MESSAGE_READY);
         q->displaced++;
         if (q->config.value[QUEUE_on_full] == FULL_DELETES) {
-            gone_put(m, c->ids[i], GONE_PURGED);
-            (void)place_forget(m, q, c->ids[i], &slot); /* the search bounds the cost */
+            /* The search bounds the cost. */
+            (void)ending_remove(m, q, c->ids[i], &slot,
+                                &(struct ending){.kind = ENDING_DISPLACED});
         } else {
             q->dead_lettered++;
             dead_letter_put(m, q, to, c->ids[i], &slot, DEAD_DISPLACED);

@@ -9,7 +9,6 @@
 #include "proto/bytes.h"
 
 #define PREFIX_BYTES    5u
-#define KEYS_PER_UNIT   4u
 
 struct slice keys_index_key(uint8_t at[KEYED_BYTES_MAX], uint32_t queue,
                             struct slice key, uint64_t id)
@@ -62,9 +61,28 @@ void keys_put(struct machine *m, uint32_t queue, uint64_t id, struct slice keys)
     }
 }
 
-/* The keys in the record of a message, copied out of the store's pages. */
-static struct slice keys_of(struct machine *m, uint64_t id,
-                            uint8_t copy[MESSAGE_KEYS_MAX])
+uint32_t keys_distinct(struct slice keys, struct slice out[LIMIT_KEYS])
+{
+    struct pack_reader r;
+    uint32_t count = 0;
+
+    if (!open_keys(&r, keys)) {
+        return 0;
+    }
+    while (count < LIMIT_KEYS && next_key(&r, &out[count])) {
+        uint32_t same = 0;
+
+        while (!slice_equal(out[same], out[count])) {
+            same++;
+        }
+        if (same == count) {
+            count++;
+        }
+    }
+    return count;
+}
+
+struct slice keys_of(struct machine *m, uint64_t id, uint8_t copy[MESSAGE_KEYS_MAX])
 {
     struct slice keys = {NULL, 0};
 

@@ -15,6 +15,11 @@
 /* Is there any key in what an entry brought (a msgpack array of texts, or absent)? */
 bool keys_any(struct slice keys);
 
+/* The different keys of such an array, which they borrow from. Returns how many there are. */
+uint32_t keys_distinct(struct slice keys, struct slice out[LIMIT_KEYS]);
+/* The array in the record of a message, copied out of the store's pages. */
+struct slice keys_of(struct machine *m, uint64_t id, uint8_t copy[MESSAGE_KEYS_MAX]);
+
 void keys_put(struct machine *m, uint32_t queue, uint64_t id, struct slice keys);
 
 /* The message still has its record. */
@@ -27,6 +32,9 @@ bool keys_next(struct machine *m, uint32_t queue, struct slice key, uint64_t *id
 #define KEYED_BYTES_MAX (5u + LIMIT_KEY + 8u)
 
 struct slice keys_index_key(uint8_t at[KEYED_BYTES_MAX], uint32_t queue, struct slice key, uint64_t id);
+
+/* Writing or deleting this many keys is one unit of a step's budget. */
+#define KEYS_PER_UNIT 4u
 
 /* What moving or removing this message costs in a step's budget beyond its own unit. Its keys lie on
  * different pages, so a message with many keys takes much longer. The result is 0 below level 7. */

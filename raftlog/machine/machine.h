@@ -157,7 +157,19 @@ typedef void (*machine_lease_fn)(void *ctx, uint32_t queue, uint64_t message);
 /* Replaces the previous observer. */
 void machine_observe_leases(struct machine *m, machine_lease_fn on_lease, void *ctx);
 
+/* This message leaves its queue or is parked, or with the id 0 the whole queue is purged. If it was
+ * cancelled during a lease, `interrupted` is the name of its consumer. Otherwise that is absent, and
+ * the id lacks its high half. Called in the middle of a command, which may still be taken back: it
+ * must not call the machine. */
+typedef void (*machine_ending_fn)(void *ctx, uint32_t queue, struct message_id id,
+                                  struct slice interrupted);
+/* Replaces the previous observer. */
+void machine_observe_endings(struct machine *m, machine_ending_fn on_ending, void *ctx);
+
 /* ---- reads of the applied state (leader) ---- */
+
+/* Whether this message was cancelled in the last minutes. */
+bool machine_was_cancelled(struct machine *m, uint64_t id);
 
 /* The message of this queue that is leased under `receipt`; 0: there is none. */
 uint64_t machine_leased_message(struct machine *m, uint32_t queue, struct slice receipt);
@@ -198,10 +210,12 @@ struct machine_use {
 };
 /* False: the queue is gone, or is not to be deleted when unused. */
 bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *out);
-/* Acked messages that may be removed when space is short (retain_acked_low_disk). */
+/* What may be removed when space is short: the history of jobs, and then acked messages
+ * (retain_acked_low_disk). */
 struct machine_expendable {
     struct slice queue; /* borrowed until the next apply */
-    int64_t before_ms;  /* those acked before this time, at most LIMIT_FIRE */
+    bool is_history;
+    int64_t before_ms;  /* those that ended before this time, at most LIMIT_FIRE */
     uint64_t bytes;     /* about what they take */
 };
 /* Choose about `bytes` of the oldest from the queue that has most. False: there are none. */

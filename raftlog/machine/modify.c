@@ -28,6 +28,7 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/counter.h"
+#include "raftlog/machine/ending.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/cancel_attempt.h"
 #include "raftlog/machine/delivery.h"
@@ -300,9 +301,11 @@ static bool move(struct change *c, uint64_t id, struct lookup *found)
 
 static void remove_message(struct change *c, uint64_t id, const struct lookup *found)
 {
+    const struct ending cancelled = {.kind = ENDING_CANCELLED,
+                                     .was_running = found->place.state == MESSAGE_LEASED};
+
     place_drop(c->m, c->q, found->place.state);
-    gone_put(c->m, id, GONE_CANCELLED);
-    (void)place_forget(c->m, c->q, id, &found->slot);
+    (void)ending_remove(c->m, c->q, id, &found->slot, &cancelled);
 }
 
 /* It was over its time: gone, dead-lettered, or set aside for want of room there. */

@@ -27,6 +27,7 @@ enum owner_key owner_key_of(enum store_tree tree)
     case TREE_GROUP_RATE:
     case TREE_RETRYING:
     case TREE_CHECKS:
+    case TREE_HISTORY:
         return OWNER_BY_QUEUE;
     case TREE_MSG:
     case TREE_BLOB:

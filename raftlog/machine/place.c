@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/counter.h"
+#include "raftlog/machine/history/history.h"
 #include "raftlog/machine/oldest.h"
 #include "raftlog/machine/acked.h"
 #include "proto/planted.h"
@@ -177,6 +178,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
         store_put(m->store, TREE_PARKED,
                   parked_key(key, q->number, slot->position_ms, id), value);
         queue_expect(&m->queues, q, LANE_CHORE, place_retention_end(q, slot->position_ms));
+        ending_announce(m, q, id);
         break;
     }
     ++*counter_of(q, place.state);
@@ -263,7 +265,9 @@ static void place_unexpire(struct machine *m, struct queue *q, uint64_t id,
 static uint32_t remove_records(struct machine *m, struct queue *q, uint64_t id,
                                const struct slot *slot)
 {
-    uint32_t records = keys_cost(m, id, slot) * RECORDS_PER_UNIT;
+    /* The history has just written the keys again. */
+    uint32_t records =
+        keys_cost(m, id, slot) * RECORDS_PER_UNIT * (history_keep_ms(m, q) != 0 ? 2 : 1);
     uint8_t key[8];
     struct slice value;
 
@@ -308,6 +312,13 @@ void place_forget_but_parts(struct machine *m, struct queue *q, uint64_t id,
 
 uint32_t place_sweep(struct machine *m, struct queue *q, uint64_t id,
                      const struct slot *slot)
+{
+    ending_note(m, q, id, slot, &(struct ending){.kind = ENDING_PURGED});
+    return place_sweep_acked(m, q, id, slot);
+}
+
+uint32_t place_sweep_acked(struct machine *m, struct queue *q, uint64_t id,
+                           const struct slot *slot)
 {
     unfile(m, q, id, slot); /* its entry went without place_drop */
     return remove_records(m, q, id, slot);
@@ -606,8 +617,7 @@ uint32_t place_expire(struct machine *m, struct queue *q, uint64_t id,
 
     q->expired++;
     if (!place_keeps_expired(m, q)) {
-        gone_put(m, id, GONE_EXPIRED);
-        return place_forget(m, q, id, slot);
+        return ending_remove(m, q, id, slot, &(struct ending){.kind = ENDING_EXPIRED});
     }
     q->dead_lettered++;
     if (dead_letter_move(m, q, id, &kept, DEAD_EXPIRED)) {
@@ -668,6 +678,7 @@ void place_settle_retention(struct machine *m, struct queue *q)
     q->earliest_ms[LANE_CHORE] =
         oldest == INT64_MAX ? INT64_MAX : place_retention_end(q, oldest);
     once_expect(m, q);
+    history_expect(m, q);
     queue_changed(&m->queues, q);
     queue_touch(&m->queues, q);
 }

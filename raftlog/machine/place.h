@@ -78,7 +78,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
 void place_drop(struct machine *m, struct queue *q, enum message_state state);
 
 /* After leaving its place for good: the message record, `moved`, ttl and bytes go too.
- * Returns the records removed. */
+ * Returns the records removed. The end of a job must go through ending.h instead. */
 uint32_t place_forget(struct machine *m, struct queue *q, uint64_t id,
                       const struct slot *slot);
 
@@ -90,6 +90,9 @@ void place_forget_but_parts(struct machine *m, struct queue *q, uint64_t id,
  * more. */
 uint32_t place_sweep(struct machine *m, struct queue *q, uint64_t id,
                      const struct slot *slot);
+/* The same for a message that was kept after its ack, and so has ended already. */
+uint32_t place_sweep_acked(struct machine *m, struct queue *q, uint64_t id,
+                           const struct slot *slot);
 
 /* Drop what `moved` says of a message that is no longer live. */
 void place_unmove(struct machine *m, uint64_t id, struct slot *slot);

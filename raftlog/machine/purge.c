@@ -15,6 +15,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/gone.h"
+#include "raftlog/machine/history/history.h"
 #include "raftlog/machine/inventory.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/steps.h"
@@ -99,8 +100,8 @@ static bool visit(struct purge *p, enum message_state state, int64_t time_ms,
     }
     inventory_report(p->m, id, &slot, (struct place){.state = state, .due_ms = time_ms});
     place_drop(p->m, p->q, state);
-    gone_put(p->m, id, GONE_PURGED);
-    spend(p, 1 + place_forget(p->m, p->q, id, &slot) / 16);
+    spend(p, 1 + ending_remove(p->m, p->q, id, &slot,
+                               &(struct ending){.kind = ENDING_PURGED}) / 16);
     p->q->purged++;
     p->removed++;
     p->m->chain = machine_mix(p->m->chain, id);
@@ -273,7 +274,10 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
                       .left = STEP(PURGE_RECORDS)};
 
     begin(&p, op->cursor);
-    while (p.phase < PHASES) {
+    if (op->history) {
+        p.removed = history_forget(m, q, before_of(&p), &p.left);
+    }
+    while (!op->history && p.phase < PHASES) {
         if ((p.states & 1u << states_of[p.phase]) != 0) {
             walks[p.phase](&p);
         }
@@ -298,7 +302,8 @@ void purge_ranges(struct machine *m, const struct queue *q, const struct op_queu
     const struct next *n = &p.next;
     uint8_t key[READY_KEY_BYTES];
 
-    if (purge_is_whole(op) || (op->cursor.data != NULL && op->cursor.len != CURSOR_BYTES)) {
+    if (purge_is_whole(op) || op->history ||
+        (op->cursor.data != NULL && op->cursor.len != CURSOR_BYTES)) {
         return;
     }
     for (begin(&p, op->cursor); p.phase < PHASES; p.phase++, p.next = (struct next){0}) {

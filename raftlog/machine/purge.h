@@ -7,14 +7,14 @@
 /* Everything in the queue at once is meant: no steps. */
 static inline bool purge_is_whole(const struct op_queue_purge *op)
 {
-    return op->states == 0 && !op->before.set;
+    return op->states == 0 && !op->before.set && !op->history;
 }
 
 /* Messages in these states (0 = all of PURGE_STATES) that were first ready, or are due,
  * or were acked, before a moment. Bounded: about LIMIT_FIRE records, what an earlier
  * purge left among them. reply->more says that there may be others: with reply->cursor
  * the next step goes on behind them, and takes nothing that has come to the queue since
- * the first one. */
+ * the first one. With `history`, it forgets the jobs that have ended instead. */
 void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge *op,
                 struct op_count_reply *reply);
 

@@ -123,6 +123,34 @@ static size_t rate_encode(const struct queue_rate *rate, uint8_t at[QUEUE_HOT_RA
                : QUEUE_HOT_BYTES;
 }
 
+/* Write the members after the rate. Returns the length of the shortest form that has all of those
+ * that are not 0, which is `len` if there are none. */
+static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX], size_t len)
+{
+    bytes_put_u64(at + 312, q->retrying);
+    bytes_put_u64(at + 320, q->history.first);
+    bytes_put_u64(at + 328, q->history.next);
+    bytes_put_u64(at + 336, q->history.notes);
+    bytes_put_u64(at + 344, q->history.bytes);
+    if (q->history.next != 0 || q->history.notes != 0) {
+        return QUEUE_HOT_BYTES_MAX;
+    }
+    return q->retrying != 0 ? QUEUE_HOT_RETRY_BYTES : len;
+}
+
+static void tail_decode(struct queue *q, struct slice hot)
+{
+    if (hot.len >= QUEUE_HOT_RETRY_BYTES) {
+        q->retrying = bytes_get_u64(hot.data + 312);
+    }
+    if (hot.len >= QUEUE_HOT_BYTES_MAX) {
+        q->history.first = bytes_get_u64(hot.data + 320);
+        q->history.next = bytes_get_u64(hot.data + 328);
+        q->history.notes = bytes_get_u64(hot.data + 336);
+        q->history.bytes = bytes_get_u64(hot.data + 344);
+    }
+}
+
 static bool rate_decode(struct queue_rate *rate, const uint8_t at[QUEUE_HOT_RATE_BYTES])
 {
     rate->bucket = (struct bucket){bytes_get_i64(at + 256), bytes_get_i64(at + 264)};
@@ -576,7 +604,7 @@ static int load_one(struct queue_table *t, struct store *s, uint32_t number,
     }
     q->number = number;
     hot_decode(q, hot.data);
-    q->retrying = hot.len == QUEUE_HOT_BYTES_MAX ? bytes_get_u64(hot.data + 312) : 0;
+    tail_decode(q, hot);
     if ((hot.len >= QUEUE_HOT_RATE_BYTES && !rate_decode(&q->rate, hot.data)) ||
         !store_get(s, TREE_QCONF, number_key(key, number), &config)) {
         queue_free(q);
@@ -815,9 +843,8 @@ void queue_table_flush_some(struct queue_table *t, struct store *s, size_t count
         }
         hot_encode(q, hot);
         len = rate_encode(&q->rate, hot);
-        bytes_put_u64(hot + 312, q->retrying);
         store_put(s, TREE_QUEUE, number_key(key, q->number),
-                  slice_of(hot, q->retrying != 0 ? QUEUE_HOT_BYTES_MAX : len));
+                  slice_of(hot, tail_encode(q, hot, len)));
         q->dirty = false;
     }
 }

@@ -6,7 +6,7 @@
  * once per commit.
  *
  * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4), or 320 while
- * messages wait for a retry (level 5):
+ * messages wait for a retry (level 5), or 352 once it has had a history (level 7):
  *     0  u64 ready   8 leased   16 scheduled   24 parked   32 acked   40 bytes
  *    48  u64 sent   56 received   64 acked_total   72 failed   80 dead_lettered
  *    88  u64 expired   96 purged
@@ -24,6 +24,7 @@
  *   256  i64 last delivery   264  i64 credit   272  i64 at the limit since   280  u64 ms at it
  *   288  i64 first timer of a group   296  u64 waiting groups   304  u32 generation   308  zero
  *   312  u64 scheduled messages that wait for a retry (lease/retrying.h)
+ *   320  u64 first and 328 next number of its history   336  u64 notes   344  u64 bytes of both
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -68,11 +69,13 @@ enum lane {
 
 #define QUEUE_HOT_BYTES      256u
 #define QUEUE_HOT_RATE_BYTES 312u
-#define QUEUE_HOT_BYTES_MAX  320u
+#define QUEUE_HOT_RETRY_BYTES 320u
+#define QUEUE_HOT_BYTES_MAX  352u
 
 static inline bool queue_is_hot_length(size_t len)
 {
-    return len == QUEUE_HOT_BYTES || len == QUEUE_HOT_RATE_BYTES || len == QUEUE_HOT_BYTES_MAX;
+    return len == QUEUE_HOT_BYTES || len == QUEUE_HOT_RATE_BYTES ||
+           len == QUEUE_HOT_RETRY_BYTES || len == QUEUE_HOT_BYTES_MAX;
 }
 
 /* lease/rate.h and lease/group_rate.h */
@@ -83,6 +86,14 @@ struct queue_rate {
     int64_t group_due_ms;     /* 0 = no group has a bucket */
     uint64_t groups_waiting;
     uint32_t group_generation;
+};
+
+/* history/history.h */
+struct queue_history_counts {
+    uint64_t first; /* The number of its oldest job. */
+    uint64_t next;  /* The number that the next job gets. */
+    uint64_t notes; /* How many live jobs have notes. */
+    uint64_t bytes; /* The bytes of the jobs, their indexes and the notes. */
 };
 
 /* The first of the READY messages without a group, while they all have one priority: oldest.h. */
@@ -129,6 +140,7 @@ struct queue {
     int64_t unpark_ms; /* lease/stranded.h */
     uint64_t unpark_id;
     struct queue_rate rate;
+    struct queue_history_counts history;
     int64_t earliest_ms[LANES]; /* by lane; INT64_MAX = none. LANE_CHORE: retention */
     uint64_t salt;
     struct queue_config config;

@@ -12,6 +12,8 @@
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/history/history.h"
+#include "raftlog/machine/history/status.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/oldest.h"
 #include "raftlog/machine/acked.h"
@@ -273,6 +275,8 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->expired = q->expired;
     info->purged = q->purged;
     info->acked_bytes = q->acked_bytes;
+    info->finished = history_count(q);
+    info->history_bytes = q->history.bytes;
     info->paused = (enum pause_mode)(pause_holds(m, q, PAUSE_BOTH) ? q->paused : 0);
 }
 
@@ -930,6 +934,9 @@ static void answer_read(struct machine *m, const struct op_request *request, int
         ROW(STATS, machine_stats, &request->stats, now_ms);
         ROW(PEEK, machine_peek, &request->peek, now_ms);
         ROW(GET, machine_get, &request->get);
+        ROW(JOB_STATUS, status_read, &request->job_status);
+        ROW(JOB_WAIT, status_read_for_wait, &request->job_wait);
+        ROW(JOB_LIST, status_list, &request->job_list);
         ROW(FAILED_LIST, machine_failed_list, &request->failed_list);
         ROW(RETRYING_LIST, machine_retrying_list, &request->retrying_list);
         ROW(SCHEDULE_COUNT, machine_schedule_count, &request->schedule_count);

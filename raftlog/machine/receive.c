@@ -514,7 +514,7 @@ void apply_receive(struct machine *m, const struct apply *a)
         answer(m, claims, count, op->isolate, &a->reply->receive);
         a->reply->receive.probe =
             op->push_version != 0 && count == 1 && breaker_is_probe(m, claims);
-        for (uint32_t i = 0; op->push_version != 0 && i < a->reply->receive.count; i++) {
+        for (uint32_t i = 0; i < a->reply->receive.count; i++) {
             a->reply->receive.messages[i].last_try =
                 lease_is_last_try(claims[i].queue, &claims[i].slot);
         }

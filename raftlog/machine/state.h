@@ -112,6 +112,8 @@ struct machine {
 
     machine_lease_fn on_lease; /* memory only; may be NULL */
     void *on_lease_ctx;
+    machine_ending_fn on_ending; /* memory only; may be NULL */
+    void *on_ending_ctx;
     machine_purged_fn on_purged; /* memory only; may be NULL */
     void *on_purged_ctx;
     void (*cost_exceeded)(void *ctx, const char *text); /* memory only; may be NULL */

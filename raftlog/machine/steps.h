@@ -76,6 +76,8 @@
     /* The work of one read. */                                                        \
     X(PEEK_SKIPPED, LIMIT_FIRE, 1, "entries that a peek skips")                        \
     X(GET_KEYED, LIMIT_FIRE, 1, "messages with one key that a get visits")             \
+    X(STATUS_KEYED, LIMIT_CONTENTS, 1, "messages with one key that JOB_STATUS visits") \
+    X(HISTORY_LISTED, LIMIT_CONTENTS, 1, "jobs that JOB_LIST visits")                  \
     X(CONTENTS_RECORDS, LIMIT_CONTENTS, 1, "entries that QUEUE_CONTENTS visits")       \
     X(EXPORT_VISITED, LIMIT_CONTENTS, 1, "messages that FROZEN_EXPORT visits")         \
     X(FAILED_LISTED, LIMIT_CONTENTS, 1, "messages that FAILED_LIST visits")            \

@@ -3,6 +3,7 @@
 
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/acked.h"
+#include "raftlog/machine/history/history.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
@@ -336,6 +337,7 @@ void sweep_retention(struct machine *m, struct queue *q, uint32_t *budget)
     expire_ranked(m, q, budget);
     group_expire(m, q, budget);
     expire_parked(m, q, budget);
+    history_sweep(m, q, budget);
     place_settle_retention(m, q);
     acked_sweep(m, q, budget);
 }

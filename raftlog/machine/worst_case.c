@@ -32,9 +32,10 @@ static const struct cost one_read = {.reads = 1};
 static const struct cost one_deletion = {.reads = 2, .writes = 1};
 
 /* Move or remove one message. It has 8 keys, a tag, a ttl, a group with a rate limit, an error of
- * 2 KiB, and the history of 8 moves to a dead-letter queue. Its body is not touched. */
+ * 2 KiB, and the history of 8 moves to a dead-letter queue. Its body is not touched. Its queue
+ * keeps a history, which notes its attempts, and then records it under each key. */
 static const struct cost message_change = {
-    .reads = 96, .writes = 56, .written_bytes = 7 * KIB, .memory_bytes = 512};
+    .reads = 112, .writes = 68, .written_bytes = 18 * KIB, .memory_bytes = 512};
 
 /* Enter a new message or copy into its indexes, without its body. */
 static const struct cost message_entry = {
@@ -67,7 +68,7 @@ static const struct cost subscription_load = {
 /* What a transaction adds to the change of a message: notes of the old records, which include the
  * history and a short body, and writing them back after a refusal. */
 static const struct cost message_undo = {
-    .reads = 96, .writes = 56, .written_bytes = 26 * KIB, .memory_bytes = 28 * KIB};
+    .reads = 112, .writes = 68, .written_bytes = 33 * KIB, .memory_bytes = 37 * KIB};
 
 static struct cost times(const struct cost *each, uint64_t count)
 {
@@ -366,20 +367,25 @@ static struct cost worst_receive_cancel(const struct op_receive_cancel *op)
     return times(&message_change, LIMIT_BATCH);
 }
 
-/* Each message moves to the dead-letter queue. An ack can also drop kept messages for space. */
-static struct cost settlement(bool is_ack)
+/* The message moves to the dead-letter queue. An ack can also drop kept messages for space, and
+ * stores its result. */
+static struct cost settlement(bool is_ack, const struct op_settle_entry *entry)
 {
     struct cost cost = times(&message_change, is_ack ? 1 + STEP(ACKED_DROPS) : 1);
 
     add(&cost, batch_entry);
+    cost.written_bytes += entry->result.len;
     return cost;
 }
 
 static struct cost worst_settle(const struct op_settle *op)
 {
-    const struct cost each = settlement(op->kind == SETTLE_ACK);
+    struct cost cost = {0};
 
-    return times(&each, op->count);
+    for (uint32_t i = 0; i < op->count; i++) {
+        add(&cost, settlement(op->kind == SETTLE_ACK, &op->entries[i]));
+    }
+    return cost;
 }
 
 /* The session holds a full step of leases. */
@@ -432,7 +438,8 @@ static uint64_t add_tx_item(struct cost *cost, const struct op_tx_item *item)
         return item->cancel->has_id ? 1 : STEP(MODIFY_KEYED);
     }
     if (item->send == NULL) {
-        add(cost, settlement(item->kind == TX_ACK));
+        add(cost, settlement(item->kind == TX_ACK, item->settle));
+        cost->memory_bytes += item->settle->result.len; /* Taking it back notes it. */
         return item->kind == TX_ACK ? 1 + STEP(ACKED_DROPS) : 1;
     }
     add(cost, new_messages(item->send, 1));

@@ -99,6 +99,7 @@
     X(RETRYING, retrying, 20, false)                                                   \
     X(CHECKS, checks, 5, false)                                                        \
     X(DEFERRED, deferred, 1, false)                                                    \
+    X(HISTORY, history, 13, true)                                                      \
     STORE_TREE_MAP_MORE(X)
 
 enum store_tree {

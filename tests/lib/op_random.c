@@ -423,6 +423,12 @@ static void make_settle_entry(enum settle_kind kind, struct op_settle_entry *ent
         entry->has_rank = false;
         entry->rank = 0;
     }
+    if (kind != SETTLE_ACK) {
+        entry->result = (struct slice){0};
+    }
+    if (kind != SETTLE_EXTEND) {
+        entry->progress = (struct slice){0};
+    }
     if (kind < SETTLE_RELEASE) {
         entry->reason = (struct slice){0};
     } else if (entry->reason.data != NULL) {
@@ -606,7 +612,7 @@ static void make_consistent(struct dice *r, struct arena *arena,
         }
         break;
     case OP_QUEUE_PURGE:
-        request->queue_purge.states &= PURGE_STATES;
+        request->queue_purge.states &= request->queue_purge.history ? 0 : PURGE_STATES;
         break;
     case OP_PAUSE:
         request->pause.until.set =
@@ -620,6 +626,14 @@ static void make_consistent(struct dice *r, struct arena *arena,
         if (request->get.has_id) {
             request->get.cursor = (struct slice){0};
         }
+        break;
+    case OP_JOB_STATUS:
+        make_named(r, &request->job_status.has_id, &request->job_status.id,
+                   &request->job_status.key);
+        break;
+    case OP_JOB_WAIT:
+        make_named(r, &request->job_wait.has_id, &request->job_wait.id,
+                   &request->job_wait.key);
         break;
     case OP_SCHEDULE_COUNT:
         make_from_to(&request->schedule_count.from, &request->schedule_count.to);

@@ -296,7 +296,7 @@ bool episode_compare(struct episode *e)
                                                 MESSAGE_SCHEDULED, MESSAGE_PARKED};
 
     if (!compare_tasks(e) || !compare_users(e) || !compare_id(e) || !compare_names(e) ||
-        !compare_topic(e) || !compare_held(e)) {
+        !compare_topic(e) || !compare_held(e) || !compare_jobs(e)) {
         return false;
     }
     for (int i = 0; i < MODEL_QUEUES; i++) {

@@ -3,6 +3,7 @@
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/machine/episode_inside.h"
+#include "tests/machine/model_job.h"
 #include "tests/machine/model_simple.h"
 #include "tests/machine/model_frozen.h"
 
@@ -310,6 +311,7 @@ static void draw_settle(struct episode *e, struct op_request *q)
         if (op->kind == SETTLE_RELEASE || op->kind == SETTLE_PARK) {
             draw_rank(e, &entry->has_rank, &entry->rank);
         }
+        draw_job_report(e, op->kind, entry);
     }
     op->any_delivery = e->model.level >= 4 && op->kind <= SETTLE_EXTEND && one_in(e, 3);
     op->isolation = e->model.level >= 5 ? (enum isolation)below(e, 3) : 0;

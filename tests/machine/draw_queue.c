@@ -44,6 +44,7 @@ static const struct attribute_draw attribute_draws[] = {
     {"rate_period", FIELD_OF(rate_period), {1000, 1, 7000, 86400000}, 4},
     {"rate_burst", FIELD_OF(rate_burst), {1, 1, 3, 50}, 4},
     {"group_rate", FIELD_OF(group_rate), {0, 1, 3, 200}, 4},
+    {"keep_finished", FIELD_OF(keep_finished), {0, 5000, 86400000, 86400000}, 7},
 };
 
 struct choice_draw {
@@ -311,6 +312,11 @@ void draw_purge(struct episode *e, struct op_request *q)
     q->op = OP_QUEUE_PURGE;
     q->queue_purge.queue = draw_queue_name(e);
     if (one_in(e, 3)) {
+        return;
+    }
+    q->queue_purge.history = e->model.level >= 7 && one_in(e, 6);
+    if (q->queue_purge.history) {
+        q->queue_purge.before = (struct optional_ms){one_in(e, 2), e->rig.now_ms - 2000};
         return;
     }
     for (int i = 0; i < 4; i++) {

@@ -154,6 +154,12 @@ void model_take_away(struct model *m, struct model_message *msg)
 void model_remember(struct model *m, uint64_t id, enum gone_reason reason,
                     uint32_t epoch)
 {
+    struct model_message *msg = model_find(m, id);
+
+    if (msg != NULL) {
+        model_job_ends(m, msg, reason);
+        msg->progress_len = 0;
+    }
     if (m->gone_count == m->gone_capacity) {
         m->gone_capacity = m->gone_capacity != 0 ? 2 * m->gone_capacity : 256;
         m->gone = realloc(m->gone, m->gone_capacity * sizeof *m->gone);

@@ -35,7 +35,8 @@ struct model_config {
         retry_max, retry_jitter, dedup_window, dedup_scope, dedup_mode, max_push_back,
         retain_acked, retain_acked_bytes, on_expire, per_group, fair, on_group_dead,
         aging, wait, single, on_full, unused_after, unused_with_messages, temporary,
-        lease_backoff, rate, rate_period, rate_burst, group_rate, acked_expendable;
+        lease_backoff, rate, rate_period, rate_burst, group_rate, acked_expendable,
+        keep_finished;
     char dead_letter[16]; /* a name, zero-filled */
     int64_t retry_steps;  /* which of model_steps */
 };
@@ -136,6 +137,7 @@ struct model_message {
     uint8_t fill;
     char dedup_id[8]; /* empty = it has none */
     char error[40];
+    uint32_t progress_epoch, progress_len; /* of the last progress that it reported */
 };
 
 struct model_gone {
@@ -143,6 +145,20 @@ struct model_gone {
     enum gone_reason reason;
     uint32_t epoch; /* of an ack; the number of the queue it was dead-lettered to */
     int64_t at_ms;
+};
+
+#define MODEL_JOBS 64
+
+/* A message that has left a queue: model_job.h. */
+struct model_job {
+    uint64_t id; /* 0 = unused */
+    uint32_t queue; /* number */
+    enum gone_reason reason;
+    enum { MODEL_JOB_NOT_KEPT, MODEL_JOB_KEPT, MODEL_JOB_FORGOTTEN, MODEL_JOB_UNCERTAIN } memory;
+    int64_t ended_ms;
+    uint32_t deliveries, failures, keys;
+    int64_t result_len; /* -1 = it has none */
+    uint8_t result_fill;
 };
 
 /* A place in the line of a queue. */
@@ -365,6 +381,8 @@ struct model {
     uint32_t acked_count, acked_capacity;
     struct model_gone *gone;
     uint32_t gone_count, gone_capacity;
+    struct model_job jobs[MODEL_JOBS];
+    uint64_t job_count;
     struct model_session sessions[MODEL_SESSIONS];
     uint32_t highest_epoch; /* of all producer sessions, also of those that are gone */
     struct model_attempt attempts[MODEL_ATTEMPTS];

@@ -159,6 +159,7 @@ void model_fire(struct model *m, uint32_t queue_number)
             model_fire_retention(m, i);
             model_pause_fire(m, i);
             model_acked_fire(m, i);
+            model_job_fire(m, i);
         }
     }
 }

@@ -19,6 +19,7 @@
  *   model_pause.c   queues that rest
  *   model_frozen.c  frozen queues, topics and features
  *   model_acked.c   messages that are kept after their ack
+ *   model_job.c     the status of jobs
  *   model_expire.c  what is over its time, what is purged
  *   model_once.c    dedup ids
  *   model_tx.c      transactions
@@ -31,6 +32,7 @@
 
 #include "tests/machine/model.h"
 #include "tests/machine/model_frozen.h"
+#include "tests/machine/model_job.h"
 
 /* Why a message is given up. */
 enum model_cause { MODEL_USED_UP, MODEL_REJECTED, MODEL_EXPIRED };

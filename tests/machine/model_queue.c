@@ -204,6 +204,7 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
         m->queues[i].old_delay_until_ms = m->now_ms + m->queues[i].config.delay;
     }
     model_rate_configure(m, i, config);
+    model_job_configure(m, i);
     m->push_version += m->queues[i].push.version != 0 &&
                        m->queues[i].config.max_inflight != config->max_inflight;
     m->queues[i].config = *config;
@@ -233,9 +234,18 @@ bool model_queue_purge(struct model *m, const struct op_queue_purge *op,
     if (i < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
     }
+    if (op->history) {
+        model_job_purge(m, i, op);
+        return model_same_status(m, reply->error.status, HF_OK);
+    }
     if (op->states != 0 || op->before.set) {
         n = model_purge_some(m, i, op);
     } else {
+        for (uint32_t k = 0; k < m->count; k++) {
+            if (m->messages[k].queue == i) {
+                model_job_ends(m, &m->messages[k], GONE_UNKNOWN);
+            }
+        }
         n = empty(m, i);
         m->queues[i].purged += n;
         m->queues[i].floor_id = m->next_id;

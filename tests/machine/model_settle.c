@@ -246,14 +246,19 @@ static bool extend(struct model *m, struct model_message *msg,
     msg->lapsed = false;
     msg->retry = false;
     model_enter(m, msg, MESSAGE_LEASED);
+    if (e->progress.data != NULL) {
+        msg->progress_epoch = msg->epoch;
+        msg->progress_len = e->progress.len;
+    }
     return expect_settle(m, got, HF_OK, late, false, capped, MESSAGE_LEASED, due_ms);
 }
 
-static void finish(struct model *m, struct model_message *msg)
+static void finish(struct model *m, struct model_message *msg, struct slice result)
 {
     m->queues[msg->queue].acked_total++;
     model_settled(m, msg);
     model_remember(m, msg->id, GONE_ACKED, msg->epoch);
+    model_job_result(m, result);
     model_acked(m, msg);
     model_take_away(m, msg);
 }
@@ -274,7 +279,7 @@ bool model_settle_current(struct model *m, struct model_message *msg,
         if (msg->ended && !any) {
             return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
         }
-        finish(m, msg);
+        finish(m, msg, e->result);
         return expect_settle(m, got, HF_OK, late, false, false, MESSAGE_DELETED, 0);
     }
     if (op->kind == SETTLE_EXTEND && e->delay.value > 0) {
@@ -323,7 +328,8 @@ static bool reaches_dead_letter(struct model *m, int queue,
 }
 
 static bool settle_dead_letter(struct model *m, int queue, struct model_message *msg,
-                               const struct op_settle *op, int64_t lease,
+                               const struct op_settle *op,
+                               const struct op_settle_entry *e, int64_t lease,
                                const struct op_settle_result *got)
 {
     if (op->kind == SETTLE_EXTEND && lease == 0) {
@@ -340,7 +346,7 @@ static bool settle_dead_letter(struct model *m, int queue, struct model_message 
     msg->letters[LIMIT_DEAD_LETTERS - 1].queue = 0;
     if (op->kind == SETTLE_ACK) {
         model_enter(m, msg, MESSAGE_PARKED);
-        finish(m, msg);
+        finish(m, msg, e->result);
         return expect_settle(m, got, HF_OK, true, false, false, MESSAGE_DELETED, 0);
     }
     msg->due_ms = m->now_ms + lease;
@@ -380,7 +386,7 @@ bool model_settle_one(struct model *m, int queue, const struct op_settle *op,
     msg = model_find(m, w.id);
     if (any && msg != NULL && msg->queue != queue &&
         reaches_dead_letter(m, queue, msg, w.epoch, lease)) {
-        return settle_dead_letter(m, queue, msg, op, lease, got);
+        return settle_dead_letter(m, queue, msg, op, e, lease, got);
     }
     if (msg == NULL && model_may_be_in_frozen_queue(m, got->error.gone)) {
         return expect_settle(m, got, HF_E_MESSAGE_NOT_FOUND, 0, 0, 0, MESSAGE_DELETED, 0);

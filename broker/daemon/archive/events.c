@@ -31,7 +31,8 @@ struct event event_of(const struct op_request *r)
     case OP_QUEUE_DELETE:
         return (struct event){.kind = EVENT_QUEUE, .name = r->queue_delete.queue};
     case OP_QUEUE_PURGE:
-        return (struct event){EVENT_QUEUE, r->queue_purge.queue, r->queue_purge.cursor};
+        return (struct event){r->queue_purge.history ? EVENT_NONE : EVENT_QUEUE,
+                              r->queue_purge.queue, r->queue_purge.cursor};
     case OP_TOPIC_DELETE:
         return (struct event){.kind = EVENT_TOPIC, .name = r->topic_delete.topic};
     case OP_FAILED_DELETE:

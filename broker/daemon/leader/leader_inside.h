@@ -97,6 +97,7 @@ struct leader {
     struct {
         int64_t look_ms; /* not before then, by the node's own clock */
         int64_t logged_ms;
+        int64_t history_logged_ms;
         uint64_t left_bytes; /* to remove after the purge that is in flight */
         bool purging;
     } space;

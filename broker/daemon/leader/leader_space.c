@@ -1,8 +1,9 @@
-/* leader_space.c: when space is short, remove acked messages before sends are rejected.
+/* leader_space.c: when space is short, remove what has ended before sends are rejected.
  *
- * Only queues with retain_acked_low_disk=delete lose any. Disks differ between nodes, so the
- * leader decides, and logs ordinary purges. It removes as much as the last look asked for,
- * and then waits for a checkpoint, which frees the pages. */
+ * The oldest jobs of the largest history go first. Then acked messages follow, but only in queues
+ * with retain_acked_low_disk=delete. Disks differ between nodes, so the leader decides, and logs
+ * ordinary purges. It removes as much as the last look asked for, and then waits for a checkpoint,
+ * which frees the pages. */
 #include "broker/base/log.h"
 #include "broker/daemon/leader/leader_inside.h"
 
@@ -26,6 +27,21 @@ static void on_purged(void *ctx, int status, const struct op_reply *reply)
     leader_free_space(l);
 }
 
+static void warn(struct leader *l, const struct machine_expendable *found,
+                 int64_t clock_ms)
+{
+    int64_t *logged_ms = found->is_history ? &l->space.history_logged_ms : &l->space.logged_ms;
+
+    if (*logged_ms != 0 && clock_ms - *logged_ms < LOG_MS) {
+        return;
+    }
+    *logged_ms = clock_ms;
+    log_line(LOG_WARN, "queue", "disk space is low: deleting the oldest %s of %.*s early%s",
+             found->is_history ? "finished jobs from the history" : "acked messages",
+             (int)found->queue.len, (const char *)found->queue.data,
+             found->is_history ? "" : " (retain_acked_low_disk)");
+}
+
 /* False: there is nothing to remove, or the log is busy. */
 static bool purge(struct leader *l, int64_t clock_ms)
 {
@@ -37,15 +53,10 @@ static bool purge(struct leader *l, int64_t clock_ms)
                                  left < STEP_BYTES ? left : STEP_BYTES, &found)) {
         return false;
     }
-    if (l->space.logged_ms == 0 || clock_ms - l->space.logged_ms >= LOG_MS) {
-        l->space.logged_ms = clock_ms;
-        log_line(LOG_WARN, "queue",
-                 "disk space is low: deleting the oldest acked messages of %.*s "
-                 "early (retain_acked_low_disk)",
-                 (int)found.queue.len, (const char *)found.queue.data);
-    }
+    warn(l, &found, clock_ms);
     request.queue_purge = (struct op_queue_purge){.queue = found.queue,
-                                                  .states = 1u << MESSAGE_ACKED,
+                                                  .states = found.is_history ? 0 : 1u << MESSAGE_ACKED,
+                                                  .history = found.is_history,
                                                   .before = {true, found.before_ms}};
     l->space.left_bytes -= found.bytes < left ? found.bytes : left;
     return leader_propose_request(l, &request, on_purged, l) == HF_OK;

@@ -103,6 +103,9 @@
     [OP_FROZEN_LIST] = {.needs = RIGHT_CLUSTER}, \
     [OP_FROZEN_EXPORT] = {.needs = RIGHT_CLUSTER}, \
     [OP_RECOVER] = {.needs = RIGHT_MANAGE, .name = OF(recover.queue)}, \
+    [OP_JOB_STATUS] = {.needs = RIGHT_RECEIVE, .name = OF(job_status.queue)}, \
+    [OP_JOB_WAIT] = {.needs = RIGHT_RECEIVE, .name = OF(job_wait.queue)}, \
+    [OP_JOB_LIST] = {.needs = RIGHT_RECEIVE, .name = OF(job_list.queue)}, \
     [OP_RECEIVE_WITHDRAW] = {.needs = ANYBODY},
 
 #endif

@@ -199,6 +199,7 @@ bool dispatch_go_on(struct dispatch *d)
     turn_begin(&d->turn, !turn_has_time(&d->turn, TURN_READS) && has_backlog(d));
     handover_go_on(d);
     again = read_go_on(d) || again;
+    job_wait_go_on(d);
     if (d->watches.to_check != NULL && !turn_waits(&d->watches_turn)) {
         turn_wait(&d->turn, TURN_WAKEUPS, &d->watches_turn);
     }
@@ -404,6 +405,7 @@ bool dispatch_is_for_leader(const struct dispatch *d, const struct dispatch_sess
     case OP_CLUSTER_RECOVER:
         return false;
     case OP_EXPLAIN: /* only the leader knows the consumers */
+    case OP_JOB_WAIT:
         return true;
     default:
         return !(op_is_read(op) && s->stale_reads && raftlog_may_show(d->log));

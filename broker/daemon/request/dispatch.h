@@ -78,6 +78,7 @@ struct dispatch_session {
     bool queue_wait;  /* counts on the wait that a queue gives to receives */
     uint32_t in_flight; /* requests without an answer yet */
     uint32_t waiting;   /* of these, receives that stand in line */
+    uint32_t job_waits; /* Its JOB_WAIT requests that wait. */
     uint32_t creating;  /* and creations of queues */
     uint32_t in_doubt;  /* and reads that wait until it is sure who leads; their owner
                            takes no more requests from it meanwhile: what they bring may

@@ -6,6 +6,7 @@
 #include "broker/daemon/inspect/inspect.h"
 #include "broker/daemon/request/audit.h"
 #include "broker/daemon/request/dispatch.h"
+#include "broker/daemon/request/job_watch.h"
 #include "broker/daemon/request/lease_watch.h"
 
 /* What one request may decode to: LIMIT_BATCH entries of a send are the largest. */
@@ -87,6 +88,7 @@ struct dispatch {
     struct request *seeking; /* questions who it is; handover.c */
     struct lease_watches watches;
     struct turn_waiter watches_turn;
+    struct job_watches job_watches;
     struct inspect inspect;
 };
 
@@ -190,6 +192,9 @@ void log_read(struct dispatch *d, struct dispatch_session *s, const struct op_re
 
 /* ---- read.c ---- */
 
+/* Fill in what the applied state says, or a rejection. The caller has made sure that it may. */
+void read_state(struct dispatch *d, struct dispatch_session *s,
+                const struct op_request *request, struct op_reply *reply);
 /* At once, or when this node is sure that it leads. */
 void read_answer(struct dispatch *d, struct dispatch_session *s,
                  const struct op_request *request, struct slice fields, uint64_t start_ns);

@@ -14,9 +14,9 @@ struct search {
 };
 
 /* What the applied state says. `search` is NULL, or has the answer already. */
-static void read_state(struct dispatch *d, struct dispatch_session *s,
-                       const struct op_request *request, const struct search *search,
-                       struct op_reply *reply)
+static void read_or_take(struct dispatch *d, struct dispatch_session *s,
+                         const struct op_request *request, const struct search *search,
+                         struct op_reply *reply)
 {
     struct op_request narrowed = *request;
 
@@ -45,6 +45,12 @@ static void read_state(struct dispatch *d, struct dispatch_session *s,
     if (reply->error.status != HF_OK) {
         reply_refuse(d, reply, reply->error.status);
     }
+}
+
+void read_state(struct dispatch *d, struct dispatch_session *s,
+                const struct op_request *request, struct op_reply *reply)
+{
+    read_or_take(d, s, request, NULL, reply);
 }
 
 /* ---- until it is sure who leads ---- */
@@ -130,8 +136,10 @@ void read_answer(struct dispatch *d, struct dispatch_session *s,
         hold_read(d, s, request, NULL, start_ns);
         return;
     }
-    read_state(d, s, request, NULL, &reply);
-    session_send(d, s, &reply, start_ns);
+    read_state(d, s, request, &reply);
+    if (request->op != OP_JOB_WAIT || !job_wait_begin(d, s, request, &reply, start_ns)) {
+        session_send(d, s, &reply, start_ns);
+    }
 }
 
 static struct request *take_held(struct dispatch *d)
@@ -219,11 +227,16 @@ static void answer_held(struct dispatch *d, struct held_read *held)
     if (rc == HF_OK) {
         request.id = r->id;
         request.op = r->op;
-        read_state(d, r->session, &request, search, &reply);
+        read_or_take(d, r->session, &request, search, &reply);
     } else {
         reply_refuse(d, &reply, rc); /* out of memory */
     }
     end_doubt(r);
+    if (r->op == OP_JOB_WAIT && job_wait_begin(d, r->session, &request, &reply, r->start_ns)) {
+        request_unlink(r); /* The wait has its own request. */
+        free(r);
+        return;
+    }
     request_answer(r, &reply);
     search_free(search);
 }

@@ -137,6 +137,8 @@ void dispatch_session_close(struct dispatch *d, struct dispatch_session *s)
 
         if (r->op == OP_SUBSCRIBE && !r->in_doubt) {
             subscription_close(d, r);
+        } else if (r->op == OP_JOB_WAIT && !r->in_doubt) {
+            job_wait_close(r);
         } else if (op_polls(r->op) && !receive->claiming && !r->in_doubt) {
             leader_forget(d->leader, &receive->waiter);
             request_unlink(r);

@@ -20,7 +20,8 @@
  * only replies with messages, so no attempt can be skipped: if a repeat brings nothing or
  * the credit is used up, the remaining attempts are cancelled and their messages are ready.
  *
- * With `watch`, further replies report the leases that have ended: see lease_watch.h. */
+ * With `watch`, further replies report the leases that have ended: see lease_watch.h. With
+ * `report_cancels`, they report cancelled jobs: see job_watch.h. */
 #include "broker/daemon/request/dispatch_inside.h"
 #include "proto/check.h"
 
@@ -45,6 +46,7 @@ struct subscription {
     uint8_t cancelled[16]; /* the attempt that is being cancelled */
     struct request *end; /* an UNSUBSCRIBE that waits for the end of a claim, or NULL */
     struct lease_watch watch;   /* open if the client asked for it */
+    struct cancel_listener cancels; /* It listens if the client asked for that. */
     struct op_subscribe wanted; /* its slices are in bytes */
     uint8_t bytes[];
 };
@@ -155,6 +157,7 @@ static void finish(struct subscription *sub, int status)
     struct request *end = sub->end;
 
     lease_watch_close(&sub->watch);
+    cancel_report_close(&sub->cancels);
     if (sub->request.session != NULL) {
         sub->request.session->waiting--;
     }
@@ -577,6 +580,12 @@ void subscription_begin(struct dispatch *d, struct dispatch_session *s,
                          send_ended, sub);
         rc = lease_watch_add(&sub->watch, op->watch);
     }
+    if (rc == HF_OK && op->report_cancels) {
+        const struct command claim =
+            command_for_consumer(d, s, OP_RECEIVE, (struct slice){0}, op->consumer);
+
+        rc = cancel_report_listen(&sub->cancels, &sub->request, q.number, claim.actor);
+    }
     if (rc != HF_OK) {
         finish(sub, rc);
         return;
@@ -659,6 +668,7 @@ void subscription_close(struct dispatch *d, struct request *r)
     struct subscription *sub = (struct subscription *)(void *)r;
 
     lease_watch_close(&sub->watch);
+    cancel_report_close(&sub->cancels);
     r->session->waiting--;
     request_unlink(r);
     if (sub->claiming || sub->end != NULL) {

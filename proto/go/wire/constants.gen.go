@@ -204,6 +204,12 @@ const (
 	OpFrozenExport Op = 109
 	// OpRecover: RECOVER.
 	OpRecover Op = 110
+	// OpJobStatus: JOB_STATUS.
+	OpJobStatus Op = 111
+	// OpJobWait: JOB_WAIT.
+	OpJobWait Op = 112
+	// OpJobList: JOB_LIST.
+	OpJobList Op = 113
 	// OpReceiveWithdraw: RECEIVE_WITHDRAW.
 	OpReceiveWithdraw Op = 127
 )
@@ -406,6 +412,12 @@ func (v Op) String() string {
 		return "FROZEN_EXPORT"
 	case OpRecover:
 		return "RECOVER"
+	case OpJobStatus:
+		return "JOB_STATUS"
+	case OpJobWait:
+		return "JOB_WAIT"
+	case OpJobList:
+		return "JOB_LIST"
 	case OpReceiveWithdraw:
 		return "RECEIVE_WITHDRAW"
 	}
@@ -1385,6 +1397,86 @@ func (v RetryingAction) String() string {
 		return "delete"
 	}
 	return fmt.Sprintf("RetryingAction(%d)", uint32(v))
+}
+
+// JobState: The state of a job. From JOB_DEAD on, the job has ended.
+type JobState uint32
+
+const (
+	// JobUnknown: it was never sent to this queue, or has been forgotten.
+	JobUnknown JobState = 0
+	// JobWaiting: it is ready, or scheduled for later.
+	JobWaiting JobState = 1
+	// JobRunning: running.
+	JobRunning JobState = 2
+	// JobRetrying: an attempt has failed, and it waits for the next one.
+	JobRetrying JobState = 3
+	// JobDead: it is parked, or has moved to the dead-letter queue.
+	JobDead JobState = 4
+	// JobDone: done.
+	JobDone JobState = 5
+	// JobCancelled: cancelled.
+	JobCancelled JobState = 6
+	// JobExpired: expired.
+	JobExpired JobState = 7
+	// JobRemoved: it was purged, displaced, deleted as a dead letter, or moved by a redrive.
+	JobRemoved JobState = 8
+)
+
+func (v JobState) String() string {
+	switch v {
+	case JobUnknown:
+		return "unknown"
+	case JobWaiting:
+		return "waiting"
+	case JobRunning:
+		return "running"
+	case JobRetrying:
+		return "retrying"
+	case JobDead:
+		return "dead"
+	case JobDone:
+		return "done"
+	case JobCancelled:
+		return "cancelled"
+	case JobExpired:
+		return "expired"
+	case JobRemoved:
+		return "removed"
+	}
+	return fmt.Sprintf("JobState(%d)", uint32(v))
+}
+
+// AttemptOutcome: How one delivery of a job ended.
+type AttemptOutcome uint32
+
+const (
+	// JobAttemptDone: done.
+	JobAttemptDone AttemptOutcome = 1
+	// JobAttemptFailed: also if it was rejected or parked.
+	JobAttemptFailed AttemptOutcome = 2
+	// JobAttemptTimedOut: its lease expired.
+	JobAttemptTimedOut AttemptOutcome = 3
+	// JobAttemptReleased: the worker gave it back, or an operator reclaimed it.
+	JobAttemptReleased AttemptOutcome = 4
+	// JobAttemptInterrupted: the job was cancelled while it ran.
+	JobAttemptInterrupted AttemptOutcome = 5
+)
+
+func (v AttemptOutcome) String() string {
+	switch v {
+	case JobAttemptDone:
+		return "done"
+	case JobAttemptFailed:
+		return "failed"
+	case JobAttemptTimedOut:
+		return "timed_out"
+	case JobAttemptReleased:
+		return "released"
+	case JobAttemptInterrupted:
+		return "interrupted"
+	}
+	return fmt.Sprintf("AttemptOutcome(%d)", uint32(v))
 }
 
 // LimitFrameBytes is LIMIT_FRAME_BYTES of limits.h.

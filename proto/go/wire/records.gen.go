@@ -601,6 +601,9 @@ type QueuePurgeRequest struct {
 	Before time.Time
 	// Cursor: from the previous response; messages that arrived after the first step are kept.
 	Cursor []byte
+	// History: delete no messages, but the history of the jobs that have ended, or that ended before that time. Not
+	// together with states.
+	History bool
 }
 
 func (r *QueuePurgeRequest) encode(e *encoder) {
@@ -619,6 +622,10 @@ func (r *QueuePurgeRequest) encode(e *encoder) {
 		e.field(&m, 30)
 		e.bytes(r.Cursor)
 	}
+	if r.History {
+		e.field(&m, 353)
+		e.bool(r.History)
+	}
 	e.endRecord(m)
 }
 
@@ -633,6 +640,8 @@ func (r *QueuePurgeRequest) decode(d *decoder) {
 			r.Before = d.time()
 		case 30:
 			r.Cursor = d.bytes()
+		case 353:
+			r.History = d.bool()
 		default:
 			d.skip()
 		}
@@ -1238,6 +1247,10 @@ type SettleEntry struct {
 	Reason string
 	// Rank: the message's new rank or priority. Only for release and park.
 	Rank *int64
+	// Result: the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack.
+	Result []byte
+	// Progress: a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend.
+	Progress string
 }
 
 func (r *SettleEntry) encode(e *encoder) {
@@ -1256,6 +1269,14 @@ func (r *SettleEntry) encode(e *encoder) {
 		e.field(&m, 127)
 		e.int(*r.Rank)
 	}
+	if r.Result != nil {
+		e.field(&m, 343)
+		e.bytes(r.Result)
+	}
+	if r.Progress != "" {
+		e.field(&m, 344)
+		e.text(r.Progress)
+	}
 	e.endRecord(m)
 }
 
@@ -1270,6 +1291,10 @@ func (r *SettleEntry) decode(d *decoder) {
 			r.Reason = d.text()
 		case 127:
 			r.Rank = Ptr(d.int())
+		case 343:
+			r.Result = d.bytes()
+		case 344:
+			r.Progress = d.text()
 		default:
 			d.skip()
 		}
@@ -2105,6 +2130,9 @@ type SubscribeRequest struct {
 	Isolate bool
 	// MaxRun: as in RECEIVE; ignored below cluster level 5.
 	MaxRun uint32
+	// ReportCancels: report in cancelled when a message that is leased under this subscription's consumer name is
+	// cancelled.
+	ReportCancels bool
 }
 
 func (r *SubscribeRequest) encode(e *encoder) {
@@ -2149,6 +2177,10 @@ func (r *SubscribeRequest) encode(e *encoder) {
 		e.field(&m, 555)
 		e.uint(uint64(r.MaxRun))
 	}
+	if r.ReportCancels {
+		e.field(&m, 348)
+		e.bool(r.ReportCancels)
+	}
 	e.endRecord(m)
 }
 
@@ -2177,6 +2209,8 @@ func (r *SubscribeRequest) decode(d *decoder) {
 			r.Isolate = d.bool()
 		case 555:
 			r.MaxRun = uint32(d.uint())
+		case 348:
+			r.ReportCancels = d.bool()
 		default:
 			d.skip()
 		}
@@ -5181,6 +5215,158 @@ func (r *RecoverRequest) decode(d *decoder) {
 	}
 }
 
+// JobStatusRequest is the protocol's record job_status.
+type JobStatusRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// ID: id of the message; give this or key.
+	ID *ID
+	// Key: a key that the message was sent with; give this or id.
+	Key string
+}
+
+func (r *JobStatusRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if r.ID != nil {
+		e.field(&m, 27)
+		e.id(*r.ID)
+	}
+	if r.Key != "" {
+		e.field(&m, 41)
+		e.text(r.Key)
+	}
+	e.endRecord(m)
+}
+
+func (r *JobStatusRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 27:
+			r.ID = Ptr(d.id())
+		case 41:
+			r.Key = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// JobWaitRequest is the protocol's record job_wait.
+type JobWaitRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// ID: id of the message; give this or key.
+	ID *ID
+	// Key: a key that the message was sent with; give this or id.
+	Key string
+	// Wait: ms to wait for the end of the job; default 20000. Default: 20000.
+	Wait *time.Duration
+}
+
+func (r *JobWaitRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if r.ID != nil {
+		e.field(&m, 27)
+		e.id(*r.ID)
+	}
+	if r.Key != "" {
+		e.field(&m, 41)
+		e.text(r.Key)
+	}
+	if r.Wait != nil {
+		e.field(&m, 19)
+		e.duration(*r.Wait)
+	}
+	e.endRecord(m)
+}
+
+func (r *JobWaitRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 27:
+			r.ID = Ptr(d.id())
+		case 41:
+			r.Key = d.text()
+		case 19:
+			r.Wait = Ptr(d.duration())
+		default:
+			d.skip()
+		}
+	}
+}
+
+// JobListRequest is the protocol's record job_list.
+type JobListRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// Key: only those that were sent with this key.
+	Key string
+	// State: only those that ended in this state; absent = all.
+	State JobState
+	// Before: begin with the last job that ended before this time, in Unix ms.
+	Before time.Time
+	// Cursor: from the previous response; absent = from the start.
+	Cursor []byte
+	// Limit: maximum number of results. Default: 100.
+	Limit uint32
+}
+
+func (r *JobListRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if r.Key != "" {
+		e.field(&m, 41)
+		e.text(r.Key)
+	}
+	if r.State != 0 {
+		e.field(&m, 29)
+		e.uint(uint64(r.State))
+	}
+	if !r.Before.IsZero() {
+		e.field(&m, 139)
+		e.time(r.Before)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	if r.Limit != 0 {
+		e.field(&m, 31)
+		e.uint(uint64(r.Limit))
+	}
+	e.endRecord(m)
+}
+
+func (r *JobListRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 41:
+			r.Key = d.text()
+		case 29:
+			r.State = JobState(d.uint())
+		case 139:
+			r.Before = d.time()
+		case 30:
+			r.Cursor = d.bytes()
+		case 31:
+			r.Limit = uint32(d.uint())
+		default:
+			d.skip()
+		}
+	}
+}
+
 // ReceiveWithdrawRequest is the protocol's record receive_withdraw.
 type ReceiveWithdrawRequest struct {
 	// RequestID: id of the request that waits.
@@ -6231,6 +6417,10 @@ type QueueInfo struct {
 	FrozenAt time.Time
 	// FrozenReason: the reason that was given to FREEZE.
 	FrozenReason string
+	// Finished: number of jobs in its history.
+	Finished uint64
+	// HistoryBytes: bytes of that history, and of the attempts and the progress of its live jobs.
+	HistoryBytes uint64
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -6375,6 +6565,14 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 646)
 		e.text(r.FrozenReason)
 	}
+	if r.Finished != 0 {
+		e.field(&m, 351)
+		e.uint(r.Finished)
+	}
+	if r.HistoryBytes != 0 {
+		e.field(&m, 352)
+		e.uint(r.HistoryBytes)
+	}
 	e.endRecord(m)
 }
 
@@ -6451,6 +6649,10 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.FrozenAt = d.time()
 		case 646:
 			r.FrozenReason = d.text()
+		case 351:
+			r.Finished = d.uint()
+		case 352:
+			r.HistoryBytes = d.uint()
 		default:
 			d.skip()
 		}
@@ -7115,7 +7317,8 @@ type Message struct {
 	Failures uint32
 	// Retry: it is scheduled because it waits for a retry.
 	Retry bool
-	// LastTry: only in a receive with push_version: one more failure reaches max_failures.
+	// LastTry: only in a message that was received: this is its last attempt, because one more failure reaches
+	// max_failures.
 	LastTry bool
 	// SentAt: Unix ms when it was stored.
 	SentAt time.Time
@@ -7405,6 +7608,8 @@ type SettleResult struct {
 	// GivenBack: with StaleReceipt: this receipt has already returned or parked the message, for example in an
 	// attempt whose response was lost. Not set for an ack or a real extension.
 	GivenBack bool
+	// ResultDropped: the ack has succeeded, but its result was not stored, because the queue keeps no history.
+	ResultDropped bool
 	// Status: how this entry ended; absent = 0 = OK.
 	Status Status
 	// ErrorDetail explains a Status other than StatusOK.
@@ -7436,6 +7641,10 @@ func (r *SettleResult) encode(e *encoder) {
 	if r.GivenBack {
 		e.field(&m, 270)
 		e.bool(r.GivenBack)
+	}
+	if r.ResultDropped {
+		e.field(&m, 350)
+		e.bool(r.ResultDropped)
 	}
 	if r.Status != 0 {
 		e.field(&m, 48)
@@ -7507,6 +7716,8 @@ func (r *SettleResult) decode(d *decoder) {
 			r.Capped = d.bool()
 		case 270:
 			r.GivenBack = d.bool()
+		case 350:
+			r.ResultDropped = d.bool()
 		case 48:
 			r.Status = Status(d.uint())
 		case 49:
@@ -7903,6 +8114,8 @@ type Lost struct {
 	Receipt []byte
 	// ID: id of the message.
 	ID ID
+	// Gone: the reason if the message is gone, such as cancelled.
+	Gone GoneReason
 }
 
 func (r *Lost) encode(e *encoder) {
@@ -7919,6 +8132,10 @@ func (r *Lost) encode(e *encoder) {
 		e.field(&m, 27)
 		e.id(r.ID)
 	}
+	if r.Gone != 0 {
+		e.field(&m, 57)
+		e.uint(uint64(r.Gone))
+	}
 	e.endRecord(m)
 }
 
@@ -7931,6 +8148,8 @@ func (r *Lost) decode(d *decoder) {
 			r.Receipt = d.bytes()
 		case 27:
 			r.ID = d.id()
+		case 57:
+			r.Gone = GoneReason(d.uint())
 		default:
 			d.skip()
 		}
@@ -8145,6 +8364,32 @@ func (r *PublishReply) decode(d *decoder) {
 	}
 }
 
+// CancelledJob is the protocol's record cancelled_job.
+type CancelledJob struct {
+	// ID: id of the message.
+	ID ID
+}
+
+func (r *CancelledJob) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.ID != (ID{}) {
+		e.field(&m, 27)
+		e.id(r.ID)
+	}
+	e.endRecord(m)
+}
+
+func (r *CancelledJob) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 27:
+			r.ID = d.id()
+		default:
+			d.skip()
+		}
+	}
+}
+
 // SubscribeReply is the protocol's record subscribe_reply.
 type SubscribeReply struct {
 	// Messages: the messages that were just leased.
@@ -8158,6 +8403,8 @@ type SubscribeReply struct {
 	Probe bool
 	// RateLimited: the queue has a rate or group_rate, so a worker must not prefetch.
 	RateLimited bool
+	// Cancelled: with report_cancels: leased messages that were cancelled.
+	Cancelled []CancelledJob
 }
 
 func (r *SubscribeReply) encode(e *encoder) {
@@ -8182,6 +8429,10 @@ func (r *SubscribeReply) encode(e *encoder) {
 		e.field(&m, 556)
 		e.bool(r.RateLimited)
 	}
+	if len(r.Cancelled) > 0 {
+		e.field(&m, 349)
+		encodeList(e, r.Cancelled)
+	}
 	e.endRecord(m)
 }
 
@@ -8198,6 +8449,8 @@ func (r *SubscribeReply) decode(d *decoder) {
 			r.Probe = d.bool()
 		case 556:
 			r.RateLimited = d.bool()
+		case 349:
+			r.Cancelled = decodeList[CancelledJob](d)
 		default:
 			d.skip()
 		}
@@ -10427,6 +10680,279 @@ func (r *RecoverReply) decode(d *decoder) {
 			r.Done = d.bool()
 		case 86:
 			r.Results = decodeList[SendResult](d)
+		default:
+			d.skip()
+		}
+	}
+}
+
+// JobAttempt is the protocol's record job_attempt.
+type JobAttempt struct {
+	// Outcome: how it ended.
+	Outcome AttemptOutcome
+	// StartedAt: Unix ms when the job was delivered.
+	StartedAt time.Time
+	// EndedAt: Unix ms when the attempt ended.
+	EndedAt time.Time
+	// Consumer: name of the worker.
+	Consumer string
+	// LastError: the error that it reported, without its middle if it is longer than 512 bytes.
+	LastError string
+}
+
+func (r *JobAttempt) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Outcome != 0 {
+		e.field(&m, 355)
+		e.uint(uint64(r.Outcome))
+	}
+	if !r.StartedAt.IsZero() {
+		e.field(&m, 153)
+		e.time(r.StartedAt)
+	}
+	if !r.EndedAt.IsZero() {
+		e.field(&m, 154)
+		e.time(r.EndedAt)
+	}
+	if r.Consumer != "" {
+		e.field(&m, 97)
+		e.text(r.Consumer)
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	e.endRecord(m)
+}
+
+func (r *JobAttempt) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 355:
+			r.Outcome = AttemptOutcome(d.uint())
+		case 153:
+			r.StartedAt = d.time()
+		case 154:
+			r.EndedAt = d.time()
+		case 97:
+			r.Consumer = d.text()
+		case 98:
+			r.LastError = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// Job is the protocol's record job.
+type Job struct {
+	// ID: id of the message; absent if no job with the key is known.
+	ID ID
+	// State: the job's state.
+	State JobState
+	// Reason: of a dead job: max_failures, max_deliveries, rejected, expired, displaced or parked. Of a removed one:
+	// purged, displaced, deleted (as a dead letter) or moved. It may be absent if the queue keeps no history.
+	Reason string
+	// MovedTo: the queue that a dead or moved job went to.
+	MovedTo string
+	// Keys: the keys by which it can be found.
+	Keys []string
+	// SentAt: Unix ms when it was stored; 0 or absent = unknown.
+	SentAt time.Time
+	// Due: Unix ms when a job that is scheduled or retrying becomes ready; otherwise 0 or absent.
+	Due time.Time
+	// StartedAt: Unix ms when its last attempt began; 0 or absent = it has not run.
+	StartedAt time.Time
+	// EndedAt: Unix ms when it ended; 0 or absent = it has not ended, or the time is unknown.
+	EndedAt time.Time
+	// KeptUntil: Unix ms when the queue forgets a job that has ended; 0 or absent = it is not in the history.
+	KeptUntil time.Time
+	// Consumer: name of the worker that holds it, or held it last.
+	Consumer string
+	// Deliveries: number of attempts that have begun.
+	Deliveries uint32
+	// Failures: number of attempts that have failed.
+	Failures uint32
+	// LastError: reason of the last failure.
+	LastError string
+	// Attempts: its last attempts that have ended, oldest first; only if the queue keeps a history.
+	Attempts []JobAttempt
+	// Progress: what its last attempt has reported, until the job leaves the queue.
+	Progress string
+	// Result: what the ack of a job that is done has carried; absent if there is none.
+	Result []byte
+}
+
+func (r *Job) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.ID != (ID{}) {
+		e.field(&m, 27)
+		e.id(r.ID)
+	}
+	if r.State != 0 {
+		e.field(&m, 29)
+		e.uint(uint64(r.State))
+	}
+	if r.Reason != "" {
+		e.field(&m, 25)
+		e.text(r.Reason)
+	}
+	if r.MovedTo != "" {
+		e.field(&m, 58)
+		e.text(r.MovedTo)
+	}
+	if len(r.Keys) > 0 {
+		e.field(&m, 6)
+		e.texts(r.Keys)
+	}
+	if !r.SentAt.IsZero() {
+		e.field(&m, 93)
+		e.time(r.SentAt)
+	}
+	if !r.Due.IsZero() {
+		e.field(&m, 87)
+		e.time(r.Due)
+	}
+	if !r.StartedAt.IsZero() {
+		e.field(&m, 153)
+		e.time(r.StartedAt)
+	}
+	if !r.EndedAt.IsZero() {
+		e.field(&m, 154)
+		e.time(r.EndedAt)
+	}
+	if !r.KeptUntil.IsZero() {
+		e.field(&m, 354)
+		e.time(r.KeptUntil)
+	}
+	if r.Consumer != "" {
+		e.field(&m, 97)
+		e.text(r.Consumer)
+	}
+	if r.Deliveries != 0 {
+		e.field(&m, 90)
+		e.uint(uint64(r.Deliveries))
+	}
+	if r.Failures != 0 {
+		e.field(&m, 91)
+		e.uint(uint64(r.Failures))
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
+	if len(r.Attempts) > 0 {
+		e.field(&m, 347)
+		encodeList(e, r.Attempts)
+	}
+	if r.Progress != "" {
+		e.field(&m, 344)
+		e.text(r.Progress)
+	}
+	if r.Result != nil {
+		e.field(&m, 343)
+		e.bytes(r.Result)
+	}
+	e.endRecord(m)
+}
+
+func (r *Job) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 27:
+			r.ID = d.id()
+		case 29:
+			r.State = JobState(d.uint())
+		case 25:
+			r.Reason = d.text()
+		case 58:
+			r.MovedTo = d.text()
+		case 6:
+			r.Keys = d.texts()
+		case 93:
+			r.SentAt = d.time()
+		case 87:
+			r.Due = d.time()
+		case 153:
+			r.StartedAt = d.time()
+		case 154:
+			r.EndedAt = d.time()
+		case 354:
+			r.KeptUntil = d.time()
+		case 97:
+			r.Consumer = d.text()
+		case 90:
+			r.Deliveries = uint32(d.uint())
+		case 91:
+			r.Failures = uint32(d.uint())
+		case 98:
+			r.LastError = d.text()
+		case 347:
+			r.Attempts = decodeList[JobAttempt](d)
+		case 344:
+			r.Progress = d.text()
+		case 343:
+			r.Result = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// JobReply is the protocol's record job_reply.
+type JobReply struct {
+	// Job: the job.
+	Job *Job
+}
+
+func (r *JobReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Job != nil {
+		e.field(&m, 345)
+		r.Job.encode(e)
+	}
+	e.endRecord(m)
+}
+
+func (r *JobReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 345:
+			r.Job = decodeOne[Job](d)
+		default:
+			d.skip()
+		}
+	}
+}
+
+// JobListReply is the protocol's record job_list_reply.
+type JobListReply struct {
+	// Jobs: at most 1048576 bytes of jobs.
+	Jobs []Job
+	// Cursor: repeat the request with it; absent on the last page.
+	Cursor []byte
+}
+
+func (r *JobListReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if len(r.Jobs) > 0 {
+		e.field(&m, 346)
+		encodeList(e, r.Jobs)
+	}
+	if r.Cursor != nil {
+		e.field(&m, 30)
+		e.bytes(r.Cursor)
+	}
+	e.endRecord(m)
+}
+
+func (r *JobListReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 346:
+			r.Jobs = decodeList[Job](d)
+		case 30:
+			r.Cursor = d.bytes()
 		default:
 			d.skip()
 		}

@@ -201,6 +201,12 @@ func Records(op Op) (Request, Record) {
 		return &FrozenExportRequest{}, &FrozenExportReply{}
 	case OpRecover:
 		return &RecoverRequest{}, &RecoverReply{}
+	case OpJobStatus:
+		return &JobStatusRequest{}, &JobReply{}
+	case OpJobWait:
+		return &JobWaitRequest{}, &JobReply{}
+	case OpJobList:
+		return &JobListRequest{}, &JobListReply{}
 	case OpReceiveWithdraw:
 		return &ReceiveWithdrawRequest{}, &Empty{}
 	}
@@ -1681,6 +1687,51 @@ func (r *RecoverRequest) Repeatable() bool {
 // ReadOnly implements [Request].
 func (r *RecoverRequest) ReadOnly() bool {
 	return false
+}
+
+// Op returns OpJobStatus.
+func (r *JobStatusRequest) Op() Op {
+	return OpJobStatus
+}
+
+// Repeatable implements [Request].
+func (r *JobStatusRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *JobStatusRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpJobWait.
+func (r *JobWaitRequest) Op() Op {
+	return OpJobWait
+}
+
+// Repeatable implements [Request].
+func (r *JobWaitRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *JobWaitRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpJobList.
+func (r *JobListRequest) Op() Op {
+	return OpJobList
+}
+
+// Repeatable implements [Request].
+func (r *JobListRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *JobListRequest) ReadOnly() bool {
+	return true
 }
 
 // Op returns OpReceiveWithdraw.

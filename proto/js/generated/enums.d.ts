@@ -203,3 +203,34 @@ export const RetryingAction: {
   readonly PARK: 2;
   readonly DELETE: 3;
 };
+
+/** The state of a job. From JOB_DEAD on, the job has ended. */
+export const JobState: {
+  /** it was never sent to this queue, or has been forgotten */
+  readonly UNKNOWN: 0;
+  /** it is ready, or scheduled for later */
+  readonly WAITING: 1;
+  readonly RUNNING: 2;
+  /** an attempt has failed, and it waits for the next one */
+  readonly RETRYING: 3;
+  /** it is parked, or has moved to the dead-letter queue */
+  readonly DEAD: 4;
+  readonly DONE: 5;
+  readonly CANCELLED: 6;
+  readonly EXPIRED: 7;
+  /** it was purged, displaced, deleted as a dead letter, or moved by a redrive */
+  readonly REMOVED: 8;
+};
+
+/** How one delivery of a job ended. */
+export const AttemptOutcome: {
+  readonly DONE: 1;
+  /** also if it was rejected or parked */
+  readonly FAILED: 2;
+  /** its lease expired */
+  readonly TIMED_OUT: 3;
+  /** the worker gave it back, or an operator reclaimed it */
+  readonly RELEASED: 4;
+  /** the job was cancelled while it ran */
+  readonly INTERRUPTED: 5;
+};

@@ -181,6 +181,26 @@ const RetryingAction = Object.freeze({
   DELETE: 3,
 });
 
+const JobState = Object.freeze({
+  UNKNOWN: 0,
+  WAITING: 1,
+  RUNNING: 2,
+  RETRYING: 3,
+  DEAD: 4,
+  DONE: 5,
+  CANCELLED: 6,
+  EXPIRED: 7,
+  REMOVED: 8,
+});
+
+const AttemptOutcome = Object.freeze({
+  DONE: 1,
+  FAILED: 2,
+  TIMED_OUT: 3,
+  RELEASED: 4,
+  INTERRUPTED: 5,
+});
+
 module.exports = {
   MessageState,
   GoneReason,
@@ -205,4 +225,6 @@ module.exports = {
   PushState,
   PushControl,
   RetryingAction,
+  JobState,
+  AttemptOutcome,
 };

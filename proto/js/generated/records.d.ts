@@ -94,6 +94,8 @@ export interface QueueAttributes {
   groupRate?: number;
   /** delete the queue when it is empty and unused; any other change turns this off */
   temporary?: boolean;
+  /** how long the status and result of a job are kept after it has ended; 0 = only as long as retain_acked says */
+  keepFinished?: Duration;
 }
 
 export interface NodeStatusInput {
@@ -179,6 +181,11 @@ export interface QueuePurgeInput {
   before?: Date;
   /** from the previous response; messages that arrived after the first step are kept */
   cursor?: Uint8Array;
+  /**
+   * delete no messages, but the history of the jobs that have ended, or that ended `before` that time. Not
+   * together with `states`
+   */
+  history?: boolean;
 }
 
 export interface PauseInput {
@@ -374,6 +381,10 @@ export interface SettleEntryInput {
   reason?: string;
   /** the message's new rank or priority. Only for release and park */
   rank?: number | bigint;
+  /** the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack */
+  result?: Uint8Array;
+  /** a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend */
+  progress?: string;
 }
 
 export interface SettleInput {
@@ -1277,6 +1288,41 @@ export interface RecoverInput {
   done?: boolean;
 }
 
+export interface JobStatusInput {
+  /** name of the queue */
+  queue: string;
+  /** id of the message; give this or `key` */
+  id?: string;
+  /** a key that the message was sent with; give this or `id` */
+  key?: string;
+}
+
+export interface JobWaitInput {
+  /** name of the queue */
+  queue: string;
+  /** id of the message; give this or `key` */
+  id?: string;
+  /** a key that the message was sent with; give this or `id` */
+  key?: string;
+  /** ms to wait for the end of the job; default 20000 */
+  wait?: Duration;
+}
+
+export interface JobListInput {
+  /** name of the queue */
+  queue: string;
+  /** only those that were sent with this key */
+  key?: string;
+  /** only those that ended in this state; absent = all (see `JobState`) */
+  state?: number | bigint;
+  /** begin with the last job that ended before this time, in Unix ms */
+  before?: Date;
+  /** from the previous response; absent = from the start */
+  cursor?: Uint8Array;
+  /** maximum number of results */
+  limit?: number | bigint;
+}
+
 export interface ReceiveWithdrawInput {
   /** id of the request that waits */
   requestId: number | bigint;
@@ -1589,6 +1635,10 @@ export interface QueueInfo {
   frozenAt?: Date;
   /** the reason that was given to FREEZE */
   frozenReason: string;
+  /** number of jobs in its history */
+  finished: number;
+  /** bytes of that history, and of the attempts and the progress of its live jobs */
+  historyBytes: number;
 }
 
 export interface QueueListReply {
@@ -1766,7 +1816,7 @@ export interface Message {
   failures: number;
   /** it is scheduled because it waits for a retry */
   retry: boolean;
-  /** only in a receive with `push_version`: one more failure reaches `max_failures` */
+  /** only in a message that was received: this is its last attempt, because one more failure reaches `max_failures` */
   lastTry: boolean;
   /** Unix ms when it was stored */
   sentAt?: Date;
@@ -1833,6 +1883,8 @@ export interface SettleResult {
    * response was lost. Not set for an ack or a real extension
    */
   givenBack: boolean;
+  /** the ack has succeeded, but its `result` was not stored, because the queue keeps no history */
+  resultDropped: boolean;
   /** how this entry ended; absent = 0 = OK */
   status: number;
   /** a sentence that describes the error */
@@ -1948,6 +2000,8 @@ export interface Lost {
   receipt: string;
   /** id of the message */
   id: string;
+  /** the reason if the message is gone, such as `cancelled` (see `GoneReason`) */
+  gone: number;
 }
 
 export interface HeartbeatReply {
@@ -2547,6 +2601,72 @@ export interface RecoverReply {
   results: SendResult[];
 }
 
+export interface JobAttempt {
+  /** how it ended (see `AttemptOutcome`) */
+  outcome: number;
+  /** Unix ms when the job was delivered */
+  startedAt?: Date;
+  /** Unix ms when the attempt ended */
+  endedAt?: Date;
+  /** name of the worker */
+  consumer: string;
+  /** the error that it reported, without its middle if it is longer than 512 bytes */
+  lastError: string;
+}
+
+export interface Job {
+  /** id of the message; absent if no job with the key is known */
+  id: string;
+  /** the job's state (see `JobState`) */
+  state: number;
+  /**
+   * of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed
+   * one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. It may be absent if the queue keeps no
+   * history
+   */
+  reason: string;
+  /** the queue that a dead or moved job went to */
+  movedTo: string;
+  /** the keys by which it can be found */
+  keys: string[];
+  /** Unix ms when it was stored; 0 or absent = unknown */
+  sentAt?: Date;
+  /** Unix ms when a job that is scheduled or retrying becomes ready; otherwise 0 or absent */
+  due?: Date;
+  /** Unix ms when its last attempt began; 0 or absent = it has not run */
+  startedAt?: Date;
+  /** Unix ms when it ended; 0 or absent = it has not ended, or the time is unknown */
+  endedAt?: Date;
+  /** Unix ms when the queue forgets a job that has ended; 0 or absent = it is not in the history */
+  keptUntil?: Date;
+  /** name of the worker that holds it, or held it last */
+  consumer: string;
+  /** number of attempts that have begun */
+  deliveries: number;
+  /** number of attempts that have failed */
+  failures: number;
+  /** reason of the last failure */
+  lastError: string;
+  /** its last attempts that have ended, oldest first; only if the queue keeps a history */
+  attempts: JobAttempt[];
+  /** what its last attempt has reported, until the job leaves the queue */
+  progress: string;
+  /** what the ack of a job that is done has carried; absent if there is none */
+  result: Buffer;
+}
+
+export interface JobReply {
+  /** the job */
+  job?: Job;
+}
+
+export interface JobListReply {
+  /** at most 1048576 bytes of jobs */
+  jobs: Job[];
+  /** repeat the request with it; absent on the last page */
+  cursor: Buffer;
+}
+
 export interface Ops {
   /** Check that the node responds. Every node answers at once, so an idle client can use it to test its connection. */
   ping(): Promise<unknown>;
@@ -3004,6 +3124,28 @@ export interface Ops {
    * remembers the 4,096 undos that changed last.
    */
   recover(request: RecoverInput): Promise<RecoverReply>;
+  /**
+   * Get the status of a job in any state, by id or key. If several jobs have the key, it is the oldest one that
+   * has not ended, or else the one that ended last. A job that has ended is known for as long as the queue's
+   * `keep_finished` or `retain_acked` says. Without such a history, only its state is known, by its id and for
+   * about five minutes. A job that is not known has the state `unknown`, which is not an error.
+   */
+  jobStatus(request: JobStatusInput): Promise<JobReply>;
+  /**
+   * Wait until a job has ended, and get its status. The job is selected as in JOB_STATUS. The response comes as
+   * soon as the job is dead, done, cancelled, expired, removed or unknown. When `wait` is over, it comes with the
+   * current status, which is not an error. Other requests on the connection are served meanwhile. A change of
+   * leader ends the wait with NotLeader or NoLeader, so repeat the request then. A connection may have at most 768
+   * such waits.
+   */
+  jobWait(request: JobWaitInput): Promise<JobReply>;
+  /**
+   * List the jobs of a queue that have ended, newest first. The queue keeps them for as long as its
+   * `keep_finished` or `retain_acked` says. A job that ended several times, for example because it was retried as
+   * a dead letter, appears once for each time. Parked messages are still in the queue, so FAILED_LIST lists them.
+   * One request visits at most 16384 jobs, so a page may be empty although it has a `cursor`.
+   */
+  jobList(request: JobListInput): Promise<JobListReply>;
   /**
    * End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its `wait`
    * were over, so it may still return messages that were being leased. Nothing is logged, and an unknown request

@@ -114,6 +114,7 @@ const queuePurgeRecord = {
   states: { number: 138, type: "uint" },
   before: { number: 139, type: "time", staysAbsent: true },
   cursor: { number: 30, type: "bytes" },
+  history: { number: 353, type: "bool" },
 };
 
 /** @type {Table} */
@@ -209,6 +210,8 @@ const settleEntryRecord = {
   delay: { number: 11, type: "duration", staysAbsent: true },
   reason: { number: 25, type: "text" },
   rank: { number: 127, type: "int", staysAbsent: true },
+  result: { number: 343, type: "bytes" },
+  progress: { number: 344, type: "text" },
 };
 
 /** @type {Table} */
@@ -350,6 +353,7 @@ const subscribeRecord = {
   pushVersion: { number: 400, type: "uint" },
   isolate: { number: 552, type: "bool" },
   maxRun: { number: 555, type: "uint" },
+  reportCancels: { number: 348, type: "bool" },
 };
 
 /** @type {Table} */
@@ -862,6 +866,31 @@ const recoverRecord = {
 };
 
 /** @type {Table} */
+const jobStatusRecord = {
+  queue: { number: 1, type: "text" },
+  id: { number: 27, type: "hex", staysAbsent: true },
+  key: { number: 41, type: "text" },
+};
+
+/** @type {Table} */
+const jobWaitRecord = {
+  queue: { number: 1, type: "text" },
+  id: { number: 27, type: "hex", staysAbsent: true },
+  key: { number: 41, type: "text" },
+  wait: { number: 19, type: "duration" },
+};
+
+/** @type {Table} */
+const jobListRecord = {
+  queue: { number: 1, type: "text" },
+  key: { number: 41, type: "text" },
+  state: { number: 29, type: "uint" },
+  before: { number: 139, type: "time", staysAbsent: true },
+  cursor: { number: 30, type: "bytes" },
+  limit: { number: 31, type: "uint" },
+};
+
+/** @type {Table} */
 const receiveWithdrawRecord = {
   requestId: { number: 600, type: "uint" },
 };
@@ -1037,6 +1066,8 @@ const queueInfoRecord = {
   retrying: { number: 558, type: "uint" },
   frozenAt: { number: 645, type: "time", staysAbsent: true },
   frozenReason: { number: 646, type: "text" },
+  finished: { number: 351, type: "uint" },
+  historyBytes: { number: 352, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1187,6 +1218,7 @@ const settleResultRecord = {
   already: { number: 100, type: "bool" },
   capped: { number: 101, type: "bool" },
   givenBack: { number: 270, type: "bool" },
+  resultDropped: { number: 350, type: "bool" },
   status: { number: 48, type: "uint" },
   message: { number: 49, type: "text" },
   element: { number: 50, type: "text" },
@@ -1262,6 +1294,7 @@ const lostRecord = {
   queue: { number: 1, type: "text" },
   receipt: { number: 24, type: "hex" },
   id: { number: 27, type: "hex" },
+  gone: { number: 57, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1299,12 +1332,18 @@ const publishReplyRecord = {
 };
 
 /** @type {Table} */
+const cancelledJobRecord = {
+  id: { number: 27, type: "hex" },
+};
+
+/** @type {Table} */
 const subscribeReplyRecord = {
   messages: { number: 89, type: "maps", record: messageRecord },
   more: { number: 84, type: "bool" },
   ended: { number: 281, type: "bytes" },
   probe: { number: 401, type: "bool" },
   rateLimited: { number: 556, type: "bool" },
+  cancelled: { number: 349, type: "maps", record: cancelledJobRecord },
 };
 
 /** @type {Table} */
@@ -1653,6 +1692,47 @@ const recoverReplyRecord = {
   offset: { number: 214, type: "uint" },
   done: { number: 170, type: "bool" },
   results: { number: 86, type: "maps", record: sendResultRecord },
+};
+
+/** @type {Table} */
+const jobAttemptRecord = {
+  outcome: { number: 355, type: "uint" },
+  startedAt: { number: 153, type: "time", staysAbsent: true },
+  endedAt: { number: 154, type: "time", staysAbsent: true },
+  consumer: { number: 97, type: "text" },
+  lastError: { number: 98, type: "text" },
+};
+
+/** @type {Table} */
+const jobRecord = {
+  id: { number: 27, type: "hex" },
+  state: { number: 29, type: "uint" },
+  reason: { number: 25, type: "text" },
+  movedTo: { number: 58, type: "text" },
+  keys: { number: 6, type: "texts" },
+  sentAt: { number: 93, type: "time", staysAbsent: true },
+  due: { number: 87, type: "time", staysAbsent: true },
+  startedAt: { number: 153, type: "time", staysAbsent: true },
+  endedAt: { number: 154, type: "time", staysAbsent: true },
+  keptUntil: { number: 354, type: "time", staysAbsent: true },
+  consumer: { number: 97, type: "text" },
+  deliveries: { number: 90, type: "uint" },
+  failures: { number: 91, type: "uint" },
+  lastError: { number: 98, type: "text" },
+  attempts: { number: 347, type: "maps", record: jobAttemptRecord },
+  progress: { number: 344, type: "text" },
+  result: { number: 343, type: "bytes" },
+};
+
+/** @type {Table} */
+const jobReplyRecord = {
+  job: { number: 345, type: "fields", staysAbsent: true, record: jobRecord },
+};
+
+/** @type {Table} */
+const jobListReplyRecord = {
+  jobs: { number: 346, type: "maps", record: jobRecord },
+  cursor: { number: 30, type: "bytes" },
 };
 
 const Op = {
@@ -2342,6 +2422,27 @@ const Op = {
     reply: recoverReplyRecord,
     mayRepeat: () => true,
   },
+  JOB_STATUS: {
+    number: 111,
+    readOnly: true,
+    request: jobStatusRecord,
+    reply: jobReplyRecord,
+    mayRepeat: () => true,
+  },
+  JOB_WAIT: {
+    number: 112,
+    readOnly: true,
+    request: jobWaitRecord,
+    reply: jobReplyRecord,
+    mayRepeat: () => true,
+  },
+  JOB_LIST: {
+    number: 113,
+    readOnly: true,
+    request: jobListRecord,
+    reply: jobListReplyRecord,
+    mayRepeat: () => true,
+  },
   RECEIVE_WITHDRAW: {
     number: 127,
     readOnly: false,
@@ -2443,6 +2544,9 @@ const publicOperations = {
   frozenList: Op.FROZEN_LIST,
   frozenExport: Op.FROZEN_EXPORT,
   recover: Op.RECOVER,
+  jobStatus: Op.JOB_STATUS,
+  jobWait: Op.JOB_WAIT,
+  jobList: Op.JOB_LIST,
   receiveWithdraw: Op.RECEIVE_WITHDRAW,
 };
 
@@ -2474,6 +2578,7 @@ const durationAttributes = [
   "wait",
   "delete_unused_after",
   "rate_period",
+  "keep_finished",
 ];
 
 /**
@@ -2647,6 +2752,9 @@ module.exports = {
   frozenListRecord,
   frozenExportRecord,
   recoverRecord,
+  jobStatusRecord,
+  jobWaitRecord,
+  jobListRecord,
   receiveWithdrawRecord,
   helloReplyRecord,
   memberRecord,
@@ -2681,6 +2789,7 @@ module.exports = {
   heartbeatReplyRecord,
   publishResultRecord,
   publishReplyRecord,
+  cancelledJobRecord,
   subscribeReplyRecord,
   backupReplyRecord,
   backupReadReplyRecord,
@@ -2722,6 +2831,10 @@ module.exports = {
   frozenListReplyRecord,
   frozenExportReplyRecord,
   recoverReplyRecord,
+  jobAttemptRecord,
+  jobRecord,
+  jobReplyRecord,
+  jobListReplyRecord,
   Op,
   publicOperations,
   Limit,

@@ -175,6 +175,7 @@ def queue_purge(
     states: int | None = None,
     before: datetime | None = None,
     cursor: bytes | None = None,
+    history: bool | None = None,
 ) -> Plan[records.CountReply]:
     """Delete the messages of a queue. Without `states` and `before`, all messages are deleted in one step, including
     leased ones. Otherwise leased messages are kept, and the work is done in steps: repeat the request while the
@@ -187,6 +188,8 @@ def queue_purge(
         fields[139] = unix_ms(before)
     if cursor is not None:
         fields[30] = cursor
+    if history is not None:
+        fields[353] = history
     return records.CountReply.decode((yield Request(Op.QUEUE_PURGE, fields)).fields)
 
 
@@ -2053,6 +2056,81 @@ def recover(
     return records.RecoverReply.decode((yield Request(Op.RECOVER, fields)).fields)
 
 
+def job_status(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    id: str | None = None,
+    key: str | None = None,
+) -> Plan[records.JobReply]:
+    """Get the status of a job in any state, by id or key. If several jobs have the key, it is the oldest one that has
+    not ended, or else the one that ended last. A job that has ended is known for as long as the queue's `keep_finished`
+    or `retain_acked` says. Without such a history, only its state is known, by its id and for about five minutes. A job
+    that is not known has the state `unknown`, which is not an error."""
+    fields: Fields = {}
+    fields[1] = queue
+    if id is not None:
+        fields[27] = bytes.fromhex(id)
+    if key is not None:
+        fields[41] = key
+    return records.JobReply.decode((yield Request(Op.JOB_STATUS, fields)).fields)
+
+
+def job_wait(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    id: str | None = None,
+    key: str | None = None,
+    wait: timedelta | None = None,
+) -> Plan[records.JobReply]:
+    """Wait until a job has ended, and get its status. The job is selected as in JOB_STATUS. The response comes as soon
+    as the job is dead, done, cancelled, expired, removed or unknown. When `wait` is over, it comes with the current
+    status, which is not an error. Other requests on the connection are served meanwhile. A change of leader ends the
+    wait with NotLeader or NoLeader, so repeat the request then. A connection may have at most 768 such waits."""
+    fields: Fields = {}
+    fields[1] = queue
+    if id is not None:
+        fields[27] = bytes.fromhex(id)
+    if key is not None:
+        fields[41] = key
+    if wait is not None:
+        fields[19] = milliseconds(wait)
+    return records.JobReply.decode((yield Request(Op.JOB_WAIT, fields)).fields)
+
+
+def job_list(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    key: str | None = None,
+    state: records.JobState | None = None,
+    before: datetime | None = None,
+    cursor: bytes | None = None,
+    limit: int | None = None,
+) -> Plan[records.JobListReply]:
+    """List the jobs of a queue that have ended, newest first. The queue keeps them for as long as its `keep_finished`
+    or `retain_acked` says. A job that ended several times, for example because it was retried as a dead letter, appears
+    once for each time. Parked messages are still in the queue, so FAILED_LIST lists them. One request visits at most
+    16384 jobs, so a page may be empty although it has a `cursor`."""
+    fields: Fields = {}
+    fields[1] = queue
+    if key is not None:
+        fields[41] = key
+    if state is not None:
+        fields[29] = state
+    if before is not None:
+        fields[139] = unix_ms(before)
+    if cursor is not None:
+        fields[30] = cursor
+    if limit is not None:
+        fields[31] = limit
+    return records.JobListReply.decode((yield Request(Op.JOB_LIST, fields)).fields)
+
+
 def receive_withdraw(
     _: Caller,
     /,
@@ -2160,6 +2238,9 @@ class Ops(SyncCaller):
     frozen_list = blocking(frozen_list)
     frozen_export = blocking(frozen_export)
     recover = blocking(recover)
+    job_status = blocking(job_status)
+    job_wait = blocking(job_wait)
+    job_list = blocking(job_list)
     receive_withdraw = blocking(receive_withdraw)
 
 
@@ -2256,4 +2337,7 @@ class AsyncOps(AsyncCaller):
     frozen_list = awaitable(frozen_list)
     frozen_export = awaitable(frozen_export)
     recover = awaitable(recover)
+    job_status = awaitable(job_status)
+    job_wait = awaitable(job_wait)
+    job_list = awaitable(job_list)
     receive_withdraw = awaitable(receive_withdraw)

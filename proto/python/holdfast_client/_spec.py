@@ -106,6 +106,9 @@ class Op:
     FROZEN_LIST: Final = 108
     FROZEN_EXPORT: Final = 109
     RECOVER: Final = 110
+    JOB_STATUS: Final = 111
+    JOB_WAIT: Final = 112
+    JOB_LIST: Final = 113
     RECEIVE_WITHDRAW: Final = 127
 
 
@@ -381,6 +384,19 @@ class Field:
     ORIGIN: Final = 340
     PARENT: Final = 341
     DEPENDENTS: Final = 342
+    RESULT: Final = 343
+    PROGRESS: Final = 344
+    JOB: Final = 345
+    JOBS: Final = 346
+    ATTEMPTS: Final = 347
+    REPORT_CANCELS: Final = 348
+    CANCELLED: Final = 349
+    RESULT_DROPPED: Final = 350
+    FINISHED: Final = 351
+    HISTORY_BYTES: Final = 352
+    HISTORY: Final = 353
+    KEPT_UNTIL: Final = 354
+    OUTCOME: Final = 355
     CREDENTIAL: Final = 360
     PARTIAL: Final = 370
     PUSH_VERSION: Final = 400
@@ -482,7 +498,7 @@ READ_ONLY: Final = frozenset({
     Op.QUEUE_CONTENTS, Op.PEEK, Op.STATS, Op.GET, Op.SCHEDULE_COUNT, Op.LOG_READ, Op.TOPIC_SHOW, Op.TOPIC_LIST,
     Op.REDRIVE_LIST, Op.RECUR_LIST, Op.POLICY_LIST, Op.USER_LIST, Op.TOKEN_LIST, Op.GRANT_LIST, Op.GRANT_DEPENDENTS,
     Op.PUSH_LIST, Op.PUSH_REPORT, Op.TOPIC_PEEK, Op.EXPLAIN, Op.FAILED_LIST, Op.RETRYING_LIST, Op.FROZEN_LIST,
-    Op.FROZEN_EXPORT
+    Op.FROZEN_EXPORT, Op.JOB_STATUS, Op.JOB_WAIT, Op.JOB_LIST
 })
 
 
@@ -495,13 +511,14 @@ REPEATABLE: Final = frozenset({
     Op.RECEIVE_CANCEL, Op.USER_SET, Op.USER_REMOVE, Op.USER_LIST, Op.TOKEN_CREATE, Op.TOKEN_REVOKE, Op.TOKEN_LIST,
     Op.GRANT_SET, Op.GRANT_LIST, Op.USER_LIMIT, Op.GRANT_DEPENDENTS, Op.SIGN_IN_SET, Op.PUSH_REMOVE, Op.PUSH_CONTROL,
     Op.PUSH_LIST, Op.PUSH_REPORT, Op.TOPIC_DECIDE, Op.TOPIC_CHECK, Op.TOPIC_PEEK, Op.TOPIC_SET, Op.EXPLAIN,
-    Op.FAILED_LIST, Op.FREEZE, Op.THAW, Op.RETRYING_LIST, Op.FROZEN_LIST, Op.FROZEN_EXPORT, Op.RECOVER
+    Op.FAILED_LIST, Op.FREEZE, Op.THAW, Op.RETRYING_LIST, Op.FROZEN_LIST, Op.FROZEN_EXPORT, Op.RECOVER, Op.JOB_STATUS,
+    Op.JOB_WAIT, Op.JOB_LIST
 })
 
 
 DURATION_ATTRIBUTES: Final = frozenset({
     "lease", "delay", "max_delay", "retention", "max_lease_total", "retry_initial", "retry_max", "priority_aging",
-    "retain_acked", "dedup_window", "max_push_back", "wait", "delete_unused_after", "rate_period"
+    "retain_acked", "dedup_window", "max_push_back", "wait", "delete_unused_after", "rate_period", "keep_finished"
 })
 
 

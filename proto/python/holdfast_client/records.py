@@ -214,6 +214,37 @@ class RetryingAction(OpenEnum):
     DELETE = 3
 
 
+class JobState(OpenEnum):
+    """The state of a job. From JOB_DEAD on, the job has ended."""
+    UNKNOWN = 0
+    """it was never sent to this queue, or has been forgotten"""
+    WAITING = 1
+    """it is ready, or scheduled for later"""
+    RUNNING = 2
+    RETRYING = 3
+    """an attempt has failed, and it waits for the next one"""
+    DEAD = 4
+    """it is parked, or has moved to the dead-letter queue"""
+    DONE = 5
+    CANCELLED = 6
+    EXPIRED = 7
+    REMOVED = 8
+    """it was purged, displaced, deleted as a dead letter, or moved by a redrive"""
+
+
+class AttemptOutcome(OpenEnum):
+    """How one delivery of a job ended."""
+    DONE = 1
+    FAILED = 2
+    """also if it was rejected or parked"""
+    TIMED_OUT = 3
+    """its lease expired"""
+    RELEASED = 4
+    """the worker gave it back, or an operator reclaimed it"""
+    INTERRUPTED = 5
+    """the job was cancelled while it ran"""
+
+
 class QueueAttributes(TypedDict, total=False):
     """The settings of a queue."""
     lease: Duration
@@ -305,6 +336,8 @@ class QueueAttributes(TypedDict, total=False):
     """maximum deliveries per rate_period of each group; 0 = no limit"""
     temporary: bool
     """delete the queue when it is empty and unused; any other change turns this off"""
+    keep_finished: Duration
+    """how long the status and result of a job are kept after it has ended; 0 = only as long as retain_acked says"""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -451,6 +484,10 @@ class SettleEntry:
     5 on for release"""
     rank: int | None = None
     """the message's new rank or priority. Only for release and park"""
+    result: bytes | None = None
+    """the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack"""
+    progress: str | None = None
+    """a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -459,6 +496,8 @@ class SettleEntry:
             delay=timedelta(milliseconds=fields[11]) if 11 in fields else None,
             reason=fields.get(25),
             rank=fields.get(127),
+            result=fields.get(343),
+            progress=fields.get(344),
         )
 
     def encode(self) -> Fields:
@@ -470,6 +509,10 @@ class SettleEntry:
             fields[25] = self.reason
         if self.rank is not None:
             fields[127] = self.rank
+        if self.result is not None:
+            fields[343] = self.result
+        if self.progress is not None:
+            fields[344] = self.progress
         return fields
 
 
@@ -1054,6 +1097,10 @@ class QueueInfo:
     """Unix ms when it was frozen; 0 or absent = it is not frozen"""
     frozen_reason: str
     """the reason that was given to FREEZE"""
+    finished: int
+    """number of jobs in its history"""
+    history_bytes: int
+    """bytes of that history, and of the attempts and the progress of its live jobs"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1093,6 +1140,8 @@ class QueueInfo:
             retrying=fields.get(558, 0),
             frozen_at=to_datetime(fields[645]) if fields.get(645) else None,
             frozen_reason=fields.get(646, ""),
+            finished=fields.get(351, 0),
+            history_bytes=fields.get(352, 0),
         )
 
 
@@ -1392,7 +1441,7 @@ class Message:
     retry: bool
     """it is scheduled because it waits for a retry"""
     last_try: bool
-    """only in a receive with `push_version`: one more failure reaches `max_failures`"""
+    """only in a message that was received: this is its last attempt, because one more failure reaches `max_failures`"""
     sent_at: datetime | None
     """Unix ms when it was stored"""
     first_received_at: datetime | None
@@ -1496,6 +1545,8 @@ class SettleResult:
     given_back: bool
     """with StaleReceipt: this receipt has already returned or parked the message, for example in an attempt whose
     response was lost. Not set for an ack or a real extension"""
+    result_dropped: bool
+    """the ack has succeeded, but its `result` was not stored, because the queue keeps no history"""
     status: int
     """how this entry ended; absent = 0 = OK"""
     message: str
@@ -1532,6 +1583,7 @@ class SettleResult:
             already=fields.get(100, False),
             capped=fields.get(101, False),
             given_back=fields.get(270, False),
+            result_dropped=fields.get(350, False),
             status=fields.get(48, 0),
             message=fields.get(49, ""),
             element=fields.get(50, ""),
@@ -1703,6 +1755,8 @@ class Lost:
     """the receipt that is no longer valid; absent if the queue was deleted"""
     id: str
     """id of the message"""
+    gone: GoneReason
+    """the reason if the message is gone, such as `cancelled`"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1710,6 +1764,7 @@ class Lost:
             queue=fields.get(1, ""),
             receipt=fields.get(24, b""),
             id=fields.get(27, b"").hex(),
+            gone=GoneReason(fields.get(57, 0)),
         )
 
 
@@ -1807,6 +1862,18 @@ class PublishReply:
 
 
 @dataclass(slots=True, kw_only=True)
+class CancelledJob:
+    id: str
+    """id of the message"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            id=fields.get(27, b"").hex(),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
 class SubscribeReply:
     messages: list[Message]
     """the messages that were just leased"""
@@ -1818,6 +1885,8 @@ class SubscribeReply:
     """with `push_version`: the message is a probe, whose result PUSH_CONTROL reports"""
     rate_limited: bool
     """the queue has a `rate` or `group_rate`, so a worker must not prefetch"""
+    cancelled: list[CancelledJob]
+    """with `report_cancels`: leased messages that were cancelled"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1827,6 +1896,7 @@ class SubscribeReply:
             ended=fields.get(281, b""),
             probe=fields.get(401, False),
             rate_limited=fields.get(556, False),
+            cancelled=[CancelledJob.decode(item) for item in fields.get(349, [])],
         )
 
 
@@ -2753,4 +2823,117 @@ class RecoverReply:
             offset=fields.get(214, 0),
             done=fields.get(170, False),
             results=[SendResult.decode(item) for item in fields.get(86, [])],
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class JobAttempt:
+    outcome: AttemptOutcome
+    """how it ended"""
+    started_at: datetime | None
+    """Unix ms when the job was delivered"""
+    ended_at: datetime | None
+    """Unix ms when the attempt ended"""
+    consumer: str
+    """name of the worker"""
+    last_error: str
+    """the error that it reported, without its middle if it is longer than 512 bytes"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            outcome=AttemptOutcome(fields.get(355, 0)),
+            started_at=to_datetime(fields[153]) if fields.get(153) else None,
+            ended_at=to_datetime(fields[154]) if fields.get(154) else None,
+            consumer=fields.get(97, ""),
+            last_error=fields.get(98, ""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class Job:
+    id: str
+    """id of the message; absent if no job with the key is known"""
+    state: JobState
+    """the job's state"""
+    reason: str
+    """of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed
+    one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. It may be absent if the queue keeps no
+    history"""
+    moved_to: str
+    """the queue that a dead or moved job went to"""
+    keys: list[str]
+    """the keys by which it can be found"""
+    sent_at: datetime | None
+    """Unix ms when it was stored; 0 or absent = unknown"""
+    due: datetime | None
+    """Unix ms when a job that is scheduled or retrying becomes ready; otherwise 0 or absent"""
+    started_at: datetime | None
+    """Unix ms when its last attempt began; 0 or absent = it has not run"""
+    ended_at: datetime | None
+    """Unix ms when it ended; 0 or absent = it has not ended, or the time is unknown"""
+    kept_until: datetime | None
+    """Unix ms when the queue forgets a job that has ended; 0 or absent = it is not in the history"""
+    consumer: str
+    """name of the worker that holds it, or held it last"""
+    deliveries: int
+    """number of attempts that have begun"""
+    failures: int
+    """number of attempts that have failed"""
+    last_error: str
+    """reason of the last failure"""
+    attempts: list[JobAttempt]
+    """its last attempts that have ended, oldest first; only if the queue keeps a history"""
+    progress: str
+    """what its last attempt has reported, until the job leaves the queue"""
+    result: bytes
+    """what the ack of a job that is done has carried; absent if there is none"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            id=fields.get(27, b"").hex(),
+            state=JobState(fields.get(29, 0)),
+            reason=fields.get(25, ""),
+            moved_to=fields.get(58, ""),
+            keys=fields.get(6, []),
+            sent_at=to_datetime(fields[93]) if fields.get(93) else None,
+            due=to_datetime(fields[87]) if fields.get(87) else None,
+            started_at=to_datetime(fields[153]) if fields.get(153) else None,
+            ended_at=to_datetime(fields[154]) if fields.get(154) else None,
+            kept_until=to_datetime(fields[354]) if fields.get(354) else None,
+            consumer=fields.get(97, ""),
+            deliveries=fields.get(90, 0),
+            failures=fields.get(91, 0),
+            last_error=fields.get(98, ""),
+            attempts=[JobAttempt.decode(item) for item in fields.get(347, [])],
+            progress=fields.get(344, ""),
+            result=fields.get(343, b""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class JobReply:
+    job: Job | None
+    """the job"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            job=Job.decode(fields[345]) if fields.get(345) else None,
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class JobListReply:
+    jobs: list[Job]
+    """at most 1048576 bytes of jobs"""
+    cursor: bytes
+    """repeat the request with it; absent on the last page"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            jobs=[Job.decode(item) for item in fields.get(346, [])],
+            cursor=fields.get(30, b""),
         )

@@ -285,9 +285,12 @@ static void tell_lost(struct machine *m, const struct queue *q, const struct len
     struct message message;
     const uint8_t *receipt;
 
-    lost->id = message_peek(m->store, h->id, &message)
-                   ? machine_message_id(m, message.sent_ms, h->id)
-                   : (struct message_id){0, h->id};
+    if (message_peek(m->store, h->id, &message)) {
+        lost->id = machine_message_id(m, message.sent_ms, h->id);
+    } else {
+        lost->id = (struct message_id){0, h->id};
+        lost->gone = gone_find(m, h->id, &(uint32_t){0});
+    }
     if (q == NULL) {
         return; /* deleted with its name and what its receipts are checked by */
     }

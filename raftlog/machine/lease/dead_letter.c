@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/counter.h"
+#include "raftlog/machine/ending.h"
 #include "raftlog/machine/numbering.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/schedule/due.h"
@@ -291,12 +292,16 @@ static void begin_anew(struct machine *m, struct slot *slot, int64_t position_ms
     slot->arrival = m->next_id++;
 }
 
-/* Out of the counts and indexes of q. */
+/* Out of the counts and indexes of q. `reason` is DEAD_NOT unless it becomes a dead letter. */
 static void leave(struct machine *m, struct queue *q, const struct queue *to, uint64_t id,
-                  const struct slot *slot)
+                  const struct slot *slot, enum dead_reason reason)
 {
+    const struct ending ending = {.kind = reason != DEAD_NOT ? ENDING_DEAD : ENDING_MOVED,
+                                  .dead_reason = (uint8_t)reason,
+                                  .to = to};
     struct slice value;
 
+    ending_note(m, q, id, slot, &ending);
     store_expect(m->store, q->bytes >= slot->bytes);
     if (slot->expires_ms != 0 &&
         due_find(m, q->number, LANE_EXPIRE, slot->expires_ms, id, &value)) {
@@ -311,11 +316,11 @@ static void leave(struct machine *m, struct queue *q, const struct queue *to, ui
 
 /* Out of one queue and into another, as if it had just come. */
 static void carry(struct machine *m, struct queue *q, struct queue *to, uint64_t id,
-                  struct slot *slot, int64_t position_ms)
+                  struct slot *slot, int64_t position_ms, enum dead_reason reason)
 {
     const struct place ready = {.state = MESSAGE_READY};
 
-    leave(m, q, to, id, slot);
+    leave(m, q, to, id, slot, reason);
     begin_anew(m, slot, position_ms);
     to->bytes += slot->bytes;
     place_put(m, to, id, slot, ready);
@@ -326,7 +331,7 @@ void dead_letter_put(struct machine *m, struct queue *q, struct queue *to, uint6
                      struct slot *slot, enum dead_reason reason)
 {
     remember(m, q, id, slot, reason);
-    carry(m, q, to, id, slot, m->now_ms);
+    carry(m, q, to, id, slot, m->now_ms, reason);
 }
 
 bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
@@ -356,7 +361,7 @@ void dead_letter_bring(struct machine *m, struct queue *q, struct queue *to,
     if (m->level >= 4) {
         slot->redriven_ms = m->now_ms;
     }
-    carry(m, q, to, id, slot, position_ms);
+    carry(m, q, to, id, slot, position_ms, DEAD_NOT);
     once_take(m, to, id);
 }
 
@@ -396,7 +401,7 @@ void dead_letter_undo(struct machine *m, struct queue *from, struct queue *q,
         store_expect(m->store, dead_letter_decode(value, &last) == HF_OK);
     }
     (void)store_delete(m->store, TREE_DEAD, dead_key(key, id, number));
-    leave(m, from, q, id, slot);
+    leave(m, from, q, id, slot, DEAD_NOT);
     slot->arrival = m->next_id++;
     slot->deliveries = last.deliveries;
     slot->failures = last.failures;
@@ -414,7 +419,7 @@ void dead_letter_carry(struct machine *m, struct queue *q, struct queue *to,
 
     CHECK(q != to);
     CHECK(!queue_is_full(to, slot->bytes));
-    leave(m, q, to, id, slot);
+    leave(m, q, to, id, slot, DEAD_NOT);
     counter_renew(m, &slot->epoch);
     slot->arrival = m->next_id++;
     slot->flags &= (uint16_t) ~(SLOT_LAPSED | SLOT_REPEATED);

@@ -4,6 +4,7 @@
  * Either leaves its place and enters the next within one command, so it is never lost or
  * doubled. A message that waits for a retry is fired or cancelled as by MODIFY. */
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/ending.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
@@ -94,9 +95,9 @@ static const char *discard(struct machine *m, struct queue *q, struct failed *f)
 {
     (void)q;
     place_drop(m, f->holder, f->place.state);
-    gone_put(m, f->id, GONE_CANCELLED);
     /* The count of removed records is not needed, because the caller limits the work. */
-    (void)place_forget(m, f->holder, f->id, &f->slot);
+    (void)ending_remove(m, f->holder, f->id, &f->slot,
+                        &(struct ending){.kind = ENDING_DELETED});
     return NULL;
 }
 

@@ -5,6 +5,7 @@
 #include "proto/error_text.h"
 #include "proto/planted.h"
 #include "raftlog/machine/counter.h"
+#include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
@@ -243,6 +244,27 @@ static void count_end(struct machine *m, struct queue *q, uint64_t id, struct sl
     }
 }
 
+static void note_attempt(struct machine *m, struct queue *q, uint64_t id,
+                         const struct slot *slot, enum lease_end end, struct slice reason)
+{
+    switch (end) {
+    case LEASE_FAILED:
+    case LEASE_REJECTED:
+    case LEASE_PARKED:
+        notes_add_attempt(m, q, id, slot, JOB_ATTEMPT_FAILED, reason);
+        break;
+    case LEASE_LAPSED:
+        notes_add_attempt(m, q, id, slot, JOB_ATTEMPT_TIMED_OUT, reason);
+        break;
+    case LEASE_RELEASED:
+    case LEASE_RECLAIMED:
+        notes_add_attempt(m, q, id, slot, JOB_ATTEMPT_RELEASED, reason);
+        break;
+    case LEASE_UNDELIVERED:
+        break;
+    }
+}
+
 /* Given up, it stays here and its group waits for it. */
 static bool blocks_group(const struct queue *q, const struct slot *slot)
 {
@@ -266,6 +288,7 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
 
     count_end(m, q, id, slot, end,
               m->level >= 4 ? reason : error_text_head(reason, LIMIT_REASON));
+    note_attempt(m, q, id, slot, end, reason);
     dead = given_up(q, slot, end);
     expired = place_is_expired(m, q, slot);
     if (expired && (dead == DEAD_NOT || !moves_on(q, slot))) {

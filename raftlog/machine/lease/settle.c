@@ -31,6 +31,8 @@
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/counter.h"
+#include "raftlog/machine/history/history.h"
+#include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/group.h"
@@ -140,6 +142,7 @@ struct settling {
     struct machine *m;
     struct queue *q;
     const struct op_settle *op;
+    const struct op_settle_entry *entry;
     uint64_t random;
 };
 
@@ -151,10 +154,14 @@ static bool takes_any_delivery(const struct settling *s)
 static void ack(struct settling *s, uint64_t id, struct hold *h,
                 struct op_settle_result *r)
 {
+    const struct ending done = {
+        .kind = ENDING_DONE, .was_running = true, .result = s->entry->result};
+
     r->late = h->place.state != MESSAGE_LEASED || h->place.due_ms <= s->m->now_ms;
     place_drop(s->m, s->q, h->place.state);
     consumer_settled(s->m, id, &h->slot);
     run_time_add(s->m, s->q, &h->slot, h->place.state);
+    ending_note(s->m, s->q, id, &h->slot, &done);
     acked_keep(s->m, s->q, id, &h->slot);
     gone_acked(s->m, id, h->slot.epoch);
     s->q->acked_total++;
@@ -285,6 +292,9 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
     h->slot.flags &= (uint16_t) ~(SLOT_LAPSED | (backs_off ? SLOT_RETRY : 0));
     suspect_on_extend(&h->slot, s->op->isolation);
     place_put(s->m, s->q, id, &h->slot, place);
+    if (s->entry->progress.data != NULL) {
+        notes_set_progress(s->m, s->q, id, &h->slot, s->entry->progress);
+    }
     r->state = MESSAGE_LEASED;
     r->next_visible_at = place.due_ms;
 }
@@ -520,9 +530,11 @@ void settle_entry(struct machine *m, struct queue *q, const struct op_settle *op
                   struct op_settle_result *r)
 {
     BLAME(m, q->number);
-    struct settling s = {.m = m, .q = q, .op = op, .random = random};
+    struct settling s = {.m = m, .q = q, .op = op, .entry = e, .random = random};
 
     settle_one(&s, e, r);
+    r->result_dropped =
+        e->result.data != NULL && r->error.status == HF_OK && history_keep_ms(m, q) == 0;
     q->stalled &= r->error.status != HF_OK || r->already;
     m->chain = machine_mix(m->chain, ((uint64_t)(-r->error.status) << 8) ^
                                          (uint64_t)r->state ^

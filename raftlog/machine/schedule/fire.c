@@ -29,6 +29,7 @@
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/machine/sweep.h"
+#include "raftlog/machine/history/history.h"
 #include "raftlog/machine/lease/group_rate.h"
 
 static void spend(uint32_t *budget, uint32_t cost)
@@ -178,7 +179,8 @@ static bool sweep_deleted(struct machine *m, struct queue *q, uint32_t *budget)
     if (queue_is_frozen(q)) {
         return recur_sweep(m, q, budget) && discard_step(m, q, budget);
     }
-    return group_rate_fire(m, q, budget) && plan_sweep(m, q, budget) &&
+    (void)history_forget(m, q, INT64_MAX, budget);
+    return history_count(q) == 0 && group_rate_fire(m, q, budget) && plan_sweep(m, q, budget) &&
            recur_sweep(m, q, budget) && sweep_step(m, q, budget) && once_drop(m, q, budget);
 }
 

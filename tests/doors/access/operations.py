@@ -58,6 +58,8 @@ SAMPLES = {
 # Fields that are not required, but without which the request is invalid.
 ALSO = {
     "GET": {"key": "k"},
+    "JOB_STATUS": {"key": "k"},
+    "JOB_WAIT": {"key": "k", "wait": 0},
     "MODIFY": {"key": "k"},
     "TOPIC_MODIFY": {"key": "k"},
     "REPLAY": {"from": 0},

@@ -95,7 +95,8 @@ static void read_as_client(struct run *run)
     } while (!op_is_read((enum op_code)op));
     /* These have the most cases. */
     if (one_in(e, 2)) {
-        op = ONE_OF(e, OP_EXPLAIN, OP_EXPLAIN, OP_PEEK, OP_GET, OP_SCHEDULE_COUNT);
+        op = ONE_OF(e, OP_EXPLAIN, OP_EXPLAIN, OP_PEEK, OP_GET, OP_SCHEDULE_COUNT,
+                    OP_JOB_STATUS, OP_JOB_LIST);
     }
     op_random_request(&dice, op, OP_FILL_RANDOM, &e->rig.arena, &q);
     record = record_of_request(op);

@@ -30,6 +30,8 @@ _Static_assert(LIMIT_LEASE_MAX_MS == 43200000, "SETTLING spells it out");
 #define SETTLING(in)                                                                   \
     "kind=extend " in ".!delay, kind=extend " in ".delay>43200000, "                   \
     "!kind=extend|release|fail " in ".delay, "                                         \
+    "!kind=ack " in ".result, !kind=ack " in ".result_base64, "                        \
+    "!kind=extend " in ".progress, "                                                   \
     "!kind=release|park " in ".rank, !kind=release|fail|reject|park " in ".reason"
 #define ONE_SUBJECT "queue topic, queue feature, topic feature, !queue !topic !feature"
 #define SELECTING                                                                      \
@@ -63,6 +65,9 @@ static const struct {
          "entries")},
     {"op_cancel", ONE_OF("id", "key")},
     {"op_get", ONE_OF("id", "key") ", id cursor"},
+    {"op_job_status", ONE_OF("id", "key")},
+    {"op_job_wait", ONE_OF("id", "key")},
+    {"op_queue_purge", "history=true states"},
     {"op_modify",
      ONE_OF("id",
             "key") ", id cursor, delay deliver_at, !kind=reschedule delay, "

@@ -906,6 +906,34 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "\n"
         "Permission: `manage` on `queue`.\n",
     },
+    [OP_JOB_STATUS] = {
+        "Jobs",
+        "Get the status of a job in any state, by id or key",
+        "If several jobs have the key, it is the oldest one that has not\n"
+        "ended, or else the one that ended last. A job that has ended is known for as long as the queue's `keep_finished` or\n"
+        "`retain_acked` says. Without such a history, only its state is known, by its id and for about five minutes. A job that\n"
+        "is not known has the state `unknown`, which is not an error.\n"
+        "\n"
+        "Permission: `receive` on `queue`.\n",
+    },
+    [OP_JOB_WAIT] = {
+        "Jobs",
+        "Wait until a job has ended, and get its status",
+        "The response comes as soon as the job is dead, done, cancelled, expired,\n"
+        "removed or unknown. When `wait` is over, it comes with the current status.\n"
+        "\n"
+        "Permission: `receive` on `queue`.\n",
+    },
+    [OP_JOB_LIST] = {
+        "Jobs",
+        "List the jobs of a queue that have ended, newest first",
+        "The queue keeps them for as long as its `keep_finished` or\n"
+        "`retain_acked` says. A job that ended several times, for example because it was retried as a dead letter, appears once\n"
+        "for each time. Parked messages are still in the queue, so FAILED_LIST lists them. One request visits at most 16384 jobs,\n"
+        "so a page may be empty although it has a `cursor`.\n"
+        "\n"
+        "Permission: `receive` on `queue`.\n",
+    },
     [OP_RECEIVE_WITHDRAW] = {
         "Consuming",
         "End the wait of a RECEIVE or TOPIC_CHECK of this connection",

@@ -290,4 +290,13 @@ public final class QueueOptions {
         values.put("temporary", value);
         return this;
     }
+
+    /**
+     * How long the status and result of a job are kept after it has ended; 0 = only as long as retain_acked
+     * says.
+     */
+    public QueueOptions keepFinished(Duration value) {
+        values.put("keep_finished", value);
+        return this;
+    }
 }

@@ -1056,6 +1056,88 @@ public final class Wire {
         }
     }
 
+    /** The state of a job. From JOB_DEAD on, the job has ended. */
+    public enum JobState {
+        /** It was never sent to this queue, or has been forgotten. */
+        UNKNOWN(0, "unknown"),
+        /** It is ready, or scheduled for later. */
+        WAITING(1, "waiting"),
+        /** Running. */
+        RUNNING(2, "running"),
+        /** An attempt has failed, and it waits for the next one. */
+        RETRYING(3, "retrying"),
+        /** It is parked, or has moved to the dead-letter queue. */
+        DEAD(4, "dead"),
+        /** Done. */
+        DONE(5, "done"),
+        /** Cancelled. */
+        CANCELLED(6, "cancelled"),
+        /** Expired. */
+        EXPIRED(7, "expired"),
+        /** It was purged, displaced, deleted as a dead letter, or moved by a redrive. */
+        REMOVED(8, "removed"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        JobState(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static JobState of(long number) {
+            return switch ((int) number) {
+                case 0 -> UNKNOWN;
+                case 1 -> WAITING;
+                case 2 -> RUNNING;
+                case 3 -> RETRYING;
+                case 4 -> DEAD;
+                case 5 -> DONE;
+                case 6 -> CANCELLED;
+                case 7 -> EXPIRED;
+                case 8 -> REMOVED;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** How one delivery of a job ended. */
+    public enum AttemptOutcome {
+        /** Done. */
+        DONE(1, "done"),
+        /** Also if it was rejected or parked. */
+        FAILED(2, "failed"),
+        /** Its lease expired. */
+        TIMED_OUT(3, "timed_out"),
+        /** The worker gave it back, or an operator reclaimed it. */
+        RELEASED(4, "released"),
+        /** The job was cancelled while it ran. */
+        INTERRUPTED(5, "interrupted"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        AttemptOutcome(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static AttemptOutcome of(long number) {
+            return switch ((int) number) {
+                case 1 -> DONE;
+                case 2 -> FAILED;
+                case 3 -> TIMED_OUT;
+                case 4 -> RELEASED;
+                case 5 -> INTERRUPTED;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
     /** A reply without fields. */
     public static final class Empty extends Fields {}
 
@@ -1677,6 +1759,14 @@ public final class Wire {
         public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
         public QueuePurgeRequest cursor(byte[] value) { cursor = value; return this; }
 
+        Boolean history;
+        /**
+         * Delete no messages, but the history of the jobs that have ended, or that ended before that time. Not
+         * together with states.
+         */
+        public boolean history() { return history == null ? false : history; }
+        public QueuePurgeRequest history(boolean value) { history = value; return this; }
+
         @Override public int operation() { return 15; }
         @Override public CountReply newReply() { return new CountReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1685,11 +1775,12 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, states, before, cursor});
+            out.begin(new Object[] {queue, states, before, cursor, history});
             out.text(1, queue);
             out.unsigned(138, states);
             out.time(139, before);
             out.bytes(30, cursor);
+            out.bool(353, history);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1698,6 +1789,7 @@ public final class Wire {
                 case 138 -> states = in.unsigned();
                 case 139 -> before = in.time();
                 case 30 -> cursor = in.bytes();
+                case 353 -> history = in.bool();
                 default -> in.skip();
             }
         }
@@ -2322,12 +2414,24 @@ public final class Wire {
         public Long rank() { return rank; }
         public SettleEntry rank(Long value) { rank = value; return this; }
 
+        byte[] result;
+        /** The job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. */
+        public byte[] result() { return result == null ? new byte[0] : result; }
+        public SettleEntry result(byte[] value) { result = value; return this; }
+
+        String progress;
+        /** A short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. */
+        public String progress() { return progress == null ? "" : progress; }
+        public SettleEntry progress(String value) { progress = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {receipt, delay, reason, rank});
+            out.begin(new Object[] {receipt, delay, reason, rank, result, progress});
             out.bytes(24, receipt);
             out.duration(11, delay);
             out.text(25, reason);
             out.signed(127, rank);
+            out.bytes(343, result);
+            out.text(344, progress);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2336,6 +2440,8 @@ public final class Wire {
                 case 11 -> delay = in.duration();
                 case 25 -> reason = in.text();
                 case 127 -> rank = in.signed();
+                case 343 -> result = in.bytes();
+                case 344 -> progress = in.text();
                 default -> in.skip();
             }
         }
@@ -3198,6 +3304,11 @@ public final class Wire {
         public long maxRun() { return maxRun == null ? 0 : maxRun; }
         public SubscribeRequest maxRun(long value) { maxRun = value; return this; }
 
+        Boolean reportCancels;
+        /** Report in cancelled when a message that is leased under this subscription's consumer name is cancelled. */
+        public boolean reportCancels() { return reportCancels == null ? false : reportCancels; }
+        public SubscribeRequest reportCancels(boolean value) { reportCancels = value; return this; }
+
         @Override public int operation() { return 34; }
         @Override public SubscribeReply newReply() { return new SubscribeReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3207,7 +3318,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, credit, lease, filter, session, attempt, consumer, watch, pushVersion,
-                isolate, maxRun});
+                isolate, maxRun, reportCancels});
             out.text(1, queue);
             out.unsigned(46, credit);
             out.duration(20, lease);
@@ -3219,6 +3330,7 @@ public final class Wire {
             out.unsigned(400, pushVersion);
             out.bool(552, isolate);
             out.unsigned(555, maxRun);
+            out.bool(348, reportCancels);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -3234,6 +3346,7 @@ public final class Wire {
                 case 400 -> pushVersion = in.unsigned();
                 case 552 -> isolate = in.bool();
                 case 555 -> maxRun = in.unsigned();
+                case 348 -> reportCancels = in.bool();
                 default -> in.skip();
             }
         }
@@ -6294,6 +6407,157 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record job_status. */
+    public static final class JobStatusRequest extends Request<JobReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public JobStatusRequest queue(String value) { queue = value; return this; }
+
+        String id;
+        /** Id of the message; give this or key. Null if absent. */
+        public String id() { return id; }
+        public JobStatusRequest id(String value) { id = value; return this; }
+
+        String key;
+        /** A key that the message was sent with; give this or id. */
+        public String key() { return key == null ? "" : key; }
+        public JobStatusRequest key(String value) { key = value; return this; }
+
+        @Override public int operation() { return 111; }
+        @Override public JobReply newReply() { return new JobReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, id, key});
+            out.text(1, queue);
+            out.id(27, id);
+            out.text(41, key);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 27 -> id = in.id();
+                case 41 -> key = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record job_wait. */
+    public static final class JobWaitRequest extends Request<JobReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public JobWaitRequest queue(String value) { queue = value; return this; }
+
+        String id;
+        /** Id of the message; give this or key. Null if absent. */
+        public String id() { return id; }
+        public JobWaitRequest id(String value) { id = value; return this; }
+
+        String key;
+        /** A key that the message was sent with; give this or id. */
+        public String key() { return key == null ? "" : key; }
+        public JobWaitRequest key(String value) { key = value; return this; }
+
+        Duration waitTime;
+        /** Ms to wait for the end of the job; default 20000. Null if absent. */
+        public Duration waitTime() { return waitTime; }
+        public JobWaitRequest waitTime(Duration value) { waitTime = value; return this; }
+
+        @Override public int operation() { return 112; }
+        @Override public JobReply newReply() { return new JobReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, id, key, waitTime});
+            out.text(1, queue);
+            out.id(27, id);
+            out.text(41, key);
+            out.duration(19, waitTime);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 27 -> id = in.id();
+                case 41 -> key = in.text();
+                case 19 -> waitTime = in.duration();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record job_list. */
+    public static final class JobListRequest extends Request<JobListReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public JobListRequest queue(String value) { queue = value; return this; }
+
+        String key;
+        /** Only those that were sent with this key. */
+        public String key() { return key == null ? "" : key; }
+        public JobListRequest key(String value) { key = value; return this; }
+
+        Long state;
+        /** Only those that ended in this state; absent = all. */
+        public JobState state() { return JobState.of(state == null ? 0 : state); }
+        public JobListRequest state(JobState value) { state = value.number(); return this; }
+
+        Instant before;
+        /** Begin with the last job that ended before this time, in Unix ms. Null if absent. */
+        public Instant before() { return before; }
+        public JobListRequest before(Instant value) { before = value; return this; }
+
+        byte[] cursor;
+        /** From the previous response; absent = from the start. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public JobListRequest cursor(byte[] value) { cursor = value; return this; }
+
+        Long limit;
+        /** Maximum number of results. */
+        public long limit() { return limit == null ? 100L : limit; }
+        public JobListRequest limit(long value) { limit = value; return this; }
+
+        @Override public int operation() { return 113; }
+        @Override public JobListReply newReply() { return new JobListReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, key, state, before, cursor, limit});
+            out.text(1, queue);
+            out.text(41, key);
+            out.unsigned(29, state);
+            out.time(139, before);
+            out.bytes(30, cursor);
+            out.unsigned(31, limit);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 41 -> key = in.text();
+                case 29 -> state = in.unsigned();
+                case 139 -> before = in.time();
+                case 30 -> cursor = in.bytes();
+                case 31 -> limit = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record receive_withdraw. */
     public static final class ReceiveWithdrawRequest extends Request<Empty> {
         Long requestId;
@@ -7329,12 +7593,22 @@ public final class Wire {
         public String frozenReason() { return frozenReason == null ? "" : frozenReason; }
         public QueueInfo frozenReason(String value) { frozenReason = value; return this; }
 
+        Long finished;
+        /** Number of jobs in its history. */
+        public long finished() { return finished == null ? 0 : finished; }
+        public QueueInfo finished(long value) { finished = value; return this; }
+
+        Long historyBytes;
+        /** Bytes of that history, and of the attempts and the progress of its live jobs. */
+        public long historyBytes() { return historyBytes == null ? 0 : historyBytes; }
+        public QueueInfo historyBytes(long value) { historyBytes = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
                 rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying, frozenAt,
-                frozenReason});
+                frozenReason, finished, historyBytes});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -7370,6 +7644,8 @@ public final class Wire {
             out.unsigned(558, retrying);
             out.time(645, frozenAt);
             out.text(646, frozenReason);
+            out.unsigned(351, finished);
+            out.unsigned(352, historyBytes);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7409,6 +7685,8 @@ public final class Wire {
                 case 558 -> retrying = in.unsigned();
                 case 645 -> frozenAt = in.time();
                 case 646 -> frozenReason = in.text();
+                case 351 -> finished = in.unsigned();
+                case 352 -> historyBytes = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -7967,7 +8245,10 @@ public final class Wire {
         public Message retry(boolean value) { retry = value; return this; }
 
         Boolean lastTry;
-        /** Only in a receive with push_version: one more failure reaches max_failures. */
+        /**
+         * Only in a message that was received: this is its last attempt, because one more failure reaches
+         * max_failures.
+         */
         public boolean lastTry() { return lastTry == null ? false : lastTry; }
         public Message lastTry(boolean value) { lastTry = value; return this; }
 
@@ -8200,14 +8481,19 @@ public final class Wire {
         public boolean givenBack() { return givenBack == null ? false : givenBack; }
         public SettleResult givenBack(boolean value) { givenBack = value; return this; }
 
+        Boolean resultDropped;
+        /** The ack has succeeded, but its result was not stored, because the queue keeps no history. */
+        public boolean resultDropped() { return resultDropped == null ? false : resultDropped; }
+        public SettleResult resultDropped(boolean value) { resultDropped = value; return this; }
+
         Long status;
         /** How this entry ended; absent = 0 = OK. */
         public Status status() { return Status.of(status == null ? 0 : status); }
         public SettleResult status(Status value) { status = value.number(); return this; }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {state, nextVisibleAt, late, already, capped, givenBack, status, message,
-                element, low, high, retryAfter, leader, leaderId, messageState, gone, movedTo, item,
+            out.begin(new Object[] {state, nextVisibleAt, late, already, capped, givenBack, resultDropped, status,
+                message, element, low, high, retryAfter, leader, leaderId, messageState, gone, movedTo, item,
                 attemptWindow});
             out.unsigned(29, state);
             out.time(95, nextVisibleAt);
@@ -8215,6 +8501,7 @@ public final class Wire {
             out.bool(100, already);
             out.bool(101, capped);
             out.bool(270, givenBack);
+            out.bool(350, resultDropped);
             out.unsigned(48, status);
             out.text(49, message);
             out.text(50, element);
@@ -8238,6 +8525,7 @@ public final class Wire {
                 case 100 -> already = in.bool();
                 case 101 -> capped = in.bool();
                 case 270 -> givenBack = in.bool();
+                case 350 -> resultDropped = in.bool();
                 case 48 -> status = in.unsigned();
                 case 49 -> message = in.text();
                 case 50 -> element = in.text();
@@ -8570,11 +8858,17 @@ public final class Wire {
         public String id() { return id == null ? "" : id; }
         public Lost id(String value) { id = value; return this; }
 
+        Long gone;
+        /** The reason if the message is gone, such as cancelled. */
+        public GoneReason gone() { return GoneReason.of(gone == null ? 0 : gone); }
+        public Lost gone(GoneReason value) { gone = value.number(); return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, receipt, id});
+            out.begin(new Object[] {queue, receipt, id, gone});
             out.text(1, queue);
             out.bytes(24, receipt);
             out.id(27, id);
+            out.unsigned(57, gone);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8582,6 +8876,7 @@ public final class Wire {
                 case 1 -> queue = in.text();
                 case 24 -> receipt = in.bytes();
                 case 27 -> id = in.id();
+                case 57 -> gone = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -8721,6 +9016,26 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record cancelled_job. */
+    public static final class CancelledJob extends Fields {
+        String id;
+        /** Id of the message. */
+        public String id() { return id == null ? "" : id; }
+        public CancelledJob id(String value) { id = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {id});
+            out.id(27, id);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 27 -> id = in.id();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record subscribe_reply. */
     public static final class SubscribeReply extends Fields {
         List<Message> messages;
@@ -8751,13 +9066,19 @@ public final class Wire {
         public boolean rateLimited() { return rateLimited == null ? false : rateLimited; }
         public SubscribeReply rateLimited(boolean value) { rateLimited = value; return this; }
 
+        List<CancelledJob> cancelled;
+        /** With report_cancels: leased messages that were cancelled. */
+        public List<CancelledJob> cancelled() { return cancelled == null ? List.of() : cancelled; }
+        public SubscribeReply cancelled(List<CancelledJob> value) { cancelled = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {messages, more, ended, probe, rateLimited});
+            out.begin(new Object[] {messages, more, ended, probe, rateLimited, cancelled});
             out.records(89, messages);
             out.bool(84, more);
             out.bytes(281, ended);
             out.bool(401, probe);
             out.bool(556, rateLimited);
+            out.records(349, cancelled);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8767,6 +9088,7 @@ public final class Wire {
                 case 281 -> ended = in.bytes();
                 case 401 -> probe = in.bool();
                 case 556 -> rateLimited = in.bool();
+                case 349 -> cancelled = in.records(CancelledJob::new);
                 default -> in.skip();
             }
         }
@@ -10625,6 +10947,240 @@ public final class Wire {
                 case 214 -> offset = in.unsigned();
                 case 170 -> done = in.bool();
                 case 86 -> results = in.records(SendResult::new);
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record job_attempt. */
+    public static final class JobAttempt extends Fields {
+        Long outcome;
+        /** How it ended. */
+        public AttemptOutcome outcome() { return AttemptOutcome.of(outcome == null ? 0 : outcome); }
+        public JobAttempt outcome(AttemptOutcome value) { outcome = value.number(); return this; }
+
+        Instant startedAt;
+        /** Unix ms when the job was delivered. Null if absent. */
+        public Instant startedAt() { return startedAt; }
+        public JobAttempt startedAt(Instant value) { startedAt = value; return this; }
+
+        Instant endedAt;
+        /** Unix ms when the attempt ended. Null if absent. */
+        public Instant endedAt() { return endedAt; }
+        public JobAttempt endedAt(Instant value) { endedAt = value; return this; }
+
+        String consumer;
+        /** Name of the worker. */
+        public String consumer() { return consumer == null ? "" : consumer; }
+        public JobAttempt consumer(String value) { consumer = value; return this; }
+
+        String lastError;
+        /** The error that it reported, without its middle if it is longer than 512 bytes. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public JobAttempt lastError(String value) { lastError = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {outcome, startedAt, endedAt, consumer, lastError});
+            out.unsigned(355, outcome);
+            out.time(153, startedAt);
+            out.time(154, endedAt);
+            out.text(97, consumer);
+            out.text(98, lastError);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 355 -> outcome = in.unsigned();
+                case 153 -> startedAt = in.time();
+                case 154 -> endedAt = in.time();
+                case 97 -> consumer = in.text();
+                case 98 -> lastError = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record job. */
+    public static final class Job extends Fields {
+        String id;
+        /** Id of the message; absent if no job with the key is known. */
+        public String id() { return id == null ? "" : id; }
+        public Job id(String value) { id = value; return this; }
+
+        Long state;
+        /** The job's state. */
+        public JobState state() { return JobState.of(state == null ? 0 : state); }
+        public Job state(JobState value) { state = value.number(); return this; }
+
+        String reason;
+        /**
+         * Of a dead job: max_failures, max_deliveries, rejected, expired, displaced or parked. Of a removed one:
+         * purged, displaced, deleted (as a dead letter) or moved. It may be absent if the queue keeps no history.
+         */
+        public String reason() { return reason == null ? "" : reason; }
+        public Job reason(String value) { reason = value; return this; }
+
+        String movedTo;
+        /** The queue that a dead or moved job went to. */
+        public String movedTo() { return movedTo == null ? "" : movedTo; }
+        public Job movedTo(String value) { movedTo = value; return this; }
+
+        List<String> keys;
+        /** The keys by which it can be found. */
+        public List<String> keys() { return keys == null ? List.of() : keys; }
+        public Job keys(List<String> value) { keys = value; return this; }
+
+        Instant sentAt;
+        /** Unix ms when it was stored; 0 or absent = unknown. Null if absent. */
+        public Instant sentAt() { return sentAt; }
+        public Job sentAt(Instant value) { sentAt = value; return this; }
+
+        Instant due;
+        /** Unix ms when a job that is scheduled or retrying becomes ready; otherwise 0 or absent. Null if absent. */
+        public Instant due() { return due; }
+        public Job due(Instant value) { due = value; return this; }
+
+        Instant startedAt;
+        /** Unix ms when its last attempt began; 0 or absent = it has not run. Null if absent. */
+        public Instant startedAt() { return startedAt; }
+        public Job startedAt(Instant value) { startedAt = value; return this; }
+
+        Instant endedAt;
+        /** Unix ms when it ended; 0 or absent = it has not ended, or the time is unknown. Null if absent. */
+        public Instant endedAt() { return endedAt; }
+        public Job endedAt(Instant value) { endedAt = value; return this; }
+
+        Instant keptUntil;
+        /**
+         * Unix ms when the queue forgets a job that has ended; 0 or absent = it is not in the history. Null if
+         * absent.
+         */
+        public Instant keptUntil() { return keptUntil; }
+        public Job keptUntil(Instant value) { keptUntil = value; return this; }
+
+        String consumer;
+        /** Name of the worker that holds it, or held it last. */
+        public String consumer() { return consumer == null ? "" : consumer; }
+        public Job consumer(String value) { consumer = value; return this; }
+
+        Long deliveries;
+        /** Number of attempts that have begun. */
+        public long deliveries() { return deliveries == null ? 0 : deliveries; }
+        public Job deliveries(long value) { deliveries = value; return this; }
+
+        Long failures;
+        /** Number of attempts that have failed. */
+        public long failures() { return failures == null ? 0 : failures; }
+        public Job failures(long value) { failures = value; return this; }
+
+        String lastError;
+        /** Reason of the last failure. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public Job lastError(String value) { lastError = value; return this; }
+
+        List<JobAttempt> attempts;
+        /** Its last attempts that have ended, oldest first; only if the queue keeps a history. */
+        public List<JobAttempt> attempts() { return attempts == null ? List.of() : attempts; }
+        public Job attempts(List<JobAttempt> value) { attempts = value; return this; }
+
+        String progress;
+        /** What its last attempt has reported, until the job leaves the queue. */
+        public String progress() { return progress == null ? "" : progress; }
+        public Job progress(String value) { progress = value; return this; }
+
+        byte[] result;
+        /** What the ack of a job that is done has carried; absent if there is none. */
+        public byte[] result() { return result == null ? new byte[0] : result; }
+        public Job result(byte[] value) { result = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {id, state, reason, movedTo, keys, sentAt, due, startedAt, endedAt, keptUntil,
+                consumer, deliveries, failures, lastError, attempts, progress, result});
+            out.id(27, id);
+            out.unsigned(29, state);
+            out.text(25, reason);
+            out.text(58, movedTo);
+            out.texts(6, keys);
+            out.time(93, sentAt);
+            out.time(87, due);
+            out.time(153, startedAt);
+            out.time(154, endedAt);
+            out.time(354, keptUntil);
+            out.text(97, consumer);
+            out.unsigned(90, deliveries);
+            out.unsigned(91, failures);
+            out.text(98, lastError);
+            out.records(347, attempts);
+            out.text(344, progress);
+            out.bytes(343, result);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 27 -> id = in.id();
+                case 29 -> state = in.unsigned();
+                case 25 -> reason = in.text();
+                case 58 -> movedTo = in.text();
+                case 6 -> keys = in.texts();
+                case 93 -> sentAt = in.time();
+                case 87 -> due = in.time();
+                case 153 -> startedAt = in.time();
+                case 154 -> endedAt = in.time();
+                case 354 -> keptUntil = in.time();
+                case 97 -> consumer = in.text();
+                case 90 -> deliveries = in.unsigned();
+                case 91 -> failures = in.unsigned();
+                case 98 -> lastError = in.text();
+                case 347 -> attempts = in.records(JobAttempt::new);
+                case 344 -> progress = in.text();
+                case 343 -> result = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record job_reply. */
+    public static final class JobReply extends Fields {
+        Job job;
+        /** The job. Null if absent. */
+        public Job job() { return job; }
+        public JobReply job(Job value) { job = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {job});
+            out.record(345, job);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 345 -> job = in.record(Job::new);
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record job_list_reply. */
+    public static final class JobListReply extends Fields {
+        List<Job> jobs;
+        /** At most 1048576 bytes of jobs. */
+        public List<Job> jobs() { return jobs == null ? List.of() : jobs; }
+        public JobListReply jobs(List<Job> value) { jobs = value; return this; }
+
+        byte[] cursor;
+        /** Repeat the request with it; absent on the last page. */
+        public byte[] cursor() { return cursor == null ? new byte[0] : cursor; }
+        public JobListReply cursor(byte[] value) { cursor = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {jobs, cursor});
+            out.records(346, jobs);
+            out.bytes(30, cursor);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 346 -> jobs = in.records(Job::new);
+                case 30 -> cursor = in.bytes();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,48 @@
+/* ending.h: the one place that learns how a message has left its queue.
+ *
+ * A message can leave in many ways: by an ack, a cancel, its ttl, a purge, a full queue, or a move
+ * to another queue. Several features must see all of them. So each of those paths calls
+ * ending_note, which records the job in the queue's history (history.h) and tells the leader, where
+ * callers may wait for it. A path that forgets the call leaves a job without a status, which the
+ * model finds.
+ *
+ * A purge of a whole queue only raises its floor. Its messages end here later, one by one, when the
+ * sweep removes them. A replacement under a dedup id is no ending, because the job keeps its id. */
+#ifndef HF_RAFTLOG_ENDING_H
+#define HF_RAFTLOG_ENDING_H
+
+#include "raftlog/machine/state.h"
+
+/* The numbers are stored in the history. */
+enum ending_kind {
+    ENDING_DONE = 1,
+    ENDING_CANCELLED = 2,
+    ENDING_EXPIRED = 3,
+    ENDING_PURGED = 4,
+    ENDING_DISPLACED = 5,
+    ENDING_DELETED = 6, /* It was a dead letter, and FAILED_DELETE removed it. */
+    ENDING_MOVED = 7,   /* A redrive or a retry took it to another queue. */
+    ENDING_DEAD = 8     /* It moved to the dead-letter queue. */
+};
+
+struct ending {
+    enum ending_kind kind;
+    bool was_running;       /* Its last attempt ends with it. */
+    uint8_t dead_reason;    /* For ENDING_DEAD: an enum dead_reason. */
+    const struct queue *to; /* For ENDING_MOVED and ENDING_DEAD. */
+    struct slice result;    /* For ENDING_DONE; it may be absent. */
+};
+
+/* The message has left its place in `q`, and still has its record. */
+void ending_note(struct machine *m, struct queue *q, uint64_t id,
+                 const struct slot *slot, const struct ending *ending);
+
+/* The same for a message that is deleted without an ack. This also leaves its tombstone and
+ * removes its records. Returns how many there were. */
+uint32_t ending_remove(struct machine *m, struct queue *q, uint64_t id,
+                       const struct slot *slot, const struct ending *ending);
+
+/* Tell only the leader that a message is parked, or with id 0 that the whole queue was purged. */
+void ending_announce(struct machine *m, const struct queue *q, uint64_t id);
+
+#endif

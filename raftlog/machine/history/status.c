@@ -1,0 +1,433 @@
+/* status.c: see status.h. */
+#include "raftlog/machine/history/status.h"
+
+#include "proto/bytes.h"
+#include "raftlog/machine/acked.h"
+#include "raftlog/machine/history/history.h"
+#include "raftlog/machine/history/notes.h"
+#include "raftlog/machine/keys.h"
+#include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/lease/failed.h"
+#include "raftlog/machine/lookup.h"
+#include "raftlog/machine/steps.h"
+#include "raftlog/rules/refuse.h"
+
+/* A cursor is the number of the last job that was visited. */
+#define CURSOR_BYTES 8U
+#define PAGE_BYTES   (1U << 20)
+
+/* One read of one queue. */
+struct reading {
+    struct machine *m;
+    struct queue *q;
+    struct arena *arena;
+    bool out_of_memory;
+};
+
+/* Copy into the response. An empty text stays absent. */
+static struct slice keep(struct reading *r, struct slice text)
+{
+    const uint8_t *copy;
+
+    if (text.len == 0) {
+        return (struct slice){0};
+    }
+    copy = arena_copy(r->arena, text.data, text.len);
+    r->out_of_memory = r->out_of_memory || copy == NULL;
+    return slice_of(copy, copy != NULL ? text.len : 0);
+}
+
+static void *reserve(struct reading *r, size_t bytes)
+{
+    void *memory = arena_get(r->arena, bytes);
+
+    r->out_of_memory = r->out_of_memory || memory == NULL;
+    return memory;
+}
+
+static void show_attempts(struct reading *r, struct slice attempts, struct op_job *out)
+{
+    attempts = keep(r, attempts);
+    if (attempts.len == 0) {
+        return;
+    }
+    out->attempts = reserve(r, LIMIT_JOB_ATTEMPTS * sizeof *out->attempts);
+    while (out->attempts != NULL && out->attempt_count < LIMIT_JOB_ATTEMPTS &&
+           history_attempts_next(&attempts, &out->attempts[out->attempt_count])) {
+        out->attempt_count++;
+    }
+}
+
+/* ---- a job in the history ---- */
+
+static const struct {
+    enum job_state state;
+    const char *reason;
+} endings[] = {
+    [ENDING_DONE] = {JOB_DONE, NULL},
+    [ENDING_CANCELLED] = {JOB_CANCELLED, NULL},
+    [ENDING_EXPIRED] = {JOB_EXPIRED, NULL},
+    [ENDING_PURGED] = {JOB_REMOVED, "purged"},
+    [ENDING_DISPLACED] = {JOB_REMOVED, "displaced"},
+    [ENDING_DELETED] = {JOB_REMOVED, "deleted"},
+    [ENDING_MOVED] = {JOB_REMOVED, "moved"},
+    [ENDING_DEAD] = {JOB_DEAD, NULL},
+};
+
+static void show_ending(enum ending_kind kind, struct op_job *out)
+{
+    out->state = endings[kind].state;
+    if (endings[kind].reason != NULL) {
+        out->reason = slice_text(endings[kind].reason);
+    }
+}
+
+static void show_recorded(struct reading *r, const struct history_job *job,
+                          struct op_job *out)
+{
+    uint8_t room[HISTORY_ATTEMPTS_BYTES];
+
+    *out = (struct op_job){.id = machine_message_id(r->m, job->sent_ms, job->id),
+                           .moved_to = keep(r, job->moved_to),
+                           .keys = keep(r, job->keys),
+                           .sent_at = job->sent_ms,
+                           .started_at = job->started_ms,
+                           .ended_at = job->ended_ms,
+                           .kept_until = job->ended_ms + history_keep_ms(r->m, r->q),
+                           .consumer = keep(r, job->consumer),
+                           .deliveries = job->deliveries,
+                           .failures = job->failures,
+                           .last_error = keep(r, job->error),
+                           .result = keep(r, job->result)};
+    if (job->result.data != NULL && job->result.len == 0) {
+        out->result = slice_text("");
+    }
+    show_ending(job->kind, out);
+    if (job->kind == ENDING_DEAD) {
+        out->reason = slice_text(dead_reason_name((enum dead_reason)job->dead_reason));
+    }
+    show_attempts(r, notes_attempts_of(job, room), out);
+}
+
+/* ---- a job whose message is stored ---- */
+
+static void show_message(struct reading *r, uint64_t id, const struct message *message,
+                         struct op_job *out)
+{
+    uint8_t keys[MESSAGE_KEYS_MAX];
+
+    out->id = machine_message_id(r->m, message->sent_ms, id);
+    out->sent_at = message->sent_ms;
+    out->keys = keep(r, keys_of(r->m, id, keys));
+}
+
+static enum job_state state_of(const struct lookup *found)
+{
+    switch (found->place.state) {
+    case MESSAGE_LEASED:
+        return JOB_RUNNING;
+    case MESSAGE_PARKED:
+        return JOB_DEAD;
+    default:
+        return found->slot.failures > 0 || (found->slot.flags & SLOT_RETRY) != 0
+                   ? JOB_RETRYING
+                   : JOB_WAITING;
+    }
+}
+
+static void show_live(struct reading *r, uint64_t id, const struct lookup *found,
+                      struct op_job *out)
+{
+    const struct slot *slot = &found->slot;
+    struct notes notes;
+
+    out->state = state_of(found);
+    if (!found->exact) { /* It is on its first lease, among very many others. */
+        out->deliveries = 1;
+        return;
+    }
+    out->due = found->place.state == MESSAGE_SCHEDULED ? found->place.due_ms : 0;
+    out->started_at = slot->deliveries > 0 ? slot->since_ms : 0;
+    out->consumer = keep(r, slice_of(slot->consumer, slot->consumer_len));
+    out->deliveries = slot->deliveries;
+    out->failures = slot->failures;
+    out->last_error = keep(r, slice_of(slot->error, slot->error_len));
+    notes_load(r->m, r->q, id, slot, &notes);
+    show_attempts(r, notes.content.attempts, out);
+    if (notes.content.progress_epoch == slot->epoch) {
+        out->progress = keep(r, notes.content.progress);
+    }
+    if (out->state == JOB_DEAD) {
+        out->reason = slice_text("parked");
+        out->ended_at =
+            out->attempt_count > 0 ? out->attempts[out->attempt_count - 1].ended_at : 0;
+    }
+}
+
+static bool find_live(struct reading *r, uint64_t id, struct lookup *found)
+{
+    found->exact = place_find(r->m, r->q, id, &found->slot, &found->place);
+    if (!found->exact && found->place.state == MESSAGE_LEASED) {
+        lookup_lease(r->m, r->q, id, found);
+    }
+    return found->place.state != MESSAGE_DELETED;
+}
+
+/* A message that still stands in the queue, but is neither live nor kept after its ack. */
+static bool awaits_sweep(struct reading *r, uint64_t id)
+{
+    return (r->q->flags & QUEUE_SWEEPING) != 0 && place_queue(r->m, id) == r->q &&
+           !acked_has_record(r->m, r->q, id);
+}
+
+/* Without a record in the history, the message itself may tell what became of it. */
+static void show_departed(struct reading *r, uint64_t id, struct op_job *out)
+{
+    const struct queue *holder = place_queue(r->m, id);
+    struct dead_letter letter;
+
+    if (acked_has_record(r->m, r->q, id)) {
+        out->state = JOB_DONE;
+        (void)acked_when(r->m, r->q, id, &out->ended_at);
+    } else if (holder != NULL && dead_letter_from(r->m, id, r->q, &letter)) {
+        out->state = JOB_DEAD;
+        out->reason = slice_text(dead_reason_name(letter.reason));
+        out->moved_to = keep(r, slice_of(holder->name, holder->name_len));
+        out->ended_at = letter.at_ms;
+        out->consumer = keep(r, letter.consumer);
+        out->deliveries = letter.deliveries;
+        out->failures = letter.failures;
+        out->last_error = keep(r, letter.error);
+    }
+}
+
+/* A tombstone does not name its queue. So it is asked only where no history could know better. */
+static void show_tombstone(struct reading *r, uint64_t id, struct op_job *out)
+{
+    uint32_t word;
+
+    if (history_count(r->q) > 0) {
+        return;
+    }
+    switch (gone_find(r->m, id, &word)) {
+    case GONE_ACKED:
+        show_ending(ENDING_DONE, out);
+        break;
+    case GONE_CANCELLED:
+        show_ending(ENDING_CANCELLED, out);
+        break;
+    case GONE_EXPIRED:
+        show_ending(ENDING_EXPIRED, out);
+        break;
+    case GONE_PURGED:
+        out->state = JOB_REMOVED;
+        break;
+    default:
+        break;
+    }
+}
+
+/* An id without its high half is the alias, which matches any time. */
+static bool is_same_id(const struct reading *r, struct message_id id, int64_t sent_ms)
+{
+    return id.high == 0 || id.high == machine_message_id(r->m, sent_ms, id.low).high;
+}
+
+static void show_by_id(struct reading *r, struct message_id id, struct op_job *out)
+{
+    struct history_job recorded;
+    struct message message;
+    struct lookup found;
+    const bool is_stored = id.low != 0 && message_peek(r->m->store, id.low, &message);
+
+    out->id = id;
+    if (id.low == 0 ||
+        (is_stored && (message.is_original || !is_same_id(r, id, message.sent_ms)))) {
+        return;
+    }
+    if (is_stored && find_live(r, id.low, &found)) {
+        show_live(r, id.low, &found, out);
+    } else if (is_stored && awaits_sweep(r, id.low)) {
+        show_ending(ENDING_PURGED, out);
+    } else if (history_find(r->m, r->q, id.low, &recorded)) {
+        if (is_same_id(r, id, recorded.sent_ms)) {
+            show_recorded(r, &recorded, out);
+        }
+        return;
+    } else if (is_stored) {
+        show_departed(r, id.low, out);
+    } else {
+        show_tombstone(r, id.low, out);
+    }
+    if (is_stored && out->state != JOB_UNKNOWN) {
+        show_message(r, id.low, &message, out);
+    }
+}
+
+/* ---- by key ---- */
+
+/* Find the oldest message with this key that has not ended. Otherwise *ended becomes the newest one
+ * that is parked or waits for the sweep of a purge, or 0. */
+static bool find_unfinished(struct reading *r, struct slice key, uint64_t *id,
+                            uint64_t *ended)
+{
+    struct place place;
+    struct slot slot;
+
+    *id = 0;
+    *ended = 0;
+    for (uint32_t n = 0;
+         !STEP_REACHED(STATUS_KEYED, n) && keys_next(r->m, r->q->number, key, id); n++) {
+        if (place_find(r->m, r->q, *id, &slot, &place) && place.state != MESSAGE_PARKED) {
+            return true;
+        }
+        *ended = *id;
+    }
+    return false;
+}
+
+static void show_by_key(struct reading *r, struct slice key, struct op_job *out)
+{
+    uint64_t number = r->q->history.next;
+    struct history_job recorded;
+    uint64_t ended;
+    uint64_t id;
+
+    if (find_unfinished(r, key, &id, &ended)) {
+        show_by_id(r, (struct message_id){.low = id}, out);
+        return;
+    }
+    if (ended != 0) {
+        show_by_id(r, (struct message_id){.low = ended}, out);
+    }
+    /* A job that has no time of its end was purged just now, or parked without a history. */
+    if (history_previous_with_key(r->m, r->q, key, &number) &&
+        history_get(r->m, r->q, number, &recorded) &&
+        (ended == 0 || (out->ended_at != 0 && recorded.ended_ms > out->ended_at))) {
+        show_recorded(r, &recorded, out);
+    } else if (ended == 0 && failed_find_key(r->m, r->q, key, &id) != NULL) {
+        show_by_id(r, (struct message_id){.low = id}, out);
+    }
+}
+
+/* ---- the operations ---- */
+
+static bool begin(struct reading *r, struct machine *m, struct slice queue,
+                  struct arena *arena, struct op_reply *reply)
+{
+    *r = (struct reading){.m = m, .q = queue_find(&m->queues, queue), .arena = arena};
+    if (r->q == NULL) {
+        (void)refuse_queue(arena, &reply->error, queue);
+    }
+    return r->q != NULL;
+}
+
+static void end(const struct reading *r, struct op_reply *reply)
+{
+    reply->error.status = r->out_of_memory ? HF_E_MEMORY_LOW : store_status(r->m->store);
+}
+
+void status_read(struct machine *m, const struct op_job_status *op, struct arena *arena,
+                 struct op_reply *reply)
+{
+    struct reading r;
+    struct op_job *job;
+
+    if (!begin(&r, m, op->queue, arena, reply)) {
+        return;
+    }
+    job = reserve(&r, sizeof *job);
+    if (job != NULL && op->has_id) {
+        show_by_id(&r, op->id, job);
+    } else if (job != NULL) {
+        show_by_key(&r, op->key, job);
+    }
+    reply->job.job = job;
+    end(&r, reply);
+}
+
+void status_read_for_wait(struct machine *m, const struct op_job_wait *op,
+                          struct arena *arena, struct op_reply *reply)
+{
+    const struct op_job_status status = {
+        .queue = op->queue, .has_id = op->has_id, .id = op->id, .key = op->key};
+
+    status_read(m, &status, arena, reply);
+}
+
+/* The list continues with the jobs before this number. */
+static uint64_t list_start(struct reading *r, const struct op_job_list *op)
+{
+    uint64_t number = r->q->history.next;
+
+    if (op->cursor.data != NULL) {
+        const uint64_t given = bytes_get_u64(op->cursor.data);
+
+        number = given < number ? given : number;
+    } else if (op->before.set) {
+        number = history_number_at(r->m, r->q, op->before.value);
+    }
+    return number;
+}
+
+static bool list_previous(struct reading *r, struct slice key, uint64_t *number)
+{
+    if (key.data != NULL) {
+        return history_previous_with_key(r->m, r->q, key, number);
+    }
+    if (*number <= r->q->history.first) {
+        return false;
+    }
+    --*number;
+    return true;
+}
+
+static void list_page(struct reading *r, const struct op_job_list *op,
+                      struct op_job_list_reply *page)
+{
+    uint64_t number = list_start(r, op);
+    uint64_t last = number;
+    struct history_job job;
+    size_t bytes = 0;
+
+    for (uint32_t n = 0;
+         list_previous(r, op->key, &number) && history_get(r->m, r->q, number, &job);
+         n++) {
+        const bool is_wanted =
+            op->state == JOB_UNKNOWN || endings[job.kind].state == op->state;
+
+        bytes += is_wanted ? history_job_bytes(&job) : 0;
+        if (page->count == op->limit || bytes > PAGE_BYTES ||
+            STEP_REACHED(HISTORY_LISTED, n)) {
+            uint8_t cursor[CURSOR_BYTES];
+
+            bytes_put_u64(cursor, last);
+            page->cursor = keep(r, slice_of(cursor, sizeof cursor));
+            return;
+        }
+        if (is_wanted) {
+            show_recorded(r, &job, &page->jobs[page->count++]);
+        }
+        last = number;
+    }
+}
+
+void status_list(struct machine *m, const struct op_job_list *op, struct arena *arena,
+                 struct op_reply *reply)
+{
+    struct reading r;
+
+    if (!begin(&r, m, op->queue, arena, reply)) {
+        return;
+    }
+    if (op->cursor.data != NULL && op->cursor.len != CURSOR_BYTES) {
+        (void)refuse(arena, &reply->error, HF_E_INVALID_ARGUMENT, "cursor",
+                     "the cursor is not valid for this request");
+        return;
+    }
+    reply->job_list.jobs = reserve(&r, op->limit * sizeof *reply->job_list.jobs);
+    if (reply->job_list.jobs != NULL) {
+        list_page(&r, op, &reply->job_list);
+    }
+    end(&r, reply);
+}
