@@ -257,10 +257,15 @@
     X(COUNTED_BYTES, 250, "counted_bytes", "uint") \
     X(IF_LABELS, 251, "if_labels", "map") \
     X(UNIQUE_LABEL, 252, "unique_label", "text") \
+    X(MAX_TOTAL_BYTES, 253, "max_total_bytes", "uint") \
+    X(TOTAL_BYTES, 254, "total_bytes", "uint") \
+    X(TOTAL_QUEUES, 255, "total_queues", "uint") \
     X(IN_ORDER, 260, "in_order", "bool") \
     X(INDEPENDENT, 261, "independent", "bool") \
     X(INCLUDE_RETURNED, 262, "include_returned", "bool") \
     X(GIVEN_BACK, 270, "given_back", "bool") \
+    X(SKIPPABLE, 278, "skippable", "bool") \
+    X(OFF, 279, "off", "bool") \
     X(WATCH, 280, "watch", "bytes") \
     X(ENDED, 281, "ended", "bytes") \
     X(NOTICE, 300, "notice", "map") \

@@ -43,6 +43,7 @@
     X(CREDIT, 35, OTHER) \
     X(UNSUBSCRIBE, 36, OTHER) \
     X(RECLAIM, 37, LOGGED) \
+    X(TOPIC_SKIP, 38, LOGGED) \
     X(MEMBER_ADD, 40, OTHER) \
     X(MEMBER_REMOVE, 41, OTHER) \
     X(MEMBER_PROMOTE, 42, OTHER) \
@@ -121,6 +122,7 @@
     X(MODIFY) \
     X(REPLAY) \
     X(RECLAIM) \
+    X(TOPIC_SKIP) \
     X(MEMBER_ADD) \
     X(MEMBER_REMOVE) \
     X(MEMBER_PROMOTE) \
@@ -587,6 +589,8 @@ struct op_session_open {
     /* 16 random bytes, such as a UUID, that the client chooses to name the session;
      * 16 bytes */
     struct slice session;
+    /* only in the log: the user whose share a new session takes; 1..LIMIT_USER bytes */
+    struct slice user;
 };
 
 struct op_send_entry {
@@ -706,6 +710,8 @@ struct op_receive {
      * waiting. The response is empty if that is not the last leased message of its
      * group; 1..LIMIT_RECEIPT bytes */
     struct slice receipt;
+    /* only in the log: the user whose share a new session takes; 1..LIMIT_USER bytes */
+    struct slice user;
 };
 
 struct op_settle_entry {
@@ -1012,6 +1018,12 @@ struct op_reclaim {
     struct slice cursor;
 };
 
+struct op_topic_skip {
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    bool off; /* let the queue fail publishes again, and forget the count */
+};
+
 struct op_member_add {
     /* id of the node; 1..INT64_MAX (it must have started with an empty disk and
      * knocked at this cluster) */
@@ -1200,7 +1212,7 @@ struct op_recur_list {
     uint32_t limit;
 };
 
-/* Without attributes and limit the policy is removed. */
+/* Without attributes and limits the policy is removed. */
 struct op_policy_set {
     /* the queue names that it applies to, such as `mail/ *`; 1..LIMIT_PATTERN bytes */
     struct slice pattern;
@@ -1215,6 +1227,9 @@ struct op_policy_set {
     bool existing; /* also change existing queues */
     /* `after` of the previous response; 1..LIMIT_QUEUE_NAME bytes */
     struct slice after;
+    /* the budget for all that matching queues and topics store; 0 = none. With it,
+     * `limit` also counts topics; 0..INT64_MAX */
+    uint64_t max_total_bytes;
 };
 
 struct op_policy_list {
@@ -2307,6 +2322,9 @@ struct op_subscription {
     struct slice labels;
     bool fallback; /* it gets only the messages that match no ordinary subscription */
     struct slice where; /* filter expression over attributes; absent = none */
+    /* the topic skips it when its queue cannot take a message: see TOPIC_SKIP */
+    bool skippable;
+    uint64_t skipped; /* the number of messages that it has missed for that reason */
 };
 
 struct op_topic_info {
@@ -2419,6 +2437,11 @@ struct op_policy_info {
     uint32_t queues_max; /* maximum number of matching queues; 0 = no limit */
     uint32_t priority; /* the policy with the higher priority wins */
     bool override; /* it takes precedence over QUEUE_CREATE and QUEUE_SET */
+    /* the budget for all that matching queues and topics store; 0 = none */
+    uint64_t max_total_bytes;
+    uint64_t total_bytes; /* with a budget: how much of it is used */
+    /* with a budget: the queues and topics that count towards `limit` */
+    uint32_t total_queues;
 };
 
 struct op_policy_list_reply {
@@ -2762,6 +2785,7 @@ struct op_job_list_reply {
     struct op_credit credit; \
     struct op_unsubscribe unsubscribe; \
     struct op_reclaim reclaim; \
+    struct op_topic_skip topic_skip; \
     struct op_member_add member_add; \
     struct op_member_remove member_remove; \
     struct op_member_promote member_promote; \

@@ -379,6 +379,10 @@ static const struct field op_session_open_fields[] = {
     {.number = FIELD_SESSION, .kind = KIND_BYTES, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_session_open, session), .low = 16, .high = 16,
      .meaning = "16 random bytes, such as a UUID, that the client chooses to name the session"},
+    {.number = FIELD_USER, .kind = KIND_TEXT,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_session_open, user), .low = 1, .high = LIMIT_USER,
+     .meaning = "only in the log: the user whose share a new session takes"},
 };
 
 static const struct field op_send_entry_fields[] = {
@@ -526,6 +530,10 @@ static const struct field op_receive_fields[] = {
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_receive, receipt), .low = 1, .high = LIMIT_RECEIPT,
      .meaning = "with `partitioned`: continue the run that ends with this delivery, without waiting. The response is empty if that is not the last leased message of its group"},
+    {.number = FIELD_USER, .kind = KIND_TEXT,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_receive, user), .low = 1, .high = LIMIT_USER,
+     .meaning = "only in the log: the user whose share a new session takes"},
 };
 
 static const struct field op_settle_entry_fields[] = {
@@ -935,6 +943,20 @@ static const struct field op_reclaim_fields[] = {
      .meaning = "with `consumer`: from the previous response; absent = from the start"},
 };
 
+static const struct field op_topic_skip_fields[] = {
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_topic_skip, topic), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_topic_skip, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_OFF, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_topic_skip, off), .high = 1,
+     .meaning = "let the queue fail publishes again, and forget the count"},
+};
+
 static const struct field op_member_add_fields[] = {
     {.number = FIELD_NODE, .kind = KIND_U64, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_member_add, node), .low = 1, .high = INT64_MAX,
@@ -1232,6 +1254,9 @@ static const struct field op_policy_set_fields[] = {
     {.number = FIELD_AFTER, .kind = KIND_TEXT, .flags = FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_policy_set, after), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "`after` of the previous response"},
+    {.number = FIELD_MAX_TOTAL_BYTES, .kind = KIND_U64, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_policy_set, max_total_bytes), .high = INT64_MAX,
+     .meaning = "the [budget](operations/teams.md#budgets) for all that matching queues and topics store; 0 = none. With it, `limit` also counts topics"},
 };
 
 static const struct field op_policy_list_fields[] = {
@@ -3286,6 +3311,12 @@ static const struct field op_subscription_fields[] = {
     {.number = FIELD_WHERE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_subscription, where), .high = LIMIT_FRAME_BYTES,
      .meaning = "filter expression over attributes; absent = none"},
+    {.number = FIELD_SKIPPABLE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_subscription, skippable), .high = 1,
+     .meaning = "the topic skips it when its queue cannot take a message: see TOPIC_SKIP"},
+    {.number = FIELD_SKIPPED, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_subscription, skipped),
+     .meaning = "the number of messages that it has missed for that reason"},
 };
 
 static const struct record op_subscription_record = RECORD(op_subscription);
@@ -3517,6 +3548,15 @@ static const struct field op_policy_info_fields[] = {
     {.number = FIELD_OVERRIDE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_policy_info, override), .high = 1,
      .meaning = "it takes precedence over QUEUE_CREATE and QUEUE_SET"},
+    {.number = FIELD_MAX_TOTAL_BYTES, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_policy_info, max_total_bytes),
+     .meaning = "the budget for all that matching queues and topics store; 0 = none"},
+    {.number = FIELD_TOTAL_BYTES, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_policy_info, total_bytes),
+     .meaning = "with a budget: how much of it is used"},
+    {.number = FIELD_TOTAL_QUEUES, .kind = KIND_U32,
+     .offset = offsetof(struct op_policy_info, total_queues), .high = UINT32_MAX,
+     .meaning = "with a budget: the queues and topics that count towards `limit`"},
 };
 
 static const struct record op_policy_info_record = RECORD(op_policy_info);
@@ -4102,6 +4142,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_CREDIT] = RECORD(op_credit),
     [OP_UNSUBSCRIBE] = RECORD(op_unsubscribe),
     [OP_RECLAIM] = RECORD(op_reclaim),
+    [OP_TOPIC_SKIP] = RECORD(op_topic_skip),
     [OP_MEMBER_ADD] = RECORD(op_member_add),
     [OP_MEMBER_REMOVE] = RECORD(op_member_remove),
     [OP_MEMBER_PROMOTE] = RECORD(op_member_promote),
@@ -4207,6 +4248,7 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_CREDIT] = {.name = "nothing"},
     [OP_UNSUBSCRIBE] = {.name = "nothing"},
     [OP_RECLAIM] = RECORD(op_count_reply),
+    [OP_TOPIC_SKIP] = {.name = "nothing"},
     [OP_MEMBER_ADD] = {.name = "nothing"},
     [OP_MEMBER_REMOVE] = {.name = "nothing"},
     [OP_MEMBER_PROMOTE] = {.name = "nothing"},

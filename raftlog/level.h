@@ -92,6 +92,10 @@
  *      a step of POLICY_SET counts the policies that it applies to each queue
  *      a sender that skips numbers deletes its old results only within the allowance
  *      a transaction searches a queue's leases once for all its revokes, and a little further
+ *      a policy takes `max_total_bytes` (budget.h); queues count what they are charged (charge.h)
+ *      the rules of a deleted queue are swept, also if it had no messages
+ *      sessions belong to a user, who has a share of them (session_share.h)
+ *      the command TOPIC_SKIP (routing/skipping.h)
  *      the commands FREEZE and THAW: frozen queues, topics and features (frozen.h)
  *      `revoke` implies `include_returned`; a change by key remembers how many it left (modify.c)
  *      under until_done, a message that returns takes its dedup id again, or is skipped (once.h)

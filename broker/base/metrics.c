@@ -322,6 +322,38 @@ void metrics_members(const struct op_member *members, uint32_t count, struct op_
     }
 }
 
+void metrics_budgets(const struct op_policy_info *policies, uint32_t count, struct op_buffer *out)
+{
+    static const struct {
+        const char *name, *help;
+    } figures[] = {
+        {"budget_used_bytes", "Bytes that count towards the budget of a policy"},
+        {"budget_max_bytes", "The budget of a policy: its max_total_bytes"},
+        {"budget_queues", "Queues and topics that count towards the budget of a policy"},
+    };
+
+    for (size_t f = 0; f < sizeof figures / sizeof figures[0]; f++) {
+        bool has_head = false;
+
+        for (uint32_t i = 0; i < count; i++) {
+            const struct op_policy_info *p = &policies[i];
+            const uint64_t values[] = {p->total_bytes, p->max_total_bytes, p->total_queues};
+
+            if (p->max_total_bytes == 0) {
+                continue;
+            }
+            if (!has_head) {
+                metrics_head(out, figures[f].name, "gauge", figures[f].help);
+                has_head = true;
+            }
+            /* A valid pattern has no character that a label must escape. */
+            text(out, "holdfast_%s{pattern=\"%.*s\",override=\"%s\"} %" PRIu64 "\n",
+                 figures[f].name, (int)p->pattern.len, (const char *)p->pattern.data,
+                 p->override ? "true" : "false", values[f]);
+        }
+    }
+}
+
 void metrics_topics(const struct op_topic_info *topics, uint32_t count, struct op_buffer *out)
 {
     static const char *const states[] = {"scheduled", "prepared", "parked"};

@@ -47,6 +47,8 @@
       "Messages delivered by this node")                                               \
     X(messages_settled, "messages_settled_total",                                      \
       "Acks, extends, releases and failures that succeeded here")                      \
+    X(copies_skipped, "skipped_copies_total",                                          \
+      "Published messages that a subscriber missed because its topic skipped it")      \
     X(unrouted, "unrouted_total", "Messages published here that matched no queue")     \
     X(queues_unused, "unused_queues_deleted_total",                                    \
       "Queues deleted here for delete_unused_after")                                   \
@@ -214,6 +216,8 @@ void metrics_text(const struct metrics *m, const struct metrics_gauges *gauges,
                   struct op_buffer *out);
 /* Append the condition of each member that is up. */
 void metrics_members(const struct op_member *members, uint32_t count, struct op_buffer *out);
+/* Append the size and use of each policy's budget. */
+void metrics_budgets(const struct op_policy_info *policies, uint32_t count, struct op_buffer *out);
 /* Append what topics hold. */
 void metrics_topics(const struct op_topic_info *topics, uint32_t count, struct op_buffer *out);
 

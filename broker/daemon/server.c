@@ -116,9 +116,11 @@ static void server_on_applied(void *ctx)
     struct server *s = ctx;
     struct machine *m = raftlog_machine(s->log);
     uint64_t unrouted = m != NULL ? machine_take_unrouted(m) : 0;
+    uint64_t skipped = m != NULL ? machine_take_skipped(m) : 0;
 
     /* Every node routes held messages, but the sum over the nodes must count each once. */
     s->metrics.unrouted += leader_active(s->leader) ? unrouted : 0;
+    s->metrics.copies_skipped += leader_active(s->leader) ? skipped : 0;
     leader_applied(s->leader);
 }
 
@@ -763,6 +765,19 @@ static void server_topic_metrics(struct server *s, struct op_buffer *out)
     }
 }
 
+static void server_budget_metrics(struct server *s, struct op_buffer *out)
+{
+    struct machine *m = raftlog_machine(s->log);
+    struct op_reply reply = {.op = OP_POLICY_LIST};
+
+    if (m != NULL) {
+        machine_policy_list(m, &(struct op_policy_list){0}, &s->arena, &reply);
+    }
+    if (reply.error.status == HF_OK) {
+        metrics_budgets(reply.policy_list.policies, reply.policy_list.count, out);
+    }
+}
+
 static void server_metrics(void *ctx, struct op_buffer *out)
 {
     struct server *s = ctx;
@@ -786,6 +801,7 @@ static void server_metrics(void *ctx, struct op_buffer *out)
         dispatch_consumer_metrics(s->dispatch, &queues.list, out);
     }
     server_topic_metrics(s, out);
+    server_budget_metrics(s, out);
 }
 
 static void server_status(void *ctx, struct raftlog_status *status,

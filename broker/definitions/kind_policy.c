@@ -11,6 +11,7 @@ static json_t *canonical(json_t *given, const struct queue_config *config)
     json_t *attributes = json_object_get(given, "attributes");
     json_t *sorted = definitions_sorted(attributes);
     json_int_t limit = (json_int_t)json_number_value(json_object_get(given, "limit"));
+    json_int_t budget = json_integer_value(json_object_get(given, "max_total_bytes"));
     json_int_t priority =
         (json_int_t)json_number_value(json_object_get(given, "priority"));
 
@@ -22,12 +23,13 @@ static json_t *canonical(json_t *given, const struct queue_config *config)
             json_object_set_new(sorted, name, settings_value(config, a));
         }
     }
-    return json_pack("{s:O, s:o*, s:o*, s:o*, s:o}", "pattern",
+    return json_pack("{s:O, s:o*, s:o*, s:o*, s:o*, s:o}", "pattern",
                      json_object_get(given, "pattern"), "override",
                      json_is_true(json_object_get(given, "override")) ? json_true()
                                                                       : NULL,
                      "priority", priority != 0 ? json_integer(priority) : NULL, "limit",
-                     limit != 0 ? json_integer(limit) : NULL, "attributes",
+                     limit != 0 ? json_integer(limit) : NULL, "max_total_bytes",
+                     budget != 0 ? json_integer(budget) : NULL, "attributes",
                      sorted != NULL ? sorted : json_object());
 }
 
@@ -108,14 +110,19 @@ static json_t *read_policy(struct definitions *d, const struct object *o)
             "a pattern has the characters of queue names, * ? and [a-z]; "
             "a comma joins patterns and ! excludes one, as in mail/*,!*-dead");
     }
-    if (json_object_size(attributes) == 0 && request.policy_set.queues_max == 0) {
-        return object_problem(d, o, NULL,
-                              "a policy needs \"attributes\" or a \"limit\"");
+    if (json_object_size(attributes) == 0 && request.policy_set.queues_max == 0 &&
+        request.policy_set.max_total_bytes == 0) {
+        return object_problem(
+            d, o, NULL,
+            "a policy needs \"attributes\" or a \"limit\" or \"max_total_bytes\"");
     }
     if (config.value[QUEUE_delay] > config.value[QUEUE_max_delay]) {
         return object_problem(d, o, "delay", "delay is longer than max_delay");
     }
-    return definitions_keep(d, canonical(o->entry, &config));
+    fields = definitions_keep(d, json_copy(o->entry));
+    json_object_set_new(fields, "max_total_bytes",
+                        json_integer((json_int_t)request.policy_set.max_total_bytes));
+    return definitions_keep(d, canonical(fields, &config));
 }
 
 static void finish_policies(struct definitions *d)
@@ -181,7 +188,7 @@ const struct kind kind_policy = {
     .section = "policies",
     .keys = {"pattern"},
     .flag = "override",
-    .fields = "pattern, attributes, limit, priority, override",
+    .fields = "pattern, attributes, limit, max_total_bytes, priority, override",
     .fetch = fetch_policies,
     .read = read_policy,
     .finish = finish_policies,

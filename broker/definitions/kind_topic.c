@@ -56,6 +56,11 @@ static json_t *topic_of_reply(const char *name, const json_t *shown)
     return canonical_topic(name, values);
 }
 
+static bool is_skippable(json_t *subscription)
+{
+    return json_is_true(json_object_get(subscription, "skippable"));
+}
+
 /* Gives the canonical form without labels. */
 static json_t *canonical_subscription(json_t *given)
 {
@@ -64,9 +69,10 @@ static json_t *canonical_subscription(json_t *given)
     bool open = filter_is_open(slice_text(definitions_text(given, "filter")));
 
     return json_pack(
-        "{s:s, s:O*, s:O*, s:o*}", "queue", definitions_text(given, "queue"), "filter",
-        open ? NULL : filter, "where", json_is_string(where) ? where : NULL, "fallback",
-        json_is_true(json_object_get(given, "fallback")) ? json_true() : NULL);
+        "{s:s, s:O*, s:O*, s:o*, s:o*}", "queue", definitions_text(given, "queue"),
+        "filter", open ? NULL : filter, "where", json_is_string(where) ? where : NULL, "fallback",
+        json_is_true(json_object_get(given, "fallback")) ? json_true() : NULL, "skippable",
+        is_skippable(given) ? json_true() : NULL);
 }
 
 static bool add_topic(struct definitions *d, json_t *item, void *ctx)
@@ -239,6 +245,7 @@ static json_t *subscribe_fields(const char *topic, json_t *subscription)
     json_t *fields = json_copy(subscription);
 
     json_object_del(fields, "labels");
+    json_object_del(fields, "skippable");
     json_object_set_new(fields, "topic", json_string(topic));
     return fields;
 }
@@ -246,8 +253,12 @@ static json_t *subscribe_fields(const char *topic, json_t *subscription)
 static json_t *read_subscription(struct definitions *d, const struct object *o)
 {
     struct op_error error = {0};
+    json_t *skippable = json_object_get(o->entry, "skippable");
     struct op_request request;
 
+    if (skippable != NULL && !json_is_boolean(skippable)) {
+        return object_problem(d, o, "skippable", "skippable must be true or false");
+    }
     if (!object_check(d, o, OP_TOPIC_SUBSCRIBE, subscribe_fields(o->parent, o->entry),
                       &request) ||
         !queue_check_reference(d, o, "queue", definitions_text(o->entry, "queue"))) {
@@ -330,6 +341,11 @@ static void plan_subscription(struct definitions *d, struct change *c)
     object_needs(d, o, RIGHT_MANAGE, queue);
     change_add(d, c, OP_TOPIC_SUBSCRIBE, subscribe_fields(o->parent, c->after));
     plan_labels(d, c, o->parent, queue);
+    if (is_skippable(c->before) != is_skippable(c->after)) {
+        change_add(d, c, OP_TOPIC_SKIP,
+                   json_pack("{s:s, s:s, s:b}", "topic", o->parent, "queue", queue, "off",
+                             !is_skippable(c->after)));
+    }
 }
 
 static json_t *write_subscription(struct definitions *d, const char *id, json_t *value)
@@ -350,7 +366,7 @@ const struct kind kind_subscription = {
     .section = "subscriptions",
     .parent = &kind_topic,
     .keys = {"queue"},
-    .fields = "queue, filter, where, fallback, labels",
+    .fields = "queue, filter, where, fallback, skippable, labels",
     .read = read_subscription,
     .finish = finish_subscriptions,
     .plan = plan_subscription,

@@ -607,7 +607,10 @@ static const struct tool_flag apply_flags[] = {
 };
 
 static const struct tool_flag policy_flags[] = {
-    {"max-queues", "N", false, "allow at most N queues that match the pattern"},
+    {"max-queues", "N", false, "allow at most N queues that match the pattern; with "
+                               "--max-total-bytes, topics count too"},
+    {"max-total-bytes", "SIZE", false, "the budget for all that matching queues and "
+                                       "topics store, such as 10GiB"},
     {"priority", "N", false, "0 to 255; the policy with the higher priority wins, "
                              "then the one with the longer pattern (default: 0)"},
     {"existing", NULL, false, "also apply the policy to existing queues"},

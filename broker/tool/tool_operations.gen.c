@@ -5,6 +5,34 @@
 #include "broker/tool/tool_plain.h"
 #include "proto/limits.h"
 
+const struct tool_flag tool_topic_skip_flags[] = {
+    {"off", NULL, false, "let the queue fail publishes again, and forget the count"},
+    {NULL, NULL, false, NULL},
+};
+
+int tool_topic_skip(struct tool *t)
+{
+    struct tool_plain_argument in[] = {
+        {.name = "topic", .type = TOOL_PLAIN_TEXT, .required = true},
+        {.name = "queue", .type = TOOL_PLAIN_TEXT, .required = true},
+        {.name = "off", .type = TOOL_PLAIN_BOOL, .is_flag = true},
+        {.name = NULL},
+    };
+    struct hf_error error;
+
+    if (!tool_plain_read(t, in) || tool_client(t) == NULL) {
+        return TOOL_USAGE;
+    }
+    if (hf_topic_skip(tool_client(t), in[0].text, in[1].text,
+                      in[2].text != NULL, &error) != HF_OK) {
+        return tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
+    }
+    const struct tool_plain_result out[] = {
+        {.name = NULL},
+    };
+    return tool_plain_print(t, "topic", "done", out);
+}
+
 int tool_topic_unsubscribe(struct tool *t)
 {
     struct tool_plain_argument in[] = {

@@ -6,6 +6,8 @@
 
 #include "broker/tool/tool_command.h"
 
+int tool_topic_skip(struct tool *t);
+extern const struct tool_flag tool_topic_skip_flags[];
 int tool_topic_unsubscribe(struct tool *t);
 int tool_topic_set(struct tool *t);
 extern const struct tool_flag tool_topic_set_flags[];
@@ -16,6 +18,9 @@ extern const struct tool_flag tool_topic_set_flags[];
 #define GENERATED_REDRIVE_COMMANDS
 #define GENERATED_POLICY_COMMANDS
 #define GENERATED_TOPIC_COMMANDS \
+    {"topic skip", "TOPIC QUEUE", 2, 2, \
+     "skip a subscriber whenever it cannot take a message", NULL, tool_topic_skip_flags, \
+     tool_topic_skip}, \
     {"topic unsubscribe", "TOPIC QUEUE", 2, 2, "unsubscribe a queue from a topic", NULL, \
      NULL, tool_topic_unsubscribe}, \
     {"topic set", "TOPIC", 1, 1, \

@@ -83,8 +83,24 @@ static void print_stored(const struct tool *t, const struct hf_policy *policy,
     }
 }
 
-static int store(struct tool *t, struct hf_policy *policy, bool existing,
-                 const char *outcome)
+/* A policy is replaced as a whole, so a forgotten flag removes its budget. */
+static void warn_of_lost_budget(const struct hf_policies *before,
+                                const struct hf_policy *policy)
+{
+    for (size_t i = 0; before != NULL && i < before->count; i++) {
+        if (strcmp(before->items[i].pattern, policy->pattern) == 0 &&
+            !before->items[i].override == !policy->override &&
+            hf_policy_max_total_bytes(before, i) > 0) {
+            (void)fprintf(stderr,
+                          "warning: the previous policy had --max-total-bytes %" PRIu64
+                          ", which no longer applies\n",
+                          hf_policy_max_total_bytes(before, i));
+        }
+    }
+}
+
+static int store(struct tool *t, struct hf_policy *policy, uint64_t max_total_bytes,
+                 bool existing, const char *outcome)
 {
     struct hf_client *client = tool_client(t);
     struct hf_policies *before = NULL;
@@ -100,7 +116,8 @@ static int store(struct tool *t, struct hf_policy *policy, bool existing,
     /* Nodes that know no policies reject the change too, and say what to do. */
     if ((hf_policy_list(client, NULL, &before, &error) != HF_OK &&
          error.status != HF_E_UNSUPPORTED) ||
-        hf_policy_set(client, policy, existing, &changed, &skipped, &error) != HF_OK) {
+        hf_policy_set_budget(client, policy, max_total_bytes, existing, &changed,
+                             &skipped, &error) != HF_OK) {
         hf_policies_free(before);
         return tool_refused(t, NULL, &error);
     }
@@ -111,6 +128,9 @@ static int store(struct tool *t, struct hf_policy *policy, bool existing,
                     stderr);
     }
     ineffective_warn(stderr, client, NULL, policy->attributes, policy->attribute_count);
+    if (max_total_bytes == 0) {
+        warn_of_lost_budget(before, policy);
+    }
     print_stored(t, policy, before, outcome, changed, skipped);
     hf_policies_free(before);
     return TOOL_DONE;
@@ -121,17 +141,20 @@ int tool_policy_set(struct tool *t)
     struct hf_attribute attributes[LIMIT_ATTRIBUTES];
     char why[FORMAT_WHY];
     int64_t queues_max = 0;
+    int64_t max_total_bytes = 0;
     int64_t priority = 0;
     struct hf_policy policy = {.attributes = attributes};
     bool limited;
     bool ranked;
 
     if (!tool_flag_number(t, "max-queues", 1, LIMIT_QUEUES, &limited, &queues_max) ||
+        !tool_flag_bytes(t, "max-total-bytes", INT64_MAX, &max_total_bytes) ||
         !tool_flag_number(t, "priority", 0, 255, &ranked, &priority)) {
         return TOOL_USAGE;
     }
-    if (t->word_count == 1 && !limited) {
-        return tool_usage(t, "specify at least one NAME=VALUE or --max-queues");
+    if (t->word_count == 1 && !limited && max_total_bytes == 0) {
+        return tool_usage(t, "specify at least one NAME=VALUE or --max-queues or "
+                             "--max-total-bytes");
     }
     for (unsigned i = 1; i < t->word_count; i++) {
         if (!format_read_setting(t->words[i], &attributes[i - 1], why)) {
@@ -141,29 +164,78 @@ int tool_policy_set(struct tool *t)
     policy.attribute_count = t->word_count - 1;
     policy.queues_max = (unsigned)queues_max;
     policy.priority = (unsigned)priority;
-    return store(t, &policy, tool_flag(t, "existing") != NULL, "has its policy");
+    return store(t, &policy, (uint64_t)max_total_bytes,
+                 tool_flag(t, "existing") != NULL, "has its policy");
 }
 
 int tool_policy_remove(struct tool *t)
 {
     struct hf_policy none = {0};
 
-    return store(t, &none, false,
+    return store(t, &none, 0, false,
                  tool_flag(t, "override") != NULL ? "has no overriding policy"
                                                   : "has no ordinary policy");
 }
 
-static void print_policy(const struct hf_policy *p)
+static void print_use(const struct hf_policies *policies, size_t which)
 {
+    const uint64_t most = hf_policy_max_total_bytes(policies, which);
+    const uint64_t used = hf_policy_total_bytes(policies, which);
+    char most_text[FORMAT_SPAN];
+    char used_text[FORMAT_SPAN];
+
+    format_bytes(most, most_text);
+    format_bytes(used, used_text);
+    printf("  uses %s of %s (%.0f%%); queues and topics: %" PRIu64 "\n", used_text,
+           most_text, 100.0 * (double)used / (double)most,
+           hf_policy_total_queues(policies, which));
+}
+
+static json_t *json_of(const struct hf_policies *policies, size_t which)
+{
+    const struct hf_policy *p = &policies->items[which];
+    json_t *json =
+        json_pack("{s:s, s:o, s:i, s:i, s:b}", "pattern", p->pattern, "attributes",
+                  format_json_attributes(p->attributes, p->attribute_count), "limit",
+                  (int)p->queues_max, "priority", (int)p->priority, "override",
+                  p->override);
+
+    if (hf_policy_max_total_bytes(policies, which) > 0) {
+        json_object_update_new(
+            json,
+            json_pack("{s:I, s:I, s:I}", "max_total_bytes",
+                      (json_int_t)hf_policy_max_total_bytes(policies, which),
+                      "total_bytes", (json_int_t)hf_policy_total_bytes(policies, which),
+                      "total_queues",
+                      (json_int_t)hf_policy_total_queues(policies, which)));
+    }
+    return json;
+}
+
+static void print_policy(const struct hf_policies *policies, size_t which)
+{
+    const struct hf_policy *p = &policies->items[which];
+    const struct hf_attribute budget = {
+        .name = hf_text("max_bytes"), /* The name selects the unit. */
+        .type = HF_INT,
+        .integer = (int64_t)hf_policy_max_total_bytes(policies, which)};
+
     format_print(stdout, "%s", p->pattern);
     print_settings(p->attributes, p->attribute_count);
     if (p->queues_max > 0) {
         printf(" --max-queues %u", p->queues_max);
     }
+    if (budget.integer > 0) {
+        printf(" --max-total-bytes ");
+        format_setting(stdout, &budget);
+    }
     if (p->priority > 0) {
         printf(" --priority %u", p->priority);
     }
     puts(p->override ? " --override" : "");
+    if (budget.integer > 0) {
+        print_use(policies, which);
+    }
 }
 
 int tool_policy_list(struct tool *t)
@@ -180,16 +252,10 @@ int tool_policy_list(struct tool *t)
         return tool_refused(t, NULL, &error);
     }
     for (size_t i = 0; i < policies->count; i++) {
-        const struct hf_policy *p = &policies->items[i];
-
         if (t->json) {
-            tool_print(json_pack(
-                "{s:s, s:o, s:i, s:i, s:b}", "pattern", p->pattern, "attributes",
-                format_json_attributes(p->attributes, p->attribute_count), "limit",
-                (int)p->queues_max, "priority", (int)p->priority, "override",
-                p->override));
+            tool_print(json_of(policies, i));
         } else {
-            print_policy(p);
+            print_policy(policies, i);
         }
     }
     hf_policies_free(policies);

@@ -154,6 +154,11 @@ static json_t *subscriptions(struct hf_topics *shown)
         }
         json_object_set_new(one, "labels", labels_of(shown, i + 1));
         json_object_set_new(one, "fallback", json_boolean(hf_topic_is_fallback(shown, i)));
+        if (hf_topic_is_skippable(shown, i)) {
+            json_object_set_new(one, "skippable", json_true());
+            json_object_set_new(one, "skipped",
+                                json_integer((json_int_t)hf_topic_skipped(shown, i)));
+        }
         json_array_append_new(list, one);
     }
     return list;
@@ -263,6 +268,10 @@ static void print_topic(const struct tool *t, struct hf_topics *shown, size_t wh
                hf_topic_is_fallback(shown, i) ? "  (fallback)" : "");
         if (where.len > 0) {
             format_print(stdout, "    where %.*s\n", (int)where.len, (const char *)where.data);
+        }
+        if (hf_topic_is_skippable(shown, i)) {
+            printf("    skipped when it cannot take a message; missed so far: %" PRIu64 "\n",
+                   hf_topic_skipped(shown, i));
         }
         print_labels(shown, i + 1);
     }

@@ -111,6 +111,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.queue }} has {{ $value }} ready messages and no consumer"
+      - alert: HoldfastBudgetNearlyUsed
+        expr: max by (pattern) (holdfast_budget_used_bytes / holdfast_budget_max_bytes) >= 0.8
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.pattern }} uses {{ $value | humanizePercentage }} of its budget"
       - alert: HoldfastUndecided
         expr: max by (topic) (holdfast_topic_messages{state="parked"}) > 0
         labels: {severity: warning}

@@ -268,6 +268,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: "0 leaders instead of one: the cluster is unavailable"}
+  - name: a team comes near its budget
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_budget_used_bytes{pattern="shop-*",override="false"}', values: "700x5 900x10"}
+      - {series: 'holdfast_budget_max_bytes{pattern="shop-*",override="false"}', values: "1000x16"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: HoldfastBudgetNearlyUsed, exp_alerts: []}
+      - eval_time: 10m
+        alertname: HoldfastBudgetNearlyUsed
+        exp_alerts:
+          - exp_labels: {severity: warning, pattern: "shop-*"}
+            exp_annotations: {summary: "shop-* uses 90% of its budget"}
   - name: a prepared message has had its last check
     interval: 5s
     input_series:

@@ -87,6 +87,7 @@ nav:
       - Secure:
           - docs/SECURITY.md
           - docs/operations/access.md
+          - docs/operations/teams.md
           - docs/operations/tls.md
   - Reference:
       - docs/semantics.md

@@ -26,6 +26,7 @@ bool client_may_repeat(const struct op_request *r)
     case OP_GET:
     case OP_SCHEDULE_COUNT:
     case OP_HEARTBEAT:
+    case OP_TOPIC_SKIP:
     case OP_NOOP:
     case OP_LOG_READ:
     case OP_TOPIC_CREATE:
@@ -195,6 +196,32 @@ int hf_queue_delete(struct hf_client *client, const char *queue, int force,
     if (rc == HF_OK && count != NULL) {
         *count = reply.count.count;
     }
+    return rc;
+}
+
+int hf_topic_skip(struct hf_client *client, const char *topic, const char *queue,
+                  int off, struct hf_error *error)
+{
+    struct client_call *call;
+    struct op_reply reply;
+    int rc;
+
+    rc = client_check_name(topic, error);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    rc = client_check_name(queue, error);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call = client_call_new(OP_TOPIC_SKIP);
+    if (call == NULL) {
+        return client_out_of_memory(error);
+    }
+    call->request.topic_skip.topic = slice_text(topic);
+    call->request.topic_skip.queue = slice_text(queue);
+    call->request.topic_skip.off = off != 0;
+    rc = client_ask_numbers(client, call, &reply, error);
     return rc;
 }
 

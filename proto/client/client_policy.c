@@ -2,8 +2,8 @@
 #include "proto/client/client.h"
 
 /* One step, behind the answer in *last, which it replaces. */
-static int step(struct hf_client *c, const struct hf_policy *p, bool existing,
-                struct client_answer **last, struct hf_error *error)
+static int step(struct hf_client *c, const struct hf_policy *p, uint64_t max_total_bytes,
+                bool existing, struct client_answer **last, struct hf_error *error)
 {
     struct client_call *call = client_call_new(OP_POLICY_SET);
     struct client_answer *before = *last;
@@ -17,6 +17,7 @@ static int step(struct hf_client *c, const struct hf_policy *p, bool existing,
         .attributes =
             client_pack_attributes(&call->bytes, p->attributes, p->attribute_count),
         .queues_max = p->queues_max,
+        .max_total_bytes = max_total_bytes,
         .priority = p->priority,
         .override = p->override != 0,
         .existing = existing,
@@ -36,11 +37,19 @@ static int step(struct hf_client *c, const struct hf_policy *p, bool existing,
 int hf_policy_set(struct hf_client *c, const struct hf_policy *policy, int existing,
                   uint64_t *changed, uint64_t *skipped, struct hf_error *error)
 {
+    return hf_policy_set_budget(c, policy, 0, existing, changed, skipped, error);
+}
+
+int hf_policy_set_budget(struct hf_client *c, const struct hf_policy *policy,
+                         uint64_t max_total_bytes, int existing, uint64_t *changed,
+                         uint64_t *skipped, struct hf_error *error)
+{
     struct op_policy_set_reply all = {0};
     struct client_answer *last = NULL;
     int rc;
 
-    while ((rc = step(c, policy, existing != 0, &last, error)) == HF_OK &&
+    while ((rc = step(c, policy, max_total_bytes, existing != 0, &last, error)) ==
+               HF_OK &&
            last != NULL) {
         all.changed += last->reply.policy_set.changed;
         all.skipped += last->reply.policy_set.skipped;
@@ -102,6 +111,29 @@ int hf_policy_list(struct hf_client *c, const char *queue, struct hf_policies **
         *out = &answer->policies;
     }
     return rc;
+}
+
+static struct op_policy_info info_of(const struct hf_policies *policies, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)policies;
+
+    return which < policies->count ? kept->reply.policy_list.policies[which]
+                                   : (struct op_policy_info){0};
+}
+
+uint64_t hf_policy_max_total_bytes(const struct hf_policies *policies, size_t which)
+{
+    return info_of(policies, which).max_total_bytes;
+}
+
+uint64_t hf_policy_total_bytes(const struct hf_policies *policies, size_t which)
+{
+    return info_of(policies, which).total_bytes;
+}
+
+uint64_t hf_policy_total_queues(const struct hf_policies *policies, size_t which)
+{
+    return info_of(policies, which).total_queues;
 }
 
 void hf_policies_free(struct hf_policies *policies)

@@ -134,6 +134,23 @@ int hf_topic_is_fallback(const struct hf_topics *shown, size_t which)
            kept->reply.topic_list.topics->subscriptions[which].fallback;
 }
 
+int hf_topic_is_skippable(const struct hf_topics *shown, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)shown;
+
+    return shown->count == 1 && which < shown->items->subscription_count &&
+           kept->reply.topic_list.topics->subscriptions[which].skippable;
+}
+
+uint64_t hf_topic_skipped(const struct hf_topics *shown, size_t which)
+{
+    const struct client_answer *kept = (const struct client_answer *)shown;
+
+    return hf_topic_is_skippable(shown, which)
+               ? kept->reply.topic_list.topics->subscriptions[which].skipped
+               : 0;
+}
+
 struct hf_bytes hf_topic_where(const struct hf_topics *shown, size_t which)
 {
     const struct client_answer *kept = (const struct client_answer *)shown;

@@ -188,8 +188,9 @@ func (o Ops) Replay(ctx context.Context, request wire.ReplayRequest) (*wire.Coun
 // Publish: Publish a batch of messages to a topic. Each subscribed queue whose filter matches gets a copy,
 // atomically. The copies have their own ids and share a topic_message_id. Size limits and idempotence are as for
 // SEND, but dedup_id is not supported. If one queue rejects its copy, because it is full or the message is too
-// large, the entry fails for all queues and element names that queue. Fails with NotFound if the topic does not
-// exist. A topic without subscriptions accepts messages and discards them.
+// large, the entry fails for all queues and element names that queue, unless TOPIC_SKIP lets the topic skip it.
+// Fails with NotFound if the topic does not exist. A topic without subscriptions accepts messages and discards
+// them.
 func (o Ops) Publish(ctx context.Context, request wire.PublishRequest) (*wire.PublishReply, error) {
 	return ask[wire.PublishReply](ctx, o.client, &request)
 }
@@ -199,6 +200,14 @@ func (o Ops) Publish(ctx context.Context, request wire.PublishRequest) (*wire.Pu
 // response has more, repeat the request with its cursor.
 func (o Ops) Reclaim(ctx context.Context, request wire.ReclaimRequest) (*wire.CountReply, error) {
 	return ask[wire.CountReply](ctx, o.client, &request)
+}
+
+// TopicSkip: Let a topic skip a subscriber that cannot take a message. If the queue is full, paused, frozen or
+// over its budget, or the message exceeds its limits, the publish succeeds without it. The queue never gets that
+// message, and the subscription counts it in skipped. Subscribing again keeps the setting. Fails with NotFound
+// if there is no such subscription.
+func (o Ops) TopicSkip(ctx context.Context, request wire.TopicSkipRequest) error {
+	return o.client.do(ctx, &request, &wire.Empty{})
 }
 
 // MemberAdd: Add a node to the cluster as a learner. The node must have started with an empty data directory and
@@ -335,7 +344,7 @@ func (o Ops) RecurList(ctx context.Context, request wire.RecurListRequest) (*wir
 }
 
 // PolicySet: Create, replace or remove a policy. A policy is identified by pattern and override. Empty
-// attributes without a limit remove it. One request visits at most 256 existing queues.
+// attributes without limit and max_total_bytes remove it. One request visits at most 256 existing queues.
 func (o Ops) PolicySet(ctx context.Context, request wire.PolicySetRequest) (*wire.PolicySetReply, error) {
 	return ask[wire.PolicySetReply](ctx, o.client, &request)
 }

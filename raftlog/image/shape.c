@@ -44,7 +44,7 @@ static const struct {
     [TREE_DUE] = {DUE_KEY_BYTES, DUE_KEY_BYTES, 1, SLOT_BYTES_MAX},
     [TREE_PARKED] = {PARKED_KEY_BYTES, PARKED_KEY_BYTES, 20, SLOT_BYTES_MAX},
     [TREE_MOVED] = {8, 8, 28, 28},
-    [TREE_SESSION] = {SESSION_ID_BYTES, SESSION_ID_BYTES, 48, 48},
+    [TREE_SESSION] = {SESSION_ID_BYTES, SESSION_ID_BYTES, SESSION_BYTES, SESSION_OWNED_BYTES},
     [TREE_SENT] = {16, 16, 10, ANY},
     [TREE_ATTEMPT] = {ATTEMPT_KEY_BYTES, ATTEMPT_NUMBERED_KEY_BYTES, 10, ANY},
     [TREE_GONE] = {13, GONE_CANCEL_KEY_BYTES, 5, 32},
@@ -65,7 +65,7 @@ static const struct {
     [TREE_HELD] = {HELD_KEY_BYTES, HELD_KEY_BYTES, 16, 16},
     [TREE_TAGGED] = {4 + 1 + 20, 4 + 1 + LIMIT_TAG + 20, 1, 8},
     [TREE_REDRIVE] = {8, 8, 126, ANY},
-    [TREE_CONSUMER] = {CONSUMER_ID_BYTES, CONSUMER_ID_BYTES, 68, 68},
+    [TREE_CONSUMER] = {CONSUMER_ID_BYTES, CONSUMER_ID_BYTES, CONSUMER_BYTES, CONSUMER_OWNED_BYTES},
     [TREE_LENT] = {LENT_KEY_BYTES, LENT_KEY_BYTES, 13, 13},
     [TREE_HOLDER] = {8, 8, 8, 8},
     [TREE_PAUSE] = {4, 4, 12, 12 + LIMIT_REASON},
@@ -84,6 +84,8 @@ static const struct {
     [TREE_CHECKS] = {4 + 1 + 1 + 20, 4 + 1 + LIMIT_USER + 20, 1, 1},
     [TREE_DEFERRED] = {1, ANY, 1, ANY},
     [TREE_HISTORY] = {HISTORY_KEY_BYTES, HISTORY_KEY_BYTES_MAX, 1, ANY},
+    [TREE_SKIPPING] = {1 + 1 + 4, LIMIT_QUEUE_NAME + 1 + 4, 8, 8},
+    [TREE_SESSION_SHARE] = {8, 8, SESSION_SHARE_RECORD_BYTES, SESSION_SHARE_RECORD_BYTES},
     [TREE_AGE] = {AGE_KEY_BYTES, AGE_KEY_BYTES, 4, 4},
     [TREE_SIGN_IN] = {1 + 1 + USER_HASH_BYTES, LIMIT_USER + 1 + USER_HASH_BYTES,
                       SIGN_IN_RECORD_BYTES, SIGN_IN_RECORD_BYTES},
@@ -214,6 +216,11 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         return key.data[12] < PLAN_UNITS;
     case TREE_ONCE:
         return value.len == 36 + (uint32_t)value.data[2] + value.data[3];
+    case TREE_SESSION:
+        return value.len == SESSION_BYTES || value.len == SESSION_OWNED_BYTES;
+    case TREE_CONSUMER:
+        return value.len == CONSUMER_BYTES || value.len == CONSUMER_OWNED_BYTES;
+    case TREE_SKIPPING:
     case TREE_TOPICSUB:
         return is_pair(key, 4);
     case TREE_QUEUESUB:

@@ -3,6 +3,8 @@
  * messages. */
 #include "proto/pack.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/charge.h"
+#include "raftlog/machine/session_share.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
@@ -65,6 +67,7 @@ struct tally {
     uint64_t heads, group_count;
     uint64_t ranked, aged; /* messages that belong in `age`, and its records */
     uint64_t acked, acked_bytes;
+    uint64_t side_bytes;
     uint64_t retrying; /* records of the current floor */
 };
 
@@ -289,6 +292,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     t->scheduled += state == MESSAGE_SCHEDULED;
     t->parked += state == MESSAGE_PARKED;
     t->bytes += slot.bytes;
+    t->side_bytes += charge_of_slot(&slot);
     if (seen->grouped) {
         t->grouped.ready += state == MESSAGE_READY;
         t->grouped.leased += state == MESSAGE_LEASED;
@@ -556,6 +560,7 @@ static int see_acked(void *ctx, struct slice key, struct slice value)
     if (!place_is_purged(q, id, &slot)) {
         t->acked++;
         t->acked_bytes += slot.bytes;
+        t->side_bytes += charge_of_slot(&slot);
     }
     return HF_OK;
 }
@@ -763,6 +768,15 @@ static int see_queuesub(void *ctx, struct slice key, struct slice value)
     return HF_OK;
 }
 
+static int see_skipping(void *ctx, struct slice key, struct slice value)
+{
+    struct verify *v = ctx;
+
+    return store_get(v->m->store, TREE_TOPICSUB, key, &value)
+               ? HF_OK
+               : wrong(v, "a subscription that may be skipped does not exist"); /* I35 */
+}
+
 static int see_topic(void *ctx, struct slice key, struct slice value)
 {
     struct verify *v = ctx;
@@ -870,6 +884,11 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
                      (unsigned long long)t->ready, (unsigned long long)t->leased,
                      (unsigned long long)t->scheduled, (unsigned long long)t->parked,
                      (unsigned long long)t->bytes);
+    }
+    if (q->side_bytes != t->side_bytes) {
+        return wrong(v, "queue %u is charged %llu bytes for fields and errors, but has %llu",
+                     q->number, (unsigned long long)q->side_bytes,
+                     (unsigned long long)t->side_bytes);
     }
     if (q->retrying != t->retrying) {
         return wrong(v, "queue %u counts %llu retries, but lists %llu", q->number,
@@ -1030,7 +1049,7 @@ static int read_all(struct verify *v)
         {TREE_PARKED, see_parked}, {TREE_ACKED, see_acked}, {TREE_ACKED_AT, see_acked_at}, {TREE_BLOB, see_blob},       {TREE_MOVED, see_moved},
         {TREE_QNAME, see_name}, {TREE_PAUSE, see_pause},    {TREE_SESSION, see_session}, {TREE_DEAD, see_dead},
         {TREE_TAGGED, see_tagged}, {TREE_GROUP, see_group},   {TREE_SHARED, see_shared}, {TREE_TOPIC, see_topic}, {TREE_TOPICSUB, see_topicsub},
-        {TREE_QUEUESUB, see_queuesub},
+        {TREE_QUEUESUB, see_queuesub}, {TREE_SKIPPING, see_skipping},
         {TREE_USER, see_user}, {TREE_TOKEN, see_token}, {TREE_THASH, see_thash}, {TREE_GRANT, see_grant},
         {TREE_KEY, see_key}, {TREE_AGE, see_age}, {TREE_SIGN_IN, see_sign_in},
         {TREE_HOLDER, see_holder}, {TREE_CONSUMER, see_consumer},
@@ -1123,6 +1142,12 @@ int machine_verify(struct machine *m, char *why, size_t size)
     if (rc == HF_OK && !policy_table_counts_hold(&m->policies, m->store)) {
         (void)snprintf(why, size, "a policy's count of queues is wrong");
         rc = HF_E_CORRUPT;
+    }
+    if (rc == HF_OK) {
+        rc = charge_verify(m, v.view, why, size);
+    }
+    if (rc == HF_OK) {
+        rc = session_share_verify(m, v.view, why, size);
     }
     if (rc == HF_OK) {
         rc = oldest_verify(m, why, size);

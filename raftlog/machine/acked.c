@@ -2,6 +2,7 @@
 #include "raftlog/machine/acked.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/schedule/due.h"
@@ -74,6 +75,7 @@ void acked_keep(struct machine *m, struct queue *q, uint64_t id, struct slot *sl
         return;
     }
     leave_live(m, q, id, slot);
+    charge_slot_stored(m, q, slot);
     store_put(m->store, TREE_ACKED, acked_key(key, q->number, m->now_ms, id),
               slice_of(bytes, slot_encode(slot, bytes)));
     bytes_put_i64(word, m->now_ms);
@@ -149,6 +151,7 @@ static bool leave(struct machine *m, struct queue *q, uint64_t id,
     if (!purged) {
         q->acked--;
         q->acked_bytes -= slot->bytes;
+        q->side_bytes -= charge_of_slot(slot);
         queue_changed(&m->queues, q);
     }
     return !purged;

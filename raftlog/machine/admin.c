@@ -1,5 +1,6 @@
 /* admin.c: commands on queues: create, set, delete, purge, kick. */
 #include "raftlog/machine/acked.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
@@ -91,6 +92,13 @@ static int check_create(struct machine *m, const struct op_queue_create *op,
     if (q != NULL && queue_config_differs(&q->config, config) != QUEUE_ATTRIBUTES) {
         return refuse_different(m, q, config, error);
     }
+    if (q == NULL &&
+        budget_check_definition(
+            m, op->queue,
+            (struct charge){.bytes = CHARGE_QUEUE_BYTES + config->labels.len, .queues = 1},
+            error) != HF_OK) {
+        return error->status;
+    }
     if (q == NULL && STEP_REACHED(MOST_QUEUES, m->queues.count)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
                       "the limit of %u queues is reached: delete some", m->queues.count);
@@ -138,6 +146,7 @@ void apply_queue_create(struct machine *m, const struct apply *a)
         return;
     }
     policy_table_count_queue(&m->policies, op->queue, 1);
+    budget_add_queue(m, q);
     if (policy_covers(m, op->queue)) {
         q->flags |= QUEUE_OF_POLICY;
         queue_changed(&m->queues, q);
@@ -179,7 +188,10 @@ static int check_set(struct machine *m, const struct op_queue_set *op,
                        error) != HF_OK)) {
         return error->status;
     }
-    if (policy_check_change(m, q, config, error) != HF_OK) {
+    if (policy_check_change(m, q, config, error) != HF_OK ||
+        budget_check_definition(m, op->queue,
+                                charge_of_growth(q->config.labels.len, config->labels.len),
+                                error) != HF_OK) {
         return error->status;
     }
     /* What stays as it is may name a queue that was deleted since. */
@@ -271,6 +283,8 @@ static uint64_t raise_floor(struct machine *m, struct queue *q, uint64_t floor_i
     ending_announce(m, q, 0);
     dead_count_purged(m, q);
     q->purged += count;
+    q->unswept_bytes += m->level >= 7 && count != 0 ? queue_purgeable_bytes(q) : 0;
+    q->side_bytes = 0;
     q->ready = 0;
     q->leased = 0;
     q->scheduled = 0;
@@ -380,7 +394,8 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
         deferred_review(m);
         timers_wake(m);
     }
-    if (q->rate.group_due_ms != 0 || history_count(q) != 0) {
+    /* Below level 7, the rules of an empty queue stayed until they were due. */
+    if (q->rate.group_due_ms != 0 || history_count(q) != 0 || (m->level >= 7 && q->rules > 0)) {
         q->flags |= QUEUE_SWEEPING;
         sweep_expect(m, q);
     }

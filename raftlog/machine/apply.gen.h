@@ -73,6 +73,10 @@ int check_reclaim(struct machine *m, const struct op_reclaim *op,
                   struct op_error *error);
 void apply_reclaim(struct machine *m, const struct apply *a);
 
+int check_topic_skip(struct machine *m, const struct op_topic_skip *op,
+                     struct op_error *error);
+void apply_topic_skip(struct machine *m, const struct apply *a);
+
 int check_noop(struct machine *m, const struct op_noop *op, struct op_error *error);
 void apply_noop(struct machine *m, const struct apply *a);
 

@@ -7,6 +7,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/allowance.h"
 #include "raftlog/machine/deferred.h"
 #include "raftlog/machine/lease/dead_letter.h"
@@ -228,6 +229,7 @@ static bool has_destination(struct machine *m, const struct queue *q,
     }
     most = (uint64_t)to->config.value[QUEUE_max_messages];
     return !queue_is_full(to, c->bytes) &&
+           budget_admits_move(m, q, to, c->bytes + (uint64_t)c->count * CHARGE_MESSAGE_BYTES) &&
            (most == 0 || queue_messages(to) + c->count <= most);
 }
 

@@ -222,6 +222,7 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
         (struct activity){.in_entry = true, .in_command = true, .type = command.type};
     has_begun = apply_command(m, &command, &request, &reply, outcome != NULL, &worst);
     m->activity = (struct activity){.in_entry = true};
+    budget_book(m);
     if (!has_begun) {
         *reader = before;
         m->commands_begun = number;

@@ -173,9 +173,11 @@ static int check_names(struct machine *m, const struct op_request *r,
                    : check_fields(m, r, arena, error);
     case OP_TOPIC_DELETE:
         return r->topic_delete.force ? HF_OK : check_fields(m, r, arena, error);
-    /* A topic must be able to drop a frozen subscriber, which blocks its publishes. */
+    /* A topic must be able to drop or skip a frozen subscriber, which blocks its publishes. */
     case OP_TOPIC_UNSUBSCRIBE:
         return check_name(m, FROZEN_TOPIC, r->topic_unsubscribe.topic, arena, error);
+    case OP_TOPIC_SKIP:
+        return check_name(m, FROZEN_TOPIC, r->topic_skip.topic, arena, error);
     case OP_RECEIVE:
         return check_receive_queues(m, &r->receive, arena, error);
     case OP_TX:

@@ -251,6 +251,9 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
         rc = attempt_load(m);
     }
     if (rc == HF_OK) {
+        rc = budget_load(m);
+    }
+    if (rc == HF_OK) {
         redrive_load(m);
         deferred_review(m);
         rc = store_status(m->store);
@@ -348,6 +351,7 @@ void machine_close(struct machine *m)
     }
     queue_table_done(&m->queues);
     policy_table_done(&m->policies);
+    budget_table_done(&m->budgets);
     attempt_index_done(&m->attempts[0]);
     attempt_index_done(&m->attempts[1]);
     where_cache_done(&m->wheres);

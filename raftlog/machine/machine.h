@@ -187,6 +187,10 @@ bool machine_may_check(struct machine *m, uint32_t queue, const struct op_topic_
 bool machine_holds_timer(struct machine *m, struct slice topic, struct slice key, struct slice user);
 /* Timers and committed messages that matched no queue since the last call. */
 uint64_t machine_take_unrouted(struct machine *m);
+/* Copies that topics have skipped (routing/skipping.h) since the last call. */
+uint64_t machine_take_skipped(struct machine *m);
+/* Whether a consumer session with this id exists. */
+bool machine_knows_consumer(struct machine *m, struct slice session);
 /* Each topic that has ever held a message, with its name and what it holds. Reads memory only. */
 void machine_each_holding(struct machine *m,
                           void (*each)(void *ctx, const struct op_topic_info *topic),

@@ -22,6 +22,7 @@
 
 #define MARK_SUSPICION 3u
 #define MARK_EXCUSED   4u
+#define MARK_CHARGED   8u
 
 static bool slot_is_fresh(const struct slot *slot)
 {
@@ -31,7 +32,7 @@ static bool slot_is_fresh(const struct slot *slot)
            slot->error_len == 0 && slot->arrival == 0;
 }
 
-size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
+static size_t encode_form(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
 {
     bool fresh = slot_is_fresh(slot);
     uint8_t *p;
@@ -71,6 +72,18 @@ size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
     return (size_t)(p - at);
 }
 
+size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
+{
+    const size_t len = encode_form(slot, at);
+
+    if (slot->side_bytes == 0) {
+        return len;
+    }
+    at[1] |= MARK_CHARGED;
+    bytes_put_u16(at + len, slot->side_bytes);
+    return len + 2;
+}
+
 int slot_decode(struct slice value, struct slot *slot)
 {
     const uint8_t *at = value.data;
@@ -79,6 +92,11 @@ int slot_decode(struct slice value, struct slot *slot)
 
     if (value.len < 20) {
         return HF_E_CORRUPT;
+    }
+    slot->side_bytes = 0;
+    if ((at[1] & MARK_CHARGED) != 0) {
+        value.len -= 2;
+        slot->side_bytes = bytes_get_u16(at + value.len);
     }
     slot->suspicion = at[1] & MARK_SUSPICION;
     slot->excused = (at[1] & MARK_EXCUSED) != 0;

@@ -31,7 +31,8 @@
  * Slot: the value of an index entry.
  *     0  u8 form: 1 = never delivered, 2 = full, 3 = full, and it has moved,
  *        4 = as 3, and it was redriven (from level 4 on)
- *     1  u8 from level 5 on: bits 0 and 1 the suspicion, bit 2 excused (lease/suspect.h)
+ *     1  u8 from level 5 on: bits 0 and 1 the suspicion, bit 2 excused (lease/suspect.h);
+ *        from level 7 on: bit 3, the slot ends with its side bytes
  *     2  u16 flags (SLOT_...)
  *     4  u32 priority    8  u32 bytes of body and attributes
  *    12  i64 position    [form 1 ends here, at 20]
@@ -40,6 +41,7 @@
  *    60  u8 length of the consumer, bytes; u16 length of the last error, bytes (at
  *        most LIMIT_REASON below level 4)
  *     .  u64 arrival [forms 3 and 4]    .  i64 redriven [form 4 only]
+ *     .  u16 side bytes [any form, with bit 3]
  *
  * When a layout changes the version or form grows and the old one stays readable. */
 #ifndef HF_RAFTLOG_MESSAGE_H
@@ -94,6 +96,7 @@ struct slot {
     uint16_t flags;
     uint8_t suspicion; /* enum suspicion */
     bool excused;
+    uint16_t side_bytes; /* The charge for its fields and its dead-letter moves: charge.h. */
     uint32_t priority;
     uint32_t bytes;
     int64_t position_ms;
@@ -120,7 +123,7 @@ static inline void slot_init(struct slot *slot)
     memset(slot, 0, offsetof(struct slot, consumer));
 }
 
-#define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_ERROR + 16u)
+#define SLOT_BYTES_MAX (60u + 3u + LIMIT_ACTOR + LIMIT_ERROR + 16u + 2u)
 
 size_t slot_encode(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX]);
 /* HF_E_CORRUPT. */

@@ -72,6 +72,7 @@ void numbering_release(struct machine *m, struct queue *q)
     if (m->level >= 7 && m->next_queue >= TOMBSTONES_FROM) {
         gone_put(m, tombstone_of(q->number), GONE_QUEUE_DELETED);
     }
+    budget_remove_queue(m, q);
     queue_remove(&m->queues, m->store, q);
 }
 

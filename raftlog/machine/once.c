@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/planted.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/owner.h"
 #include "raftlog/rules/refuse.h"
 
@@ -11,6 +12,7 @@
 
 #define HEAD_BYTES      36u
 #define RECORD_VERSION  1u
+#define CHARGED_VERSION 2u
 #define LOOK_STEP_MS    10000
 #define LOOK_AGAIN_MS   60000 /* the shortest time between two looks at a message */
 #define LOOK_COST       1u
@@ -80,11 +82,18 @@ static bool record_is(struct slice value, struct slice scope, struct slice id)
            memcmp(value.data + HEAD_BYTES + scope.len, id.data, id.len) == 0;
 }
 
+uint32_t once_charge_of_record(struct slice value)
+{
+    return value.len >= HEAD_BYTES && value.data[0] == CHARGED_VERSION
+               ? CHARGE_RECORD_BYTES + value.len - HEAD_BYTES
+               : 0;
+}
+
 static int once_decode(struct slice value, struct once *once)
 {
     const uint8_t *at = value.data;
 
-    if (value.len < HEAD_BYTES || at[0] != RECORD_VERSION ||
+    if (value.len < HEAD_BYTES || (at[0] != RECORD_VERSION && at[0] != CHARGED_VERSION) ||
         value.len != HEAD_BYTES + (uint32_t)at[2] + at[3]) {
         return HF_E_CORRUPT;
     }
@@ -93,6 +102,7 @@ static int once_decode(struct slice value, struct once *once)
     once->sent_ms = bytes_get_i64(at + 12);
     once->due_ms = bytes_get_i64(at + 20);
     once->look_ms = bytes_get_i64(at + 28);
+    once->charged_bytes = once_charge_of_record(value);
     return HF_OK;
 }
 
@@ -250,6 +260,7 @@ void once_put(struct machine *m, struct queue *q, const struct op_send_entry *e,
     }
     if (once->known) {
         look_drop(m, once);
+        q->record_bytes -= once->charged_bytes;
     }
     once->look_ms = next_look(m, q, once);
     at = store_put_space(m->store, TREE_ONCE, slice_of(once->key, ONCE_KEY_BYTES), len,
@@ -257,7 +268,9 @@ void once_put(struct machine *m, struct queue *q, const struct op_send_entry *e,
     if (at == NULL) {
         return;
     }
-    at[0] = RECORD_VERSION;
+    at[0] = m->level >= 7 ? CHARGED_VERSION : RECORD_VERSION;
+    q->record_bytes += once_charge_of_record(slice_of(at, len));
+    queue_changed(&m->queues, q);
     at[1] = (uint8_t)once->state;
     at[2] = (uint8_t)scope.len;
     at[3] = (uint8_t)e->dedup_id.len;
@@ -399,6 +412,8 @@ static void look_at(struct machine *m, struct queue *q, struct once *once)
     m->chain = machine_mix(m->chain, once->id);
     if (may_forget(m, q, once)) {
         (void)store_delete(m->store, TREE_ONCE, key);
+        q->record_bytes -= once->charged_bytes;
+        queue_changed(&m->queues, q);
         return;
     }
     once->look_ms = next_look(m, q, once);

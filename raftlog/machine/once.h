@@ -14,7 +14,7 @@
  * message where it is if so, and otherwise calls once_take. So until_done holds for them too.
  *
  * `once`, key: queue u32, hash of scope and id u64, ordinal u32 (among equal hashes):
- *     0  u8 version = 1    1  u8 state when it was sent
+ *     0  u8 version = 1, or from level 7 on 2: it is charged (charge.h)    1  u8 state when it was sent
  *     2  u8 length of the scope    3  u8 length of the id
  *     4  u64 message id    12  i64 sent    20  i64 due
  *    28  i64 look: when to look whether it can be forgotten
@@ -45,6 +45,7 @@ struct once {
     bool known; /* there is a record, maybe of a message that counts no more */
     uint8_t key[ONCE_KEY_BYTES];
     int64_t look_ms;
+    uint32_t charged_bytes; /* of that record */
     uint64_t id;
     int64_t sent_ms;
     enum message_state state;
@@ -82,6 +83,9 @@ void once_sweep(struct machine *m, struct queue *q, uint32_t *budget);
 bool once_any(struct machine *m, const struct queue *q);
 /* Everything of a queue that is deleted. False: the budget ended first. */
 bool once_drop(struct machine *m, struct queue *q, uint32_t *budget);
+
+/* What this value of `once` adds to its queue's `record_bytes`. */
+uint32_t once_charge_of_record(struct slice value);
 
 /* I12, by scans. HF_E_CORRUPT with what is wrong in `why`. */
 int once_verify(struct machine *m, struct store_view *view, char *why, size_t size);

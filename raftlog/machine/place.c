@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/oldest.h"
@@ -141,6 +142,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
         slot->flags &= (uint16_t)~SLOT_STRANDED;
     }
     note_moved(m, q, id, slot, place);
+    charge_slot_stored(m, q, slot);
     value = slice_of(bytes, slot_encode(slot, bytes));
     switch (place.state) {
     case MESSAGE_READY:
@@ -202,6 +204,20 @@ static void unfile(struct machine *m, const struct queue *q, uint64_t id,
     }
 }
 
+/* The slot under the cursor is about to be deleted. */
+static void uncharge(struct machine *m, struct queue *q, enum message_state state)
+{
+    struct slice key;
+    struct slice value;
+    struct slot slot;
+
+    if (q->side_bytes != 0 && store_here(m->store, place_tree(state), &key, &value) &&
+        place_slot(m, value, &slot)) {
+        store_expect(m->store, q->side_bytes >= charge_of_slot(&slot));
+        q->side_bytes -= charge_of_slot(&slot);
+    }
+}
+
 void place_drop(struct machine *m, struct queue *q, enum message_state state)
 {
     uint64_t *counter = counter_of(q, state);
@@ -232,6 +248,7 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
         store_here(m->store, TREE_DUE, &key, &value)) {
         m->on_lease(m->on_lease_ctx, q->number, bytes_get_u64(key.data + 13));
     }
+    uncharge(m, q, state);
     dead_count_leave(m, q, state);
     store_drop(m->store, place_tree(state));
     store_expect(m->store, *counter > 0);

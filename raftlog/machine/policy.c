@@ -96,7 +96,9 @@ int policy_admit(struct machine *m, struct slice name, struct queue_config *conf
     for (uint32_t i = 0; i < found.count; i++) {
         const struct op_policy_info *p = &found.items[i]->info;
 
-        if (p->queues_max > 0 && found.items[i]->queues >= p->queues_max) {
+        /* A budget counts queues together with topics, and checks the limit itself. */
+        if (p->max_total_bytes == 0 && p->queues_max > 0 &&
+            found.items[i]->queues >= p->queues_max) {
             return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
                           "the policy for %.*s allows %u queues: delete some",
                           (int)p->pattern.len, (const char *)p->pattern.data,
@@ -234,7 +236,8 @@ static bool removes(const struct op_policy_set *op)
     uint32_t count = 0;
 
     pack_reader_init(&r, op->attributes);
-    return op->queues_max == 0 && pack_read_map(&r, &count) == HF_OK && count == 0;
+    return op->queues_max == 0 && op->max_total_bytes == 0 &&
+           pack_read_map(&r, &count) == HF_OK && count == 0;
 }
 
 int check_policy_set(struct machine *m, const struct op_policy_set *op,
@@ -274,12 +277,14 @@ void apply_policy_set(struct machine *m, const struct apply *a)
     const struct op_policy_info info = {.pattern = op->pattern,
                                         .attributes = op->attributes,
                                         .queues_max = op->queues_max,
+                                        .max_total_bytes = op->max_total_bytes,
                                         .priority = op->priority,
                                         .override = op->override};
 
     if (check_policy_set(m, op, &a->reply->error) != HF_OK) {
         return;
     }
+    budget_follow_policy(m, &info);
     if (removes(op)) {
         policy_table_remove(&m->policies, m->store, op->pattern, op->override);
         return;
@@ -305,6 +310,7 @@ void machine_policy_list(struct machine *m, const struct op_policy_list *op,
         struct op_policy_info *own = &list->policies[list->count++];
 
         *own = p;
+        budget_describe(m, own);
         own->pattern.data = arena_copy(arena, p.pattern.data, p.pattern.len);
         own->attributes.data = arena_copy(arena, p.attributes.data, p.attributes.len);
         fits = own->pattern.data != NULL && own->attributes.data != NULL;

@@ -9,6 +9,8 @@
  * `meta`, key 'P', u8 1 = it overrides, the pattern:
  *     0  u8 version = 1    1  u32 limit of queues (0 = none)    5  u8 priority
  *     6  the attributes, a msgpack map as it was logged, to the end
+ * A policy with a budget (budget.h, level 7) has version 2, and u64 max_total_bytes before its
+ * attributes.
  *
  * Only making and changing a queue reads them: the queue stores every attribute itself.
  * They are read from their copy in memory (policy_table.h). */

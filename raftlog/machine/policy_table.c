@@ -9,13 +9,20 @@
 #include <stdlib.h>
 
 #define HEAD_BYTES    6U
+#define BUDGET_BYTES  8U /* They follow the head in version 2. */
 #define KEY_BYTES_MAX (2U + LIMIT_PATTERN)
 
 _Static_assert(KEY_BYTES_MAX <= STORE_KEY_MAX, "a pattern is part of a key");
 
+static uint32_t attributes_at(uint8_t version)
+{
+    return HEAD_BYTES + (version == 2 ? BUDGET_BYTES : 0);
+}
+
 bool policy_is_sound(struct slice key, struct slice value)
 {
-    return value.len > HEAD_BYTES && value.data[0] == 1 && key.len > 2 &&
+    return value.len > HEAD_BYTES && (value.data[0] == 1 || value.data[0] == 2) &&
+           value.len > attributes_at(value.data[0]) && key.len > 2 &&
            key.len <= KEY_BYTES_MAX && key.data[1] <= 1 &&
            pattern_is_valid(slice_of(key.data + 2, key.len - 2));
 }
@@ -107,7 +114,10 @@ int policy_table_load(struct policy_table *t, struct store *s)
         info.pattern = slice_of(key.data + 2, key.len - 2);
         info.queues_max = bytes_get_u32(value.data + 1);
         info.priority = value.data[5];
-        info.attributes = slice_of(value.data + HEAD_BYTES, value.len - HEAD_BYTES);
+        info.max_total_bytes =
+            value.data[0] == 2 ? bytes_get_u64(value.data + HEAD_BYTES) : 0;
+        info.attributes = slice_of(value.data + attributes_at(value.data[0]),
+                                   value.len - attributes_at(value.data[0]));
         p = add(t, &info);
         if (p == NULL) {
             return HF_E_MEMORY_LOW;
@@ -143,6 +153,7 @@ void policy_table_put(struct policy_table *t, struct store *s,
 {
     struct policy *old = policy_table_find(t, info->pattern, info->override);
     const bool is_counted = old != NULL && old->info.queues_max > 0;
+    const uint8_t version = info->max_total_bytes > 0 ? 2 : 1;
     const uint32_t queues = is_counted ? old->queues : 0;
     uint8_t key[KEY_BYTES_MAX];
     struct policy *p;
@@ -158,12 +169,16 @@ void policy_table_put(struct policy_table *t, struct store *s,
         p->queues = is_counted ? queues : count_queues(s, p);
     }
     value = store_put_space(s, TREE_META, key_of(key, info->pattern, info->override),
-                            HEAD_BYTES + info->attributes.len, false);
+                            attributes_at(version) + info->attributes.len, false);
     if (value != NULL) {
-        value[0] = 1;
+        value[0] = version;
         bytes_put_u32(value + 1, info->queues_max);
         value[5] = (uint8_t)info->priority;
-        memcpy(value + HEAD_BYTES, info->attributes.data, info->attributes.len);
+        if (version == 2) {
+            bytes_put_u64(value + HEAD_BYTES, info->max_total_bytes);
+        }
+        memcpy(value + attributes_at(version), info->attributes.data,
+               info->attributes.len);
     }
 }
 

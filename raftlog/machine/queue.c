@@ -132,7 +132,11 @@ static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX]
     bytes_put_u64(at + 328, q->history.next);
     bytes_put_u64(at + 336, q->history.notes);
     bytes_put_u64(at + 344, q->history.bytes);
-    if (q->history.next != 0 || q->history.notes != 0) {
+    bytes_put_u64(at + 352, q->side_bytes);
+    bytes_put_u64(at + 360, q->record_bytes);
+    bytes_put_u64(at + 368, q->unswept_bytes);
+    if (q->history.next != 0 || q->history.notes != 0 || q->side_bytes != 0 ||
+        q->record_bytes != 0 || q->unswept_bytes != 0) {
         return QUEUE_HOT_BYTES_MAX;
     }
     return q->retrying != 0 ? QUEUE_HOT_RETRY_BYTES : len;
@@ -148,6 +152,9 @@ static void tail_decode(struct queue *q, struct slice hot)
         q->history.next = bytes_get_u64(hot.data + 328);
         q->history.notes = bytes_get_u64(hot.data + 336);
         q->history.bytes = bytes_get_u64(hot.data + 344);
+        q->side_bytes = bytes_get_u64(hot.data + 352);
+        q->record_bytes = bytes_get_u64(hot.data + 360);
+        q->unswept_bytes = bytes_get_u64(hot.data + 368);
     }
 }
 
@@ -556,8 +563,17 @@ static void list_add(struct queue_table *t, struct number_list *list, uint32_t n
     list->numbers[list->count++] = number;
 }
 
+void queue_charge_changed(struct queue_table *t, struct queue *q)
+{
+    if (q->has_budget && !q->is_unbooked) {
+        q->is_unbooked = true;
+        list_add(t, &t->unbooked, q->number);
+    }
+}
+
 void queue_changed(struct queue_table *t, struct queue *q)
 {
+    queue_charge_changed(t, q);
     if (!q->dirty) {
         q->dirty = true;
         list_add(t, &t->dirty, q->number);
@@ -612,6 +628,7 @@ static int load_one(struct queue_table *t, struct store *s, uint32_t number,
     }
     rc = config_decode(q, config);
     if (rc == HF_OK && (q->flags & QUEUE_DELETED) != 0) {
+        q->former_name_len = q->name_len;
         q->name_len = 0;
     }
     if (rc == HF_OK) {
@@ -656,6 +673,7 @@ void queue_table_done(struct queue_table *t)
     free(t->dirty.numbers);
     free(t->flushing.numbers);
     free(t->touched.numbers);
+    free(t->unbooked.numbers);
     memset(t, 0, sizeof *t);
 }
 
@@ -757,6 +775,7 @@ void queue_unname(struct queue_table *t, struct store *s, struct queue *q)
         }
         unlink_name(t, q);
         unlink_source(q);
+        q->former_name_len = q->name_len;
         q->name_len = 0;
     }
     q->flags |= QUEUE_DELETED;

@@ -6,7 +6,7 @@
  * once per commit.
  *
  * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4), or 320 while
- * messages wait for a retry (level 5), or 352 once it has had a history (level 7):
+ * messages wait for a retry (level 5), or 376 while a later member is not 0 (level 7):
  *     0  u64 ready   8 leased   16 scheduled   24 parked   32 acked   40 bytes
  *    48  u64 sent   56 received   64 acked_total   72 failed   80 dead_lettered
  *    88  u64 expired   96 purged
@@ -25,6 +25,7 @@
  *   288  i64 first timer of a group   296  u64 waiting groups   304  u32 generation   308  zero
  *   312  u64 scheduled messages that wait for a retry (lease/retrying.h)
  *   320  u64 first and 328 next number of its history   336  u64 notes   344  u64 bytes of both
+ *   352  u64 side bytes   360  u64 record bytes   368  u64 unswept bytes (charge.h)
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -70,7 +71,7 @@ enum lane {
 #define QUEUE_HOT_BYTES      256u
 #define QUEUE_HOT_RATE_BYTES 312u
 #define QUEUE_HOT_RETRY_BYTES 320u
-#define QUEUE_HOT_BYTES_MAX  352u
+#define QUEUE_HOT_BYTES_MAX  376u
 
 static inline bool queue_is_hot_length(size_t len)
 {
@@ -102,6 +103,18 @@ struct queue_front {
     uint32_t priority; /* 0 = not known */
 };
 
+/* What a queue or topic takes of a budget and of the cluster's tables: see charge.h. */
+struct charge {
+    uint64_t bytes;
+    uint64_t unswept_bytes; /* Purged or deleted, but still stored. */
+    uint32_t queues;
+    uint32_t topics;
+    uint32_t rules;
+    uint32_t push_targets;
+};
+
+#define QUEUE_BUDGET_WORDS (LIMIT_POLICIES / 64)
+
 /* Members that every command uses come first, up to the values of `config`: with many queues in
  * use, each cache line is a miss, and queue_find fetches these lines together. */
 struct queue {
@@ -116,6 +129,8 @@ struct queue {
     /* Memory only. */
     bool dirty;
     bool touched;
+    bool has_budget;  /* A bit of `budgets` is set. */
+    bool is_unbooked; /* It is on the table's list `unbooked`. */
     bool stalled; /* see machine_queue; no command may decide by it */
     bool waits_for_thaw; /* routing/timers.h; it only tells the leader not to fire */
     struct queue_front front; /* nor by this */
@@ -132,6 +147,7 @@ struct queue {
     uint64_t floor_id;
     uint64_t grouped, heads, turn, plain_turn, groups; /* group.h */
     uint64_t acked_bytes;
+    uint64_t side_bytes; /* The sum of charge_of_slot over its live and acked messages. */
     uint64_t retrying; /* lease/retrying.h */
     uint64_t displaced; /* displace.h */
     int64_t old_delay_until_ms; /* lease/group_delay.h */
@@ -147,8 +163,16 @@ struct queue {
 
     uint16_t pause_reason_len;
     uint8_t pause_reason[LIMIT_REASON];
+    uint64_t record_bytes;  /* The charge for its dedup ids and the buckets of its groups. */
+    uint64_t unswept_bytes; /* The charge for what was purged since its last sweep ended. */
 
     /* Memory only. */
+    uint64_t definition_bytes; /* The charge for its rules and subscriptions. */
+    uint32_t rules;
+    uint8_t former_name_len;              /* Of a deleted queue; `name` keeps the bytes. */
+    uint64_t budgets[QUEUE_BUDGET_WORDS]; /* One bit for each budget that covers it. */
+    struct charge booked;                 /* What those budgets have counted for it. */
+    int64_t timers_retry_ms; /* routing/timers.h; it only tells the leader when to fire */
     uint64_t empty_receives; /* answered by this node, since the state was loaded */
     uint64_t run_ms; /* lease/run_time.h */
     uint64_t run_buckets[RUN_BUCKETS];
@@ -220,6 +244,7 @@ struct queue_table {
     struct number_list dirty;
     struct number_list flushing; /* dirty too, and sorted: the lowest number is last */
     struct number_list touched;
+    struct number_list unbooked; /* Their charge may have changed: see budget.h. */
     bool out_of_memory;
 };
 
@@ -256,6 +281,8 @@ void queue_remove(struct queue_table *t, struct store *s, struct queue *q);
 
 void queue_changed(struct queue_table *t,
                    struct queue *q); /* the hot record is to be written */
+/* Its charge may have changed. queue_changed implies this. */
+void queue_charge_changed(struct queue_table *t, struct queue *q);
 void queue_touch(struct queue_table *t,
                  struct queue *q); /* the leader should look at it */
 void queue_touch_number(struct queue_table *t, uint32_t number);

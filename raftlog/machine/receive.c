@@ -471,7 +471,7 @@ void apply_receive(struct machine *m, const struct apply *a)
         return;
     }
     if (op->session.data != NULL) {
-        t.session = consumer_number(m, op->session, &a->reply->error);
+        t.session = consumer_number(m, op->session, op->user, &a->reply->error);
         if (t.session == 0) {
             return;
         }
@@ -502,7 +502,7 @@ void apply_receive(struct machine *m, const struct apply *a)
             attempt_put(m, first->number, op->attempt, claims, count);
         }
         if (t.session != 0 && count > 0) {
-            consumer_used(m, op->session);
+            consumer_used(m, op->session, op->user);
         }
     }
     for (uint32_t i = 0; i < count; i++) {

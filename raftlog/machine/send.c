@@ -1,5 +1,6 @@
 /* send.c: the send command: check each entry, number it, write it, place it. */
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/displace.h"
 #include "raftlog/machine/schedule/due.h"
@@ -95,6 +96,10 @@ int check_send(struct machine *m, const struct op_send *op, struct op_error *err
         return rc;
     }
     rc = pause_check_send(m, queue_find(&m->queues, op->queue), error);
+    if (rc == HF_OK) {
+        rc = budget_check_message(m, queue_find(&m->queues, op->queue),
+                                  CHARGE_MESSAGE_BYTES, error);
+    }
     if (rc == HF_OK && is_at_limit(queue_find(&m->queues, op->queue), op) &&
         queue_find(&m->queues, op->queue)->config.value[QUEUE_on_full] == FULL_REFUSES) {
         return refuse(
@@ -199,6 +204,7 @@ static void make_room(struct machine *m, struct queue *q, struct once *once,
     (void)place_forget(m, q, once->id, &once->slot);
     *slot = once->slot;
     slot->flags = 0;
+    slot->side_bytes = 0;
     slot->expires_ms = 0;
     if (slot->epoch != 0) {
         counter_renew(m, &slot->epoch);
@@ -245,6 +251,18 @@ static bool is_full_for(const struct queue *q, const struct once *once, uint64_t
     }
     return most != 0 && bytes > once->slot.bytes &&
            q->bytes - once->slot.bytes + bytes > most;
+}
+
+/* What the queue's charge grows by, at most. */
+static uint64_t added_charge(const struct op_send_entry *e, const struct once *once)
+{
+    const bool adds_id = e->dedup_id.data != NULL && !once->known;
+
+    return charge_of_growth(
+               once->kind == ONCE_REPLACE ? charge_of_message(&once->slot) : 0,
+               charge_of_entry(e) +
+                   (adds_id ? CHARGE_RECORD_BYTES + e->dedup_id.len + e->group.len : 0))
+        .bytes;
 }
 
 /* How far `counted_bytes` may be below the stored size. */
@@ -330,6 +348,7 @@ static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
     struct place place = {.state = MESSAGE_READY};
 
     slot->bytes = e->body.len + e->attributes.len;
+    charge_change_slot(m, slot, charge_of_fields(e));
     slot->position_ms = due_ms;
     slot->flags |= e->retry.data != NULL ? SLOT_OWN_RETRY : 0;
     slot->flags |= e->group.data != NULL && !queue_is_holding(q) ? SLOT_GROUPED : 0;
@@ -348,8 +367,8 @@ static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
     } else if (e->park) {
         place.state = MESSAGE_PARKED;
     }
-    place_put(m, q, id, slot, place);
     q->bytes += slot->bytes;
+    place_put(m, q, id, slot, place);
     return place.state;
 }
 
@@ -380,7 +399,9 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
             due_ms = push_back(q, &once, due_ms);
         }
     }
-    if (pause_check_send(m, q, &result->error) != HF_OK) {
+    if (pause_check_send(m, q, &result->error) != HF_OK ||
+        (q->has_budget &&
+         budget_check_message(m, q, added_charge(e, &once), &result->error) != HF_OK)) {
         return;
     }
     if (is_full_for(q, &once, bytes)) {
@@ -421,6 +442,9 @@ int send_check_copy(struct machine *m, struct queue *q,
     if (rc == HF_OK) {
         rc = pause_check_send(m, q, error);
     }
+    if (rc == HF_OK && q->has_budget) {
+        rc = budget_check_message(m, q, charge_of_entry(e), error);
+    }
     return rc == HF_OK && queue_is_full(q, bytes) && !displace_is_possible(m, q, bytes)
                ? refuse_full(m, q, error)
                : rc;
@@ -442,6 +466,7 @@ void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e
     id = m->next_id++;
     if (shared) {
         slot.flags = SLOT_COPY;
+        charge_change_slot(m, &slot, notice.len);
         message_put_copy(m->store, id, q->number, m->now_ms, due_ms, slot.priority,
                          original, notice, e);
     } else if (message_put_published(m->store, id, q->number, m->now_ms, due_ms,
@@ -465,6 +490,7 @@ uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send
 
     slot_init(&slot);
     slot.flags = SLOT_COPY;
+    charge_change_slot(m, &slot, notice.len);
     slot.priority = priority_of(q, e);
     (void)send_decide_due(m, q, e, &due_ms, &none); /* its delay is absent or 0 */
     if (queue_is_full(q, bytes) && displace_is_possible(m, q, bytes)) {

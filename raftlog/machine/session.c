@@ -10,12 +10,44 @@
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
-#define SESSION_BYTES    48u
+#define SENT_KEY_BYTES   16u
 #define SENT_HEAD_BYTES  10u
 #define SENT_ENTRY_BYTES 18u
 #define SENT_STATE       0x0fu
 #define SENT_REPLACED    0x40u
 #define SENT_BEFORE      0x80u /* a duplicate: it was sent at another time */
+
+static int64_t units_of(uint64_t result_bytes)
+{
+    return (int64_t)(result_bytes / SESSION_SHARE_UNIT_BYTES);
+}
+
+uint64_t session_owner_of_record(struct slice value, struct session_share *share)
+{
+    if (value.len != SESSION_OWNED_BYTES) {
+        return 0;
+    }
+    share->producers = 1;
+    share->result_units = units_of(bytes_get_u64(value.data + 56));
+    return bytes_get_u64(value.data + 48);
+}
+
+static void set_result_bytes(struct machine *m, struct session *session, uint64_t bytes)
+{
+    const int64_t units = units_of(bytes) - units_of(session->result_bytes);
+
+    session_share_add(m, session->owner, (struct session_share){.result_units = units});
+    session->result_bytes = bytes;
+}
+
+/* Its results may remain until a chore deletes them. */
+static void session_delete(struct machine *m, struct session *session)
+{
+    set_result_bytes(m, session, 0);
+    session_share_add(m, session->owner, (struct session_share){.producers = -1});
+    (void)store_delete(m->store, TREE_SESSION, slice_of(session->id, SESSION_ID_BYTES));
+    m->sessions--;
+}
 
 static bool session_load(struct machine *m, struct slice id, struct session *session)
 {
@@ -24,7 +56,7 @@ static bool session_load(struct machine *m, struct slice id, struct session *ses
     if (!store_get(m->store, TREE_SESSION, id, &value)) {
         return false;
     }
-    if (value.len != SESSION_BYTES) {
+    if (value.len != SESSION_BYTES && value.len != SESSION_OWNED_BYTES) {
         store_fail(m->store, HF_E_CORRUPT);
         return false;
     }
@@ -35,12 +67,18 @@ static bool session_load(struct machine *m, struct slice id, struct session *ses
     session->used_ms = bytes_get_i64(value.data + 24);
     session->filed_ms = bytes_get_i64(value.data + 32);
     session->highest = bytes_get_u64(value.data + 40);
+    session->owner = session->result_bytes = session->forgotten = 0;
+    if (value.len == SESSION_OWNED_BYTES) {
+        session->owner = bytes_get_u64(value.data + 48);
+        session->result_bytes = bytes_get_u64(value.data + 56);
+        session->forgotten = bytes_get_u64(value.data + 64);
+    }
     return true;
 }
 
 static void session_store(struct machine *m, const struct session *session)
 {
-    uint8_t value[SESSION_BYTES] = {0};
+    uint8_t value[SESSION_OWNED_BYTES] = {0};
 
     bytes_put_u64(value, session->number);
     bytes_put_u32(value + 8, session->epoch);
@@ -48,8 +86,11 @@ static void session_store(struct machine *m, const struct session *session)
     bytes_put_i64(value + 24, session->used_ms);
     bytes_put_i64(value + 32, session->filed_ms);
     bytes_put_u64(value + 40, session->highest);
+    bytes_put_u64(value + 48, session->owner);
+    bytes_put_u64(value + 56, session->result_bytes);
+    bytes_put_u64(value + 64, session->forgotten);
     store_put(m->store, TREE_SESSION, slice_of(session->id, SESSION_ID_BYTES),
-              slice_of(value, sizeof value));
+              slice_of(value, session->owner != 0 ? SESSION_OWNED_BYTES : SESSION_BYTES));
 }
 
 static void session_file(struct machine *m, struct session *session, int64_t due_ms)
@@ -91,7 +132,9 @@ int check_session_open(struct machine *m, const struct op_session_open *op,
                       "producers",
                       m->sessions);
     }
-    return HF_OK;
+    return op->user.data == NULL || store_get(m->store, TREE_SESSION, op->session, &value)
+               ? HF_OK
+               : session_share_check_producer(m, op->user, error);
 }
 
 /* From level 4 on, a new session counts on from its internal number, which no earlier epoch
@@ -121,9 +164,13 @@ void apply_session_open(struct machine *m, const struct apply *a)
          * now on. */
         session_unfile(m, &session);
         session_file(m, &session, m->now_ms);
+        set_result_bytes(m, &session, 0);
+        session.forgotten = 0;
     } else {
         memcpy(session.id, op->session.data, SESSION_ID_BYTES);
         m->sessions++;
+        session.owner = session_share_owner(m, op->user);
+        session_share_add(m, session.owner, (struct session_share){.producers = 1});
     }
     session.number = m->next_session++;
     session.epoch = next_epoch(m, &session);
@@ -208,6 +255,12 @@ int session_begin(struct machine *m, const struct session_number *n,
                       "session",
                       STEP(SESSION_WINDOW));
     }
+    if (n->sequence <= session->forgotten) {
+        return refuse(&m->arena, error, HF_E_SEQUENCE_TOO_OLD, "sequence",
+                      "this result was forgotten early, because the producer sessions "
+                      "of this user remember more than %u MiB: use fewer producers",
+                      SESSION_SHARE_RESULT_BYTES >> 20);
+    }
     if (n->sequence > session->highest ||
         !store_get(m->store, TREE_SENT, sent_key(key, session->number, n->sequence),
                    &value) ||
@@ -217,20 +270,26 @@ int session_begin(struct machine *m, const struct session_number *n,
     return read_results(m, value, kind, results, error);
 }
 
-static void window_move(struct machine *m, struct session *session, uint64_t sequence)
+/* Returns the bytes of the results that it has deleted. */
+static uint64_t window_move(struct machine *m, struct session *session, uint64_t sequence)
 {
-    uint64_t low =
-        sequence >= STEP(SESSION_WINDOW) ? sequence - STEP(SESSION_WINDOW) : 0;
+    const uint32_t window = session_share_window(m, session->owner);
+    const uint64_t low = sequence >= window ? sequence - window : 0;
     struct slice key;
     struct slice value;
     uint8_t from[16];
     bool later = m->level >= 3 &&
                  sequence / SESSION_TRIM_STEP == session->highest / SESSION_TRIM_STEP;
+    uint64_t bytes = 0;
     bool more;
 
     session->highest = sequence;
+    if (window < STEP(SESSION_WINDOW)) {
+        session->forgotten = low > session->forgotten ? low : session->forgotten;
+        later = false;
+    }
     if (low == 0 || later) {
-        return;
+        return 0;
     }
     more = store_seek(m->store, TREE_SENT, sent_key(from, session->number, 0), &key,
                       &value);
@@ -241,9 +300,11 @@ static void window_move(struct machine *m, struct session *session, uint64_t seq
          bytes_get_u64(key.data + 8) <= low &&
          (deleted < SESSION_TRIM_STEP || allowance_take(m, 1));
          deleted++) {
+        bytes += key.len + value.len;
         store_drop(m->store, TREE_SENT);
         more = store_next(m->store, TREE_SENT, &key, &value);
     }
+    return bytes;
 }
 
 bool session_knows(struct machine *m, const struct session_number *n)
@@ -255,6 +316,7 @@ bool session_knows(struct machine *m, const struct session_number *n)
     return n->session.len == SESSION_ID_BYTES && session_load(m, n->session, &session) &&
            session.epoch == n->epoch && n->sequence <= session.highest &&
            n->sequence + STEP(SESSION_WINDOW) > session.highest &&
+           n->sequence > session.forgotten &&
            store_get(m->store, TREE_SENT, sent_key(key, session.number, n->sequence),
                      &value);
 }
@@ -268,12 +330,16 @@ void session_touch(struct machine *m, struct session *session)
 uint8_t *session_keep(struct machine *m, struct session *session, uint64_t sequence,
                       enum session_kind kind, uint32_t count, uint32_t len)
 {
+    uint64_t bytes = session->result_bytes + SENT_KEY_BYTES + SENT_HEAD_BYTES + len;
     uint8_t key[16];
     uint8_t *at;
 
     CHECK(count > 0 && count <= SESSION_COUNT_MAX);
     if (sequence > session->highest) {
-        window_move(m, session, sequence);
+        bytes -= window_move(m, session, sequence);
+    }
+    if (session->owner != 0) {
+        set_result_bytes(m, session, bytes);
     }
     session_touch(m, session);
     at = store_put_space(m->store, TREE_SENT, sent_key(key, session->number, sequence),
@@ -405,8 +471,7 @@ void apply_session_close(struct machine *m, const struct apply *a)
     if (STEP_HIT(CLOSE_RESULTS, !forget_results(m, session.number, &budget))) {
         session_file(m, &session, m->now_ms);
     }
-    (void)store_delete(m->store, TREE_SESSION, op->session);
-    m->sessions--;
+    session_delete(m, &session);
     m->chain = machine_mix(m->chain, session.number);
 }
 
@@ -433,8 +498,7 @@ static void chore_one(struct machine *m, int64_t due_ms, uint64_t number,
     finished = forget_results(m, number, budget) && *budget > 0;
     /* A session that outlives some of its results would store a repeated send again. */
     if (current && (finished || m->level >= 6)) {
-        (void)store_delete(m->store, TREE_SESSION, slice_of(copy, sizeof copy));
-        m->sessions--;
+        session_delete(m, &session);
     }
     if (!finished) {
         return;

@@ -14,6 +14,10 @@
  *     24  i64  last used
  *     32  i64  filed (time of its chore record)
  *     40  u64  highest sequence
+ *   and only if it has an owner (session_share.h, level 7):
+ *     48  u64  owner
+ *     56  u64  bytes of its results
+ *     64  u64  the highest sequence whose result may have been deleted early
  *
  * `sent`, key: internal number u64, sequence u64; value:
  *      0  i64  stamp
@@ -31,9 +35,11 @@
 #ifndef HF_RAFTLOG_SESSION_H
 #define HF_RAFTLOG_SESSION_H
 
-#include "raftlog/machine/state.h"
+#include "raftlog/machine/session_share.h"
 
 #define SESSION_ID_BYTES 16u
+#define SESSION_BYTES 48u
+#define SESSION_OWNED_BYTES 72u
 /* From level 3 on, results that have left the window are removed only when the highest number
  * reaches a multiple of this. Until then they are stored, and nothing reads them. */
 #define SESSION_TRIM_STEP 32u
@@ -46,6 +52,9 @@ struct session {
     int64_t used_ms;
     int64_t filed_ms;
     uint64_t highest; /* sequence */
+    uint64_t owner;
+    uint64_t result_bytes; /* It is exact only if there is an owner. */
+    uint64_t forgotten;    /* sequence */
 };
 
 /* What a numbered request carries. */
@@ -94,6 +103,9 @@ void session_read_sent(struct machine *m, const struct session_results *from,
                        struct op_send_reply *reply);
 void session_keep_sent(struct machine *m, struct session *session, uint64_t sequence,
                        enum session_kind kind, const struct op_send_reply *reply);
+
+/* The owner in a record of `session`, or 0, and what the session adds to its share. */
+uint64_t session_owner_of_record(struct slice value, struct session_share *share);
 
 /* Chores that are due: at most `budget` records. Returns how many. */
 uint32_t session_sweep(struct machine *m, uint32_t budget);

@@ -33,6 +33,7 @@
 
 #include "raftlog/rules/where_cache.h"
 #include "raftlog/machine/activity.h"
+#include "raftlog/machine/budget.h"
 #include "raftlog/machine/cost.h"
 #include "raftlog/machine/frozen.h"
 #include "raftlog/machine/gone.h"
@@ -55,6 +56,7 @@ struct machine {
     struct store *store;
     struct queue_table queues;
     struct policy_table policies;
+    struct budget_table budgets;
     struct frozen_summary frozen;
     struct gone_cache gone;
     struct plan_cache plan;
@@ -101,6 +103,7 @@ struct machine {
     uint64_t letters_parked;
     uint32_t letters_parked_in;
     uint64_t held_unrouted;      /* memory only: see machine_take_unrouted */
+    uint64_t copies_skipped;     /* memory only: see machine_take_skipped */
     uint64_t dead_counted_below; /* memory only: the walk of lease/dead_count.h */
     uint64_t dead_changes;       /* memory only: grows when one of its counts changes */
     uint32_t warned_queue; /* memory only: where oldest.c looks next */

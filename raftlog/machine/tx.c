@@ -238,6 +238,9 @@ static void go_back(struct machine *m, const struct before *b)
         q->next_by_name = late.next_by_name;
         q->next_source = late.next_source;
         q->source_link = late.source_link;
+        q->booked = late.booked;
+        q->is_unbooked = late.is_unbooked;
+        queue_charge_changed(&m->queues, q);
     }
 }
 

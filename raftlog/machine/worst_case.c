@@ -61,9 +61,12 @@ static const struct cost queue_creation = {
 static const struct cost topic_record = {
     .reads = 4, .writes = 2, .written_bytes = LIMIT_TOPIC_LABELS_BYTES + KIB};
 
+/* A subscription ends: it is read for its charge, and its three records are deleted. */
+static const struct cost subscription_end = {.reads = 6, .writes = 3};
+
 /* A subscription is loaded, with its filters and its notice. */
 static const struct cost subscription_load = {
-    .reads = 2, .memory_bytes = LIMIT_FILTER + LIMIT_WHERE + KIB};
+    .reads = 3, .memory_bytes = LIMIT_FILTER + LIMIT_WHERE + KIB};
 
 /* What a transaction adds to the change of a message: notes of the old records, which include the
  * history and a short body, and writing them back after a refusal. */
@@ -245,7 +248,7 @@ static struct cost worst_queue_delete(const struct op_queue_delete *op)
     struct cost each = topic_record;
 
     (void)op;
-    add(&each, one_deletion);
+    add(&each, subscription_end);
     return times(&each, STEP(MOST_SUBSCRIPTIONS) + 2);
 }
 
@@ -256,12 +259,14 @@ static struct cost worst_queue_purge(const struct op_queue_purge *op)
     return times(&message_change, STEP(PURGE_RECORDS) + 1);
 }
 
-/* The pattern begins with a wildcard, so a new limit counts every queue. Then a step of queues
- * with labels changes. It ends early at queues with groups, after at most twice REVIEW_GROUPS. */
+/* The pattern begins with a wildcard, so a new limit counts every queue, and a new budget every
+ * topic. Then a step of queues with labels changes.
+ * It ends early at queues with groups, after at most twice REVIEW_GROUPS. */
 static struct cost worst_policy_set(const struct op_policy_set *op)
 {
     struct cost cost = times(&one_read, op->queues_max > 0 ? STEP(MOST_QUEUES) + 1 : 0);
 
+    cost_add(&cost, &one_read, op->max_total_bytes > 0 ? STEP(MOST_TOPICS) + 1 : 0);
     if (op->existing || op->override) {
         const struct cost each = reconfiguration(8);
 
@@ -522,11 +527,11 @@ static struct cost worst_recur_run(const struct op_recur_run *op)
     return cost;
 }
 
-/* The most redrives are remembered, and they are counted twice. */
+/* The most redrives are remembered, and they are counted three times. */
 static struct cost worst_redrive_start(const struct op_redrive_start *op)
 {
     (void)op;
-    return times(&one_read, 2 * (uint64_t)STEP(MOST_REDRIVES));
+    return times(&one_read, 3 * (uint64_t)STEP(MOST_REDRIVES));
 }
 
 /* ---- topics ---- */
@@ -552,14 +557,14 @@ static struct cost worst_publish(const struct op_publish *op)
 static struct cost worst_topic_delete(const struct op_topic_delete *op)
 {
     (void)op;
-    return times(&one_deletion, 2 * (uint64_t)STEP(MOST_SUBSCRIPTIONS) + 16);
+    return times(&subscription_end, (uint64_t)STEP(MOST_SUBSCRIPTIONS) + 8);
 }
 
 /* The other subscriptions of the topic and of the queue are read. With `copy_from`, that queue has
  * the most messages and bytes that are copied, and each copy displaces a message. */
 static struct cost worst_topic_subscribe(const struct op_topic_subscribe *op)
 {
-    struct cost cost = times(&topic_record, 4);
+    struct cost cost = times(&topic_record, 6);
 
     cost_add(&cost, &one_read, 3 * (uint64_t)STEP(MOST_SUBSCRIPTIONS));
     add(&cost,
@@ -702,6 +707,7 @@ FEW_RECORDS(freeze, 0) /* Other queues are visited only in memory. */
 FEW_RECORDS(thaw, 0)
 FEW_RECORDS(session_open, 0)
 FEW_RECORDS(topic_create, 0)
+FEW_RECORDS(topic_skip, 0)
 FEW_RECORDS(redrive_control, 0)
 FEW_RECORDS(recur_set, 64 * KIB) /* The rule is stored as it was logged. */
 FEW_RECORDS(recur_remove, 0)

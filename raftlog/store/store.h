@@ -100,6 +100,8 @@
     X(CHECKS, checks, 5, false)                                                        \
     X(DEFERRED, deferred, 1, false)                                                    \
     X(HISTORY, history, 13, true)                                                      \
+    X(SKIPPING, skipping, 1, false)                                                    \
+    X(SESSION_SHARE, session_share, 8, false)                                          \
     STORE_TREE_MAP_MORE(X)
 
 enum store_tree {

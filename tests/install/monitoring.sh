@@ -19,6 +19,7 @@ names() { grep -oE 'holdfast_[a-z_]+' "$@" | sed -E 's/_(bucket|sum|count)$//' |
 start_cluster --dir "$work/cluster" --build "$build"
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
+"$build/holdfast" policy set 'mail*' --max-total-bytes 1GiB >/dev/null
 "$build/holdfast" queue create mail >/dev/null # metrics of queues need one
 "$build/holdfast" send mail hello >/dev/null
 "$build/holdfast" topic create news >/dev/null

@@ -54,6 +54,14 @@ static bool compare_push(struct episode *e)
     return model_check_push(&e->model, &reply.push_list) || episode_fail(e, "push targets");
 }
 
+static bool compare_budgets(struct episode *e)
+{
+    struct op_reply reply = {.op = OP_POLICY_LIST};
+
+    machine_policy_list(e->rig.machine, &(struct op_policy_list){0}, &e->rig.arena, &reply);
+    return model_check_budgets(&e->model, &reply.policy_list) || episode_fail(e, "budgets");
+}
+
 static bool compare_tasks(struct episode *e)
 {
     struct op_redrive_list redrives = {.redrive = 0};
@@ -63,7 +71,7 @@ static bool compare_tasks(struct episode *e)
     CHECK(reply != NULL);
     machine_redrive_list(e->rig.machine, &redrives, &e->rig.arena, &reply[0]);
     machine_topic_list(e->rig.machine, &topics, &e->rig.arena, &reply[1]);
-    return compare_push(e) &&
+    return compare_push(e) && compare_budgets(e) &&
            (model_check_redrives(&e->model, &reply[0].redrive_list) ||
             episode_fail(e, "redrives")) &&
            (model_check_topics(&e->model, &reply[1].topic_list) ||

@@ -120,6 +120,15 @@ static void draw_entry(struct episode *e, struct op_send_entry *entry)
     }
 }
 
+/* No episode uses up a share, but machine_verify checks its counts. */
+static struct slice draw_session_owner(struct episode *e)
+{
+    if (e->model.level < 7 || one_in(e, 4)) {
+        return (struct slice){0};
+    }
+    return slice_text(one_in(e, 2) ? "u0" : "u1");
+}
+
 /* The next number of a session, one of the last again, one behind the window, or a jump
  * ahead. */
 static uint64_t draw_number(struct episode *e, struct slice *id, uint32_t *epoch)
@@ -215,6 +224,7 @@ void draw_receive(struct episode *e, struct op_request *q)
 
         model_consumer_id((int)below(e, MODEL_CONSUMERS), id);
         op->session = slice_of(id, 16);
+        op->user = draw_session_owner(e);
     }
 }
 
@@ -648,6 +658,7 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
         model_session_id((int)below(e, MODEL_SESSIONS), id);
         q->op = OP_SESSION_OPEN;
         q->session_open.session = slice_of(id, 16);
+        q->session_open.user = draw_session_owner(e);
     } else if (!simple_draw(e, 999 - dice, q)) {
         draw_kick(e, q);
     }

@@ -269,6 +269,9 @@ void draw_policy(struct episode *e, struct op_request *q, struct model_config *c
         q->policy_set.after = slice_text("q1");
     }
     q->policy_set.queues_max = one_in(e, 4) ? 2 + (uint32_t)below(e, 6) : 0;
+    if (e->model.level >= 7 && q->policy_set.queues_max == 0 && one_in(e, 2)) {
+        q->policy_set.max_total_bytes = INT64_MAX;
+    }
     q->policy_set.attributes = config->lease != 0 ? rig_attribute(&e->rig, "lease", config->lease)
                                                   : slice_text("\x80");
 }

@@ -91,7 +91,7 @@ static struct slice topic_name(struct episode *e)
 void draw_topic(struct episode *e, struct op_request *q)
 {
     bool none = !e->model.topics[0].exists && !e->model.topics[1].exists;
-    uint64_t dice = none ? 0 : below(e, e->model.level >= 2 ? 22 : 20);
+    uint64_t dice = none ? 0 : below(e, e->model.level >= 7 ? 28 : e->model.level >= 2 ? 22 : 20);
 
     if (dice < 5) {
         q->op = OP_TOPIC_CREATE;
@@ -129,6 +129,11 @@ void draw_topic(struct episode *e, struct op_request *q)
         if (e->model.level >= 6 && e->model.count < 200 && one_in(e, 3)) {
             q->topic_subscribe.copy_from = draw_queue_name(e);
         }
+    } else if (dice >= 22) {
+        q->op = OP_TOPIC_SKIP;
+        q->topic_skip.topic = topic_name(e);
+        q->topic_skip.queue = draw_queue_name(e);
+        q->topic_skip.off = one_in(e, 5);
     } else if (dice >= 20) {
         q->op = OP_TOPIC_LABEL;
         q->topic_label.topic = topic_name(e);

@@ -302,6 +302,8 @@ struct model_topic {
     bool frozen;
     int filter[MODEL_QUEUES]; /* 0 = it does not subscribe; else 1 + model_filters */
     bool fallback[MODEL_QUEUES];
+    bool skippable[MODEL_QUEUES];
+    uint64_t skipped[MODEL_QUEUES];
     int where[MODEL_QUEUES]; /* in model_wheres */
     uint8_t name[MODEL_QUEUES]; /* its unique label, which is one letter; 0 = none */
     uint64_t published, unrouted;
@@ -374,6 +376,7 @@ struct model {
     struct model_policy {
         int64_t lease; /* 0 = it says none */
         uint32_t queues_max, priority;
+        bool has_budget; /* It is never reached: test_budget has the rejections. */
     } policies[2 * MODEL_POLICIES];
     struct model_message *messages;
     uint32_t count, capacity;
@@ -458,6 +461,8 @@ bool model_check_recurs(struct model *m, int queue,
 void model_redrive_fire(struct model *m);
 bool model_check_redrives(struct model *m, const struct op_redrive_list_reply *page);
 bool model_check_push(struct model *m, const struct op_push_list_reply *page);
+/* The list must be that of all policies. */
+bool model_check_budgets(struct model *m, const struct op_policy_list_reply *list);
 bool model_check_topics(struct model *m, const struct op_topic_list_reply *page);
 bool model_check_topic(struct model *m, int topic, const struct op_reply *reply);
 /* FIRE of both holding queues of a topic. */

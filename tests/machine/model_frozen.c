@@ -169,6 +169,7 @@ bool model_frozen_rejects(struct model *m, const struct op_request *q)
         BY_NAME(FAILED_RETRY, failed_retry, queue);
         BY_NAME(FAILED_DELETE, failed_delete, queue);
         BY_NAME(TOPIC_UNSUBSCRIBE, topic_unsubscribe, topic);
+        BY_NAME(TOPIC_SKIP, topic_skip, topic);
         BY_NAME(TOPIC_DECIDE, topic_decide, topic);
         BY_NAME(TOPIC_CHECK, topic_check, topic);
         BY_NAME(TOPIC_MODIFY, topic_modify, topic);
@@ -281,7 +282,7 @@ bool model_number_is_frozen(const struct model *m, uint32_t queue_number)
 bool model_has_frozen_subscriber(const struct model *m, const struct model_topic *t)
 {
     for (int i = 0; i < MODEL_QUEUES; i++) {
-        if (t->filter[i] != 0 && m->queues[i].frozen) {
+        if (t->filter[i] != 0 && !t->skippable[i] && m->queues[i].frozen) {
             return true;
         }
     }

@@ -101,7 +101,7 @@ static int hold(struct model *m, struct model_topic *t, bool prepared,
     int status = HF_OK;
 
     copy.delay.set = copy.deliver_at.set = false;
-    if (h == NULL && model_targets(m, t, &copy, targets, due, &status) < 0) {
+    if (h == NULL && model_targets(m, t, &copy, targets, due, &status, &(uint32_t){0}) < 0) {
         return status;
     }
     if (!model_retry_fits(&none, model_retry_of(e->retry))) {
@@ -169,8 +169,14 @@ static uint32_t route(struct model *m, struct model_topic *t, struct model_held 
 {
     bool timer = h->queue == t->holder[0];
     int targets[MODEL_QUEUES];
-    int count = model_targets(m, t, &h->entry, targets, NULL, NULL);
+    struct op_send_entry copy = h->entry;
+    uint32_t skipped = 0;
+    int count;
 
+    copy.delay.set = copy.deliver_at.set = false;
+    copy.counted_bytes = 0;
+    count = model_targets(m, t, &copy, targets, NULL, NULL, &skipped);
+    model_count_skipped(t, skipped);
     for (int i = 0; i < count; i++) {
         struct model_config *c = &m->queues[targets[i]].config;
         int64_t delay = timer ? 0 : c->delay < c->max_delay ? c->delay : c->max_delay;

@@ -279,7 +279,10 @@ void model_topic_drop_queue(struct model *m, int queue);
 /* The queues that want a message, in the order of their numbers; or -1 and why none gets it.
  * Without `status` none is asked whether it can take it. */
 int model_targets(const struct model *m, const struct model_topic *t,
-                  const struct op_send_entry *e, int *targets, int64_t *due_ms, int *status);
+                  const struct op_send_entry *e, int *targets, int64_t *due_ms, int *status,
+                  uint32_t *skipped);
+/* `skipped` has the bits that model_targets has set, one for each queue. */
+void model_count_skipped(struct model_topic *t, uint32_t skipped);
 
 bool model_held(struct model *m, const struct op_request *q, const struct op_reply *reply);
 bool model_hold_timer(struct model *m, struct model_topic *t, const struct op_send_entry *e,

@@ -1,5 +1,6 @@
 /* model_queue.c: queues: creating, setting, purging and deleting them; their counts. */
 #include "tests/machine/model_failed.h"
+#include "raftlog/machine/charge.h"
 #include "tests/machine/model_inside.h"
 
 /* May the queue have this dead_letter? */
@@ -27,7 +28,8 @@ static int dead_letter_verdict(const struct model *m, struct slice queue,
 
 static bool policy_fits(const struct model *m, uint32_t p, struct slice name)
 {
-    return (m->policies[p].lease != 0 || m->policies[p].queues_max != 0) &&
+    return (m->policies[p].lease != 0 || m->policies[p].queues_max != 0 ||
+            m->policies[p].has_budget) &&
            memcmp(name.data, "q1", p % MODEL_POLICIES) == 0;
 }
 
@@ -63,7 +65,8 @@ bool model_policy_set(struct model *m, const struct op_policy_set *op, int64_t l
     uint32_t p = op->pattern.len - 1 + (op->override ? MODEL_POLICIES : 0);
     uint32_t changed = 0;
 
-    m->policies[p] = (struct model_policy){lease, op->queues_max, op->priority};
+    m->policies[p] = (struct model_policy){lease, op->queues_max, op->priority,
+                                           op->max_total_bytes != 0};
     for (int i = op->after.len > 0 ? 2 : 0; i < MODEL_QUEUES; i++) { /* after q1 */
         struct model_queue *q = &m->queues[i];
         struct slice name = slice_text(q->name);
@@ -80,6 +83,55 @@ bool model_policy_set(struct model *m, const struct op_policy_set *op, int64_t l
     return model_same_status(m, reply->error.status, HF_OK) &&
            (reply->policy_set.changed == changed ||
             model_differ(m, "the policy should change %u queues", changed));
+}
+
+/* The least that the names under a budget are charged: the model does not keep every field. */
+static uint64_t least_charge(const struct model *m, uint32_t p, uint32_t *queues)
+{
+    uint64_t bytes = 0;
+
+    *queues = 0;
+    for (int i = 0; i < MODEL_QUEUES; i++) {
+        if (m->queues[i].exists && policy_fits(m, p, slice_text(m->queues[i].name))) {
+            ++*queues;
+            bytes += CHARGE_QUEUE_BYTES;
+        }
+    }
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct model_message *msg = &m->messages[i];
+
+        if (policy_fits(m, p, slice_text(m->queues[msg->queue].name))) {
+            bytes += CHARGE_MESSAGE_BYTES + msg->bytes;
+        }
+    }
+    for (int i = 0; i < MODEL_TOPICS && policy_fits(m, p, slice_text("t0")); i++) {
+        const struct model_topic *t = &m->topics[i];
+
+        *queues += (uint32_t)t->exists + (t->holder[0] != 0) + (t->holder[1] != 0);
+        bytes += CHARGE_MESSAGE_BYTES * (model_held_count(m, t->holder[0], 0) +
+                                         model_held_count(m, t->holder[1], 0));
+    }
+    return bytes;
+}
+
+bool model_check_budgets(struct model *m, const struct op_policy_list_reply *list)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct op_policy_info *got = &list->policies[i];
+        const uint32_t p = got->pattern.len - 1 + (got->override ? MODEL_POLICIES : 0);
+        uint32_t queues = 0;
+        const uint64_t least = m->policies[p].has_budget ? least_charge(m, p, &queues) : 0;
+
+        if ((got->max_total_bytes != 0) != m->policies[p].has_budget ||
+            got->total_queues != queues || got->total_bytes < least ||
+            (queues == 0 && got->total_bytes != 0)) {
+            return model_differ(m, "budget %u has %u queues and %llu bytes, should be %u and "
+                                   "at least %llu",
+                                p, got->total_queues, (unsigned long long)got->total_bytes,
+                                queues, (unsigned long long)least);
+        }
+    }
+    return true;
 }
 
 static bool policy_refuses(const struct model *m, struct slice name)

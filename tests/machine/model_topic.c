@@ -152,6 +152,7 @@ bool model_topic(struct model *m, const struct op_request *q,
     t = topic_of(m, q->op == OP_TOPIC_DELETE      ? q->topic_delete.topic
                     : q->op == OP_TOPIC_SUBSCRIBE ? sub->topic
                     : q->op == OP_TOPIC_LABEL     ? q->topic_label.topic
+                    : q->op == OP_TOPIC_SKIP      ? q->topic_skip.topic
                                                   : q->topic_unsubscribe.topic);
     if (!t->exists) {
         return model_same_status(m, reply->error.status, HF_E_NOT_FOUND);
@@ -170,12 +171,17 @@ bool model_topic(struct model *m, const struct op_request *q,
     }
     queue = model_queue_of(m, q->op == OP_TOPIC_SUBSCRIBE ? sub->queue
                               : q->op == OP_TOPIC_LABEL   ? q->topic_label.queue
+                              : q->op == OP_TOPIC_SKIP    ? q->topic_skip.queue
                                                           : q->topic_unsubscribe.queue);
     if (queue < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
     }
     existed = t->filter[queue] != 0;
-    if (q->op == OP_TOPIC_LABEL) {
+    if (!existed || q->op == OP_TOPIC_SKIP) {
+        t->skippable[queue] = existed && !q->topic_skip.off;
+        t->skipped[queue] = t->skippable[queue] ? t->skipped[queue] : 0;
+    }
+    if (q->op == OP_TOPIC_LABEL || q->op == OP_TOPIC_SKIP) {
         return model_same_status(m, reply->error.status,
                                  existed ? HF_OK : HF_E_NOT_FOUND);
     }
@@ -218,8 +224,26 @@ static bool wants(const struct model_topic *t, int queue, const struct op_send_e
            where_holds(t->where[queue], e);
 }
 
+static bool is_skipped(const struct model *m, const struct model_topic *t, int queue,
+                       const struct op_send_entry *e)
+{
+    const struct model_queue *q = &m->queues[queue];
+    int64_t due_ms;
+
+    return t->skippable[queue] && model_send_verdict(m, queue, e, &due_ms) != HF_OK &&
+           (q->frozen || model_retry_fits(&q->config, model_retry_of(e->retry)));
+}
+
+void model_count_skipped(struct model_topic *t, uint32_t skipped)
+{
+    for (int i = 0; i < MODEL_QUEUES; i++) {
+        t->skipped[i] += (skipped >> i) & 1u;
+    }
+}
+
 int model_targets(const struct model *m, const struct model_topic *t,
-                  const struct op_send_entry *e, int *targets, int64_t *due_ms, int *status)
+                  const struct op_send_entry *e, int *targets, int64_t *due_ms, int *status,
+                  uint32_t *skipped)
 {
     uint32_t after = 0;
     int count = 0;
@@ -241,11 +265,15 @@ int model_targets(const struct model *m, const struct model_topic *t,
         if (next < 0) {
             return count;
         }
+        after = m->queues[next].number;
+        if (is_skipped(m, t, next, e)) {
+            *skipped |= 1u << next;
+            continue;
+        }
         if (status != NULL &&
             (*status = model_send_verdict(m, next, e, &due_ms[count])) != HF_OK) {
             return -1;
         }
-        after = m->queues[next].number;
         targets[count++] = next;
     }
 }
@@ -257,13 +285,16 @@ static bool publish_one(struct model *m, struct model_topic *t,
     int targets[MODEL_QUEUES];
     int64_t due_ms[MODEL_QUEUES];
     int status = HF_E_INVALID_ARGUMENT;
-    int count =
-        e->dedup_id.data != NULL ? -1 : model_targets(m, t, e, targets, due_ms, &status);
+    uint32_t skipped = 0;
+    int count = e->dedup_id.data != NULL
+                    ? -1
+                    : model_targets(m, t, e, targets, due_ms, &status, &skipped);
     uint64_t original;
 
     if (count < 0) {
         return model_same_status(m, got->error.status, status);
     }
+    model_count_skipped(t, skipped);
     original = m->next_id++;
     for (int i = 0; i < count; i++) {
         model_add_message(m, targets[i], e, due_ms[i]);
@@ -387,6 +418,7 @@ bool model_check_topic(struct model *m, int topic, const struct op_reply *reply)
         if (t->filter[queue] != 0 &&
             (n++ == got->subscription_count || one->fallback != t->fallback[queue] ||
              where_of(one->where) != t->where[queue] ||
+             one->skippable != t->skippable[queue] || one->skipped != t->skipped[queue] ||
              !slice_equal(one->queue, slice_text(m->queues[queue].name)) ||
              model_filter_of(one->filter)->tags !=
                  model_filters[t->filter[queue] - 1].tags)) {

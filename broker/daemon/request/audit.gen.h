@@ -42,6 +42,8 @@
     {OP_RECLAIM, 97, "{}", ""}, \
     {OP_RECLAIM, 27, "id={}", ""}, \
     {OP_RECLAIM, 30, "continued", ""}, \
+    {OP_TOPIC_SKIP, 1, "{}", ""}, \
+    {OP_TOPIC_SKIP, 279, "off", ""}, \
     {OP_BACKUP, 212, "at_least={}", ""}, \
     {OP_TOPIC_DELETE, 34, "force", ""}, \
     {OP_TOPIC_SUBSCRIBE, 1, "{}", ""}, \
@@ -79,6 +81,7 @@
     {OP_POLICY_SET, 236, "existing", ""}, \
     {OP_POLICY_SET, 10, "priority={}", ""}, \
     {OP_POLICY_SET, 33, "after={}", ""}, \
+    {OP_POLICY_SET, 253, "max_total_bytes={}", ""}, \
     {OP_USER_SET, 178, "disabled", "enabled"}, \
     {OP_USER_SET, 176, "password", ""}, \
     {OP_TOKEN_CREATE, 70, "{}", ""}, \

@@ -287,6 +287,10 @@ struct slice gate_viewer(const struct dispatch *d, const struct dispatch_session
 struct slice gate_publisher(const struct dispatch *d, const struct dispatch_session *s);
 /* The same, but also absent if the user manages the topic and so may act on all its messages. */
 struct slice gate_producer(const struct dispatch *d, struct dispatch_session *s, struct slice topic);
+/* The user whose share a new session takes; absent for root and below level 7. It is also absent if
+ * `consumer_session` is given and exists already, so that most receives are logged as they came. */
+struct slice gate_session_owner(const struct dispatch *d, const struct dispatch_session *s,
+                                struct slice consumer_session);
 /* Prepare the audit lines of the request at hand, if it has any; its answer writes them. */
 void gate_audit(struct dispatch *d, const struct dispatch_session *s,
                 const struct op_request *request);

@@ -89,6 +89,9 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
                 slice_of(s->auth.token_hash, sizeof s->auth.token_hash);
         }
         return true;
+    case OP_SESSION_OPEN:
+        request->session_open.user = gate_session_owner(d, s, (struct slice){0});
+        return request->session_open.user.data != NULL;
     case OP_PUSH_SET:
         if (s->auth.known && !s->auth.root) {
             request->push_set.user = slice_text(s->auth.user);
@@ -130,9 +133,13 @@ int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
 
         return rc == HF_OK ? encode_again(d, request, fields) : rc;
     }
+    if (request->op == OP_RECEIVE && request->receive.session.data != NULL) {
+        request->receive.user = gate_session_owner(d, s, request->receive.session);
+    }
     /* A consumer's name is logged as the actor of its command, which works at every level. So the
      * name is removed from `fields`, but stays in the request. */
-    if (request->op == OP_RECEIVE && request->receive.consumer.data != NULL) {
+    if (request->op == OP_RECEIVE &&
+        (request->receive.consumer.data != NULL || request->receive.user.data != NULL)) {
         own = *request;
         own.receive.consumer = (struct slice){0};
         return encode_again(d, &own, fields);

@@ -443,6 +443,10 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
     request.op = OP_RECEIVE;
     request.receive = receive_of(&sub->wanted, &sub->wanted.queue,
                                  max < sub->credit ? max : sub->credit);
+    if (request.receive.session.data != NULL && sub->request.session != NULL) {
+        request.receive.user =
+            gate_session_owner(d, sub->request.session, request.receive.session);
+    }
     request.receive.partial = sub->resuming && has_level_4(sub);
     if (machine_level(raftlog_machine(d->log)) < 5) {
         request.receive.isolate = false;

@@ -80,6 +80,8 @@ const (
 	OpUnsubscribe Op = 36
 	// OpReclaim: RECLAIM.
 	OpReclaim Op = 37
+	// OpTopicSkip: TOPIC_SKIP.
+	OpTopicSkip Op = 38
 	// OpMemberAdd: MEMBER_ADD.
 	OpMemberAdd Op = 40
 	// OpMemberRemove: MEMBER_REMOVE.
@@ -288,6 +290,8 @@ func (v Op) String() string {
 		return "UNSUBSCRIBE"
 	case OpReclaim:
 		return "RECLAIM"
+	case OpTopicSkip:
+		return "TOPIC_SKIP"
 	case OpMemberAdd:
 		return "MEMBER_ADD"
 	case OpMemberRemove:

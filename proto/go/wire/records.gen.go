@@ -2319,6 +2319,44 @@ func (r *ReclaimRequest) decode(d *decoder) {
 	}
 }
 
+// TopicSkipRequest is the protocol's record topic_skip.
+type TopicSkipRequest struct {
+	// Topic: name of the topic.
+	Topic string
+	// Queue: name of the queue.
+	Queue string
+	// Off: let the queue fail publishes again, and forget the count.
+	Off bool
+}
+
+func (r *TopicSkipRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 45)
+	e.text(r.Topic)
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if r.Off {
+		e.field(&m, 279)
+		e.bool(r.Off)
+	}
+	e.endRecord(m)
+}
+
+func (r *TopicSkipRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 45:
+			r.Topic = d.text()
+		case 1:
+			r.Queue = d.text()
+		case 279:
+			r.Off = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
 // MemberAddRequest is the protocol's record member_add.
 type MemberAddRequest struct {
 	// Node: id of the node.
@@ -3154,6 +3192,9 @@ type PolicySetRequest struct {
 	Existing bool
 	// After: after of the previous response.
 	After string
+	// MaxTotalBytes: the budget for all that matching queues and topics store; 0 = none. With it, limit also counts
+	// topics.
+	MaxTotalBytes uint64
 }
 
 func (r *PolicySetRequest) encode(e *encoder) {
@@ -3182,6 +3223,10 @@ func (r *PolicySetRequest) encode(e *encoder) {
 		e.field(&m, 33)
 		e.text(r.After)
 	}
+	if r.MaxTotalBytes != 0 {
+		e.field(&m, 253)
+		e.uint(r.MaxTotalBytes)
+	}
 	e.endRecord(m)
 }
 
@@ -3202,6 +3247,8 @@ func (r *PolicySetRequest) decode(d *decoder) {
 			r.Existing = d.bool()
 		case 33:
 			r.After = d.text()
+		case 253:
+			r.MaxTotalBytes = d.uint()
 		default:
 			d.skip()
 		}
@@ -8670,6 +8717,10 @@ type Subscription struct {
 	Fallback bool
 	// Where: filter expression over attributes; absent = none.
 	Where string
+	// Skippable: the topic skips it when its queue cannot take a message: see TOPIC_SKIP.
+	Skippable bool
+	// Skipped: the number of messages that it has missed for that reason.
+	Skipped uint64
 }
 
 func (r *Subscription) encode(e *encoder) {
@@ -8694,6 +8745,14 @@ func (r *Subscription) encode(e *encoder) {
 		e.field(&m, 480)
 		e.text(r.Where)
 	}
+	if r.Skippable {
+		e.field(&m, 278)
+		e.bool(r.Skippable)
+	}
+	if r.Skipped != 0 {
+		e.field(&m, 165)
+		e.uint(r.Skipped)
+	}
 	e.endRecord(m)
 }
 
@@ -8710,6 +8769,10 @@ func (r *Subscription) decode(d *decoder) {
 			r.Fallback = d.bool()
 		case 480:
 			r.Where = d.text()
+		case 278:
+			r.Skippable = d.bool()
+		case 165:
+			r.Skipped = d.uint()
 		default:
 			d.skip()
 		}
@@ -9320,6 +9383,12 @@ type PolicyInfo struct {
 	Priority uint32
 	// Override: it takes precedence over QUEUE_CREATE and QUEUE_SET.
 	Override bool
+	// MaxTotalBytes: the budget for all that matching queues and topics store; 0 = none.
+	MaxTotalBytes uint64
+	// TotalBytes: with a budget: how much of it is used.
+	TotalBytes uint64
+	// TotalQueues: with a budget: the queues and topics that count towards limit.
+	TotalQueues uint32
 }
 
 func (r *PolicyInfo) encode(e *encoder) {
@@ -9344,6 +9413,18 @@ func (r *PolicyInfo) encode(e *encoder) {
 		e.field(&m, 235)
 		e.bool(r.Override)
 	}
+	if r.MaxTotalBytes != 0 {
+		e.field(&m, 253)
+		e.uint(r.MaxTotalBytes)
+	}
+	if r.TotalBytes != 0 {
+		e.field(&m, 254)
+		e.uint(r.TotalBytes)
+	}
+	if r.TotalQueues != 0 {
+		e.field(&m, 255)
+		e.uint(uint64(r.TotalQueues))
+	}
 	e.endRecord(m)
 }
 
@@ -9360,6 +9441,12 @@ func (r *PolicyInfo) decode(d *decoder) {
 			r.Priority = uint32(d.uint())
 		case 235:
 			r.Override = d.bool()
+		case 253:
+			r.MaxTotalBytes = d.uint()
+		case 254:
+			r.TotalBytes = d.uint()
+		case 255:
+			r.TotalQueues = uint32(d.uint())
 		default:
 			d.skip()
 		}

@@ -77,6 +77,8 @@ func Records(op Op) (Request, Record) {
 		return &UnsubscribeRequest{}, &Empty{}
 	case OpReclaim:
 		return &ReclaimRequest{}, &CountReply{}
+	case OpTopicSkip:
+		return &TopicSkipRequest{}, &Empty{}
 	case OpMemberAdd:
 		return &MemberAddRequest{}, &Empty{}
 	case OpMemberRemove:
@@ -753,6 +755,21 @@ func (r *ReclaimRequest) Repeatable() bool {
 
 // ReadOnly implements [Request].
 func (r *ReclaimRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpTopicSkip.
+func (r *TopicSkipRequest) Op() Op {
+	return OpTopicSkip
+}
+
+// Repeatable implements [Request].
+func (r *TopicSkipRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *TopicSkipRequest) ReadOnly() bool {
 	return false
 }
 

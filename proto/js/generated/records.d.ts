@@ -604,6 +604,15 @@ export interface ReclaimInput {
   cursor?: Uint8Array;
 }
 
+export interface TopicSkipInput {
+  /** name of the topic */
+  topic: string;
+  /** name of the queue */
+  queue: string;
+  /** let the queue fail publishes again, and forget the count */
+  off?: boolean;
+}
+
 export interface MemberAddInput {
   /** id of the node */
   node: number | bigint;
@@ -814,6 +823,8 @@ export interface PolicySetInput {
   existing?: boolean;
   /** `after` of the previous response */
   after?: string;
+  /** the budget for all that matching queues and topics store; 0 = none. With it, `limit` also counts topics */
+  maxTotalBytes?: number | bigint;
 }
 
 export interface PolicyListInput {
@@ -2115,6 +2126,10 @@ export interface Subscription {
   fallback: boolean;
   /** filter expression over attributes; absent = none */
   where: string;
+  /** the topic skips it when its queue cannot take a message: see TOPIC_SKIP */
+  skippable: boolean;
+  /** the number of messages that it has missed for that reason */
+  skipped: number;
 }
 
 export interface TopicInfo {
@@ -2306,6 +2321,12 @@ export interface PolicyInfo {
   priority: number;
   /** it takes precedence over QUEUE_CREATE and QUEUE_SET */
   override: boolean;
+  /** the budget for all that matching queues and topics store; 0 = none */
+  maxTotalBytes: number;
+  /** with a budget: how much of it is used */
+  totalBytes: number;
+  /** with a budget: the queues and topics that count towards `limit` */
+  totalQueues: number;
 }
 
 export interface PolicyListReply {
@@ -2811,8 +2832,8 @@ export interface Ops {
    * Publish a batch of messages to a topic. Each subscribed queue whose filter matches gets a copy, atomically.
    * The copies have their own ids and share a `topic_message_id`. Size limits and idempotence are as for SEND, but
    * `dedup_id` is not supported. If one queue rejects its copy, because it is full or the message is too large,
-   * the entry fails for all queues and `element` names that queue. Fails with NotFound if the topic does not
-   * exist. A topic without subscriptions accepts messages and discards them.
+   * the entry fails for all queues and `element` names that queue, unless TOPIC_SKIP lets the topic skip it. Fails
+   * with NotFound if the topic does not exist. A topic without subscriptions accepts messages and discards them.
    */
   publish(request: PublishInput): Promise<PublishReply>;
   /**
@@ -2821,6 +2842,13 @@ export interface Ops {
    * has `more`, repeat the request with its `cursor`.
    */
   reclaim(request: ReclaimInput): Promise<CountReply>;
+  /**
+   * Let a topic skip a subscriber that cannot take a message. If the queue is full, paused, frozen or over its
+   * budget, or the message exceeds its limits, the publish succeeds without it. The queue never gets that message,
+   * and the subscription counts it in `skipped`. Subscribing again keeps the setting. Fails with NotFound if there
+   * is no such subscription.
+   */
+  topicSkip(request: TopicSkipInput): Promise<unknown>;
   /**
    * Add a node to the cluster as a learner. The node must have started with an empty data directory and contacted
    * the cluster.
@@ -2916,7 +2944,7 @@ export interface Ops {
   recurList(request: RecurListInput): Promise<RecurListReply>;
   /**
    * Create, replace or remove a policy. A policy is identified by `pattern` and `override`. Empty `attributes`
-   * without a `limit` remove it. One request visits at most 256 existing queues.
+   * without `limit` and `max_total_bytes` remove it. One request visits at most 256 existing queues.
    */
   policySet(request: PolicySetInput): Promise<PolicySetReply>;
   /** List policies. With `queue`, `manage` on that queue is enough. */

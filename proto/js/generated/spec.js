@@ -376,6 +376,13 @@ const reclaimRecord = {
 };
 
 /** @type {Table} */
+const topicSkipRecord = {
+  topic: { number: 45, type: "text" },
+  queue: { number: 1, type: "text" },
+  off: { number: 279, type: "bool" },
+};
+
+/** @type {Table} */
 const memberAddRecord = {
   node: { number: 35, type: "uint" },
 };
@@ -528,6 +535,7 @@ const policySetRecord = {
   override: { number: 235, type: "bool" },
   existing: { number: 236, type: "bool" },
   after: { number: 33, type: "text" },
+  maxTotalBytes: { number: 253, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1385,6 +1393,8 @@ const subscriptionRecord = {
   labels: { number: 230, type: "map" },
   fallback: { number: 237, type: "bool" },
   where: { number: 480, type: "text" },
+  skippable: { number: 278, type: "bool" },
+  skipped: { number: 165, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1482,6 +1492,9 @@ const policyInfoRecord = {
   limit: { number: 31, type: "uint" },
   priority: { number: 10, type: "uint" },
   override: { number: 235, type: "bool" },
+  maxTotalBytes: { number: 253, type: "uint" },
+  totalBytes: { number: 254, type: "uint" },
+  totalQueues: { number: 255, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1988,6 +2001,13 @@ const Op = {
     reply: countReplyRecord,
     mayRepeat: (/** @type {Fields} */ fields) => !present(fields.id),
   },
+  TOPIC_SKIP: {
+    number: 38,
+    readOnly: false,
+    request: topicSkipRecord,
+    reply: noFields,
+    mayRepeat: () => true,
+  },
   MEMBER_ADD: {
     number: 40,
     readOnly: false,
@@ -2482,6 +2502,7 @@ const publicOperations = {
   replay: Op.REPLAY,
   publish: Op.PUBLISH,
   reclaim: Op.RECLAIM,
+  topicSkip: Op.TOPIC_SKIP,
   memberAdd: Op.MEMBER_ADD,
   memberRemove: Op.MEMBER_REMOVE,
   memberPromote: Op.MEMBER_PROMOTE,
@@ -2689,6 +2710,7 @@ module.exports = {
   creditRecord,
   unsubscribeRecord,
   reclaimRecord,
+  topicSkipRecord,
   memberAddRecord,
   memberRemoveRecord,
   memberPromoteRecord,

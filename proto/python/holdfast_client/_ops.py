@@ -688,8 +688,8 @@ def publish(
     """Publish a batch of messages to a topic. Each subscribed queue whose filter matches gets a copy, atomically. The
     copies have their own ids and share a `topic_message_id`. Size limits and idempotence are as for SEND, but
     `dedup_id` is not supported. If one queue rejects its copy, because it is full or the message is too large, the
-    entry fails for all queues and `element` names that queue. Fails with NotFound if the topic does not exist. A topic
-    without subscriptions accepts messages and discards them."""
+    entry fails for all queues and `element` names that queue, unless TOPIC_SKIP lets the topic skip it. Fails with
+    NotFound if the topic does not exist. A topic without subscriptions accepts messages and discards them."""
     fields: Fields = {}
     fields[45] = topic
     fields[2] = [item.encode() for item in entries]
@@ -725,6 +725,26 @@ def reclaim(
     if cursor is not None:
         fields[30] = cursor
     return records.CountReply.decode((yield Request(Op.RECLAIM, fields)).fields)
+
+
+def topic_skip(
+    _: Caller,
+    /,
+    *,
+    topic: str,
+    queue: str,
+    off: bool | None = None,
+) -> Plan[None]:
+    """Let a topic skip a subscriber that cannot take a message. If the queue is full, paused, frozen or over its
+    budget, or the message exceeds its limits, the publish succeeds without it. The queue never gets that message, and
+    the subscription counts it in `skipped`. Subscribing again keeps the setting. Fails with NotFound if there is no
+    such subscription."""
+    fields: Fields = {}
+    fields[45] = topic
+    fields[1] = queue
+    if off is not None:
+        fields[279] = off
+    yield Request(Op.TOPIC_SKIP, fields)
 
 
 def member_add(
@@ -1137,9 +1157,10 @@ def policy_set(
     override: bool | None = None,
     existing: bool | None = None,
     after: str | None = None,
+    max_total_bytes: int | None = None,
 ) -> Plan[records.PolicySetReply]:
     """Create, replace or remove a policy. A policy is identified by `pattern` and `override`. Empty `attributes`
-    without a `limit` remove it. One request visits at most 256 existing queues."""
+    without `limit` and `max_total_bytes` remove it. One request visits at most 256 existing queues."""
     fields: Fields = {}
     fields[234] = pattern
     fields[4] = attributes
@@ -1153,6 +1174,8 @@ def policy_set(
         fields[236] = existing
     if after is not None:
         fields[33] = after
+    if max_total_bytes is not None:
+        fields[253] = max_total_bytes
     return records.PolicySetReply.decode((yield Request(Op.POLICY_SET, fields)).fields)
 
 
@@ -2176,6 +2199,7 @@ class Ops(SyncCaller):
     replay = blocking(replay)
     publish = blocking(publish)
     reclaim = blocking(reclaim)
+    topic_skip = blocking(topic_skip)
     member_add = blocking(member_add)
     member_remove = blocking(member_remove)
     member_promote = blocking(member_promote)
@@ -2275,6 +2299,7 @@ class AsyncOps(AsyncCaller):
     replay = awaitable(replay)
     publish = awaitable(publish)
     reclaim = awaitable(reclaim)
+    topic_skip = awaitable(topic_skip)
     member_add = awaitable(member_add)
     member_remove = awaitable(member_remove)
     member_promote = awaitable(member_promote)

@@ -1997,6 +1997,10 @@ class Subscription:
     """it gets only the messages that match no ordinary subscription"""
     where: str
     """filter expression over attributes; absent = none"""
+    skippable: bool
+    """the topic skips it when its queue cannot take a message: see TOPIC_SKIP"""
+    skipped: int
+    """the number of messages that it has missed for that reason"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2006,6 +2010,8 @@ class Subscription:
             labels=fields.get(230, {}),
             fallback=fields.get(237, False),
             where=fields.get(480, ""),
+            skippable=fields.get(278, False),
+            skipped=fields.get(165, 0),
         )
 
 
@@ -2261,6 +2267,12 @@ class PolicyInfo:
     """the policy with the higher priority wins"""
     override: bool
     """it takes precedence over QUEUE_CREATE and QUEUE_SET"""
+    max_total_bytes: int
+    """the budget for all that matching queues and topics store; 0 = none"""
+    total_bytes: int
+    """with a budget: how much of it is used"""
+    total_queues: int
+    """with a budget: the queues and topics that count towards `limit`"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2270,6 +2282,9 @@ class PolicyInfo:
             limit=fields.get(31, 0),
             priority=fields.get(10, 0),
             override=fields.get(235, False),
+            max_total_bytes=fields.get(253, 0),
+            total_bytes=fields.get(254, 0),
+            total_queues=fields.get(255, 0),
         )
 
 

@@ -2,6 +2,7 @@
 #include "raftlog/machine/lease/consumer.h"
 
 #include "proto/check.h"
+#include "raftlog/machine/session_share.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/lease/attempt.h"
 #include "proto/bytes.h"
@@ -11,7 +12,6 @@
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 
-#define CONSUMER_BYTES 68u
 #define LENT_BYTES     13u
 /* A session in use writes its record this often at most. */
 #define TOUCH_MS 60000
@@ -19,6 +19,7 @@
 struct consumer {
     uint8_t id[CONSUMER_ID_BYTES];
     uint64_t number;
+    uint64_t owner;
     int64_t used_ms;
     int64_t filed_ms;
     uint64_t next_id; /* where the next heartbeat goes on */
@@ -39,6 +40,17 @@ struct lent {
 
 /* ---- records ---- */
 
+uint64_t consumer_owner_of_record(struct slice value)
+{
+    return value.len == CONSUMER_OWNED_BYTES ? bytes_get_u64(value.data + CONSUMER_BYTES) : 0;
+}
+
+bool machine_knows_consumer(struct machine *m, struct slice session)
+{
+    return consumer_is_id(session) &&
+           store_get(m->store, TREE_CONSUMER, session, &(struct slice){0});
+}
+
 static bool load(struct machine *m, struct slice id, struct consumer *c)
 {
     struct slice value;
@@ -46,12 +58,13 @@ static bool load(struct machine *m, struct slice id, struct consumer *c)
     if (!store_get(m->store, TREE_CONSUMER, id, &value)) {
         return false;
     }
-    if (value.len != CONSUMER_BYTES) {
+    if (value.len != CONSUMER_BYTES && value.len != CONSUMER_OWNED_BYTES) {
         store_fail(m->store, HF_E_CORRUPT);
         return false;
     }
     memcpy(c->id, id.data, CONSUMER_ID_BYTES);
     c->number = bytes_get_u64(value.data);
+    c->owner = consumer_owner_of_record(value);
     c->used_ms = bytes_get_i64(value.data + 8);
     c->filed_ms = bytes_get_i64(value.data + 16);
     c->next_id = bytes_get_u64(value.data + 24);
@@ -64,7 +77,7 @@ static bool load(struct machine *m, struct slice id, struct consumer *c)
 
 static void save(struct machine *m, const struct consumer *c)
 {
-    uint8_t value[CONSUMER_BYTES] = {0};
+    uint8_t value[CONSUMER_OWNED_BYTES] = {0};
 
     bytes_put_u64(value, c->number);
     bytes_put_i64(value + 8, c->used_ms);
@@ -74,8 +87,9 @@ static void save(struct machine *m, const struct consumer *c)
     bytes_put_u64(value + 36, c->from_id);
     bytes_put_u32(value + 44, c->from_epoch);
     memcpy(value + 48, c->attempt, ATTEMPT_ID_BYTES);
+    bytes_put_u64(value + CONSUMER_BYTES, c->owner);
     store_put(m->store, TREE_CONSUMER, slice_of(c->id, CONSUMER_ID_BYTES),
-              slice_of(value, sizeof value));
+              slice_of(value, c->owner != 0 ? CONSUMER_OWNED_BYTES : CONSUMER_BYTES));
 }
 
 static void file(struct machine *m, struct consumer *c, int64_t due_ms)
@@ -155,7 +169,7 @@ bool consumer_is_id(struct slice session)
            !bytes_are_zero(session.data, session.len);
 }
 
-uint64_t consumer_number(struct machine *m, struct slice session,
+uint64_t consumer_number(struct machine *m, struct slice session, struct slice user,
                          struct op_error *error)
 {
     struct consumer c;
@@ -170,10 +184,10 @@ uint64_t consumer_number(struct machine *m, struct slice session,
                      m->consumers);
         return 0;
     }
-    return m->next_session;
+    return session_share_check_consumer(m, user, error) == HF_OK ? m->next_session : 0;
 }
 
-void consumer_used(struct machine *m, struct slice session)
+void consumer_used(struct machine *m, struct slice session, struct slice user)
 {
     struct consumer c = {.next_id = 0};
 
@@ -181,6 +195,8 @@ void consumer_used(struct machine *m, struct slice session)
         memcpy(c.id, session.data, CONSUMER_ID_BYTES);
         c.number = m->next_session++;
         m->consumers++;
+        c.owner = session_share_owner(m, user);
+        session_share_add(m, c.owner, (struct session_share){.consumers = 1});
         file(m, &c, m->now_ms + LIMIT_CONSUMER_IDLE_MS);
     } else if (c.used_ms + TOUCH_MS > m->now_ms) {
         return;
@@ -488,6 +504,7 @@ static void chore_one(struct machine *m, int64_t due_ms, uint64_t number,
     if (next_ms == 0) {
         (void)store_delete(m->store, TREE_CONSUMER, slice_of(copy, sizeof copy));
         m->consumers--;
+        session_share_add(m, c.owner, (struct session_share){.consumers = -1});
         return;
     }
     file(m, &c, next_ms);

@@ -8,7 +8,7 @@
  * `consumer`, key 16 bytes: u64 internal number, i64 last used, i64 filed (time of its
  *     chore record), u64 and u32 where the next heartbeat goes on (message, epoch; 0:
  *     from the start), u64 and u32 where the last one began, 16 bytes its attempt,
- *     u32 reserved (0)
+ *     u32 reserved (0); from level 7 on, u64 its owner if it has one (session_share.h)
  * `lent`, key internal number u64, message id u64, epoch u32: u32 queue, i64 first
  *     deadline (of the receipt), u8 whether the last heartbeat was told that it is lost.
  *     Settling removes it; what ended otherwise is still there at the next heartbeat,
@@ -23,6 +23,8 @@
 #include "raftlog/machine/state.h"
 
 #define CONSUMER_ID_BYTES 16u
+#define CONSUMER_BYTES    68u
+#define CONSUMER_OWNED_BYTES 76u
 #define LENT_KEY_BYTES    20u
 
 /* 16 bytes, not all zero. */
@@ -30,10 +32,12 @@ bool consumer_is_id(struct slice session);
 
 /* The number of this session, or the one that it would get. 0 and a refusal: there are
  * too many. */
-uint64_t consumer_number(struct machine *m, struct slice session,
+uint64_t consumer_number(struct machine *m, struct slice session, struct slice user,
                          struct op_error *error);
 /* It has received something under its number: it begins, or goes on. */
-void consumer_used(struct machine *m, struct slice session);
+void consumer_used(struct machine *m, struct slice session, struct slice user);
+/* The owner in a record of `consumer`, or 0. */
+uint64_t consumer_owner_of_record(struct slice value);
 
 /* A message was handed out under a session. Sets SLOT_HELD. */
 void consumer_hold(struct machine *m, const struct queue *q, uint64_t id,

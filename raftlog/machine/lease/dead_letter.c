@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/ending.h"
 #include "raftlog/machine/numbering.h"
@@ -141,7 +142,7 @@ static bool next_of(struct machine *m, uint64_t id, struct slice *key,
 }
 
 static void remember(struct machine *m, const struct queue *q, uint64_t id,
-                     const struct slot *slot, enum dead_reason reason)
+                     struct slot *slot, enum dead_reason reason)
 {
     uint8_t at[RECORD_BYTES_MAX] = {1, (uint8_t)reason};
     uint8_t *p = at + HEAD_BYTES;
@@ -156,9 +157,12 @@ static void remember(struct machine *m, const struct queue *q, uint64_t id,
         number = bytes_get_u32(k.data + 8);
         count++;
     }
-    if (count >= LIMIT_DEAD_LETTERS && first_of(m, id, &k, &value)) {
+    if (count >= (budget_is_overdrawn(m, q) ? 1 : LIMIT_DEAD_LETTERS) &&
+        first_of(m, id, &k, &value)) {
+        charge_change_slot(m, slot, -(int64_t)(CHARGE_RECORD_BYTES + value.len));
         store_drop(m->store, TREE_DEAD);
     }
+    budget_shorten_error(m, q, slot);
     bytes_put_u32(at + 4, q->number);
     bytes_put_i64(at + 8, m->now_ms);
     bytes_put_u32(at + 16, slot->failures);
@@ -172,6 +176,7 @@ static void remember(struct machine *m, const struct queue *q, uint64_t id,
     bytes_put_u16(p, slot->error_len);
     memcpy(p + 2, slot->error, slot->error_len);
     p += 2 + slot->error_len;
+    charge_change_slot(m, slot, CHARGE_RECORD_BYTES + (p - at));
     store_put(m->store, TREE_DEAD, dead_key(key, id, number + 1),
               slice_of(at, (size_t)(p - at)));
 }
@@ -340,7 +345,8 @@ bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
     struct slice target = target_of(&q->config);
     struct queue *to = dead_letter_queue(m, q);
 
-    if (to == NULL || to == q || queue_is_full(to, slot->bytes)) {
+    if (to == NULL || to == q || queue_is_full(to, slot->bytes) ||
+        !budget_admits_move(m, q, to, charge_of_message(slot))) {
         if (m->level >= 4 && to == NULL && target.len != 0) {
             slot->flags |= SLOT_STRANDED;
         }

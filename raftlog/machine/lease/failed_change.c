@@ -4,6 +4,7 @@
  * Either leaves its place and enters the next within one command, so it is never lost or
  * doubled. A message that waits for a retry is fired or cancelled as by MODIFY. */
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/ending.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/keys.h"
@@ -85,6 +86,9 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
     }
     if (queue_is_full(q, f->slot.bytes)) {
         return "the queue is full";
+    }
+    if (!budget_admits_move(m, f->holder, q, charge_of_message(&f->slot))) {
+        return "the queue's budget is used up";
     }
     place_drop(m, f->holder, f->place.state);
     dead_letter_bring(m, f->holder, q, f->id, &f->slot, position_ms);

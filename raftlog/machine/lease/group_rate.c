@@ -2,6 +2,7 @@
 #include "raftlog/machine/lease/group_rate.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/owner.h"
@@ -13,12 +14,15 @@ enum kind { KIND_BUCKET, KIND_TIMER };
 #define KEY_BYTES_MAX (GROUP_RATE_TIMER_BYTES + LIMIT_GROUP)
 /* Full buckets are removed at whole seconds, so that one FIRE removes many. */
 #define REMOVE_EVERY_MS 1000
+#define BIT_WAITS       1u
+#define BIT_CHARGED     2u
 
 struct record {
     struct bucket bucket;
     uint32_t generation;
     int64_t due_ms; /* 0 = there is no record */
     bool waits;
+    bool is_charged;
 };
 
 static struct bucket_rule rule_of(const struct queue_config *config)
@@ -73,7 +77,24 @@ static struct record decode(const uint8_t *at)
     return (struct record){.bucket = {bytes_get_i64(at), bytes_get_i64(at + 8)},
                            .generation = bytes_get_u32(at + 16),
                            .due_ms = bytes_get_i64(at + 20),
-                           .waits = at[28] != 0};
+                           .waits = (at[28] & BIT_WAITS) != 0,
+                           .is_charged = (at[28] & BIT_CHARGED) != 0};
+}
+
+/* The group's name is in the bucket and in its timer. */
+static uint32_t charge_of_bucket(const struct record *r, uint32_t name_len)
+{
+    return r->due_ms != 0 && r->is_charged ? CHARGE_RECORD_BYTES + 2 * name_len : 0;
+}
+
+uint32_t group_rate_charge_of_record(struct slice key, struct slice value)
+{
+    struct record r = {.due_ms = 0};
+
+    if (key.data[4] == KIND_BUCKET && value.len == GROUP_RATE_RECORD_BYTES) {
+        r = decode(value.data);
+    }
+    return charge_of_bucket(&r, key.len - 5);
 }
 
 static struct record load(struct machine *m, const struct queue *q, struct slice name)
@@ -145,7 +166,9 @@ static struct record record_for(const struct machine *m, const struct queue *q,
                                 struct bucket bucket)
 {
     struct bucket_rule rule = rule_of(&q->config);
-    struct record r = {.bucket = bucket, .generation = q->rate.group_generation};
+    struct record r = {.bucket = bucket,
+                       .generation = q->rate.group_generation,
+                       .is_charged = m->level >= 7};
     int64_t full_ms = bucket_full_ms(bucket, rule);
 
     if (rule.step_ns != 0 && full_ms > m->now_ms && (q->flags & QUEUE_DELETED) == 0) {
@@ -160,7 +183,8 @@ static void replace(struct machine *m, struct queue *q, struct slice name,
                     const struct record *was, const struct record *r)
 {
     static const uint8_t nothing[1];
-    uint8_t at[GROUP_RATE_RECORD_BYTES] = {[28] = r->waits};
+    uint8_t at[GROUP_RATE_RECORD_BYTES] = {
+        [28] = (r->waits ? BIT_WAITS : 0) | (r->is_charged ? BIT_CHARGED : 0)};
     uint8_t key[KEY_BYTES_MAX];
 
     if (r->due_ms == 0) {
@@ -174,6 +198,8 @@ static void replace(struct machine *m, struct queue *q, struct slice name,
                   slice_of(at, sizeof at));
     }
     q->rate.groups_waiting = q->rate.groups_waiting - was->waits + r->waits;
+    q->record_bytes += charge_of_bucket(r, name.len);
+    q->record_bytes -= charge_of_bucket(was, name.len);
     queue_changed(&m->queues, q);
     if (was->due_ms == r->due_ms && was->generation == r->generation) {
         return;

@@ -8,7 +8,7 @@
  *
  *   key: queue u32, u8 0, name of the group
  *       0  i64 last delivery   8  i64 credit   16  u32 generation   20  i64 due
- *      28  u8 1 = the group waits
+ *      28  u8 bits: 1 = the group waits, 2 = the bucket is charged (charge.h, level 7)
  *   key: queue u32, u8 1, generation u32, due i64, name of the group; value: one zero byte
  *
  * The second is its timer. A change of the limit starts a new generation of the queue's timers.
@@ -45,6 +45,8 @@ void group_rate_review(struct machine *m, struct queue *q, struct slice name);
  * remove all buckets. Returns false if the budget ran out first. */
 bool group_rate_fire(struct machine *m, struct queue *q, uint32_t *budget);
 
+/* What this record adds to its queue's `record_bytes`. */
+uint32_t group_rate_charge_of_record(struct slice key, struct slice value);
 bool group_rate_is_sound(struct slice key, struct slice value);
 /* Check I24. HF_E_CORRUPT with the reason in `why`. */
 int group_rate_verify(struct machine *m, struct store_view *view, char *why,

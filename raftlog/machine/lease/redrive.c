@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/numbering.h"
@@ -244,6 +245,26 @@ static uint32_t count_redrives(struct machine *m, uint64_t *ended)
     return count;
 }
 
+/* The queues of one budget get only a share of the running redrives. */
+static int check_share(struct machine *m, struct slice queue, struct op_error *error)
+{
+    struct redrive r = {.number = 0};
+    uint32_t running = 0;
+    uint32_t own = 0;
+
+    while (m->budgets.end > 0 && redrive_next(m, r.number, &r)) {
+        running += r.ended_ms == 0;
+        own += r.ended_ms == 0 &&
+               budget_covers_both(m, queue, slice_of(r.source_name, r.source_len));
+    }
+    return budget_share_has_room(own, running, LIMIT_REDRIVES)
+               ? HF_OK
+               : refuse(&m->arena, error, HF_E_RATE_LIMITED, "redrive",
+                        "the budget of this queue has %u running redrives, which is its "
+                        "share of the cluster's %u: cancel some, or wait",
+                        own, LIMIT_REDRIVES);
+}
+
 int check_redrive_start(struct machine *m, const struct op_redrive_start *op,
                         struct op_error *error)
 {
@@ -269,7 +290,7 @@ int check_redrive_start(struct machine *m, const struct op_redrive_start *op,
                     "wait",
                     STEP(MOST_REDRIVES));
     }
-    return rc;
+    return rc == HF_OK ? check_share(m, op->queue, error) : rc;
 }
 
 static uint64_t take_number(struct machine *m)
@@ -540,6 +561,11 @@ static uint32_t take(struct machine *m, struct redrive *r, struct queue *q,
     }
     if (to != NULL && queue_is_full(to, slot->bytes)) {
         set_error(r, "queue %s is full: redrive again when it has room",
+                  slice_of(to->name, to->name_len));
+        to = NULL;
+    }
+    if (to != NULL && !budget_admits_move(m, q, to, charge_of_message(slot))) {
+        set_error(r, "the budget of %s is used up: redrive again when it has room",
                   slice_of(to->name, to->name_len));
         to = NULL;
     }

@@ -1,6 +1,7 @@
 /* set.c: the commands PUSH_SET and PUSH_REMOVE. */
 #include "proto/bytes.h"
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/policy.h"
 #include "raftlog/machine/push/breaker.h"
 #include "raftlog/machine/steps.h"
@@ -54,6 +55,11 @@ static int prepare(struct machine *m, const struct op_push_set *op, struct chang
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
                       "the limit of %u push targets is reached: remove some",
                       STEP(MOST_PUSH_TARGETS));
+    } else if (budget_check_definition(
+                   m, op->queue,
+                   (struct charge){.bytes = CHARGE_PUSH_TARGET_BYTES, .push_targets = 1},
+                   error) != HF_OK) {
+        return error->status;
     } else {
         push_settings_init(&c->before);
     }

@@ -179,6 +179,7 @@ void target_put(struct machine *m, struct queue *q, const struct target *t)
               slice_of(value, encode(t, value)));
     q->push_version = t->version;
     q->push_due_ms = due_ms(t);
+    queue_charge_changed(&m->queues, q);
     queue_touch(&m->queues, q);
     m->chain = machine_mix(machine_mix(m->chain, t->version << 8 | t->state),
                            (uint64_t)t->until_ms);
@@ -198,6 +199,7 @@ void target_forget(struct machine *m, struct queue *q)
     m->chain = machine_mix(m->chain, q->push_version);
     q->push_version = 0;
     q->push_due_ms = 0;
+    queue_charge_changed(&m->queues, q);
     queue_touch(&m->queues, q);
 }
 

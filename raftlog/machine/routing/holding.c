@@ -1,6 +1,7 @@
 /* holding.c: see holding.h. */
 #include "raftlog/machine/routing/holding.h"
 
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/numbering.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
@@ -9,6 +10,15 @@
 static const uint32_t kinds[] = {QUEUE_TIMERS, QUEUE_PREPARED};
 
 #define KINDS (sizeof kinds / sizeof kinds[0])
+
+static int check_budget(struct machine *m, struct slice topic, uint32_t queues,
+                        struct op_error *error)
+{
+    const struct charge more = {.bytes = (uint64_t)queues * CHARGE_QUEUE_BYTES,
+                                .queues = queues};
+
+    return budget_check_definition(m, topic, more, error);
+}
 
 int holding_check(struct machine *m, struct slice topic, uint32_t kind,
                   struct op_error *error)
@@ -27,7 +37,8 @@ int holding_check(struct machine *m, struct slice topic, uint32_t kind,
                       "queues already: delete some",
                       m->queues.count);
     }
-    return numbering_check(m, error);
+    return check_budget(m, topic, 1, error) == HF_OK ? numbering_check(m, error)
+                                                     : error->status;
 }
 
 struct queue *holding_open(struct machine *m, struct slice topic, uint32_t kind,
@@ -54,6 +65,7 @@ struct queue *holding_open(struct machine *m, struct slice topic, uint32_t kind,
         return NULL;
     }
     q->flags |= QUEUE_AGE_INDEXED;
+    budget_add_queue(m, q);
     m->chain = machine_mix(m->chain, q->number);
     return q;
 }
@@ -133,6 +145,11 @@ int check_topic_set(struct machine *m, const struct op_topic_set *op,
 {
     int rc = holding_check(m, op->topic, QUEUE_PREPARED, error);
 
+    if (rc == HF_OK && op->has_max_held &&
+        queue_find_holding(&m->queues, op->topic, QUEUE_PREPARED) == NULL &&
+        queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS) == NULL) {
+        rc = check_budget(m, op->topic, KINDS, error);
+    }
     return rc == HF_OK && op->has_max_held
                ? holding_check(m, op->topic, QUEUE_TIMERS, error)
                : rc;

@@ -6,7 +6,7 @@
  *
  * They are ordinary queues with the flag QUEUE_TIMERS or QUEUE_PREPARED (level 4). They carry the
  * name of their topic but have no `qname` record, so no request for a queue, no list and no policy
- * finds them. Each is created at its first use and deleted with its topic.
+ * finds them; only a budget counts them. Each is created at its first use and deleted with its topic.
  *
  *   timers     SCHEDULED until the message is due; then it is routed
  *   prepared   SCHEDULED until its first check, READY while a check is due, LEASED during a

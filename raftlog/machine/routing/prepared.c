@@ -3,6 +3,7 @@
  * A prepared message stands in the topic's QUEUE_PREPARED (holding.h). A check is a receive from
  * that queue whose lease nobody settles. A decision takes the message from any state and leaves a
  * tombstone, which tells a repeat from a conflict. */
+#include "raftlog/machine/charge.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/holding.h"
@@ -139,17 +140,24 @@ static void answer_gone(struct machine *m, const struct queue *q,
     }
 }
 
-/* Load the subscribers for a commit. Returns false if one is frozen, or the store has failed. */
+/* Load the subscribers for a commit. Returns false if one is frozen or its budget is overdrawn, or
+ * if the store has failed. */
 static bool may_commit(struct machine *m, struct slice topic, struct audience *audience,
                        struct op_error *error)
 {
     const struct queue *frozen;
+    struct queue *overdrawn;
 
     if (!publish_audience(m, topic, audience)) {
         return false;
     }
     frozen = publish_frozen_subscriber(audience);
-    return frozen == NULL || frozen_refuse_queue(m, frozen, &m->arena, error) == HF_OK;
+    if (frozen != NULL) {
+        return frozen_refuse_queue(m, frozen, &m->arena, error) == HF_OK;
+    }
+    overdrawn = publish_overdrawn_subscriber(m, audience);
+    return overdrawn == NULL ||
+           budget_check_message(m, overdrawn, CHARGE_MESSAGE_BYTES, error) == HF_OK;
 }
 
 static uint32_t commit(struct machine *m, struct queue *q,

@@ -4,6 +4,8 @@
 
 #include "proto/bytes.h"
 #include "proto/planted.h"
+#include "raftlog/machine/charge.h"
+#include "raftlog/machine/routing/skipping.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/allowance.h"
@@ -20,6 +22,8 @@
 /* The work of routing a held message, in scheduled messages that a FIRE makes ready. */
 #define HELD_COST 3u
 #define COPY_COST 1u
+/* Room for the texts of one rejection. */
+#define REJECTION_ARENA_BYTES (1u << 20)
 
 /* A send as far as producer sessions see it. */
 static struct op_send as_send(const struct op_publish *op)
@@ -64,44 +68,96 @@ struct target {
     struct queue *queue;
     int64_t due_ms;
     struct slice notice;
+    bool is_skipped;
 };
 
+/* Whether the queue rejects a copy for a reason of its own, and not because the message is invalid.
+ * Nobody reads the error, so it must not fill the command's arena. */
+static bool must_skip(struct machine *m, struct target *t, const struct op_send_entry *e)
+{
+    const struct arena applying = m->arena;
+    struct op_error error = {0};
+    bool skips;
+
+    arena_init(&m->arena, REJECTION_ARENA_BYTES);
+    skips = queue_is_frozen(t->queue) ||
+            (send_check_copy(m, t->queue, e, &t->due_ms, &error) != HF_OK &&
+             send_check(m, t->queue, e, &error) != HF_E_INVALID_ARGUMENT);
+    arena_done(&m->arena);
+    m->arena = applying;
+    return skips;
+}
+
+static int check_target(struct machine *m, struct target *t, const struct op_send_entry *e,
+                        struct op_error *error)
+{
+    const struct slice name = slice_of(t->queue->name, t->queue->name_len);
+    char shown[65];
+
+    if (queue_is_frozen(t->queue)) {
+        (void)frozen_refuse_queue(m, t->queue, &m->arena, error);
+    } else if (send_check_copy(m, t->queue, e, &t->due_ms, error) != HF_OK) {
+        refuse_printable(name, shown);
+        error->message = refuse_text(&m->arena, "queue %s: %.*s", shown,
+                                     (int)error->message.len,
+                                     (const char *)error->message.data);
+    } else {
+        return HF_OK;
+    }
+    error->element = name;
+    return error->status;
+}
+
 /* Every queue that wants the entry can take it? The number of them, or -1 with `error`
- * filled. Without `error` no queue is asked. */
+ * filled. Without `error`, only the queues that may be skipped are asked. Those that are skipped
+ * stay among the targets until drop_skipped. */
 static int find_targets(struct machine *m, const struct topic_subscription *subs,
                         uint32_t count, bool fallback, const struct op_send_entry *e,
                         struct target *targets, struct op_error *error)
 {
     struct match match;
     int found = 0;
+    int rc = HF_OK;
 
     match_init(&match, e);
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < count && rc == HF_OK; i++) {
         struct target *t = &targets[found];
-        char shown[65];
 
         if (subs[i].fallback != fallback ||
             !match_ahead_wants(&m->match_ahead, &match, subs, i)) {
             continue;
         }
+        found++;
         t->queue = subs[i].queue;
         t->notice = subs[i].notice;
-        if (error != NULL && queue_is_frozen(t->queue)) {
-            (void)frozen_refuse_queue(m, t->queue, &m->arena, error);
-            error->element = slice_of(t->queue->name, t->queue->name_len);
-            return -1;
+        t->is_skipped = subs[i].skippable && must_skip(m, t, e);
+        if (!t->is_skipped && error != NULL) {
+            rc = check_target(m, t, e, error);
         }
-        if (error != NULL && send_check_copy(m, t->queue, e, &t->due_ms, error) != HF_OK) {
-            refuse_printable(slice_of(t->queue->name, t->queue->name_len), shown);
-            error->element = slice_of(t->queue->name, t->queue->name_len);
-            error->message = refuse_text(&m->arena, "queue %s: %.*s", shown,
-                                         (int)error->message.len,
-                                         (const char *)error->message.data);
-            return -1;
+        if (!t->is_skipped && t->queue->has_budget) {
+            budget_reserve(m, t->queue, charge_of_entry(e) + t->notice.len);
         }
-        found++;
     }
-    return found;
+    for (int i = 0; i < found; i++) {
+        budget_release(m, targets[i].queue);
+    }
+    return rc == HF_OK ? found : -1;
+}
+
+/* Count the targets that are skipped, and remove them. Returns the number of the others. */
+static int drop_skipped(struct machine *m, struct slice topic, struct target *targets,
+                        int count)
+{
+    int kept = 0;
+
+    for (int i = 0; i < count; i++) {
+        if (targets[i].is_skipped) {
+            skipping_count(m, topic, targets[i].queue->number);
+        } else {
+            targets[kept++] = targets[i];
+        }
+    }
+    return kept;
 }
 
 /* The same, with the fallback subscriptions if no other one wants the entry. */
@@ -163,6 +219,7 @@ static void publish_one(struct machine *m, struct slice topic,
     if (found < 0) {
         return;
     }
+    found = drop_skipped(m, topic, targets, found);
     original = m->next_id++;
     shared = found > 1 || m->level < 3;
     if (m->level >= 4 && complete_notices(e, targets, found)) {
@@ -191,6 +248,8 @@ bool publish_audience(struct machine *m, struct slice topic, struct audience *ou
         store_fail(m->store, rc);
         return false;
     }
+    out->topic = topic;
+    skipping_load(m, topic, subs, out->count);
     out->count -= PLANTED(publish_short) && out->count > 1;
     return true;
 }
@@ -200,8 +259,21 @@ bool publish_audience(struct machine *m, struct slice topic, struct audience *ou
 const struct queue *publish_frozen_subscriber(const struct audience *audience)
 {
     for (uint32_t i = 0; i < audience->count; i++) {
-        if (queue_is_frozen(audience->subs[i].queue)) {
+        if (queue_is_frozen(audience->subs[i].queue) && !audience->subs[i].skippable) {
             return audience->subs[i].queue;
+        }
+    }
+    return NULL;
+}
+
+struct queue *publish_overdrawn_subscriber(struct machine *m, const struct audience *audience)
+{
+    for (uint32_t i = 0; i < audience->count; i++) {
+        struct queue *q = audience->subs[i].queue;
+
+        if (q->has_budget && !audience->subs[i].skippable && queue_messages(q) > 0 &&
+            budget_is_overdrawn(m, q)) {
+            return q;
         }
     }
     return NULL;
@@ -310,6 +382,8 @@ uint32_t publish_held(struct machine *m, struct queue *q, const struct audience 
     /* A timer has had its delay; a commit is a publish without one. */
     e.delay.set = (q->flags & QUEUE_TIMERS) != 0;
     found = route(m, audience->subs, audience->count, &e, targets, NULL);
+    *cost += (uint32_t)found * COPY_COST;
+    found = drop_skipped(m, audience->topic, targets, found);
     (void)complete_notices(&e, targets, found);
     if (found > 0) {
         make_original(m, q, id, slot, (uint32_t)found, sent_ms, &e);
@@ -317,8 +391,7 @@ uint32_t publish_held(struct machine *m, struct queue *q, const struct audience 
         (void)place_forget(m, q, id, slot); /* counted below, by its bytes */
     }
     for (int i = 0; i < found; i++) {
-        *cost += COPY_COST + send_held_copy(m, targets[i].queue, &e, sent_ms, id,
-                                            targets[i].notice);
+        *cost += send_held_copy(m, targets[i].queue, &e, sent_ms, id, targets[i].notice);
     }
     *cost += HELD_COST + audience->count / 8 + slot->bytes / STORE_PAGE;
     topic->published++;

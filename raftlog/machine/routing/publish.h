@@ -7,6 +7,7 @@
 
 /* The subscriptions of a topic, read once for a command. */
 struct audience {
+    struct slice topic;
     uint32_t count;
     struct topic_subscription subs[LIMIT_SUBSCRIPTIONS];
 };
@@ -21,7 +22,8 @@ void publish_hold(struct machine *m, struct queue *q, const struct audience *aud
                   const struct op_send_entry *e, struct op_send_result *result);
 
 /* Route a held message whose entry was dropped: it becomes the original of its copies, under the
- * same id. No subscriber can reject it. Counts it in `topic`, which the caller stores. Returns the
+ * same id. Only a subscriber that may be skipped (skipping.h) can reject it.
+ * Counts it in `topic`, which the caller stores. Returns the
  * number of copies, and adds its work, in records of a FIRE, to *cost. */
 uint32_t publish_held(struct machine *m, struct queue *q,
                       const struct audience *audience, struct topic *topic, uint64_t id,
@@ -30,8 +32,13 @@ uint32_t publish_held(struct machine *m, struct queue *q,
 /* Send `to` copies of the ready messages of `from`: see `copy_from` of TOPIC_SUBSCRIBE. */
 void publish_backlog(struct machine *m, const struct queue *from, struct queue *to);
 
-/* A subscriber that is frozen, or NULL. Subscribers take a held message whatever their limits say, so
- * none is routed while there is such a queue. */
+/* Subscribers take a held message whatever their limits say, so none is routed while one of these
+ * two functions finds a queue. Both ignore the subscriptions that may be skipped. */
+
+/* A subscriber that is frozen, or NULL. */
 const struct queue *publish_frozen_subscriber(const struct audience *audience);
+/* A subscriber whose budget is overdrawn (budget.h), or NULL. An empty queue does not count: its
+ * consumers could not make room, and the held messages themselves may fill the budget. */
+struct queue *publish_overdrawn_subscriber(struct machine *m, const struct audience *audience);
 
 #endif

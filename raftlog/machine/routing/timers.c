@@ -10,6 +10,9 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/routing/publisher.h"
 
+/* How often timers that wait for a subscriber's budget are tried again. */
+#define BUDGET_RETRY_MS 100
+
 static bool first_due(struct machine *m, const struct queue *q, uint64_t *id,
                       struct slot *slot)
 {
@@ -49,6 +52,10 @@ static uint32_t route_due(struct machine *m, struct queue *q, uint32_t *budget)
         const uint64_t work_before = m->match_ahead.work;
 
         if (!first_due(m, q, &id, &slot)) {
+            break;
+        }
+        if (publish_overdrawn_subscriber(m, &audience) != NULL) {
+            q->timers_retry_ms = m->now_ms + BUDGET_RETRY_MS;
             break;
         }
         place_drop(m, q, MESSAGE_SCHEDULED);

@@ -3,6 +3,8 @@
 
 #include "proto/bytes.h"
 #include "proto/slice_ops.h"
+#include "raftlog/machine/charge.h"
+#include "raftlog/machine/routing/skipping.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/filter.h"
@@ -14,7 +16,6 @@
 
 #include <stdlib.h>
 
-#define SUB_KEY_MAX (LIMIT_QUEUE_NAME + 5u)
 #define FALLBACK    "||"
 #define WITH_WHERE  "||||"
 #define FILTER_AT   7u /* behind WITH_WHERE */
@@ -40,6 +41,13 @@ int topic_decode(struct slice value, struct topic *out)
     out->labels_len = value.len - labels_at;
     memcpy(out->labels, value.data + labels_at, out->labels_len);
     return HF_OK;
+}
+
+uint32_t topic_labels_bytes(struct slice value)
+{
+    struct topic topic;
+
+    return topic_decode(value, &topic) == HF_OK ? topic.labels_len : 0;
 }
 
 bool topic_find(struct machine *m, struct slice name, struct topic *out)
@@ -71,7 +79,7 @@ void topic_store(struct machine *m, struct slice name, const struct topic *t)
     store_put(m->store, TREE_TOPIC, name, slice_of(at, labels_at + t->labels_len));
 }
 
-static uint32_t count_topics(struct machine *m)
+uint32_t topic_count(struct machine *m)
 {
     struct slice value;
 
@@ -89,7 +97,7 @@ static void set_count(struct machine *m, uint32_t topics)
     store_put(m->store, TREE_META, slice_of(&count_key, 1), slice_of(value, 4));
 }
 
-static struct slice sub_key(uint8_t key[SUB_KEY_MAX], struct slice topic,
+struct slice topic_sub_key(uint8_t key[TOPIC_SUB_KEY_MAX], struct slice topic,
                             uint32_t queue)
 {
     memcpy(key, topic.data, topic.len);
@@ -98,7 +106,7 @@ static struct slice sub_key(uint8_t key[SUB_KEY_MAX], struct slice topic,
     return slice_of(key, topic.len + 5);
 }
 
-static struct slice back_key(uint8_t key[SUB_KEY_MAX], uint32_t queue,
+static struct slice back_key(uint8_t key[TOPIC_SUB_KEY_MAX], uint32_t queue,
                              struct slice topic)
 {
     bytes_put_u32(key, queue);
@@ -173,12 +181,12 @@ static int load_subscription(struct machine *m, uint32_t queue, struct slice val
 int topic_subscriptions(struct machine *m, struct slice name, struct arena *arena,
                         struct topic_subscription *out, uint32_t *found)
 {
-    uint8_t from[SUB_KEY_MAX];
+    uint8_t from[TOPIC_SUB_KEY_MAX];
     struct slice key;
     struct slice value;
     uint32_t count = 0;
     bool more =
-        store_seek(m->store, TREE_TOPICSUB, sub_key(from, name, 0), &key, &value);
+        store_seek(m->store, TREE_TOPICSUB, topic_sub_key(from, name, 0), &key, &value);
 
     where_cache_trim(&m->wheres);
     while (more && is_sub_of(key, name) && count < LIMIT_SUBSCRIPTIONS) {
@@ -198,13 +206,13 @@ int topic_subscriptions(struct machine *m, struct slice name, struct arena *aren
 uint32_t topic_sum_subscriptions(struct machine *m, struct slice name,
                                  uint32_t (*each)(const struct topic_subscription *sub))
 {
-    uint8_t from[SUB_KEY_MAX];
+    uint8_t from[TOPIC_SUB_KEY_MAX];
     struct topic_subscription sub;
     struct slice key;
     struct slice value;
     uint32_t sum = 0;
 
-    for (bool more = store_seek(m->store, TREE_TOPICSUB, sub_key(from, name, 0), &key, &value);
+    for (bool more = store_seek(m->store, TREE_TOPICSUB, topic_sub_key(from, name, 0), &key, &value);
          more && is_sub_of(key, name) && topic_subscription_decode(value, &sub) == HF_OK;
          more = store_next(m->store, TREE_TOPICSUB, &key, &value)) {
         sum += each(&sub);
@@ -214,7 +222,7 @@ uint32_t topic_sum_subscriptions(struct machine *m, struct slice name,
 
 uint32_t topic_count_of_queue(struct machine *m, uint32_t queue)
 {
-    uint8_t from[SUB_KEY_MAX];
+    uint8_t from[TOPIC_SUB_KEY_MAX];
     struct slice key;
     struct slice value;
     uint32_t count = 0;
@@ -229,10 +237,44 @@ uint32_t topic_count_of_queue(struct machine *m, uint32_t queue)
     return count;
 }
 
+uint32_t topic_subscription_charge(struct machine *m, uint32_t queue, struct slice topic)
+{
+    uint8_t key[TOPIC_SUB_KEY_MAX];
+    struct slice filters;
+
+    if (topic.len > LIMIT_QUEUE_NAME ||
+        !store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, topic, queue), &filters)) {
+        return 0;
+    }
+    return CHARGE_SUBSCRIPTION_BYTES + filters.len +
+           topic_subscription_labels(m, queue, topic).len;
+}
+
+/* Count a subscription in its queue after it is stored (1), or before it changes or ends (-1). */
+static void count_in_queue(struct machine *m, uint32_t queue, struct slice topic, int change)
+{
+    struct queue *q = queue_find_number(&m->queues, queue);
+
+    if (q != NULL) {
+        q->definition_bytes += (uint64_t)change * topic_subscription_charge(m, queue, topic);
+        queue_charge_changed(&m->queues, q);
+    }
+}
+
+/* Delete the records of a subscription. Returns whether it was there. */
+static bool remove_subscription(struct machine *m, uint32_t queue, struct slice topic)
+{
+    uint8_t key[TOPIC_SUB_KEY_MAX];
+
+    count_in_queue(m, queue, topic, -1);
+    skipping_forget(m, topic, queue);
+    (void)store_delete(m->store, TREE_QUEUESUB, back_key(key, queue, topic));
+    return store_delete(m->store, TREE_TOPICSUB, topic_sub_key(key, topic, queue));
+}
+
 void topic_forget_queue(struct machine *m, uint32_t queue)
 {
-    uint8_t from[SUB_KEY_MAX];
-    uint8_t sub[SUB_KEY_MAX];
+    uint8_t from[TOPIC_SUB_KEY_MAX];
     uint8_t name[LIMIT_QUEUE_NAME];
     struct slice key;
     struct slice value;
@@ -245,20 +287,19 @@ void topic_forget_queue(struct machine *m, uint32_t queue)
         struct slice topic_name = slice_of(name, key.len - 4);
 
         memcpy(name, key.data + 4, topic_name.len);
-        store_drop(m->store, TREE_QUEUESUB);
-        store_delete(m->store, TREE_TOPICSUB, sub_key(sub, topic_name, queue));
+        (void)remove_subscription(m, queue, topic_name);
         if (topic_find(m, topic_name, &topic)) {
             topic.subscriptions--;
             topic_store(m, topic_name, &topic);
         }
-        more = store_next(m->store, TREE_QUEUESUB, &key, &value);
+        more = store_seek(m->store, TREE_QUEUESUB, slice_of(from, 4), &key, &value);
     }
 }
 
 struct slice topic_subscription_labels(struct machine *m, uint32_t queue,
                                        struct slice topic)
 {
-    uint8_t key[SUB_KEY_MAX];
+    uint8_t key[TOPIC_SUB_KEY_MAX];
     struct slice value;
 
     return store_get(m->store, TREE_QUEUESUB, back_key(key, queue, topic), &value) &&
@@ -271,7 +312,7 @@ static void store_sub_labels(struct machine *m, uint32_t queue, struct slice top
                              struct slice labels)
 {
     uint8_t value[1 + LIMIT_TOPIC_LABELS_BYTES] = {labels.len > 0};
-    uint8_t back[SUB_KEY_MAX];
+    uint8_t back[TOPIC_SUB_KEY_MAX];
 
     if (labels.len > 0) {
         memcpy(value + 1, labels.data, labels.len);
@@ -303,13 +344,15 @@ int check_topic_create(struct machine *m, const struct op_topic_create *op,
                        struct op_error *error)
 {
     struct topic topic;
-    uint32_t topics = count_topics(m);
+    uint32_t topics = topic_count(m);
 
     if (STEP_REACHED(MOST_TOPICS, topics) && !topic_find(m, op->topic, &topic)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
                       "the limit of %u topics is reached: delete some", topics);
     }
-    return HF_OK;
+    return m->budgets.end == 0 || store_get(m->store, TREE_TOPIC, op->topic, &(struct slice){0})
+               ? HF_OK
+               : budget_check_definition(m, op->topic, charge_of_topic(0), error);
 }
 
 int check_topic_delete(struct machine *m, const struct op_topic_delete *op,
@@ -344,10 +387,10 @@ static bool is_subscribed_so(struct machine *m, const struct op_topic_subscribe 
                              uint32_t queue)
 {
     uint8_t encoded[SUB_VALUE_MAX];
-    uint8_t key[SUB_KEY_MAX];
+    uint8_t key[TOPIC_SUB_KEY_MAX];
     struct slice value;
 
-    return store_get(m->store, TREE_TOPICSUB, sub_key(key, op->topic, queue), &value) &&
+    return store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, queue), &value) &&
            slice_equal(value, encode_subscription(op, encoded)) &&
            labels_match(topic_subscription_labels(m, queue, op->topic), op->labels);
 }
@@ -356,7 +399,7 @@ static int check_unique_label(struct machine *m, const struct op_topic_subscribe
                               uint32_t queue, struct op_error *error)
 {
     const struct slice name = labels_get(op->labels, op->unique_label);
-    uint8_t from[SUB_KEY_MAX];
+    uint8_t from[TOPIC_SUB_KEY_MAX];
     struct slice key;
     struct slice value;
 
@@ -367,7 +410,7 @@ static int check_unique_label(struct machine *m, const struct op_topic_subscribe
     if (is_subscribed_so(m, op, queue)) {
         return HF_OK; /* a retry */
     }
-    for (bool more = store_seek(m->store, TREE_TOPICSUB, sub_key(from, op->topic, 0), &key,
+    for (bool more = store_seek(m->store, TREE_TOPICSUB, topic_sub_key(from, op->topic, 0), &key,
                                 &value);
          more && is_sub_of(key, op->topic);
          more = store_next(m->store, TREE_TOPICSUB, &key, &value)) {
@@ -384,11 +427,24 @@ static int check_unique_label(struct machine *m, const struct op_topic_subscribe
     return HF_OK;
 }
 
+/* The subscriber's budget pays for a subscription. */
+static int check_subscription_budget(struct machine *m, const struct op_topic_subscribe *op,
+                                     uint32_t queue, uint32_t labels_bytes,
+                                     struct op_error *error)
+{
+    uint8_t encoded[SUB_VALUE_MAX];
+    const struct charge more = charge_of_growth(
+        topic_subscription_charge(m, queue, op->topic),
+        CHARGE_SUBSCRIPTION_BYTES + encode_subscription(op, encoded).len + labels_bytes);
+
+    return budget_check_definition(m, op->queue, more, error);
+}
+
 int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op,
                           struct op_error *error)
 {
     const struct queue *q = queue_find(&m->queues, op->queue);
-    uint8_t key[SUB_KEY_MAX];
+    uint8_t key[TOPIC_SUB_KEY_MAX];
     struct topic topic;
     struct slice value;
     int rc;
@@ -411,11 +467,16 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
     if (rc == HF_OK && op->labels.data != NULL) {
         rc = subscribed_labels(m, op, q->number, &value, error);
     }
+    if (rc == HF_OK && q->has_budget) {
+        value = op->labels.data != NULL ? value
+                                        : topic_subscription_labels(m, q->number, op->topic);
+        rc = check_subscription_budget(m, op, q->number, value.len, error);
+    }
     if (rc == HF_OK && op->unique_label.data != NULL) {
         rc = check_unique_label(m, op, q->number, error);
     }
     if (rc != HF_OK ||
-        store_get(m->store, TREE_TOPICSUB, sub_key(key, op->topic, q->number),
+        store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, q->number),
                   &value)) {
         return rc;
     }
@@ -436,7 +497,7 @@ int check_topic_unsubscribe(struct machine *m, const struct op_topic_unsubscribe
                             struct op_error *error)
 {
     const struct queue *q = queue_find(&m->queues, op->queue);
-    uint8_t key[SUB_KEY_MAX];
+    uint8_t key[TOPIC_SUB_KEY_MAX];
     struct topic topic;
     struct slice value;
     char shown[65];
@@ -447,7 +508,7 @@ int check_topic_unsubscribe(struct machine *m, const struct op_topic_unsubscribe
     if (q == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
     }
-    if (!store_get(m->store, TREE_TOPICSUB, sub_key(key, op->topic, q->number),
+    if (!store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, q->number),
                    &value)) {
         refuse_printable(op->queue, shown);
         return refuse(&m->arena, error, HF_E_NOT_FOUND, "queue",
@@ -461,6 +522,7 @@ static int changed_labels(struct machine *m, const struct op_topic_label *op,
                           struct slice *out, struct op_error *error)
 {
     const struct queue *q = NULL;
+    struct slice before;
     struct topic topic;
 
     if (!topic_find(m, op->topic, &topic)) {
@@ -475,9 +537,14 @@ static int changed_labels(struct machine *m, const struct op_topic_label *op,
         }
         q = queue_find(&m->queues, op->queue);
     }
-    return labels_change(q != NULL ? topic_subscription_labels(m, q->number, op->topic)
-                                   : slice_of(topic.labels, topic.labels_len),
-                         op->labels, LIMIT_TOPIC_LABELS_BYTES, &m->arena, out, error);
+    before = q != NULL ? topic_subscription_labels(m, q->number, op->topic)
+                       : slice_of(topic.labels, topic.labels_len);
+    if (labels_change(before, op->labels, LIMIT_TOPIC_LABELS_BYTES, &m->arena, out, error) !=
+        HF_OK) {
+        return error->status;
+    }
+    return budget_check_definition(m, q != NULL ? op->queue : op->topic,
+                                   charge_of_growth(before.len, out->len), error);
 }
 
 int check_topic_label(struct machine *m, const struct op_topic_label *op,
@@ -501,15 +568,15 @@ void apply_topic_create(struct machine *m, const struct apply *a)
     a->reply->existed.existed = topic_find(m, op->topic, &topic);
     if (!a->reply->existed.existed) {
         topic_store(m, op->topic, &topic);
-        set_count(m, count_topics(m) + 1);
+        set_count(m, topic_count(m) + 1);
+        budget_change_topic(m, op->topic, (struct charge){0}, charge_of_topic(0));
     }
 }
 
 void apply_topic_delete(struct machine *m, const struct apply *a)
 {
     const struct op_topic_delete *op = &a->request->topic_delete;
-    uint8_t from[SUB_KEY_MAX];
-    uint8_t back[SUB_KEY_MAX];
+    uint8_t from[TOPIC_SUB_KEY_MAX];
     struct slice key;
     struct slice value;
     bool more;
@@ -518,28 +585,27 @@ void apply_topic_delete(struct machine *m, const struct apply *a)
         return;
     }
     more =
-        store_seek(m->store, TREE_TOPICSUB, sub_key(from, op->topic, 0), &key, &value);
+        store_seek(m->store, TREE_TOPICSUB, topic_sub_key(from, op->topic, 0), &key, &value);
     while (more && is_sub_of(key, op->topic)) {
-        uint32_t queue = bytes_get_u32(key.data + op->topic.len + 1);
-
-        store_drop(m->store, TREE_TOPICSUB);
-        store_delete(m->store, TREE_QUEUESUB, back_key(back, queue, op->topic));
-        more = store_next(m->store, TREE_TOPICSUB, &key, &value);
+        (void)remove_subscription(m, bytes_get_u32(key.data + op->topic.len + 1), op->topic);
+        more = store_seek(m->store, TREE_TOPICSUB, topic_sub_key(from, op->topic, 0), &key,
+                          &value);
+    }
+    if (store_get(m->store, TREE_TOPIC, op->topic, &value)) {
+        budget_change_topic(m, op->topic, charge_of_topic(topic_labels_bytes(value)),
+                            (struct charge){0});
     }
     holding_delete(m, op->topic);
     frozen_forget(m, FROZEN_TOPIC, op->topic);
     store_delete(m->store, TREE_TOPIC, op->topic);
-    set_count(m, count_topics(m) - 1);
+    set_count(m, topic_count(m) - 1);
 }
 
 /* Does nothing if the queue does not subscribe. The caller stores the topic. */
 static void unsubscribe(struct machine *m, struct slice name, struct topic *topic,
                         const struct queue *q)
 {
-    uint8_t key[SUB_KEY_MAX];
-
-    if (store_delete(m->store, TREE_TOPICSUB, sub_key(key, name, q->number))) {
-        store_delete(m->store, TREE_QUEUESUB, back_key(key, q->number, name));
+    if (remove_subscription(m, q->number, name)) {
         topic->subscriptions--;
         timers_wake(m);
     }
@@ -558,7 +624,7 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
 {
     const struct op_topic_subscribe *op = &a->request->topic_subscribe;
     uint8_t encoded[SUB_VALUE_MAX];
-    uint8_t key[SUB_KEY_MAX];
+    uint8_t key[TOPIC_SUB_KEY_MAX];
     struct slice labels = {0};
     struct topic topic;
     struct slice value;
@@ -574,13 +640,15 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
         store_fail(m->store, HF_E_MEMORY_LOW); /* nothing else is left after the check */
         return;
     }
+    count_in_queue(m, q->number, op->topic, -1);
     a->reply->existed.existed = store_get(
-        m->store, TREE_TOPICSUB, sub_key(key, op->topic, q->number), &value);
+        m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, q->number), &value);
     store_put(m->store, TREE_TOPICSUB, slice_of(key, op->topic.len + 5),
               encode_subscription(op, encoded));
     if (!a->reply->existed.existed || op->labels.data != NULL) {
         store_sub_labels(m, q->number, op->topic, labels);
     }
+    count_in_queue(m, q->number, op->topic, 1);
     if (!a->reply->existed.existed) {
         const struct queue *replaced = other_queue(m, op->replaces, q);
         const struct queue *source = other_queue(m, op->copy_from, q);
@@ -621,8 +689,14 @@ void apply_topic_label(struct machine *m, const struct apply *a)
         return;
     }
     if (op->queue.data != NULL) {
-        store_sub_labels(m, queue_find(&m->queues, op->queue)->number, op->topic, labels);
+        const uint32_t queue = queue_find(&m->queues, op->queue)->number;
+
+        count_in_queue(m, queue, op->topic, -1);
+        store_sub_labels(m, queue, op->topic, labels);
+        count_in_queue(m, queue, op->topic, 1);
     } else if (topic_find(m, op->topic, &topic)) {
+        budget_change_topic(m, op->topic, charge_of_topic(topic.labels_len),
+                            charge_of_topic(labels.len));
         topic.labels_len = labels.len;
         if (labels.len > 0) {
             memcpy(topic.labels, labels.data, labels.len);
@@ -685,6 +759,7 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
     if (reply->error.status != HF_OK) {
         return;
     }
+    skipping_load(m, op->topic, subs, count);
     list->topics = arena_get(arena, sizeof *list->topics);
     if (list->topics != NULL &&
         show_topic(m, op->topic, &topic, arena, &list->topics[0])) {
@@ -707,6 +782,8 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
             .filter = subs[i].filter,
             .fallback = subs[i].fallback,
             .where = subs[i].where,
+            .skippable = subs[i].skippable,
+            .skipped = subs[i].skipped,
         };
         if (!keep(topic_subscription_labels(m, subs[i].queue->number, op->topic),
                   arena, &sub->labels)) {

@@ -23,6 +23,7 @@
 
 #define TOPIC_RECORD_BYTES 24u
 #define TOPIC_LABELS_AT    32u
+#define TOPIC_SUB_KEY_MAX  (LIMIT_QUEUE_NAME + 5u)
 
 struct topic {
     uint32_t subscriptions;
@@ -40,6 +41,8 @@ struct topic_subscription {
     struct slice where;  /* in the arena; absent = none */
     const struct where *compiled; /* of `where` */
     bool fallback;
+    bool skippable; /* This and `skipped` are filled in by skipping_load. */
+    uint64_t skipped;
     struct slice notice; /* notice.h; filled in by a publish only */
 };
 
@@ -47,6 +50,13 @@ struct topic_subscription {
 int topic_subscription_decode(struct slice value, struct topic_subscription *out);
 
 int topic_decode(struct slice value, struct topic *out);
+/* The size of the labels in a record of `topic`, which may be damaged. */
+uint32_t topic_labels_bytes(struct slice value);
+uint32_t topic_count(struct machine *m);
+/* The key of a subscription in `topicsub`. */
+struct slice topic_sub_key(uint8_t key[TOPIC_SUB_KEY_MAX], struct slice topic, uint32_t queue);
+/* What a subscription adds to its queue's charge (charge.h); 0 if it does not exist. */
+uint32_t topic_subscription_charge(struct machine *m, uint32_t queue, struct slice topic);
 bool topic_find(struct machine *m, struct slice name, struct topic *out);
 void topic_store(struct machine *m, struct slice name, const struct topic *t);
 int topic_refuse(struct machine *m, struct slice name, struct op_error *error);

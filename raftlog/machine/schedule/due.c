@@ -99,7 +99,10 @@ int64_t due_next_saving_ms(const struct machine *m, const struct queue *q)
     if (frozen_stops_queue(m, q)) {
         return INT64_MAX;
     }
-    for (int lane = q->waits_for_thaw ? LANE_EXPIRE : LANE_SCHEDULED; lane < LANES; lane++) {
+    if (!q->waits_for_thaw) {
+        next = MAX(q->earliest_ms[LANE_SCHEDULED], q->timers_retry_ms);
+    }
+    for (int lane = LANE_EXPIRE; lane < LANES; lane++) {
         next = q->earliest_ms[lane] < next ? q->earliest_ms[lane] : next;
     }
     if (q->rate.group_due_ms != 0 && q->rate.group_due_ms < next) {

@@ -222,6 +222,7 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
         if ((q->flags & QUEUE_SWEEPING) != 0 && plan_sweep(m, q, budget) &&
             sweep_step(m, q, budget)) {
             q->flags &= ~QUEUE_SWEEPING;
+            q->unswept_bytes = 0;
         }
         once_sweep(m, q, budget);
         stranded_step(m, q, budget);

@@ -3,6 +3,7 @@
 
 #include "proto/pack.h"
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/charge.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/calendar.h"
@@ -131,10 +132,37 @@ static void unfile_due(struct machine *m, const struct recur *r)
     }
 }
 
+static uint64_t charge_of_rule(struct machine *m, uint64_t number)
+{
+    struct slice fields = {0};
+    uint8_t at[8];
+
+    return CHARGE_RULE_BYTES +
+           (store_get(m->store, TREE_RULE, rule_key(at, number), &fields) ? fields.len : 0);
+}
+
+uint64_t recur_charge_of_record(struct machine *m, struct slice value)
+{
+    return value.len == RECUR_BYTES ? charge_of_rule(m, bytes_get_u64(value.data + 8)) : 0;
+}
+
+/* Count a rule in its queue after it is stored (1), or before it is removed (-1). */
+static void count_in_queue(struct machine *m, const struct recur *r, int change)
+{
+    struct queue *q = queue_find_number(&m->queues, r->queue);
+
+    if (q != NULL) {
+        q->rules += (uint32_t)change;
+        q->definition_bytes += (uint64_t)change * charge_of_rule(m, r->number);
+        queue_charge_changed(&m->queues, q);
+    }
+}
+
 static void recur_remove(struct machine *m, const struct recur *r)
 {
     uint8_t at[RECUR_KEY_BYTES];
 
+    count_in_queue(m, r, -1);
     unfile_due(m, r);
     (void)store_delete(m->store, TREE_RULE, rule_key(at, r->number));
     (void)store_delete(m->store, TREE_RECUR,
@@ -397,6 +425,7 @@ void apply_recur_set(struct machine *m, const struct apply *a)
     struct slice fields = a->command->body;
     struct recur old;
     struct recur r = {.key_len = (uint8_t)op->key.len};
+    struct charge more;
     struct pace pace;
     uint8_t at[8];
 
@@ -420,6 +449,12 @@ void apply_recur_set(struct machine *m, const struct apply *a)
                      "the limit of %u rules is reached: remove some", STEP(MOST_RECURRING));
         return;
     }
+    more = charge_of_growth(out->existed ? charge_of_rule(m, old.number) : 0,
+                            CHARGE_RULE_BYTES + fields.len);
+    more.rules = !out->existed;
+    if (budget_check_definition(m, op->queue, more, error) != HF_OK) {
+        return;
+    }
     memcpy(r.key, op->key.data, op->key.len);
     r.number = m->next_recur++;
     r.due_ms = pace_first(&pace, m->now_ms);
@@ -429,6 +464,7 @@ void apply_recur_set(struct machine *m, const struct apply *a)
     }
     m->recurs++;
     store_put(m->store, TREE_RULE, rule_key(at, r.number), fields);
+    count_in_queue(m, &r, 1);
     recur_store(m, &r);
     file_due(m, &r);
     out->due_ms = r.due_ms;
@@ -765,6 +801,9 @@ static int bring(struct machine *m, const struct queue *q, struct queue *to,
     }
     message = message_of(&request.recur_set);
     rc = send_check(m, to, &message, &ignored);
+    if (rc == HF_OK && !budget_admits_move(m, q, to, charge_of_rule(m, r.number))) {
+        rc = HF_E_QUEUE_FULL;
+    }
     if (rc != HF_OK || dry_run) {
         return rc;
     }
@@ -773,9 +812,11 @@ static int bring(struct machine *m, const struct queue *q, struct queue *to,
     if (rc == HF_OK) {
         unfile_due(m, &r);
         (void)store_delete(m->store, TREE_RECUR, recur_key(at, r.queue, key));
+        count_in_queue(m, &r, -1);
         r.queue = to->number;
         store_put(m->store, TREE_RULE, rule_key(at, r.number),
                   slice_of(fields.data, fields.len));
+        count_in_queue(m, &r, 1);
         recur_store(m, &r);
         file_due(m, &r);
         m->chain = machine_mix(m->chain, r.number);

@@ -45,13 +45,17 @@ bool recur_after(struct machine *m, const struct queue *q, struct slice after,
                  uint8_t key[LIMIT_KEY], uint8_t *len);
 
 /* A rule of q goes on in another queue, with its times and counts. dry_run: only see whether
- * it could. HF_E_IN_USE: that one has a rule of this key; any other: it would not take such
+ * it could. HF_E_IN_USE: that one has a rule of this key; HF_E_QUEUE_FULL: its budget has no
+ * room; any other: it would not take such
  * messages. */
 int recur_bring(struct machine *m, const struct queue *q, struct queue *to,
                 struct slice key, bool dry_run);
 
 /* Remove the rules of a deleted queue. True: none is left. */
 bool recur_sweep(struct machine *m, const struct queue *q, uint32_t *budget);
+
+/* What the rule with this value of `recur` adds to its queue's charge (charge.h). */
+uint64_t recur_charge_of_record(struct machine *m, struct slice value);
 
 /* I13, by scans. HF_E_CORRUPT with what is wrong in `why`. */
 int recur_verify(struct machine *m, struct store_view *view, char *why, size_t size);

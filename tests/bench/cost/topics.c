@@ -131,6 +131,19 @@ static void unsubscribe(void)
     }
 }
 
+static void skip_subscribers(void)
+{
+    const struct slice queue = scene_queue(slice_text("q"), "");
+
+    for (uint32_t i = 0; scene_has_room(); i++) {
+        const struct slice topic = labelled_topic(i);
+
+        (void)scene_apply(
+            REQUEST(TOPIC_SUBSCRIBE, topic_subscribe, .topic = topic, .queue = queue));
+        scene_add(REQUEST(TOPIC_SKIP, topic_skip, .topic = topic, .queue = queue));
+    }
+}
+
 static void label_topics(void)
 {
     for (uint32_t i = 0; scene_has_room(); i++) {
@@ -269,6 +282,7 @@ const struct scenario topic_scenarios[] = {
     {OP_TOPIC_SUBSCRIBE, "copy_from with keys and groups", subscribe_with_backlog,
      HF_OK, "copy_from copies 16,384 messages in one step"},
     {OP_TOPIC_UNSUBSCRIBE, "topics with labels", unsubscribe},
+    {OP_TOPIC_SKIP, "topics with labels", skip_subscribers},
     {OP_TOPIC_LABEL, "topics with labels", label_topics},
     {OP_TOPIC_SET, "many topics", set_topics},
     {OP_TOPIC_PREPARE, "256 slow filter expressions", prepare_searched, HF_OK,

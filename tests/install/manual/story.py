@@ -18,7 +18,8 @@ from pages import TREE, Pages
 from shell import Shell
 
 # The page on bugs needs nodes that have one, so tests/install/lab/bug.py runs its commands.
-OPERATIONS = sorted(path for path in TREE.glob("docs/operations/*.md") if path.name != "bugs.md")
+# tests/doors/access/teams.py runs those of the page on teams.
+OPERATIONS = sorted(path for path in TREE.glob("docs/operations/*.md") if path.name not in ("bugs.md", "teams.md"))
 PAGES = Pages("deploy/README.md", "docs/operations.md", *OPERATIONS)
 
 

@@ -315,7 +315,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Each subscribed queue whose filter matches gets a copy, atomically. The\n"
         "copies have their own ids and share a `topic_message_id`. Size limits and idempotence are as for SEND, but\n"
         "`dedup_id` is not supported. If one queue rejects its copy, because it is full or the message is too large, the\n"
-        "entry fails for all queues and `element` names that queue. Fails with NotFound if the topic does not exist. A topic\n"
+        "entry fails for all queues and `element` names that queue, unless TOPIC_SKIP lets the topic skip it. Fails with NotFound if the topic does not exist. A topic\n"
         "without subscriptions accepts messages and discards them.\n"
         "\n"
         "With `route_when_due`, the topic holds each message until its `delay` or `deliver_at`, and the subscribers of that\n"
@@ -357,6 +357,16 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "`more`, repeat the request with its `cursor`.\n"
         "\n"
         "Permission: `manage` on `queue`.\n",
+    },
+    [OP_TOPIC_SKIP] = {
+        "Topics",
+        "Let a topic skip a subscriber that cannot take a message",
+        "If the queue is full, paused, frozen or over its budget, or\n"
+        "the message exceeds its limits, the publish succeeds without it. The queue never gets that message, and the\n"
+        "subscription counts it in `skipped`. Subscribing again keeps the setting. Fails with NotFound if there is no such\n"
+        "subscription.\n"
+        "\n"
+        "Permission: `manage` on `topic`.\n",
     },
     [OP_MEMBER_ADD] = {
         "Cluster",
@@ -558,7 +568,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Policies",
         "Create, replace or remove a [policy](semantics.md#policies)",
         "A policy is identified by `pattern` and `override`.\n"
-        "Empty `attributes` without a `limit` remove it. One request visits at most 256 existing queues.\n"
+        "Empty `attributes` without `limit` and `max_total_bytes` remove it. One request visits at most 256 existing queues.\n"
         "\n"
         "Permission: `cluster`; also `send` on the queue in `dead_letter`.\n",
     },

@@ -1,8 +1,8 @@
-// Policies: settings for the queues whose names fit a pattern, and how many there may be.
+// Policies: settings for the queues whose names fit a pattern, how many there may be, and their budget.
 import { call, when } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
-import { count, some } from "./format.js";
+import { bytes, count, exact, SIZES, some } from "./format.js";
 import { badge, button, soft, table } from "./parts.js";
 import { losses, readSettings, settingLines, settingsTable } from "./settings.js";
 
@@ -10,7 +10,7 @@ import { losses, readSettings, settingLines, settingsTable } from "./settings.js
 const allPolicies = async () => (await call("policy-list").catch(when(["Unsupported"], {}))).policies ?? [];
 
 /** To the last step. Gives what became of the queues that exist. */
-async function setPolicy({ key, ...policy }) {
+async function setPolicy({ key, total_bytes, total_queues, ...policy }) {
   let [changed, skipped, after] = [0, 0];
   do {
     const step = await call("policy-set", { ...policy, after });
@@ -23,6 +23,35 @@ async function setPolicy({ key, ...policy }) {
 }
 
 const policyKey = ({ pattern, override = false }) => `${pattern} ${override}`;
+
+/** A size such as "10GiB" in bytes, or undefined for an empty text. */
+function readBudget(text = "") {
+  if (!text) {
+    return undefined;
+  }
+  const [, number, unit] = /^(\d+(?:\.\d+)?) ?([KMGT]iB|B)$/.exec(text.trim()) ?? [];
+  if (!unit) {
+    throw new Error("The budget needs a number and a unit, such as 500MiB or 10GiB.");
+  }
+  return Math.round(number * Object.fromEntries(SIZES)[unit]);
+}
+
+const NEARLY_FULL = 0.8; // The alert HoldfastBudgetNearlyUsed has the same threshold.
+
+function budgetUse({ max_total_bytes: most, total_bytes: used = 0 }) {
+  if (!most) {
+    return "–";
+  }
+  const percent = `${Math.floor((100 * used) / most)}%`;
+  return [`${bytes(used)} of ${bytes(most)} `, badge(percent, used >= NEARLY_FULL * most ? "warn" : "")];
+}
+
+function queueUse({ limit, max_total_bytes, total_queues }) {
+  if (!limit) {
+    return "–";
+  }
+  return max_total_bytes ? `${count(total_queues)} of ${count(limit)}` : count(limit);
+}
 
 function apply(policy) {
   ask({
@@ -59,8 +88,14 @@ function edit(old) {
         name: "limit",
         label: "Maximum number of queues",
         type: "number",
-        hint: "Leave empty for no limit.",
+        hint: "Leave empty for no limit. With a budget, topics count too.",
         value: old?.limit,
+      },
+      {
+        name: "budget",
+        label: "Budget",
+        hint: "The most that all matching queues and topics may store, such as 10GiB. Leave empty for none.",
+        value: old?.max_total_bytes && exact(old.max_total_bytes, SIZES),
       },
       {
         name: "priority",
@@ -76,10 +111,11 @@ function edit(old) {
       },
     ],
     action: "Set the policy",
-    act: async ({ settings, ...given }) => {
-      const policy = { ...old, ...given, attributes: await readSettings(settings) };
+    act: async ({ settings, budget, ...given }) => {
+      const attributes = await readSettings(settings);
+      const policy = { ...old, ...given, attributes, max_total_bytes: readBudget(budget) };
       const sets = Object.keys(policy.attributes).length > 0;
-      if (!policy.limit && !sets) {
+      if (!policy.limit && !policy.max_total_bytes && !sets) {
         throw new Error("Enter a setting or a limit.");
       }
       return policy.override && sets ? apply(policy) : setPolicy(policy).then(() => "The policy is set.");
@@ -116,7 +152,8 @@ export async function policies() {
           ],
           ["Settings", ({ attributes }) => settingLines(attributes).join(", ") || "–", "long"],
           ["Priority", ({ priority }) => count(priority), "number"],
-          ["Queue limit", ({ limit }) => (limit ? count(limit) : "–"), "number"],
+          ["Queue limit", queueUse, "number"],
+          ["Budget", budgetUse, "number"],
           [
             "Actions",
             (one) => [

@@ -69,6 +69,17 @@ function unsubscribe({ topic, queue }) {
   });
 }
 
+function skip({ topic, queue, skippable }) {
+  ask({
+    title: skippable ? `Stop skipping ${queue}?` : `Skip ${queue} when it cannot take a message?`,
+    text: skippable
+      ? `Publishes to ${topic} will fail while this queue is full, paused, frozen or over its budget.`
+      : `While this queue is full, paused, frozen or over its budget, it will miss the messages of ${topic}, and publishes will succeed.`,
+    action: skippable ? "Stop skipping" : "Allow skipping",
+    act: () => call("topic-skip", { topic, queue, off: skippable }).then(() => "The subscription is changed."),
+  });
+}
+
 function remove({ name, subscribers, scheduled = 0, undecided: prepared = 0 }) {
   ask({
     title: `Delete the topic ${name}?`,
@@ -100,9 +111,15 @@ const subscriptionTable = (items, side, none) =>
         "long",
       ],
       items.some(({ where }) => where) && ["Where", ({ where }) => where && node("code", {}, where), "long"],
+      items.some(({ skippable }) => skippable) && [
+        "Skipped",
+        ({ skippable, skipped }) => (skippable ? count(skipped) : "–"),
+        "number",
+      ],
       [
         "Actions",
         (one) => [
+          may("manage", one.topic) && button(one.skippable ? "Stop skipping" : "Skip when full", () => skip(one)),
           may("manage", one.topic) &&
             may("manage", one.queue) &&
             button("Edit", () => subscribe({ topic: one.topic, queue: one.queue }, one)),

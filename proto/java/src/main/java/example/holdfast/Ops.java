@@ -239,8 +239,9 @@ public final class Ops {
      * Publish a batch of messages to a topic. Each subscribed queue whose filter matches gets a copy,
      * atomically. The copies have their own ids and share a topic_message_id. Size limits and idempotence are
      * as for SEND, but dedup_id is not supported. If one queue rejects its copy, because it is full or the
-     * message is too large, the entry fails for all queues and element names that queue. Fails with NotFound
-     * if the topic does not exist. A topic without subscriptions accepts messages and discards them.
+     * message is too large, the entry fails for all queues and element names that queue, unless TOPIC_SKIP
+     * lets the topic skip it. Fails with NotFound if the topic does not exist. A topic without subscriptions
+     * accepts messages and discards them.
      */
     public Wire.PublishReply publish(Wire.PublishRequest request) {
         return caller.call(request);
@@ -253,6 +254,16 @@ public final class Ops {
      */
     public Wire.CountReply reclaim(Wire.ReclaimRequest request) {
         return caller.call(request);
+    }
+
+    /**
+     * Let a topic skip a subscriber that cannot take a message. If the queue is full, paused, frozen or over
+     * its budget, or the message exceeds its limits, the publish succeeds without it. The queue never gets
+     * that message, and the subscription counts it in skipped. Subscribing again keeps the setting. Fails with
+     * NotFound if there is no such subscription.
+     */
+    public void topicSkip(Wire.TopicSkipRequest request) {
+        caller.call(request);
     }
 
     /**
@@ -416,7 +427,7 @@ public final class Ops {
 
     /**
      * Create, replace or remove a policy. A policy is identified by pattern and override. Empty attributes
-     * without a limit remove it. One request visits at most 256 existing queues.
+     * without limit and max_total_bytes remove it. One request visits at most 256 existing queues.
      */
     public Wire.PolicySetReply policySet(Wire.PolicySetRequest request) {
         return caller.call(request);

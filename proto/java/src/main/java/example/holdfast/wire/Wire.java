@@ -3461,6 +3461,47 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record topic_skip. */
+    public static final class TopicSkipRequest extends Request<Empty> {
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public TopicSkipRequest topic(String value) { topic = value; return this; }
+
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public TopicSkipRequest queue(String value) { queue = value; return this; }
+
+        Boolean off;
+        /** Let the queue fail publishes again, and forget the count. */
+        public boolean off() { return off == null ? false : off; }
+        public TopicSkipRequest off(boolean value) { off = value; return this; }
+
+        @Override public int operation() { return 38; }
+        @Override public Empty newReply() { return new Empty(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {topic, queue, off});
+            out.text(45, topic);
+            out.text(1, queue);
+            out.bool(279, off);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 45 -> topic = in.text();
+                case 1 -> queue = in.text();
+                case 279 -> off = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record member_add. */
     public static final class MemberAddRequest extends Request<Empty> {
         Long node;
@@ -4356,6 +4397,11 @@ public final class Wire {
         public String after() { return after == null ? "" : after; }
         public PolicySetRequest after(String value) { after = value; return this; }
 
+        Long maxTotalBytes;
+        /** The budget for all that matching queues and topics store; 0 = none. With it, limit also counts topics. */
+        public long maxTotalBytes() { return maxTotalBytes == null ? 0 : maxTotalBytes; }
+        public PolicySetRequest maxTotalBytes(long value) { maxTotalBytes = value; return this; }
+
         @Override public int operation() { return 63; }
         @Override public PolicySetReply newReply() { return new PolicySetReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -4364,7 +4410,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {pattern, attributes, limit, priority, override, existing, after});
+            out.begin(new Object[] {pattern, attributes, limit, priority, override, existing, after,
+                maxTotalBytes});
             out.text(234, pattern);
             out.values(4, attributes);
             out.unsigned(31, limit);
@@ -4372,6 +4419,7 @@ public final class Wire {
             out.bool(235, override);
             out.bool(236, existing);
             out.text(33, after);
+            out.unsigned(253, maxTotalBytes);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -4383,6 +4431,7 @@ public final class Wire {
                 case 235 -> override = in.bool();
                 case 236 -> existing = in.bool();
                 case 33 -> after = in.text();
+                case 253 -> maxTotalBytes = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -9288,13 +9337,25 @@ public final class Wire {
         public String where() { return where == null ? "" : where; }
         public Subscription where(String value) { where = value; return this; }
 
+        Boolean skippable;
+        /** The topic skips it when its queue cannot take a message: see TOPIC_SKIP. */
+        public boolean skippable() { return skippable == null ? false : skippable; }
+        public Subscription skippable(boolean value) { skippable = value; return this; }
+
+        Long skipped;
+        /** The number of messages that it has missed for that reason. */
+        public long skipped() { return skipped == null ? 0 : skipped; }
+        public Subscription skipped(long value) { skipped = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, filter, labels, fallback, where});
+            out.begin(new Object[] {queue, filter, labels, fallback, where, skippable, skipped});
             out.text(1, queue);
             out.text(22, filter);
             out.values(230, labels);
             out.bool(237, fallback);
             out.text(480, where);
+            out.bool(278, skippable);
+            out.unsigned(165, skipped);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -9304,6 +9365,8 @@ public final class Wire {
                 case 230 -> labels = in.values();
                 case 237 -> fallback = in.bool();
                 case 480 -> where = in.text();
+                case 278 -> skippable = in.bool();
+                case 165 -> skipped = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -9836,13 +9899,32 @@ public final class Wire {
         public boolean override() { return override == null ? false : override; }
         public PolicyInfo override(boolean value) { override = value; return this; }
 
+        Long maxTotalBytes;
+        /** The budget for all that matching queues and topics store; 0 = none. */
+        public long maxTotalBytes() { return maxTotalBytes == null ? 0 : maxTotalBytes; }
+        public PolicyInfo maxTotalBytes(long value) { maxTotalBytes = value; return this; }
+
+        Long totalBytes;
+        /** With a budget: how much of it is used. */
+        public long totalBytes() { return totalBytes == null ? 0 : totalBytes; }
+        public PolicyInfo totalBytes(long value) { totalBytes = value; return this; }
+
+        Long totalQueues;
+        /** With a budget: the queues and topics that count towards limit. */
+        public long totalQueues() { return totalQueues == null ? 0 : totalQueues; }
+        public PolicyInfo totalQueues(long value) { totalQueues = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {pattern, attributes, limit, priority, override});
+            out.begin(new Object[] {pattern, attributes, limit, priority, override, maxTotalBytes, totalBytes,
+                totalQueues});
             out.text(234, pattern);
             out.values(4, attributes);
             out.unsigned(31, limit);
             out.unsigned(10, priority);
             out.bool(235, override);
+            out.unsigned(253, maxTotalBytes);
+            out.unsigned(254, totalBytes);
+            out.unsigned(255, totalQueues);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -9852,6 +9934,9 @@ public final class Wire {
                 case 31 -> limit = in.unsigned();
                 case 10 -> priority = in.unsigned();
                 case 235 -> override = in.bool();
+                case 253 -> maxTotalBytes = in.unsigned();
+                case 254 -> totalBytes = in.unsigned();
+                case 255 -> totalQueues = in.unsigned();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,456 @@
+/* budget.c: see budget.h. */
+#include "raftlog/machine/budget.h"
+
+#include "proto/check.h"
+#include "proto/error_text.h"
+#include "proto/slice_ops.h"
+#include "raftlog/machine/charge.h"
+#include "raftlog/machine/push/target.h"
+#include "raftlog/machine/routing/topic.h"
+#include "raftlog/rules/refuse.h"
+
+#include <stdlib.h>
+
+/* A budget is overdrawn when it is exceeded by this part of itself. */
+#define OVERDRAFT_DIVISOR 8U
+
+struct budget {
+    uint64_t max_bytes;
+    uint32_t max_queues; /* 0 = no limit */
+    bool override;
+    struct charge use;
+    uint64_t reserved_bytes;
+    struct slice pattern; /* It points into `pattern_bytes`. */
+    struct slice stem;
+    uint8_t pattern_bytes[LIMIT_PATTERN];
+    struct pattern_automaton automaton;
+};
+
+/* Accepts NULL, which is an unused place of the table. */
+static bool covers(const struct budget *b, struct slice name)
+{
+    return b != NULL && slice_starts_with(name, b->stem) &&
+           pattern_run(&b->automaton, name);
+}
+
+static bool has_bit(const struct queue *q, uint32_t place)
+{
+    return ((q->budgets[place / 64] >> (place % 64)) & 1U) != 0;
+}
+
+static void set_bit(struct queue *q, uint32_t place, bool value)
+{
+    q->budgets[place / 64] &= ~(1ULL << (place % 64));
+    q->budgets[place / 64] |= (uint64_t)value << (place % 64);
+    q->has_budget = false;
+    for (uint32_t i = 0; i < QUEUE_BUDGET_WORDS; i++) {
+        q->has_budget = q->has_budget || q->budgets[i] != 0;
+    }
+}
+
+/* The queue's first budget at or after *place, which then moves behind it. NULL at the end. */
+static struct budget *next_of(const struct machine *m, const struct queue *q,
+                              uint32_t *place)
+{
+    while (q->has_budget && *place < m->budgets.end) {
+        const uint64_t rest = q->budgets[*place / 64] >> (*place % 64);
+
+        if (rest != 0) {
+            *place += (uint32_t)__builtin_ctzll(rest) + 1;
+            return m->budgets.items[*place - 1];
+        }
+        *place += 64 - *place % 64;
+    }
+    return NULL;
+}
+
+/* ---- keeping the sums ---- */
+
+static void replace_charge(struct charge *sum, struct charge before, struct charge after)
+{
+    sum->bytes += after.bytes - before.bytes;
+    sum->unswept_bytes += after.unswept_bytes - before.unswept_bytes;
+    sum->queues += after.queues - before.queues;
+    sum->topics += after.topics - before.topics;
+    sum->rules += after.rules - before.rules;
+    sum->push_targets += after.push_targets - before.push_targets;
+}
+
+static void book_queue(struct machine *m, struct queue *q, struct charge charge)
+{
+    struct budget *b;
+
+    for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
+        replace_charge(&b->use, q->booked, charge);
+    }
+    q->booked = charge;
+}
+
+void budget_book(struct machine *m)
+{
+    struct number_list *list = &m->queues.unbooked;
+
+    while (list->count > 0) {
+        struct queue *q = queue_find_number(&m->queues, list->numbers[--list->count]);
+
+        if (q != NULL) {
+            book_queue(m, q, charge_of_queue(q));
+            q->is_unbooked = false;
+        }
+    }
+}
+
+/* A deleted queue is charged under its former name until it is swept. */
+static struct slice charged_name(const struct queue *q)
+{
+    return slice_of(q->name, q->name_len != 0 ? q->name_len : q->former_name_len);
+}
+
+void budget_add_queue(struct machine *m, struct queue *q)
+{
+    for (uint32_t place = 0; place < m->budgets.end; place++) {
+        if (covers(m->budgets.items[place], charged_name(q))) {
+            set_bit(q, place, true);
+        }
+    }
+    book_queue(m, q, charge_of_queue(q));
+}
+
+void budget_remove_queue(struct machine *m, struct queue *q)
+{
+    book_queue(m, q, (struct charge){0});
+}
+
+void budget_change_topic(struct machine *m, struct slice name, struct charge before,
+                         struct charge after)
+{
+    for (uint32_t place = 0; place < m->budgets.end; place++) {
+        if (covers(m->budgets.items[place], name)) {
+            replace_charge(&m->budgets.items[place]->use, before, after);
+        }
+    }
+}
+
+/* The sum of the budget's queues and topics as they are now. */
+static struct charge count_use(struct machine *m, const struct budget *b)
+{
+    /* Without a stem, the search begins just after the tree's sentinel, whose key is 0. */
+    const struct slice first = b->stem.len > 0 ? b->stem : slice_text("\1");
+    const struct charge nothing = {0};
+    struct charge sum = {0};
+    struct slice name;
+    struct slice value;
+
+    for (uint32_t i = 0; i < m->queues.count; i++) {
+        if (covers(b, charged_name(m->queues.all[i]))) {
+            replace_charge(&sum, nothing, charge_of_queue(m->queues.all[i]));
+        }
+    }
+    for (bool more = store_seek(m->store, TREE_TOPIC, first, &name, &value);
+         more && slice_starts_with(name, b->stem);
+         more = store_next(m->store, TREE_TOPIC, &name, &value)) {
+        if (covers(b, name)) {
+            replace_charge(&sum, nothing, charge_of_topic(topic_labels_bytes(value)));
+        }
+    }
+    return sum;
+}
+
+/* Returns the end of the table if the policy has no budget. */
+static uint32_t find_place(const struct budget_table *t,
+                           const struct op_policy_info *policy)
+{
+    uint32_t place = 0;
+
+    while (place < t->end &&
+           (t->items[place] == NULL || t->items[place]->override != policy->override ||
+            !slice_equal(t->items[place]->pattern, policy->pattern))) {
+        place++;
+    }
+    return place;
+}
+
+/* Returns NULL if there is no memory. */
+static struct budget *add_budget(struct machine *m, const struct op_policy_info *policy)
+{
+    struct budget_table *t = &m->budgets;
+    struct budget *b;
+    uint32_t place = 0;
+
+    if (t->items == NULL) {
+        t->items = calloc(LIMIT_POLICIES, sizeof(struct budget *));
+    }
+    b = t->items != NULL ? calloc(1, sizeof *b) : NULL;
+    if (b == NULL) {
+        return NULL;
+    }
+    while (place < t->end && t->items[place] != NULL) {
+        place++;
+    }
+    CHECK(place < LIMIT_POLICIES);
+    t->items[place] = b;
+    t->end += place == t->end;
+    b->override = policy->override;
+    memcpy(b->pattern_bytes, policy->pattern.data, policy->pattern.len);
+    b->pattern = slice_of(b->pattern_bytes, policy->pattern.len);
+    b->stem = pattern_stem(b->pattern);
+    pattern_compile(b->pattern, &b->automaton);
+    for (uint32_t i = 0; i < m->queues.count; i++) {
+        struct queue *q = m->queues.all[i];
+
+        if (covers(b, charged_name(q))) {
+            book_queue(m, q, charge_of_queue(q));
+            set_bit(q, place, true);
+        }
+    }
+    b->use = count_use(m, b);
+    return b;
+}
+
+static void remove_budget(struct machine *m, uint32_t place)
+{
+    struct budget_table *t = &m->budgets;
+
+    for (uint32_t i = 0; i < m->queues.count; i++) {
+        set_bit(m->queues.all[i], place, false);
+    }
+    free(t->items[place]);
+    t->items[place] = NULL;
+    while (t->end > 0 && t->items[t->end - 1] == NULL) {
+        t->end--;
+    }
+}
+
+void budget_follow_policy(struct machine *m, const struct op_policy_info *policy)
+{
+    const uint32_t place = find_place(&m->budgets, policy);
+    struct budget *b = place < m->budgets.end ? m->budgets.items[place] : NULL;
+
+    if (policy->max_total_bytes == 0) {
+        if (b != NULL) {
+            remove_budget(m, place);
+        }
+        return;
+    }
+    b = b != NULL ? b : add_budget(m, policy);
+    if (b == NULL) {
+        store_fail(m->store, HF_E_MEMORY_LOW);
+        return;
+    }
+    b->max_bytes = policy->max_total_bytes;
+    b->max_queues = policy->queues_max;
+}
+
+int budget_load(struct machine *m)
+{
+    charge_load(m);
+    for (uint32_t i = 0; i < m->policies.count; i++) {
+        budget_follow_policy(m, &m->policies.items[i]->info);
+    }
+    return store_status(m->store);
+}
+
+void budget_table_done(struct budget_table *t)
+{
+    for (uint32_t place = 0; place < t->end; place++) {
+        free(t->items[place]);
+    }
+    free(t->items);
+    *t = (struct budget_table){0};
+}
+
+/* ---- asking ---- */
+
+static bool has_room(const struct budget *b, uint64_t bytes)
+{
+    return b->use.bytes + b->reserved_bytes + bytes <= b->max_bytes &&
+           b->use.unswept_bytes <= b->max_bytes;
+}
+
+static int refuse_bytes(struct machine *m, const struct budget *b, int status,
+                        struct op_error *error)
+{
+    const bool sweeps = b->use.unswept_bytes > b->max_bytes;
+
+    return refuse(&m->arena, error, status, "max_total_bytes",
+                  "the budget of %.*s is used up (%llu of %llu bytes): %s",
+                  (int)b->pattern.len, (const char *)b->pattern.data,
+                  (unsigned long long)(sweeps ? b->use.unswept_bytes : b->use.bytes),
+                  (unsigned long long)b->max_bytes,
+                  sweeps ? "wait until the purged messages are removed"
+                         : "consume or delete messages, or ask an administrator to "
+                           "raise max_total_bytes");
+}
+
+static int check_shares(struct machine *m, const struct budget *b, struct charge more,
+                        struct op_error *error)
+{
+    const struct {
+        const char *noun;
+        uint32_t more, own, all, places;
+    } tables[] = {
+        {"queues", more.queues, b->use.queues, m->queues.count, LIMIT_QUEUES},
+        {"topics", more.topics, b->use.topics, topic_count(m), LIMIT_TOPICS},
+        {"recurring rules", more.rules, b->use.rules, m->recurs, LIMIT_RECURRING},
+        {"push targets", more.push_targets, b->use.push_targets,
+         target_set_get(m).count, LIMIT_PUSH_TARGETS},
+    };
+
+    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
+        if (tables[i].more > 0 &&
+            !budget_share_has_room(tables[i].own, tables[i].all, tables[i].places)) {
+            return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "max_total_bytes",
+                          "the budget of %.*s has %u %s, which is its share of the "
+                          "cluster's %u: delete some",
+                          (int)b->pattern.len, (const char *)b->pattern.data,
+                          tables[i].own, tables[i].noun, tables[i].places);
+        }
+    }
+    return HF_OK;
+}
+
+static int check_definition(struct machine *m, const struct budget *b,
+                            struct charge more, struct op_error *error)
+{
+    const uint32_t added = more.queues + more.topics;
+
+    if (added > 0 && b->max_queues > 0 &&
+        b->use.queues + b->use.topics + added > b->max_queues) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "max_total_bytes",
+                      "the budget of %.*s allows %u queues and topics, where a topic's "
+                      "timers and its prepared messages each count as a queue: delete "
+                      "some",
+                      (int)b->pattern.len, (const char *)b->pattern.data,
+                      b->max_queues);
+    }
+    if (more.bytes > 0 && !has_room(b, more.bytes)) {
+        return refuse_bytes(m, b, HF_E_INVALID_ARGUMENT, error);
+    }
+    return check_shares(m, b, more, error);
+}
+
+int budget_check_definition(struct machine *m, struct slice name, struct charge more,
+                            struct op_error *error)
+{
+    int rc = HF_OK;
+
+    budget_book(m);
+    for (uint32_t place = 0; place < m->budgets.end && rc == HF_OK; place++) {
+        if (covers(m->budgets.items[place], name)) {
+            rc = check_definition(m, m->budgets.items[place], more, error);
+        }
+    }
+    return rc;
+}
+
+int budget_check_message(struct machine *m, struct queue *q, uint64_t bytes,
+                         struct op_error *error)
+{
+    const struct budget *b;
+
+    if (!q->has_budget || bytes == 0) {
+        return HF_OK;
+    }
+    budget_book(m);
+    for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
+        if (!has_room(b, bytes)) {
+            return refuse_bytes(m, b, HF_E_QUEUE_FULL, error);
+        }
+    }
+    return HF_OK;
+}
+
+void budget_reserve(struct machine *m, const struct queue *q, uint64_t bytes)
+{
+    struct budget *b;
+
+    for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
+        b->reserved_bytes += bytes;
+    }
+}
+
+void budget_release(struct machine *m, const struct queue *q)
+{
+    struct budget *b;
+
+    for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
+        b->reserved_bytes = 0;
+    }
+}
+
+bool budget_admits_move(struct machine *m, const struct queue *from,
+                        const struct queue *to, uint64_t bytes)
+{
+    const struct budget *b;
+
+    budget_book(m);
+    for (uint32_t place = 0; (b = next_of(m, to, &place)) != NULL;) {
+        if (!has_bit(from, place - 1) && !has_room(b, bytes)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool budget_is_overdrawn(struct machine *m, const struct queue *q)
+{
+    const struct budget *b;
+
+    budget_book(m);
+    for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
+        if (b->use.bytes > b->max_bytes + b->max_bytes / OVERDRAFT_DIVISOR) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void budget_shorten_error(struct machine *m, const struct queue *q, struct slot *slot)
+{
+    uint8_t room[BUDGET_ERROR_BYTES];
+
+    if (slot->error_len > BUDGET_ERROR_BYTES && budget_is_overdrawn(m, q)) {
+        slot_set_error(slot, error_text_shorten(slice_of(slot->error, slot->error_len),
+                                                BUDGET_ERROR_BYTES, room));
+    }
+}
+
+bool budget_covers_both(const struct machine *m, struct slice a, struct slice b)
+{
+    for (uint32_t place = 0; place < m->budgets.end; place++) {
+        if (covers(m->budgets.items[place], a) && covers(m->budgets.items[place], b)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void budget_describe(const struct machine *m, struct op_policy_info *policy)
+{
+    const uint32_t place = find_place(&m->budgets, policy);
+
+    if (place < m->budgets.end) {
+        const struct charge *use = &m->budgets.items[place]->use;
+
+        policy->total_bytes = use->bytes;
+        policy->total_queues = use->queues + use->topics;
+    }
+}
+
+bool budget_sums_hold(struct machine *m)
+{
+    budget_book(m);
+    for (uint32_t place = 0; place < m->budgets.end; place++) {
+        const struct budget *b = m->budgets.items[place];
+
+        if (b != NULL) {
+            const struct charge counted = count_use(m, b);
+
+            if (memcmp(&counted, &b->use, sizeof counted) != 0 ||
+                b->reserved_bytes != 0) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
