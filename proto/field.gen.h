@@ -274,6 +274,7 @@
     X(RUN_TIME, 303, "run_time", "int") \
     X(EARLIER_RUN_TIME, 304, "earlier_run_time", "int") \
     X(BACKLOG_TIME, 305, "backlog_time", "int") \
+    X(INCLUDE_ACKED, 306, "include_acked", "bool") \
     X(REFILL_BYTES, 330, "refill_bytes", "uint") \
     X(REFILL_TOTAL, 331, "refill_total", "uint") \
     X(REFILL_RATE, 332, "refill_rate", "uint") \

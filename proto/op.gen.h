@@ -865,6 +865,7 @@ struct op_get {
     struct slice cursor;
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
+    bool include_acked; /* with `id`: also find a message that `retain_acked` keeps */
 };
 
 struct op_schedule_count {
@@ -2581,8 +2582,7 @@ struct op_topic_decide_reply {
 struct op_explain_reply {
     /* a stable word for programs, such as `scheduled` or `no_consumer` */
     struct slice reason;
-    /* one or two sentences for people; the wording may change */
-    struct slice explanation;
+    struct slice explanation; /* a few sentences for people; the wording may change */
     struct message_id id; /* the message that is explained; absent if there is none */
     /* Unix ms when the delay, lease or pause that holds it back ends; 0 or absent =
      * unknown */

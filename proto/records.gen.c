@@ -722,6 +722,9 @@ static const struct field op_get_fields[] = {
     {.number = FIELD_LIMIT, .kind = KIND_U32, .offset = offsetof(struct op_get, limit),
      .low = 1, .high = LIMIT_LIST, .absent = LIMIT_LIST_DEFAULT,
      .meaning = "maximum number of results"},
+    {.number = FIELD_INCLUDE_ACKED, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_get, include_acked), .high = 1,
+     .meaning = "with `id`: also find a message that `retain_acked` keeps"},
 };
 
 static const struct field op_schedule_count_fields[] = {
@@ -3828,7 +3831,7 @@ static const struct field op_explain_reply_fields[] = {
     {.number = FIELD_EXPLANATION, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_explain_reply, explanation),
      .high = LIMIT_FRAME_BYTES,
-     .meaning = "one or two sentences for people; the wording may change"},
+     .meaning = "a few sentences for people; the wording may change"},
     {.number = FIELD_ID, .kind = KIND_ID,
      .offset = offsetof(struct op_explain_reply, id),
      .meaning = "the message that is explained; absent if there is none"},

@@ -26,7 +26,7 @@
 
 bool api_is_content(const struct field *f)
 {
-    return f->number == FIELD_BODY || f->number == FIELD_DATA ||
+    return f->number == FIELD_BODY || f->number == FIELD_DATA || f->number == FIELD_RESULT ||
            f->number == FIELD_PAYLOAD || f->number == FIELD_TAG ||
            (f->number == FIELD_GROUP && f->kind == KIND_TEXT);
 }

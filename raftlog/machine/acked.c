@@ -298,9 +298,7 @@ static int refuse_full(struct machine *m, const struct queue *q, uint32_t bytes,
                   "raise the limit");
 }
 
-/* The entry of a message that is kept, with the cursor on it. */
-static bool find_acked(struct machine *m, const struct queue *q, uint64_t id,
-                       struct slot *slot)
+bool acked_find(struct machine *m, const struct queue *q, uint64_t id, struct slot *slot)
 {
     uint8_t look[12];
     uint8_t key[ACKED_KEY_BYTES];
@@ -327,7 +325,7 @@ static int replay_one(struct machine *m, struct queue *q, uint64_t id,
 {
     struct slot slot;
 
-    if (!find_acked(m, q, id, &slot)) {
+    if (!acked_find(m, q, id, &slot)) {
         return refuse(&m->arena, error, HF_E_MESSAGE_NOT_FOUND, "id",
                       "no acked message with this id is kept in this queue");
     }

@@ -29,6 +29,8 @@ bool acked_holds(struct machine *m, const struct queue *q, uint64_t id);
 bool acked_has_record(struct machine *m, const struct queue *q, uint64_t id);
 /* As acked_holds, with the time of its ack. */
 bool acked_when(struct machine *m, const struct queue *q, uint64_t id, int64_t *acked_ms);
+/* The entry of a message for which acked_has_record is true, with the cursor on it. */
+bool acked_find(struct machine *m, const struct queue *q, uint64_t id, struct slot *slot);
 /* Remove what is over its time or beyond the space. */
 void acked_sweep(struct machine *m, struct queue *q, uint32_t *budget);
 /* Keep the bound of LANE_CHORE below the next removal. */

@@ -819,6 +819,29 @@ static bool get_one(struct machine *m, struct queue *q, struct message_id id,
     return true;
 }
 
+/* False: the queue keeps no acked message with this id, and the reply is unchanged. */
+static bool get_acked(struct machine *m, struct queue *q, struct message_id id,
+                      struct arena *arena, struct op_reply *reply)
+{
+    struct op_message *out = reply->receive.messages;
+    struct message message;
+    struct slot slot;
+    int rc;
+
+    if (!acked_find(m, q, id.low, &slot) || place_is_purged(q, id.low, &slot) ||
+        !message_peek(m->store, id.low, &message) ||
+        (id.high != 0 && id.high != machine_message_id(m, message.sent_ms, id.low).high)) {
+        return false;
+    }
+    (void)acked_when(m, q, id.low, &out->acked_at);
+    rc = read_message(m, q, id.low, &slot, (struct place){.state = MESSAGE_ACKED}, arena, out);
+    if (rc != HF_OK) {
+        refuse_message(m, id.low, rc, arena, &reply->error);
+    }
+    reply->receive.count = rc == HF_OK;
+    return true;
+}
+
 static void refuse_key(struct machine *m, const struct queue *q, struct slice key,
                        struct arena *arena, struct op_error *error)
 {
@@ -899,6 +922,9 @@ void read_get(struct machine *m, struct queue *q, const struct op_get *op,
     reply->receive.messages = arena_get(arena, limit * sizeof *reply->receive.messages);
     if (reply->receive.messages == NULL) {
         out_of_memory(reply);
+        return;
+    }
+    if (op->has_id && op->include_acked && get_acked(m, q, op->id, arena, reply)) {
         return;
     }
     if (op->has_id) {

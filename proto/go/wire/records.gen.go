@@ -1675,6 +1675,8 @@ type GetRequest struct {
 	Cursor []byte
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
+	// IncludeAcked: with id: also find a message that retain_acked keeps.
+	IncludeAcked bool
 }
 
 func (r *GetRequest) encode(e *encoder) {
@@ -1697,6 +1699,10 @@ func (r *GetRequest) encode(e *encoder) {
 		e.field(&m, 31)
 		e.uint(uint64(r.Limit))
 	}
+	if r.IncludeAcked {
+		e.field(&m, 306)
+		e.bool(r.IncludeAcked)
+	}
 	e.endRecord(m)
 }
 
@@ -1713,6 +1719,8 @@ func (r *GetRequest) decode(d *decoder) {
 			r.Cursor = d.bytes()
 		case 31:
 			r.Limit = uint32(d.uint())
+		case 306:
+			r.IncludeAcked = d.bool()
 		default:
 			d.skip()
 		}
@@ -10226,7 +10234,7 @@ func (r *TopicDecideReply) decode(d *decoder) {
 type ExplainReply struct {
 	// Reason: a stable word for programs, such as scheduled or no_consumer.
 	Reason string
-	// Explanation: one or two sentences for people; the wording may change.
+	// Explanation: a few sentences for people; the wording may change.
 	Explanation string
 	// ID: the message that is explained; absent if there is none.
 	ID ID

@@ -499,6 +499,8 @@ export interface GetInput {
   cursor?: Uint8Array;
   /** maximum number of results */
   limit?: number | bigint;
+  /** with `id`: also find a message that `retain_acked` keeps */
+  includeAcked?: boolean;
 }
 
 export interface ScheduleCountInput {
@@ -2503,7 +2505,7 @@ export interface TopicDecideReply {
 export interface ExplainReply {
   /** a stable word for programs, such as `scheduled` or `no_consumer` */
   reason: string;
-  /** one or two sentences for people; the wording may change */
+  /** a few sentences for people; the wording may change */
   explanation: string;
   /** the message that is explained; absent if there is none */
   id: string;

@@ -276,6 +276,7 @@ const getRecord = {
   key: { number: 41, type: "text" },
   cursor: { number: 30, type: "bytes" },
   limit: { number: 31, type: "uint" },
+  includeAcked: { number: 306, type: "bool" },
 };
 
 /** @type {Table} */

@@ -553,6 +553,7 @@ def get(
     key: str | None = None,
     cursor: bytes | None = None,
     limit: int | None = None,
+    include_acked: bool | None = None,
 ) -> Plan[records.ReceiveReply]:
     """Find messages by id or key without receiving them. The messages of a key are returned in the order in which they
     were sent, in pages as for PEEK. Fails with MessageNotFound, and the reason in `gone`, if there is none. Counts and
@@ -568,6 +569,8 @@ def get(
         fields[30] = cursor
     if limit is not None:
         fields[31] = limit
+    if include_acked is not None:
+        fields[306] = include_acked
     return records.ReceiveReply.decode((yield Request(Op.GET, fields)).fields)
 
 

@@ -383,6 +383,7 @@ class Field:
     RUN_TIME: Final = 303
     EARLIER_RUN_TIME: Final = 304
     BACKLOG_TIME: Final = 305
+    INCLUDE_ACKED: Final = 306
     REFILL_BYTES: Final = 330
     REFILL_TOTAL: Final = 331
     REFILL_RATE: Final = 332

@@ -2618,7 +2618,7 @@ class ExplainReply:
     reason: str
     """a stable word for programs, such as `scheduled` or `no_consumer`"""
     explanation: str
-    """one or two sentences for people; the wording may change"""
+    """a few sentences for people; the wording may change"""
     id: str
     """the message that is explained; absent if there is none"""
     until: datetime | None

@@ -2837,6 +2837,11 @@ public final class Wire {
         public long limit() { return limit == null ? 100L : limit; }
         public GetRequest limit(long value) { limit = value; return this; }
 
+        Boolean includeAcked;
+        /** With id: also find a message that retain_acked keeps. */
+        public boolean includeAcked() { return includeAcked == null ? false : includeAcked; }
+        public GetRequest includeAcked(boolean value) { includeAcked = value; return this; }
+
         @Override public int operation() { return 28; }
         @Override public ReceiveReply newReply() { return new ReceiveReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -2845,12 +2850,13 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, id, key, cursor, limit});
+            out.begin(new Object[] {queue, id, key, cursor, limit, includeAcked});
             out.text(1, queue);
             out.id(27, id);
             out.text(41, key);
             out.bytes(30, cursor);
             out.unsigned(31, limit);
+            out.bool(306, includeAcked);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2860,6 +2866,7 @@ public final class Wire {
                 case 41 -> key = in.text();
                 case 30 -> cursor = in.bytes();
                 case 31 -> limit = in.unsigned();
+                case 306 -> includeAcked = in.bool();
                 default -> in.skip();
             }
         }
@@ -10583,7 +10590,7 @@ public final class Wire {
         public ExplainReply reason(String value) { reason = value; return this; }
 
         String explanation;
-        /** One or two sentences for people; the wording may change. */
+        /** A few sentences for people; the wording may change. */
         public String explanation() { return explanation == null ? "" : explanation; }
         public ExplainReply explanation(String value) { explanation = value; return this; }
 
