@@ -1,6 +1,7 @@
 /* metrics.c: plain numbers, and the exposition format of Prometheus. */
 #include "broker/base/metrics.h"
 #include "proto/health.h"
+#include "proto/run_buckets.h"
 
 #include <inttypes.h>
 #include <stddef.h>
@@ -164,6 +165,34 @@ static void text_queue_figure(const struct op_queue_list_reply *queues,
     }
 }
 
+/* A queue has no series until a run has ended, because they are twelve for each queue. */
+static void text_run_times(const struct op_queue_list_reply *queues, struct op_buffer *out)
+{
+    metrics_head(out, "queue_run_seconds", "histogram",
+                 "Time from a delivery to its ack or failure, since this node started");
+    for (uint32_t i = 0; i < queues->count; i++) {
+        const struct op_queue_info *q = &queues->queues[i];
+        char label[LIMIT_QUEUE_NAME + 1];
+        uint64_t seen = 0;
+
+        if (q->runs == 0) {
+            continue;
+        }
+        label_clean(q->name, label, sizeof label);
+        for (unsigned bucket = 0; bucket < RUN_BUCKETS - 1; bucket++) {
+            seen += q->run_buckets[bucket];
+            text(out, "holdfast_queue_run_seconds_bucket{queue=\"%s\",le=\"%g\"} %" PRIu64 "\n",
+                 label, (double)run_bucket_limit_ms(bucket) / 1000, seen);
+        }
+        text(out, "holdfast_queue_run_seconds_bucket{queue=\"%s\",le=\"+Inf\"} %" PRIu64 "\n",
+             label, q->runs);
+        text(out, "holdfast_queue_run_seconds_sum{queue=\"%s\"} %.3f\n", label,
+             (double)q->run_ms / 1000);
+        text(out, "holdfast_queue_run_seconds_count{queue=\"%s\"} %" PRIu64 "\n", label,
+             q->runs);
+    }
+}
+
 static void text_queues(const struct op_queue_list_reply *queues, struct op_buffer *out)
 {
     static const char *const states[] = {"ready", "leased", "scheduled", "parked",
@@ -256,6 +285,7 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
         text(out, "holdfast_queue_oldest_ready_seconds{queue=\"%s\"} %.3f\n", label,
              (double)queues->queues[i].oldest_ready_ms / 1000);
     }
+    text_run_times(queues, out);
 }
 
 void metrics_text(const struct metrics *m, const struct metrics_gauges *gauges,

@@ -36,6 +36,9 @@ static void show(const struct tool *t, const struct op_explain_reply *r)
     put_id(object, "id", r->id);
     put_number(object, "until", r->until);
     put_number(object, "ahead", (int64_t)r->ahead);
+    put_number(object, "run_time", r->run_time);
+    put_number(object, "earlier_run_time", r->earlier_run_time);
+    put_number(object, "backlog_time", r->backlog_time);
     put_id(object, "behind", r->behind);
     format_json_bytes(object, "consumer", client_bytes(r->consumer));
     format_json_bytes(object, "user", client_bytes(r->user));

@@ -184,6 +184,26 @@ static void blame_consumers(struct explanation *e,
     }
 }
 
+/* A lease counts as a running job. Messages that wait in a worker's buffer raise both the number
+ * of leases and the run time, so the estimate holds for them too. */
+static int add_pace(struct dispatch *d, struct survey *v)
+{
+    const struct explanation *e = v->e;
+    const bool of_queue = !v->op->has_id && v->op->key.data == NULL;
+    const bool is_backlog = e->reason == EXPLAIN_INFLIGHT_LIMIT ||
+                            (e->reason == EXPLAIN_READY && v->found.waiting == 0);
+    int rc = HF_OK;
+
+    if (is_backlog || e->reason == EXPLAIN_READY || e->reason == EXPLAIN_LEASED) {
+        rc = sampling_run_pace(d, v->op->queue, v->now_ms, &v->found.pace);
+    }
+    if (is_backlog) {
+        v->found.backlog_ms =
+            run_pace_backlog_ms(&v->found.pace, of_queue ? e->peers : e->ahead, e->leased);
+    }
+    return rc;
+}
+
 static void fill_reply(const struct explanation *e, const struct survey *v,
                        struct op_explain_reply *out)
 {
@@ -201,6 +221,9 @@ static void fill_reply(const struct explanation *e, const struct survey *v,
     out->ahead = e->ahead;
     out->moved_to = e->moved_to;
     out->user = v->found.user;
+    out->run_time = (int64_t)v->found.pace.run_ms;
+    out->earlier_run_time = (int64_t)v->found.pace.earlier_run_ms;
+    out->backlog_time = v->found.backlog_ms;
     if (e->reason == EXPLAIN_BEHIND_GROUP) {
         out->behind = e->other.id;
     }
@@ -247,6 +270,9 @@ void explain_answer(struct dispatch *d, const struct dispatch_session *s,
     if (e.reason == EXPLAIN_READY || e.other.state == MESSAGE_READY) {
         reply->error.status = find_push_target(d, &v);
         blame_consumers(&e, &v.found);
+    }
+    if (reply->error.status == HF_OK) {
+        reply->error.status = add_pace(d, &v);
     }
     fill_reply(&e, &v, &reply->explain);
     reply->explain.explanation = explain_words(op, &e, &v.found, v.now_ms, &d->arena);

@@ -511,6 +511,46 @@ static void say_empty(struct words *w)
     }
 }
 
+/* Run times differ by fractions of a second, so they get a decimal. */
+static void say_run_time(struct words *w, const char *before, double ms)
+{
+    say(w, "%s", before);
+    if (ms < 1) {
+        say(w, "under 1 ms");
+    } else if (ms >= 1000 && ms < 10000) {
+        say(w, "%.1f s", ms / 1000);
+    } else {
+        say_span(w, (int64_t)ms);
+    }
+}
+
+static void say_pace(struct words *w)
+{
+    const struct run_pace *pace = &w->consumers->pace;
+
+    if (!pace->known) {
+        return;
+    }
+    say_run_time(w, " A job takes ", pace->run_ms);
+    say(w, " on average");
+    if (pace->earlier_at_ms != 0 &&
+        (pace->run_ms > 1.5 * pace->earlier_run_ms + 1 ||
+         pace->earlier_run_ms > 1.5 * pace->run_ms + 1)) {
+        say_run_time(w, ", but took ", pace->earlier_run_ms);
+        say(w, " about ");
+        say_span(w, w->now_ms - pace->earlier_at_ms);
+        say(w, " ago");
+    }
+    say(w, ".");
+    if (w->consumers->backlog_ms >= 1000) {
+        say(w, " With %" PRIu64 " running at once, %s %s ", w->e->leased,
+            is_of_queue(w) ? "the backlog needs" : "the messages ahead need",
+            w->e->ahead_is_capped && !is_of_queue(w) ? "at least" : "about");
+        say_span(w, w->consumers->backlog_ms);
+        say(w, ".");
+    }
+}
+
 static void say_all(struct words *w)
 {
     switch (w->e->reason) {
@@ -532,7 +572,12 @@ static void say_all(struct words *w)
         say_subject(w);
         say(w, " is ");
         say_state(w, &w->e->message);
-        say_remedy(w, &w->e->message);
+        if (is_of_queue(w) && w->e->message.retry && w->e->peers > 1) {
+            say_command(w, ". To see the errors of all retries, run ",
+                        "failed list --retrying", (struct message_id){0});
+        } else {
+            say_remedy(w, &w->e->message);
+        }
         break;
     case EXPLAIN_PUSH_HELD:
     case EXPLAIN_PUSH_STOPPED:
@@ -595,6 +640,7 @@ struct slice explain_words(const struct op_explain *op, const struct explanation
         return (struct slice){0};
     }
     say_all(&w);
+    say_pace(&w);
     failed = ferror(w.out) != 0;
     if (fclose(w.out) == 0 && !failed) {
         copy = arena_copy(arena, text, len);

@@ -3,6 +3,7 @@
 #ifndef HF_BROKER_DAEMON_INSPECT_EXPLAIN_WORDS_H
 #define HF_BROKER_DAEMON_INSPECT_EXPLAIN_WORDS_H
 
+#include "broker/daemon/inspect/run_pace.h"
 #include "raftlog/machine/explain.h"
 
 /* What the leader knows of the consumers of a queue. */
@@ -18,6 +19,9 @@ struct explain_consumers {
     struct slice user;
     struct slice address;
     const struct op_push_target *push; /* The queue's push target, or NULL. */
+    /* Both are set only if the consumers' speed is what the message waits for. */
+    struct run_pace pace;
+    int64_t backlog_ms;
 };
 
 /* One line of UTF-8 in the arena, without control characters. Absent: out of memory. */

@@ -3,6 +3,7 @@
 #ifndef HF_BROKER_DAEMON_INSPECT_INSPECT_H
 #define HF_BROKER_DAEMON_INSPECT_INSPECT_H
 
+#include "broker/daemon/inspect/run_pace.h"
 #include "broker/daemon/inspect/node_history.h"
 #include "broker/daemon/request/dispatch.h"
 
@@ -60,6 +61,9 @@ void process_status_sample(struct dispatch *d);
 
 /* ---- sampling.c ---- */
 
+/* The run times of a queue, from its history. HF_E_QUEUE_NOT_FOUND, HF_E_MEMORY_LOW. */
+int sampling_run_pace(struct dispatch *d, struct slice name, int64_t now_ms,
+                      struct run_pace *out);
 /* Answer a QUEUE_HISTORY or a QUEUE_SEARCH. */
 void sampling_answer(struct dispatch *d, struct dispatch_session *s,
                      const struct op_request *request, uint64_t start_ns);

@@ -33,8 +33,12 @@ enum figure {
     REDELIVERED,
     DISPLACED,
     EMPTY_RECEIVES,
+    RUNS,
+    RUN_MS,
     FIGURES
 };
+
+_Static_assert(FIGURES <= 16, "a change has a mask of 16 bits");
 
 struct change_head {
     uint16_t round;
@@ -306,6 +310,8 @@ void queue_history_note(struct queue_history *h, const struct op_queue_info *que
         [REDELIVERED] = queue->redelivered,
         [DISPLACED] = queue->displaced,
         [EMPTY_RECEIVES] = queue->empty_receives,
+        [RUNS] = queue->runs,
+        [RUN_MS] = queue->run_ms,
     };
     struct track *t = advance(h, queue);
 
@@ -354,6 +360,8 @@ static struct op_sample sample_of(const uint64_t *figures, int64_t at_ms)
         .redelivered = figures[REDELIVERED],
         .displaced = figures[DISPLACED],
         .empty_receives = figures[EMPTY_RECEIVES],
+        .runs = figures[RUNS],
+        .run_ms = figures[RUN_MS],
     };
 }
 

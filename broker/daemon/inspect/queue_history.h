@@ -25,7 +25,7 @@
 struct queue_history;
 
 /* The changes of all queues take at most `bytes_max`. Beyond that, a queue that changes
- * loses its oldest samples. Each queue also costs 190 bytes and its name. NULL: out of
+ * loses its oldest samples. Each queue also costs 206 bytes and its name. NULL: out of
  * memory. */
 struct queue_history *queue_history_open(size_t bytes_max);
 void queue_history_close(struct queue_history *h);

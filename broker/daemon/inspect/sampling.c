@@ -117,6 +117,24 @@ static int read_samples(struct dispatch *d, const struct op_queue_history *op,
                : queue_history_read(h, queue, &d->arena, &reply->queue_history);
 }
 
+int sampling_run_pace(struct dispatch *d, struct slice name, int64_t now_ms,
+                      struct run_pace *out)
+{
+    struct op_queue_history_reply history;
+    struct op_error error;
+    const struct op_queue_info *queue = show(d, name, &error);
+    int rc = error.status;
+
+    *out = (struct run_pace){.known = false};
+    if (queue != NULL && queue->runs > 0) {
+        rc = queue_history_read(d->inspect.history, queue, &d->arena, &history);
+        if (rc == HF_OK) {
+            *out = run_pace_of(queue, &history, history.count < HISTORY_ROUNDS, now_ms);
+        }
+    }
+    return rc;
+}
+
 struct viewing {
     struct machine *machine;
     struct machine_view view;

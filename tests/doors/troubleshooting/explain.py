@@ -382,9 +382,22 @@ class Explain(unittest.TestCase):
                     self.assertEqual({name: response.get(name) for name in fields}, fields)
                 sentence = cli(*words)
                 self.assertEqual(timeless(sentence), timeless(by_http["explanation"]))
-                self.assertIn(len(re.findall(r"\.(?: [A-Z]|$)", sentence)), (1, 2), sentence)
+                reasons = sentence.split(" A job takes")[0]
+                self.assertIn(len(re.findall(r"\.(?: [A-Z]|$)", reasons)), (1, 2), sentence)
                 if os.environ.get("HOLDFAST_SHOW"):
                     print(sentence, end="")
+
+    def test_a_backlog_is_told_with_the_run_time_and_its_length(self):
+        q = Queue()
+        with running:
+            q.send()
+            cli("worker", q.name, "--until-empty", "--", "sleep", "0.1")
+            busy_worker(q)
+            q.call("SEND", entries=[{"body": "x"}] * 200)
+            response = json.loads(cli("explain", q.name, "--json"))
+        self.assertGreaterEqual(response["run_time"], 100)
+        self.assertEqual(response["backlog_time"], 200 * response["run_time"])
+        self.assertRegex(response["explanation"], "A job takes .* With 1 running at once, the backlog needs about")
 
     def test_every_reason_is_tried_and_documented(self):
         reasons = set(re.findall(r"X\([A-Z_]+, (\w+)\)", pathlib.Path("raftlog/machine/explain.h").read_text()))

@@ -1,5 +1,6 @@
 /* test_metrics.c: buckets, the text for Prometheus, and the list in the docs. */
 #include "broker/base/metrics.h"
+#include "proto/run_buckets.h"
 #include "tests/lib/page.h"
 #include "tests/lib/test.h"
 
@@ -92,12 +93,17 @@ static void queue_names_are_cleaned(void **state)
 
 static void time_at_the_rate_limit_is_in_seconds(void **state)
 {
-    struct op_queue_info info = {.name = slice_text("q"), .rate_limited_ms = 1500};
+    const uint64_t runs[RUN_BUCKETS] = {[1] = 2, [4] = 1};
+    struct op_queue_info info = {.name = slice_text("q"), .rate_limited_ms = 1500,
+                                 .runs = 3, .run_ms = 4040, .run_buckets = runs};
     struct op_queue_list_reply queues = {&info, 1, false};
     char *text = text_of(&queues);
 
     (void)state;
     assert_non_null(strstr(text, "holdfast_queue_rate_limited_seconds_total{queue=\"q\"} 1.500\n"));
+    assert_non_null(strstr(text, "queue_run_seconds_bucket{queue=\"q\",le=\"1\"} 2\n"));
+    assert_non_null(strstr(text, "queue_run_seconds_bucket{queue=\"q\",le=\"5\"} 3\n"));
+    assert_non_null(strstr(text, "queue_run_seconds_sum{queue=\"q\"} 4.040\n"));
     free(text);
 }
 

@@ -1,5 +1,6 @@
 /* test_queue_history.c: the last hour of every queue: what was noted is read, in bounded memory. */
 #include "broker/daemon/inspect/node_history.h"
+#include "broker/daemon/inspect/run_pace.h"
 #include "tests/lib/test.h"
 
 static struct queue_history *history;
@@ -230,6 +231,42 @@ static void a_node_keeps_its_last_hour_and_day(void **state)
     assert_int_equal(got[HISTORY_ROUNDS - 1].cluster_ms, 30 * hour_ms);
 }
 
+/* Rounds in each of which `runs` jobs of `ms` end. Returns the pace after the last one. */
+static struct run_pace run_for(struct op_queue_info *queue, unsigned rounds, uint64_t runs,
+                               uint64_t ms)
+{
+    struct op_queue_history_reply samples;
+
+    for (unsigned i = 0; i < rounds; i++) {
+        queue->runs += runs;
+        queue->run_ms += runs * ms;
+        round_of(queue, 1);
+    }
+    samples = samples_of(queue);
+    return run_pace_of(queue, &samples, samples.count < HISTORY_ROUNDS, now_ms);
+}
+
+static void the_pace_follows_the_latest_runs(void **state)
+{
+    struct op_queue_info queue = {.name = slice_text("q")};
+    struct run_pace pace;
+
+    (void)state;
+    assert_false(run_for(&queue, 2, 0, 0).known);
+    (void)run_for(&queue, 10, 1000, 20);
+    pace = run_for(&queue, 3, 2, 4000);
+    assert_int_equal((int)pace.run_ms, 4000);
+    assert_int_equal((int)pace.earlier_run_ms, 20);
+    assert_int_equal(run_pace_backlog_ms(&pace, 180, 4), 180000);
+    assert_int_equal(run_pace_backlog_ms(&pace, 180, 0), 0);
+    assert_false(run_for(&queue, HISTORY_ROUNDS, 0, 0).known);
+    (void)run_for(&queue, 2, 10, 20);
+    queue.runs = queue.run_ms = 0; /* The node has loaded its state again. */
+    pace = run_for(&queue, 1, 1, 70);
+    assert_int_equal((int)pace.run_ms, 70);
+    assert_int_equal(pace.earlier_at_ms, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -243,6 +280,7 @@ int main(void)
         TEST(a_search_filters_and_orders),
         TEST(ranked_pages_bring_each_queue_once),
         TEST(a_node_keeps_its_last_hour_and_day),
+        TEST(the_pace_follows_the_latest_runs),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
