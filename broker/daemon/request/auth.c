@@ -225,6 +225,28 @@ bool auth_may_set_sign_in(const struct auth *a, struct machine *m,
 
 /* ---- token ---- */
 
+/* An editor may leave white space around a token in its file. The node removes it, and not the
+ * client, because a token that was registered with such spaces must go on working. */
+static void hash_token(const struct auth_rules *rules, struct machine *m, struct slice token,
+                       uint8_t hash[SECRET_HASH_BYTES])
+{
+    struct slice bare = token;
+    struct machine_token found;
+
+    while (bare.len > 0 && bare.data[bare.len - 1] <= ' ') {
+        bare.len--;
+    }
+    while (bare.len > 0 && bare.data[0] <= ' ') {
+        bare = slice_of(bare.data + 1, bare.len - 1);
+    }
+    secret_hash(token, hash);
+    if (bare.len != token.len && !machine_find_token(m, hash, &found) &&
+        !(rules->config.has_root &&
+          secret_equal(hash, rules->config.root_hash, SECRET_HASH_BYTES))) {
+        secret_hash(bare, hash);
+    }
+}
+
 int auth_token(const struct auth_rules *rules, struct auth *a, struct machine *m,
                const struct op_auth_token *op, bool safe, int64_t now_ms,
                struct op_reply *reply)
@@ -242,7 +264,7 @@ int auth_token(const struct auth_rules *rules, struct auth *a, struct machine *m
                     "tokens are not accepted over an unencrypted remote connection: "
                     "use TLS or a password");
     }
-    secret_hash(op->token, hash);
+    hash_token(rules, m, op->token, hash);
     a->by_sign_in = find_sign_in(m, signed_in, hash, now_ms, &sign_in);
     if (a->by_sign_in) {
         memcpy(a->sign_in_hash, hash, sizeof hash);
