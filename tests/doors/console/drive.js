@@ -8,6 +8,7 @@ const QUEUES = LONG ? 10000 : 120;
 const BATCHES = LONG ? 4000 : 1; // of 250 messages
 // The leader dies in first.js, and its node stays away until the last file.
 const FILES = [
+  "jobs",
   "first",
   ...(LONG || process.env.WALKS
     ? ["queues", "messages", "failed", "tasks", "push", "topics", "users", "people", "figures", "nodes"]

@@ -44,6 +44,24 @@ async function openShop() {
   await call("pause", { queue: "webhooks", mode: "receive", reason: "the partner is down" });
 }
 
+/** A job that succeeds at its third attempt, and others that wait for a retry. */
+async function shipOrders() {
+  const queue = "shipping";
+  const settle = async (max, kind, more) => {
+    const { messages } = await call("receive", { queues: [queue], max, consumer: "worker-2" });
+    await pause(700);
+    await call("settle", { queue, kind, entries: messages.map(({ receipt }, i) => ({ receipt, ...more(i) })) });
+  };
+  await call("queue-create", { queue, attributes: { keep_finished: "7d", retry: "fixed", retry_initial: 0 } });
+  await fill(queue, 1, { keys: ["order-4711"] });
+  await settle(1, "fail", () => ({ reason: "HTTP 503 from the carrier" }));
+  await settle(1, "fail", () => ({ reason: ERRORS[1] }));
+  await settle(1, "ack", () => ({ result: '{"parcel": "JJD0099"}' }));
+  await call("send", { queue, entries: Array.from({ length: 214 }, (_, i) => mail(i)) });
+  await settle(211, "fail", (i) => ({ delay: "1h", reason: `HTTP 503 from the carrier for order ${48100 + i}` }));
+  await settle(3, "fail", (i) => ({ delay: "1h", reason: `no address for customer ${730 + i}` }));
+}
+
 async function trade(from, to) {
   for (let second = from; second < to; second++) {
     const orders = Math.round(30 + 10 * Math.sin(second / 17));
@@ -69,6 +87,7 @@ async function main(folder) {
   };
   await start();
   await openShop();
+  await shipOrders();
   await trade(0, SECONDS);
   trade(SECONDS, Infinity);
   await reader.start();
@@ -96,6 +115,12 @@ async function main(folder) {
   await reader.open("queue/sms?tab=push");
   await take("push", "phone", "dark");
   await take("push", "desktop", "light");
+  await reader.open("queue/shipping?tab=retrying");
+  await reader.sees("…", ".cards", false);
+  await take("retrying", "desktop", "light");
+  await reader.open("queue/shipping?tab=finished&message=order-4711");
+  await reader.sees("Attempts", "dialog[open]");
+  await take("job", "desktop", "light");
   await reader.open("queue/mail?tab=dead");
   await reader.page.click("button.text");
   await reader.sees("Why", "dialog .why");

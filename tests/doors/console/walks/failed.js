@@ -117,7 +117,7 @@ exports.an_open_message_has_a_url = async (reader) => {
   await reader.does("Delete", {}, "Deleted 1 message");
   await isClosed();
   await reader.open(url.split("#/")[1]);
-  await reader.sees("", "dialog[open] .notice.bad");
+  await reader.sees("Ended", "dialog[open] .job-state");
   await reader.press("Close");
   await isClosed();
 };

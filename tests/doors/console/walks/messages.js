@@ -19,9 +19,10 @@ exports.a_scheduled_message_is_moved_fired_and_cancelled = async (reader) => {
   await reader.does("Deliver now", {}, "Delivering 1 message");
   await reader.open(`queue/${queue}`, MARKUP);
   await reader.does("Delete", {}, "Deleted 1 message");
-  await reader.does("Find", { what: id }, "was cancelled", "dialog");
+  await reader.does("Find", { what: id }, "cancelled", "dialog .job-state");
+  await reader.press("Close");
   await fill(queue, 3, { delay: "1h", keys: ["17"] });
-  await reader.answer({ what: "17" }, "3 messages", "dialog");
+  await reader.does("Find", { what: "17" }, "3 messages", "dialog");
   await reader.open(`queue/${queue}?tab=scheduled&from=${day}T00:00`, "No more messages");
   await reader.does("Find", { what: "17" }, "3 messages", "dialog");
   await reader.does("Delete all", {}, "Deleted 3 messages");
@@ -45,7 +46,7 @@ exports.a_hung_consumer_is_seen_and_loses_its_messages = async (reader) => {
   await reader.sees("worker-1", "[data-head='Held by']");
   await reader.sees(":", "[data-head=Since] time");
   await reader.inspect();
-  await reader.does("Delete", {}, "Deleted 1 message");
+  await reader.does("Cancel job", {}, "Cancelled 1 message");
   await reader.does("Release", {}, "Released 1 message");
   await reader.does("Release", { all: true }, "Released 2 messages");
   assert.equal((await stats(queue)).ready, 3);
@@ -81,7 +82,8 @@ exports.messages_are_kicked_received_and_replayed = async (reader) => {
     await reader.does("Receive", { max: 5, kind }, "Received 3 messages", "dialog");
     await reader.press("Close");
   }
-  await reader.press("Acked");
+  await reader.press("Finished");
+  await reader.press("Kept for replay");
   await reader.press("Replay");
   await reader.sees("1 message ready again", "#outcome");
   await reader.does("Replay many", {}, "2 messages ready again");

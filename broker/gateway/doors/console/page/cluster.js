@@ -7,7 +7,7 @@ import { bytes, count, some, span, time } from "./format.js";
 import { nodeHealth, VOTER } from "./health.js";
 import { historyOf, plots, withRates } from "./history.js";
 import { badge, button, card, cards, facts, link, notice, section, soft, table } from "./parts.js";
-import { deadLink, queueTable } from "./queues.js";
+import { deadLink, queueTable, retryingLink } from "./queues.js";
 import { address } from "./route.js";
 import { backlogOf, current, deadOf, delayedOf, ranked, resultsOf, survey, surveyedAt } from "./survey.js";
 
@@ -144,11 +144,28 @@ function deadLetters(failing) {
   );
 }
 
+function waitingRetries(queues) {
+  return section(
+    "Waiting for a retry",
+    queues.length > TOP_ROWS && soft(`The first ${TOP_ROWS} of ${some(queues.length, "queue")}`),
+    table({
+      label: "Queues with messages that wait for a retry",
+      items: queues.slice(0, TOP_ROWS),
+      key: "name",
+      columns: [
+        ["Queue", (queue) => retryingLink(queue, queue.name), "long"],
+        ["Messages", ({ retrying }) => count(retrying), "number half"],
+      ],
+    }),
+  );
+}
+
 async function allQueues() {
   const [history, queues] = await Promise.all([seesAll() && historyOf(), survey()]);
   const sum = (figure) => queues?.reduce((total, queue) => total + (figure(queue) ?? 0), 0);
   const tile = (label, figure, kind) => card(label, queues ? count(sum(figure)) : "…", sum(figure) && kind);
   const failing = ranked(queues ?? [], deadOf);
+  const retrying = ranked(queues ?? [], (queue) => queue.retrying);
   const waiting = await current(
     ranked(queues ?? [], (queue) => backlogOf(queue) && queue.oldest_ready).slice(0, TOP_ROWS),
   );
@@ -165,7 +182,7 @@ async function allQueues() {
       ),
       surveyedAt() && soft("There are many queues, so they are counted less often. Last count: ", time(surveyedAt())),
     ],
-    failing: failing.length > 0 && deadLetters(failing),
+    failing: [failing.length > 0 && deadLetters(failing), retrying.length > 0 && waitingRetries(retrying)],
     history:
       history &&
       plots(

@@ -2,35 +2,15 @@
 import { call, may, when } from "./call.js";
 import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
+import { groupsOf, groupTable } from "./errors.js";
 import { count, errorLine, some, time } from "./format.js";
 import { actions, bodyButton, deadLetterActions, errorOf, keyColumns } from "./message.js";
-import { button, empty, link, PAGE_ROWS, pager, soft, table } from "./parts.js";
+import { button, empty, link, pager, table } from "./parts.js";
+import { retryingLink } from "./queues.js";
 import { redrive } from "./redrives.js";
 import { deleteFailed, retryFailed } from "./retry.js";
-import { varied, vary } from "./route.js";
+import { vary } from "./route.js";
 import { matching, noMatch, pageOf, taskFilter, taskOf } from "./tasks.js";
-
-const COUNT_STEPS = 8; // a step visits 16,384 messages
-const NO_ERROR = "(no error message)";
-let counted = {}; // {key, groups, partial} of the queue that was shown last
-
-async function groupsOf({ name, dead, dead_lettered }) {
-  const key = `${name} ${dead} ${dead_lettered}`;
-  if (counted.key !== key) {
-    const groups = new Map();
-    let step = {};
-    for (let steps = 0; steps === 0 || (step.cursor && steps < COUNT_STEPS); steps++) {
-      step = await call("failed-list", { queue: name, by_error: true, limit: 1000, cursor: step.cursor });
-      for (const group of step.errors ?? []) {
-        const old = groups.get(group.error_id) ?? { count: 0, failed_at: 0 };
-        const failed_at = Math.max(old.failed_at, group.failed_at);
-        groups.set(group.error_id, { ...group, count: old.count + group.count, failed_at });
-      }
-    }
-    counted = { key, groups: [...groups.values()].sort((a, b) => b.count - a.count), partial: Boolean(step.cursor) };
-  }
-  return counted;
-}
 
 /** Retries and deletions of the dead letters that `which` selects. `what` names them for the user. */
 function questions(queue, which, what, confirm) {
@@ -58,33 +38,9 @@ function questions(queue, which, what, confirm) {
   };
 }
 
-function groupTable(queue, { groups, partial }, chosen, manages) {
-  const name = ({ error_id, summary }) =>
-    node(
-      "a",
-      { href: varied({ error: error_id }), "aria-current": error_id === chosen && "true" },
-      summary || NO_ERROR,
-    );
-  const buttons = ({ error_id, summary, count: number }) => {
-    const what = `${partial ? "at least " : ""}${some(number, "dead letter")} with the error “${summary || NO_ERROR}”`;
-    const { retry, remove } = questions(queue, { error_id }, what);
-    return [button("Retry these", retry), button("Delete these", remove, "danger")];
-  };
-  return [
-    table({
-      label: "Errors",
-      items: groups.slice(0, PAGE_ROWS),
-      key: "error_id",
-      columns: [
-        ["Error", name, "long"],
-        ["Messages", (group) => count(group.count), "number"],
-        ["Latest", ({ failed_at }) => time(failed_at), "half"],
-        manages && ["Actions", buttons],
-      ],
-    }),
-    groups.length > PAGE_ROWS && soft(`Showing the ${PAGE_ROWS} most frequent of ${some(groups.length, "error")}.`),
-    partial && soft(`These counts cover the first ${count(groups.reduce((sum, one) => sum + one.count, 0))} messages.`),
-  ];
+function groupButtons(queue, which, what) {
+  const { retry, remove } = questions(queue, which, what);
+  return [button("Retry these", retry), button("Delete these", remove, "danger")];
 }
 
 // The checkboxes themselves hold the selection: a refresh keeps the rows that are still listed.
@@ -185,14 +141,14 @@ export async function failed(queue, { error, after, task }) {
     return empty(
       "No dead letters. A message appears here when a consumer rejects it or it reaches max_failures.",
       holder && [" The dead-letter queue is ", link("queue", holder), "."],
+      queue.retrying && [" See also the messages that are ", retryingLink(queue, "waiting for a retry"), "."],
     );
   }
   const manages = may("manage", name) && (!holder || may("manage", holder));
   const [errors, { messages = [], cursor }] = await Promise.all([
-    groupsOf(queue),
+    groupsOf("failed-list", name, [queue.dead, queue.dead_lettered]),
     pageOf("failed-list", { queue: name, error_id: error, cursor: after }, task),
   ]);
-  const chosen = errors.groups.find(({ error_id }) => error_id === error);
   const body = (message) =>
     node(
       "div",
@@ -201,19 +157,7 @@ export async function failed(queue, { error, after, task }) {
       bodyButton(message, message.queue),
     );
   return [
-    errors.groups.length > 0 && groupTable(name, errors, error, manages && !task),
-    error &&
-      node(
-        "div",
-        { class: "panel", id: "example" },
-        node(
-          "p",
-          {},
-          "Showing only messages with this error. ",
-          node("a", { href: varied({ error: "" }) }, "Show all"),
-        ),
-        chosen?.last_error && node("pre", { tabindex: "0" }, chosen.last_error),
-      ),
+    groupTable(errors, error, "dead letter", manages && !task && ((...group) => groupButtons(name, ...group))),
     node(
       "div",
       { class: "row filters", id: "tools" },

@@ -1,13 +1,16 @@
-// Look up a message by id or key, and say why it is not delivered.
-import { call, may, queueNow } from "./call.js";
+// Look up a job in any state by id or key, and say why a message is not delivered.
+import { call, gradually, may, queueNow } from "./call.js";
 import { ask, explain, showMessage } from "./dialog.js";
-import { some } from "./format.js";
-import { changes, describe, STATES, WHY, whyNotDelivered } from "./message.js";
-import { notice, PAGE_ROWS, row, soft } from "./parts.js";
+import { some, withLocalTimes } from "./format.js";
+import { describeFinished, finishedJobs, hasEnded, statusOf } from "./job.js";
+import { changes, describe, homeOf, STATES, WHY, whyNotDelivered } from "./message.js";
+import { link, notice, PAGE_ROWS, row, soft } from "./parts.js";
 import { go, here } from "./route.js";
 import { pageOf, taskOf } from "./tasks.js";
 
 const DEAD_LETTERED = 3; // as `gone`
+const FINISHED_SHOWN = 10;
+const FOLLOWED = 10; // of the messages of a key, so many get their status
 const NOT_FOUND = "There is no such message in this queue.";
 
 /** A dead letter is followed into its queue, as far as a message remembers its moves. */
@@ -32,29 +35,68 @@ function allOfKey({ queue, messages, cursor }, key) {
   return scheduled > 1 && may("schedule", queue) && row("All scheduled messages:", fire, move, cancel());
 }
 
-/** `text` is a key or an id; a key wins. Throws the explanation if the message is gone. */
+/** The latest jobs that have ended, each once. By id, a job is also known for some minutes without a history. */
+async function lookUpFinished(queue, by) {
+  if (by.id) {
+    return { jobs: [await statusOf(queue, by)].filter((job) => job && hasEnded(job)) };
+  }
+  const { jobs = [], cursor } = await finishedJobs({ queue, ...by, limit: FINISHED_SHOWN });
+  return { jobs: jobs.filter(({ id }, i) => jobs.findIndex((job) => job.id === id) === i), more: Boolean(cursor) };
+}
+
+async function lookUpAll(queue, by) {
+  const [found, { jobs, more }] = await Promise.all([lookUp(queue, by), lookUpFinished(queue, by)]);
+  const { messages = [] } = found;
+  return { ...found, by, messages, more, jobs: jobs.filter((job) => !messages.some(({ id }) => id === job.id)) };
+}
+
+/** A finished job has a body if it is kept for replay, or if it is a dead letter. */
+async function finishedArticle(queue, job) {
+  const holder = job.moved_to ?? queue;
+  const { messages } = await call("get", { queue: holder, id: job.id, include_acked: true }).catch(() => ({}));
+  return messages ? describe(messages[0], holder, undefined, job) : describeFinished(job, queue);
+}
+
+async function liveArticle(message, queue, withStatus) {
+  return describe(
+    message,
+    queue,
+    undefined,
+    withStatus && (await statusOf(homeOf(message, queue), { id: message.id })),
+  );
+}
+
+/** `text` is a key or an id; a key wins. Throws the explanation if nothing is known of it. */
 export async function showFound(queue, text) {
   const key = text.trim();
   const url = location.href;
   const id = /^\d{1,19}$/.test(key) ? BigInt(key).toString(16).padStart(32, "0") : key;
-  const byKey = await lookUp(queue, { key });
-  const by = !byKey.messages && !byKey.gone && /^[0-9a-f]{32}$/i.test(id) ? { id } : { key };
-  const [found, explanation] = await Promise.all([by.id ? lookUp(queue, by) : byKey, whyNotDelivered(queue, by)]);
+  const byKey = await lookUpAll(queue, { key });
+  const isKey = byKey.messages.length + byKey.jobs.length > 0 || byKey.gone || !/^[0-9a-f]{32}$/i.test(id);
+  const found = isKey ? byKey : await lookUpAll(queue, { id });
+  const { messages, jobs } = found;
+  const [explanation, live, finished] = await Promise.all([
+    (messages.length > 0 || jobs.length === 0) && whyNotDelivered(queue, found.by),
+    gradually(messages, (message) => liveArticle(message, found.queue, messages.indexOf(message) < FOLLOWED)),
+    gradually(jobs, (job) => finishedArticle(queue, job)),
+  ]);
   if (location.href !== url) {
     return;
   }
-  if (!found.messages) {
-    throw Object.assign(new Error(explanation ?? NOT_FOUND), { unknown: !by.id });
+  if (live.length + finished.length === 0) {
+    throw Object.assign(new Error(explanation ?? NOT_FOUND), { unknown: isKey });
   }
-  const several = found.messages.length > 1;
   showMessage(
     queue,
     key,
-    some(found.messages.length, "message"),
-    explanation && notice("why", several && "First message: ", explanation),
+    some(live.length + finished.length, "message"),
+    explanation && notice("why", live.length > 1 && "First message: ", explanation),
     found.cursor && soft("More messages have this key. These are the oldest."),
     allOfKey(found, key),
-    found.messages.map((message) => describe(message, found.queue)),
+    live,
+    finished,
+    found.more &&
+      soft("Older jobs with this key are under Finished in ", link("queue", queue, { tab: "finished", key })),
   );
 }
 
@@ -94,9 +136,10 @@ function askForMessage(queue, title, text, action) {
   });
 }
 
-export const find = (queue) => askForMessage(queue, `Find a message in ${queue}`, "", "Find");
+export const find = (queue) =>
+  askForMessage(queue, `Find a message in ${queue}`, "This also finds a finished job, if the queue keeps it.", "Find");
 
 export async function explainQueue(queue) {
   const { explanation } = await call("explain", { queue });
-  askForMessage(queue, WHY, explanation, "Explain this message");
+  askForMessage(queue, WHY, withLocalTimes(explanation), "Explain this message");
 }

@@ -35,6 +35,13 @@ export function time(ms) {
   return node("time", { datetime: at.toISOString(), title: at.toISOString() }, (today ? clocks : dates).format(at));
 }
 
+/** A text of the cluster, with its UTC times in the reader's zone. */
+export const withLocalTimes = (text) =>
+  text?.replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d(?::\d\d)?) UTC/g, (whole, day, clock) => {
+    const ms = Date.parse(`${day}T${clock}Z`);
+    return ms ? time(ms).textContent : whole;
+  });
+
 /** Indents a JSON object or array without parsing its values, so numbers keep every digit. Other text is unchanged. */
 export function indented(text) {
   try {

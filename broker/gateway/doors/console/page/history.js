@@ -22,6 +22,8 @@ const RANGES = {
   "1m": "last minute",
 };
 const PROMPT_MS = 1000;
+const DURATION_UNITS = [86400000, 3600000, 60000, 1000];
+const PACE_RUNS = 5;
 
 const minutes = () => Math.max(1, Number.parseInt(here().view.range, 10) || 60);
 export const rangeChoice = () => choice(node("span", { class: "unseen" }, "Range"), "range", RANGES);
@@ -84,6 +86,24 @@ function promptShare(points) {
   return prompt.reduce((a, b) => a + b, 0) / (points.at(-1).at - points[0].at);
 }
 
+/** The mean run time between each two samples. A time without a finished run has no point. */
+const runTimes = (rates) =>
+  rates.filter(({ runs }) => runs > 0).map(({ at, gap, runs, run_ms = 0 }) => ({ at, gap, run_time: run_ms / runs }));
+
+/** {now, earlier}: the mean run times of the latest and of the oldest few jobs in the range, as far as there are any. */
+export function paceOf({ points = [] }, createdAt) {
+  const mean = ([edge, ...others]) => {
+    const other = others.find(({ runs }) => Math.abs(runs - edge.runs) >= PACE_RUNS) ?? others.at(-1);
+    return other && other.runs !== edge.runs ? (other.run_ms - edge.run_ms) / (other.runs - edge.runs) : undefined;
+  };
+  const restart = points.findLastIndex(({ runs }, i) => runs < points[i - 1]?.runs);
+  const counted = points.slice(Math.max(0, restart)).filter(({ runs }) => runs !== undefined);
+  if (restart < 0 && counted[0]?.at - createdAt < counted[0]?.gap) {
+    counted.unshift({ runs: 0, run_ms: 0 }); // The queue is new, so the runs before its first sample are recent too.
+  }
+  return { now: mean(counted.toReversed()), earlier: mean(counted) };
+}
+
 /** The samples count dead letters as ready. With `withDeadLetters`, the wait would only show their age. */
 export function plots({ points, rates, old, total }, withDeadLetters, withResults) {
   if (rates.length === 0) {
@@ -116,11 +136,13 @@ export function plots({ points, rates, old, total }, withDeadLetters, withResult
       }),
       plot("Messages per second", rates, COUNTERS),
       !withDeadLetters &&
+        plot("Wait time", points, { oldest_ready: "oldest ready message" }, { text: span, units: DURATION_UNITS }),
+      runTimes(rates).length > 0 &&
         plot(
-          "Wait time",
-          points,
-          { oldest_ready: "oldest ready message" },
-          { text: span, units: [86400000, 3600000, 60000, 1000] },
+          "Run time",
+          runTimes(rates),
+          { run_time: "mean, from delivery to ack or failure" },
+          { text: span, units: [...DURATION_UNITS, 2] },
         ),
       rates.some((one) => one.empty_receives || one.displaced) &&
         plot("Empty receives and displaced messages per second", rates, {

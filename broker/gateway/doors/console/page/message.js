@@ -1,9 +1,10 @@
 // One message: its content, its history, and what can be done with it.
-import { call, exactText, inSteps, may, when } from "./call.js";
+import { allSteps, call, exactText, inSteps, may, when } from "./call.js";
 import { DELAY, DELIVER_AT, PRIORITY } from "./compose.js";
 import { ask, done, showMessage } from "./dialog.js";
-import { download, node } from "./dom.js";
-import { bytes, count, indented, some, time } from "./format.js";
+import { download, node, patch } from "./dom.js";
+import { bytes, count, indented, some, time, withLocalTimes } from "./format.js";
+import { block, followedStatus, statusOf } from "./job.js";
 import { badge, button, facts, link, notice, row } from "./parts.js";
 import { deleteFailed, retryFailed } from "./retry.js";
 import { callOf } from "./tasks.js";
@@ -38,19 +39,33 @@ export function errorOf(message) {
 
 /** The cluster's explanation. Nodes of release 0.2.0 have none. */
 export const whyNotDelivered = async (queue, by) =>
-  (await call("explain", { queue, ...by }).catch(when(["Unsupported"], {}))).explanation;
+  withLocalTimes((await call("explain", { queue, ...by }).catch(when(["Unsupported"], {}))).explanation);
+
+/** The queue that knows the story of a message in `queue`: for a dead letter, the one in which it failed. */
+export function homeOf(message, queue) {
+  const source = lastMove(message, queue)?.queue;
+  return source && may("receive", source) ? source : queue;
+}
+
+/** The explanation of a message, with a heading if it waits. That of a finished job would only repeat its status. */
+export function whyParts({ state }, explanation) {
+  const name = STATES[state - 1];
+  return explanation && name !== "acked" ? [name !== "leased" && node("b", {}, `${WHY} `), explanation] : [];
+}
 
 /** Opens the message. The explanation arrives later, below the buttons, so that they do not move. */
 export const bodyButton = (message, queue) =>
   button(
     excerpt(message, 100),
     async () => {
-      const source = lastMove(message, queue)?.queue;
-      const why = notice("why");
-      showMessage(queue, message.id, "Message", describe(message, queue, why));
-      const asked = source && may("receive", source) ? source : queue;
-      const explanation = await whyNotDelivered(asked, { id: message.id }).catch(({ message: cause }) => cause);
-      why.append(...(explanation ? [node("b", {}, `${WHY} `), explanation] : []));
+      const [home, url, why] = [homeOf(message, queue), location.href, notice("why")];
+      const job = await statusOf(home, { id: message.id }).catch(() => undefined);
+      if (location.href !== url) {
+        return;
+      }
+      showMessage(queue, message.id, "Message", describe(message, queue, why, job));
+      const explanation = await whyNotDelivered(home, { id: message.id }).catch(({ message: cause }) => cause);
+      patch(why, whyParts(message, explanation));
     },
     "text",
   );
@@ -75,8 +90,11 @@ function reclaim(queue, { id, consumer }) {
 
 /** Buttons that change `which`: {queue, id}, {queue, key} or {topic, id}. `what` names it for people. */
 export function changes(which, what) {
-  const modify = async (said, fields) =>
-    `${said} ${some(await inSteps(which.topic ? "topic-modify" : "modify", { ...which, ...fields }), "message")}.`;
+  const modify = async (said, fields) => {
+    const { changed, skipped } = await allSteps(which.topic ? "topic-modify" : "modify", { ...which, ...fields });
+    const left = skipped ? ` Left ${some(skipped, "other message")} of this key unchanged.` : "";
+    return `${said} ${some(changed, "message")}.${left}`;
+  };
   const offer = (name, said, fixed, question) =>
     button(
       name,
@@ -105,6 +123,16 @@ export function changes(which, what) {
         text: `This applies to ${what}.`,
         fields: [{ ...PRIORITY, required: true }],
         action: "Set",
+      },
+    ),
+    revoke: offer(
+      "Cancel job",
+      "Cancelled",
+      { kind: "cancel", revoke: true },
+      {
+        title: "Cancel the running job?",
+        text: `This deletes ${what}, and tells its worker to stop. What the worker has done so far is not undone.`,
+        danger: true,
       },
     ),
     cancel: (more) =>
@@ -138,12 +166,15 @@ export function actions(queue, message) {
   const source = lastMove(message, queue)?.queue;
   const dead = source && may("manage", source) && deadLetterActions(source, message);
   const which = { queue, id: message.id };
-  const { fire, move, priority, cancel } = changes(which, `the message “${excerpt(message, 60)}”`);
+  const { fire, move, priority, revoke, cancel } = changes(which, `the message “${excerpt(message, 60)}”`);
   const again = (name, operation) =>
     button(name, async () => done(`${some((await call(operation, which)).count, "message")} ready again.`));
   const byState = {
-    ready: [dead ? dead.retry : priority, message.deliveries ? dead?.remove : cancel({ include_ready: true })],
-    leased: [button("Release", () => reclaim(queue, message)), cancel({ revoke: true })],
+    ready: [
+      dead ? dead.retry : priority,
+      message.deliveries ? dead?.remove || cancel({ include_returned: true }) : cancel({ include_ready: true }),
+    ],
+    leased: [button("Release", () => reclaim(queue, message)), revoke],
     scheduled: [fire, move, priority, cancel()],
     parked: [again("Retry", "kick"), cancel({ include_ready: true })],
     acked: [again("Replay", "replay")],
@@ -151,7 +182,7 @@ export function actions(queue, message) {
   const state = STATES[message.state - 1];
   return may("manage", queue)
     ? byState[state]
-    : state === "scheduled" && may("schedule", queue) && [fire, move, cancel()];
+    : may("schedule", queue) && { scheduled: [fire, move, cancel()], leased: revoke }[state];
 }
 
 function life(message, error) {
@@ -186,14 +217,12 @@ function life(message, error) {
 }
 
 /** All that is known of a message. Without `queue` it is one that has moved on: no state and no actions. */
-export function describe(message, queue, explanation) {
+export function describe(message, queue, explanation, job) {
   const content = message.body_base64
     ? Uint8Array.from(atob(message.body_base64), (letter) => letter.charCodeAt(0))
     : new TextEncoder().encode(message.body);
   const attribute = (name) => node("div", {}, `${name} = ${exactText(message.attributes, name)}`);
   const error = message.last_error || message.dead_letters?.at(-1).last_error;
-  const block = (title, text, kind) =>
-    node("div", {}, node("h3", {}, title), node("pre", { tabindex: "0", class: kind }, text));
   return node(
     "article",
     {},
@@ -201,16 +230,14 @@ export function describe(message, queue, explanation) {
       queue && actions(queue, message),
       button("Download body", () => download(message.id, content)),
     ),
+    job && followedStatus(homeOf(message, queue), job),
     explanation,
     callOf(message) && block("Task", excerpt(message, SHOWN_CHARACTERS), "task"),
-    error && block("Last error", error, "error"),
+    error && STATES[message.state - 1] !== "acked" && block("Last error", error, "error"),
     block("Body", indented(cut(bodyOf(message), SHOWN_CHARACTERS)), "body"),
     facts({
-      State: queue && [
-        badge(STATES[message.state - 1]),
-        lastMove(message, queue) ? " in the dead-letter queue " : " in ",
-        link("queue", queue),
-      ],
+      State: queue && !job && badge(STATES[message.state - 1]),
+      [lastMove(message, queue) ? "Dead-letter queue" : "Queue"]: queue && link("queue", queue),
       Id: node("code", {}, message.id),
       Size: bytes(content.length),
       Priority: count(message.priority),

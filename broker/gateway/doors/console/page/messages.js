@@ -1,5 +1,5 @@
 // The messages of a queue that are in one state, a page at a time, and what is done to many of them.
-import { call, inSteps, may, queueNow } from "./call.js";
+import { allSteps, call, may, queueNow, when } from "./call.js";
 import { ask, explain, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, errorLine, some, time } from "./format.js";
@@ -66,6 +66,9 @@ function receive(queue) {
   });
 }
 
+const readyAgain = (changed, skipped) =>
+  `${some(changed, "message")} ready again.${skipped ? ` ${count(skipped)} skipped because another message has the same dedup id.` : ""}`;
+
 async function kick(queue) {
   const { parked = 0 } = await queueNow(queue);
   ask({
@@ -74,12 +77,12 @@ async function kick(queue) {
     fields: [{ name: "wanted", label: "Number of messages", type: "number", value: parked, required: true }],
     action: "Retry",
     act: async ({ wanted }, progress) => {
-      let kicked = 0;
-      for (let step = 1; step > 0 && kicked < wanted; kicked += step) {
+      let [kicked, step] = [0, { count: 1 }];
+      for (; step.count > 0 && kicked < wanted; kicked += step.count ?? 0) {
         progress(kicked, wanted);
-        step = (await call("kick", { queue, count: Math.min(KICK_MAX, wanted - kicked) })).count ?? 0;
+        step = await call("kick", { queue, count: Math.min(KICK_MAX, wanted - kicked) });
       }
-      return `${some(kicked, "message")} ready again.`;
+      return readyAgain(kicked, step.skipped); // Each step meets the skipped ones again.
     },
   });
 }
@@ -95,7 +98,10 @@ function replay({ name, acked }) {
     danger: true,
     act: async ({ from = 0 }) => {
       const to = (await call("node-status")).cluster_ms + 1; // or what is acked meanwhile would come back without end
-      return `${some(await inSteps("replay", { queue: name, from, to }), "message")} ready again.`;
+      const steps = (more) => allSteps("replay", { queue: name, from, to, ...more });
+      // With due_from, the steps have a cursor that leads past skipped messages. It needs cluster level 4.
+      const { changed, skipped } = (await steps({ due_from: 0 }).catch(when(["Unsupported"]))) ?? (await steps());
+      return readyAgain(changed, skipped);
     },
   });
 }
@@ -127,11 +133,13 @@ function tools(queue, state, items) {
   }[state];
 }
 
-export async function messages(queue, { tab: state, after, from, task }) {
+export async function messages(queue, { tab: state, after, from, task, error }) {
   const due = state === "scheduled" && Date.parse(from) > 0 ? Date.parse(from) : undefined;
   const which = state === "retrying" ? { state: "scheduled", retry: true } : { state };
+  const [operation, fields] =
+    state === "retrying" && error ? ["retrying-list", { error_id: error }] : ["peek", { ...which, from: due }];
   const { messages: items = [], cursor } = queue[state]
-    ? await pageOf("peek", { queue: queue.name, ...which, cursor: after, from: due }, task)
+    ? await pageOf(operation, { queue: queue.name, ...fields, cursor: after }, task)
     : {};
   const results = holdsResults(queue);
   const times = results ? { Expires: "expires_at" } : TIMES[state];

@@ -7,15 +7,17 @@ import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
 import { failed } from "./failed.js";
 import { explainQueue, find } from "./find.js";
+import { finished } from "./finished.js";
 import { bytes, count, some, span, time } from "./format.js";
 import { frozenNotice, thawButton } from "./frozen.js";
-import { historyOf, plots, withRates } from "./history.js";
+import { historyOf, paceOf, plots, withRates } from "./history.js";
 import { STATES, WHY } from "./message.js";
 import { messages } from "./messages.js";
 import { button, card, cards, facts, notice, tabBar } from "./parts.js";
 import { push, pushTrouble, rateNotice, targetOf } from "./push.js";
 import { scheduledOf } from "./queues.js";
 import { redrives } from "./redrives.js";
+import { retrying } from "./retrying.js";
 import { go, here, varied } from "./route.js";
 import { rules } from "./rules.js";
 import { settings } from "./settings.js";
@@ -23,14 +25,14 @@ import { backlogOf, deadOf, holdsResults } from "./survey.js";
 import { topicsOf } from "./topics.js";
 
 const PAUSES = { 1: "stops deliveries", 2: "rejects sends", 3: "rejects sends and stops deliveries" };
-const COUNTED = [...STATES, "retrying", "dead"];
+const COUNTED = [...STATES, "retrying", "dead", "finished"];
 /** The tabs, and the views of each with their labels. `tab` in the URL names a view. */
 const TABS = {
   Ready: { ready: "" },
   Leased: { leased: "" },
   Scheduled: { scheduled: "All", retrying: "Retrying", recurring: "Recurring rules" },
   "Dead letters": { dead: "By error", parked: "Parked" },
-  Acked: { acked: "" },
+  Finished: { finished: "Jobs", acked: "Kept for replay" },
   History: { history: "Charts", totals: "Totals", contents: "Contents" },
   Delivery: { push: "Push", clients: "Clients", topics: "Topics" },
   Settings: { settings: "" },
@@ -146,16 +148,17 @@ function notices(one) {
 }
 
 /** The views that the user may see: name -> function of (queue, view). */
-function viewsOf({ name, parked, retrying, dead_held, frozen_at }, chosen) {
+function viewsOf({ name, parked, acked, retrying: retries, dead_held, frozen_at }, chosen) {
   const reads = may("receive", name) && !frozen_at;
   const all = {
     ready: reads && messages,
     leased: reads && messages,
-    retrying: reads && (retrying || chosen === "retrying") && messages,
+    retrying: reads && (retries || chosen === "retrying") && retrying,
     scheduled: reads && messages,
     dead: reads && failed,
     parked: reads && (parked || chosen === "parked") && messages,
-    acked: reads && messages,
+    finished: reads && finished,
+    acked: reads && (acked || chosen === "acked") && messages,
     history: ({ history }) => plots(history, dead_held),
     push: reads && push,
     clients: may("cluster") && clients,
@@ -196,15 +199,27 @@ function tabBars(one, views, current) {
   ];
 }
 
-function figures(one, rates) {
+/** The run time is marked if it has doubled or halved within the range of the charts. */
+function runTimeCard({ now, earlier }) {
+  const slower = now > 2 * earlier + 10;
+  const changed = slower || earlier > 2 * now + 10;
+  const was = changed && [" ", node("small", {}, `(was ${span(earlier)})`)];
+  return card("Run time", now === undefined ? "–" : [span(now), was], slower && "warn");
+}
+
+function figures(one, history) {
+  const rates = one.rates ?? history.rates.at(-1);
   const rate = (label, field) => card(label, rates ? count(rates[field]) : "…");
   const dead = deadOf(one) + (one.dead_held ?? 0);
+  const pace = paceOf(history, one.created_at);
+  const backlogMs = one.leased && !one.paused ? (backlogOf(one) * pace.now) / one.leased : 0;
   return cards(
-    card("Ready", count(backlogOf(one))),
+    card("Ready", [count(backlogOf(one)), backlogMs >= 1000 && [" ", node("small", {}, `(needs ${span(backlogMs)})`)]]),
     card("Leased", count(one.leased)),
     card(holdsResults(one) ? "Results" : "Scheduled", scheduledOf(one)),
     card("Dead letters", count(dead), dead && "bad"),
     card("Oldest wait", one.oldest_ready && backlogOf(one) ? span(one.oldest_ready) : "–"),
+    runTimeCard(pace),
     rate("Sent/s", "sent"),
     rate("Acked/s", "acked_total"),
     rate("Failed/s", "failed"),
@@ -242,7 +257,7 @@ export async function queue(name, view) {
     content: [
       notices(one),
       !(target && tab === "push") && ((target && pushTrouble(target)) || rateNotice(one)),
-      figures(one, one.rates ?? history.rates.at(-1)),
+      figures(one, history),
       moving.running,
       tabBars(one, tabs, tab),
       node("div", { id: "tab", "data-key": tab }, content),

@@ -64,10 +64,12 @@ const nameOf = ({ name, paused, dead_held, scheduled, frozen_at }) => [
   dead_held && [" ", badge(`holds ${some(dead_held, "dead letter")}`)],
 ];
 
+export const retryingLink = ({ name }, text) => node("a", { href: address("queue", name, { tab: "retrying" }) }, text);
+
 /** Retries are among the scheduled messages. */
-export const scheduledOf = ({ scheduled, retrying }) => [
-  count(scheduled),
-  retrying && [" ", node("small", {}, `(${count(retrying)} retrying)`)],
+export const scheduledOf = (queue) => [
+  count(queue.scheduled),
+  queue.retrying && [" ", node("small", {}, "(", retryingLink(queue, `${count(queue.retrying)} retrying`), ")")],
 ];
 
 /** Nodes of release 0.2.0 have no `dead`, and list only parked messages. */

@@ -1,7 +1,7 @@
 // Recurring messages of a queue.
 import { call, may } from "./call.js";
 import { BODY, DETAILS, entryOf } from "./compose.js";
-import { ask } from "./dialog.js";
+import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, DURATIONS, exact, time } from "./format.js";
 import { excerpt } from "./message.js";
@@ -73,6 +73,10 @@ function remove(queue, key) {
 export async function rules({ name: queue }, { after }) {
   const { recurs, more } = await call("recur-list", { queue, after, limit: PAGE_ROWS });
   const manages = may("manage", queue);
+  const actions = ({ key }) => [
+    button("Run now", () => call("recur-run", { queue, key }).then(() => done(`Sent the message of ${key}.`))),
+    button("Remove", () => remove(queue, key), "danger"),
+  ];
   return [
     manages &&
       node(
@@ -97,7 +101,7 @@ export async function rules({ name: queue }, { after }) {
         ["Last", ({ last_fired_at }) => time(last_fired_at) || "not yet", "half"],
         ["Sent", ({ fired }) => count(fired), "number"],
         ["Skipped", ({ skipped }) => count(skipped), "number"],
-        manages && ["Actions", ({ key }) => button("Remove", () => remove(queue, key), "danger")],
+        manages && ["Actions", actions],
       ],
     }),
     pager(more && recurs.at(-1).key),

@@ -10,6 +10,7 @@ const DELETING = {
   retention: ["Messages older than this are deleted immediately", ["ready", "scheduled", "parked"]],
   retain_acked: ["Acked messages older than this are deleted immediately", ["acked"]],
   retain_acked_bytes: ["Acked messages beyond this size are deleted immediately", ["acked"]],
+  keep_finished: ["The status and results of older jobs are deleted immediately", ["finished"]],
   on_full: ["With delete_oldest, sends to a full queue delete its oldest messages", ["ready"]],
   delete_unused_after: [
     "An unused queue is deleted, and with delete_unused=with_messages its messages too",
