@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define MARK_BYTES ((uint32_t)sizeof ERROR_TEXT_MARK - 1u)
+#define ERROR_CODE_BYTES 16u
 
 static bool continues(uint8_t byte)
 {
@@ -178,6 +179,21 @@ static bool is_exception(struct slice word, bool is_first, struct slice after)
              memchr(word.data, '.', word.len) != NULL));
 }
 
+/* As in "E1234" or "ORA-00942: table does not exist", at the start of a line. */
+static bool is_error_code(struct slice word, struct slice after)
+{
+    bool is_upper_case = true;
+
+    for (uint32_t i = 0; i < word.len; i++) {
+        if (is_one_of(word.data[i], ".:@/")) {
+            return false;
+        }
+        is_upper_case = is_upper_case && (word.data[i] < 'a' || word.data[i] > 'z');
+    }
+    return is_letter(word.data[0]) && word.len <= ERROR_CODE_BYTES &&
+           (after.len == 0 || (is_upper_case && begins_with(after, ":")));
+}
+
 /* As in "550 mailbox full", "send failed: 550 mailbox full", "HTTP 503" or "exit status 2". */
 static bool is_status_code(struct slice word, struct slice before, struct slice after)
 {
@@ -217,6 +233,7 @@ struct slice error_text_mask(struct slice line, uint8_t *room)
         }
         after = rest_from(line, at + word.len);
         if (varies && !is_exception(word, at == 0, after) &&
+            !(at == 0 && is_error_code(word, after)) &&
             !is_status_code(word, slice_of(line.data, at), after)) {
             room[len++] = '*';
         } else {

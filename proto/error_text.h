@@ -27,8 +27,8 @@ struct slice error_text_line(struct slice text);
 struct slice error_text_summary(struct slice text);
 
 /* A line with `*` in place of its numbers, ids and addresses, so that similar errors are equal.
- * The name of an exception and a status code are kept, because they tell errors apart. The result
- * is written to `room`, which needs as many bytes as the line has. */
+ * The name of an exception and a status or error code are kept, because they tell errors apart.
+ * The result is written to `room`, which needs as many bytes as the line has. */
 struct slice error_text_mask(struct slice line, uint8_t *room);
 
 uint64_t error_text_hash(struct slice text);

@@ -3,6 +3,8 @@
 
 #include "broker/tool/tool_command.h"
 
+#include <inttypes.h>
+
 int tool_ask(struct tool *t, const struct op_request *request,
              client_convert_fn convert, struct client_answer **answer)
 {
@@ -23,4 +25,17 @@ int tool_ask(struct tool *t, const struct op_request *request,
     return client_ask(client, call, convert, answer, &error) == HF_OK
                ? TOOL_DONE
                : tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
+}
+
+int tool_report_skipped(struct tool *t, uint64_t skipped)
+{
+    if (skipped == 0) {
+        return TOOL_DONE;
+    }
+    (void)fflush(stdout); /* a failed write shows in ferror at the end */
+    format_print(stderr,
+                 "holdfast: %s: %" PRIu64 " skipped because another message in the queue has "
+                 "the same dedup id\n",
+                 t->command->name, skipped);
+    return TOOL_REFUSED;
 }

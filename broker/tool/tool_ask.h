@@ -11,4 +11,7 @@ struct tool;
 int tool_ask(struct tool *t, const struct op_request *request,
              client_convert_fn convert, struct client_answer **answer);
 
+/* Say on stderr that a kick or a replay left `skipped` messages, if it did. Returns the exit code. */
+int tool_report_skipped(struct tool *t, uint64_t skipped);
+
 #endif

@@ -230,25 +230,40 @@ static const struct tool_flag explain_flags[] = {
 };
 
 #define ERROR_FLAG                                                                     \
-    {"error", "ERROR", false, "the dead letters with this error: its ID, its line as " \
-                              "listed, or its whole text"}
+    {"error", "ERROR", false, "the messages with this error: its ID as listed, or any " \
+                              "part of its text"}
+
+#define RETRYING_FLAG                                                                  \
+    {"retrying", NULL, false, "the messages that wait for a retry, instead of the dead letters"}
 
 #define TASK_FLAG                                                                      \
     {"task", "NAME", false, "only the Celery or Django tasks with this name; the "     \
                             "module can be left out, and * matches any text"}
 
 static const struct tool_flag failed_list_flags[] = {
+    RETRYING_FLAG,
     ERROR_FLAG,
     TASK_FLAG,
-    {"all", NULL, false, "list the dead letters, whatever their error"},
+    {"all", NULL, false, "list the messages, whatever their error"},
     {"limit", "N", false, "show up to N errors or messages (default: 20; with --json, all)"},
     {NULL, NULL, false, NULL},
 };
 
 static const struct tool_flag failed_flags[] = {
+    RETRYING_FLAG,
     ERROR_FLAG,
     TASK_FLAG,
-    {"all", NULL, false, "all dead letters of the queue"},
+    {"all", NULL, false, "all of them, whatever their error"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag failed_delete_flags[] = {
+    RETRYING_FLAG,
+    {"error", "ERROR", false, "the messages with this error: its ID, its line as listed, or its "
+                              "whole text"},
+    {"partial", NULL, false, "let --error match any part of the text, as in 'failed list'"},
+    TASK_FLAG,
+    {"all", NULL, false, "all of them, whatever their error"},
     {NULL, NULL, false, NULL},
 };
 
@@ -306,7 +321,8 @@ static const struct tool_flag schedule_cancel_flags[] = {
     {"include-ready", NULL, false,
      "also cancel parked messages, and ready messages that were never delivered"},
     {"revoke", NULL, false,
-     "also cancel leased messages; their receipts become invalid"},
+     "also cancel leased messages, whose receipts become invalid, and those that are ready "
+     "again after a delivery"},
     VERSION_FLAG,
     {NULL, NULL, false, NULL},
 };
@@ -730,22 +746,29 @@ const struct tool_command tool_commands[] = {
      "Give a message ID or --key; with neither, it explains the queue. With --json, "
      "'reason' is a stable word for scripts.",
      explain_flags, tool_explain},
-    {"failed list", "QUEUE", 1, 1, "list a queue's dead letters, by error",
+    {"failed list", "QUEUE", 1, 1, "list a queue's dead letters or waiting retries, by error",
      "Dead letters are the queue's parked messages, and the messages in its dead-letter "
-     "queue that came from it. Without --error, --task and --all, they are counted by error.",
+     "queue that came from it. Without --error, --task and --all, they are counted by error. "
+     "Errors that differ only in numbers, ids and addresses are counted together, and shown "
+     "with * in those places.",
      failed_list_flags, tool_failed_list},
-    {"failed retry", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "retry dead letters",
+    {"failed retry", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "retry dead letters, or waiting retries now",
      "Use this command to retry a queue's failed messages, whether they are parked or in "
      "its dead-letter queue. Use 'redrive start' to move a whole dead-letter queue in the "
      "background or at a limited rate, and 'kick' to retry a number of parked messages.\n"
      "Give message IDs, --all, or --error, --task or both. The messages become ready in QUEUE, with their "
-     "counters at 0. Exits with 1 if a message was skipped, for example because the queue "
-     "is full.",
+     "counters at 0; with --retrying, they keep their counters. Exits with 1 if --error or --task "
+     "matches nothing, or if a message was skipped, for example because the queue is full or "
+     "another message has its dedup id.",
      failed_flags, tool_failed_retry},
-    {"failed delete", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "delete dead letters of a queue",
-     "Give message IDs, --all, or --error, --task or both. Exits with 1 if a message was skipped, for "
-     "example because a consumer holds it.",
-     failed_flags, tool_failed_delete},
+    {"failed park", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "park messages that wait for a retry",
+     "The messages stay in QUEUE as dead letters, until 'failed retry' or 'failed delete'. Select "
+     "them as for 'failed retry'; --retrying is implied.",
+     failed_flags, tool_failed_park},
+    {"failed delete", "QUEUE [ID...]", 1, TOOL_WORDS_ANY, "delete dead letters or waiting retries",
+     "Give message IDs, --all, or --error, --task or both. Exits with 1 if --error or --task matches "
+     "nothing, or if a message was skipped, for example because a consumer holds it.",
+     failed_delete_flags, tool_failed_delete},
     {"tx", "[FILE]", 0, 1, "run several operations in one transaction",
      "Reads up to 256 items from FILE or stdin, one JSON object per line, and "
      "applies them in order. If an item is rejected, nothing is applied and the "
@@ -778,8 +801,8 @@ const struct tool_command tool_commands[] = {
      "Give a message ID, or use --key to cancel all messages with that key. A "
      "message that is leased, or that was delivered before and is ready again, is "
      "cancelled only with --revoke. If a message cannot be cancelled, the command "
-     "fails and reports its state. With --key, it fails only if no message could be "
-     "cancelled.",
+     "fails and reports its state. With --key, it cancels what it can, says how many "
+     "messages are left and why, and exits with 1 if there are any.",
      schedule_cancel_flags, tool_schedule_cancel},
     {"schedule reschedule", "QUEUE [ID]", 1, 2, "change a message's delivery time",
      NULL, schedule_reschedule_flags, tool_schedule_reschedule},
@@ -795,6 +818,10 @@ const struct tool_command tool_commands[] = {
      "its next run time if the schedule is unchanged. A time that daylight saving "
      "skips or repeats runs exactly once.",
      recur_set_flags, tool_recur_set},
+    {"recur run", "QUEUE KEY", 2, 2, "send a rule's message now",
+     "The rule's schedule stays as it is. A rule with --overlap skip refuses while its previous "
+     "message is not done.",
+     NULL, tool_recur_run},
     {"recur remove", "QUEUE KEY", 2, 2, "remove a rule; sent messages are kept", NULL, NULL,
      tool_recur_remove},
     {"recur list", "QUEUE", 1, 1, "list rules and their next run times",

@@ -95,6 +95,7 @@ int tool_schedule_priority(struct tool *t);
 
 /* tool_recur.c */
 int tool_recur_set(struct tool *t);
+int tool_recur_run(struct tool *t);
 int tool_recur_remove(struct tool *t);
 int tool_recur_list(struct tool *t);
 
@@ -113,6 +114,7 @@ int tool_explain(struct tool *t);
 /* tool_failed.c */
 int tool_failed_list(struct tool *t);
 int tool_failed_retry(struct tool *t);
+int tool_failed_park(struct tool *t);
 int tool_failed_delete(struct tool *t);
 
 /* tool_frozen.c. The first three serve the commands of queues, topics and features. */

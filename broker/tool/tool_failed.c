@@ -1,4 +1,4 @@
-/* tool_failed.c: `failed list`, `failed retry` and `failed delete`. */
+/* tool_failed.c: `failed list`, `failed retry`, `failed park` and `failed delete`. */
 #include "proto/client/client.h" /* first: its statuses replace those of holdfast.h */
 
 #include "broker/base/progress.h"
@@ -19,7 +19,9 @@
 /* What the command line selects, and how far the requests have come. */
 struct selection {
     struct tool *t;
+    bool retrying; /* The messages that wait for a retry, instead of the dead letters. */
     bool all;
+    bool partial; /* `error` may be a part of a message's error. */
     const char *task;
     struct slice error_id;
     struct slice error;
@@ -33,13 +35,29 @@ static void read_selection(struct tool *t, struct selection *s)
     const char *error = tool_flag(t, "error");
 
     *s = (struct selection){
-        .t = t, .all = tool_flag(t, "all") != NULL, .task = tool_flag(t, "task")};
+        .t = t,
+        .retrying = tool_flag(t, "retrying") != NULL,
+        .all = tool_flag(t, "all") != NULL,
+        .task = tool_flag(t, "task"),
+    };
     if (error != NULL && strlen(error) == ID_TEXT - 1 &&
         encoding_from_hex(slice_text(error), s->id_bytes)) {
         s->error_id = slice_of(s->id_bytes, sizeof s->id_bytes);
     } else if (error != NULL) {
         s->error = slice_text(error);
+        s->partial = true;
     }
+}
+
+static const char *noun_of(const struct selection *s)
+{
+    return s->retrying ? "waiting retries" : "dead letters";
+}
+
+static void print_none(FILE *out, const struct selection *s)
+{
+    fprintf(out, "no %s%s%s", noun_of(s), s->task != NULL ? " of this task" : "",
+            tool_flag(s->t, "error") != NULL ? " with this error" : "");
 }
 
 /* False: that was the last page. */
@@ -56,14 +74,14 @@ static bool turn_page(struct selection *s, struct slice cursor)
 static struct op_request list_request(const struct selection *s, bool by_error,
                                       int64_t limit)
 {
-    return (struct op_request){
-        .op = OP_FAILED_LIST,
-        .failed_list = {.queue = slice_text(s->t->words[0]),
-                        .by_error = by_error,
-                        .error_id = s->error_id,
-                        .last_error = s->error,
-                        .cursor = s->cursor,
-                        .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST}};
+#define FIELDS                                                                         \
+    .queue = slice_text(s->t->words[0]), .by_error = by_error, .error_id = s->error_id, \
+    .last_error = s->error, .partial = s->partial, .cursor = s->cursor,                \
+    .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
+    return s->retrying
+               ? (struct op_request){.op = OP_RETRYING_LIST, .retrying_list = {FIELDS}}
+               : (struct op_request){.op = OP_FAILED_LIST, .failed_list = {FIELDS}};
+#undef FIELDS
 }
 
 /* ---- the list of messages ---- */
@@ -94,8 +112,8 @@ static int list_messages(struct selection *s, int64_t limit)
         client_answer_free(answer);
     }
     if (left == limit && !s->t->json) {
-        printf("no dead letters%s%s\n", s->task != NULL ? " of this task" : "",
-               tool_flag(s->t, "error") != NULL ? " with this error" : "");
+        print_none(stdout, s);
+        putchar('\n');
     } else if (more) {
         fprintf(stderr,
                 "holdfast: failed list: there are more; raise --limit to see them\n");
@@ -169,8 +187,9 @@ static void show_error(const struct tool *t, json_t *row)
     putchar('\n');
 }
 
-static int show_errors(struct tool *t, json_t *rows, int64_t limit)
+static int show_errors(const struct selection *s, json_t *rows, int64_t limit)
 {
+    struct tool *t = s->t;
     size_t count = 0;
     json_t **sorted = calloc(json_object_size(rows) + 1, sizeof(json_t *));
     json_int_t total = 0;
@@ -187,7 +206,7 @@ static int show_errors(struct tool *t, json_t *rows, int64_t limit)
     }
     qsort(sorted, count, sizeof(json_t *), by_count);
     if (!t->json && count == 0) {
-        printf("no dead letters\n");
+        printf("no %s\n", noun_of(s));
     } else if (!t->json) {
         printf("%7s  %-16s  %-24s  %s\n", "COUNT", "ERROR ID", "LATEST", "ERROR");
     }
@@ -196,10 +215,9 @@ static int show_errors(struct tool *t, json_t *rows, int64_t limit)
     }
     if ((int64_t)count > limit) {
         fprintf(stderr,
-                "holdfast: failed list: %lld dead letters have %zu errors; raise "
-                "--limit to "
+                "holdfast: failed list: %lld %s have %zu errors; raise --limit to "
                 "see them all\n",
-                (long long)total, count);
+                (long long)total, noun_of(s), count);
     }
     free(sorted);
     return TOOL_DONE;
@@ -225,13 +243,14 @@ static int list_errors(struct selection *s, int64_t limit)
             client_answer_free(answer);
         }
     }
-    rc = rc == TOOL_DONE ? show_errors(s->t, rows, limit) : rc;
+    rc = rc == TOOL_DONE ? show_errors(s, rows, limit) : rc;
     json_decref(rows);
     return rc;
 }
 
-/* People also ask this of the dead-letter queue, where "no dead letters" would mislead. */
-static int hint_at_sources(struct selection *s)
+/* "No dead letters" would mislead people who ask this of the dead-letter queue, or whose failed
+ * jobs still wait for a retry. */
+static int hint_at_others(struct selection *s)
 {
     const struct op_request request = {.op = OP_QUEUE_SHOW,
                                        .queue_show.queue = slice_text(s->t->words[0])};
@@ -241,14 +260,22 @@ static int hint_at_sources(struct selection *s)
     if (rc != TOOL_DONE) {
         return rc;
     }
-    if (answer->reply.queue_list.count == 1 &&
-        answer->reply.queue_list.queues[0].dead_held > 0) {
-        (void)fflush(stdout); /* a failed write shows in ferror at the end */
-        format_print(stderr,
-                     "holdfast: %s: %s holds dead letters of other queues (%" PRIu64
-                     "): name the queue in which they failed\n",
-                     s->t->command->name, s->t->words[0],
-                     answer->reply.queue_list.queues[0].dead_held);
+    (void)fflush(stdout); /* a failed write shows in ferror at the end */
+    for (uint32_t i = 0; i < answer->reply.queue_list.count && !s->retrying; i++) {
+        const struct op_queue_info *queue = &answer->reply.queue_list.queues[i];
+
+        if (queue->dead_held > 0) {
+            format_print(stderr,
+                         "holdfast: %s: %s holds dead letters of other queues (%" PRIu64
+                         "): name the queue in which they failed\n",
+                         s->t->command->name, s->t->words[0], queue->dead_held);
+        }
+        if (queue->retrying > 0) {
+            format_print(stderr,
+                         "holdfast: %s: %s has messages that wait for a retry (%" PRIu64
+                         "): add --retrying to select those\n",
+                         s->t->command->name, s->t->words[0], queue->retrying);
+        }
     }
     client_answer_free(answer);
     return TOOL_DONE;
@@ -275,10 +302,10 @@ int tool_failed_list(struct tool *t)
     rc = s.all || s.task != NULL || tool_flag(t, "error") != NULL
              ? list_messages(&s, limit)
              : list_errors(&s, limit);
-    return rc == TOOL_DONE && !t->json ? hint_at_sources(&s) : rc;
+    return rc == TOOL_DONE && !t->json ? hint_at_others(&s) : rc;
 }
 
-/* ---- retry and delete ---- */
+/* ---- retry, park and delete ---- */
 
 struct totals {
     uint64_t count;
@@ -287,11 +314,11 @@ struct totals {
 };
 
 /* One request. `entries` may be NULL. */
-static int change_page(struct selection *s, enum op_code op,
+static int change_page(struct selection *s, enum retrying_action action,
                        struct op_failed_entry *entries, uint32_t count,
                        struct totals *sum)
 {
-    struct op_request request = {.op = op};
+    struct op_request request;
     struct client_answer *answer = NULL;
     const struct op_failed_reply *page;
     int rc;
@@ -299,11 +326,14 @@ static int change_page(struct selection *s, enum op_code op,
 #define FIELDS                                                                         \
     .queue = slice_text(s->t->words[0]), .entries = entries, .count = count,           \
     .error_id = s->error_id, .last_error = s->error, .all = s->all,                    \
-    .cursor = s->cursor
-    if (op == OP_FAILED_RETRY) {
-        request.failed_retry = (struct op_failed_retry){FIELDS};
+    .partial = s->partial, .cursor = s->cursor
+    if (s->retrying) {
+        request = (struct op_request){.op = OP_RETRYING_CHANGE,
+                                      .retrying_change = {FIELDS, .kind = action}};
+    } else if (action == RETRYING_RETRY) {
+        request = (struct op_request){.op = OP_FAILED_RETRY, .failed_retry = {FIELDS}};
     } else {
-        request.failed_delete = (struct op_failed_delete){FIELDS};
+        request = (struct op_request){.op = OP_FAILED_DELETE, .failed_delete = {FIELDS}};
     }
 #undef FIELDS
     rc = tool_ask(s->t, &request, NULL, &answer);
@@ -322,7 +352,7 @@ static int change_page(struct selection *s, enum op_code op,
     return TOOL_DONE;
 }
 
-static int change_listed(struct selection *s, enum op_code op, struct totals *sum)
+static int change_listed(struct selection *s, enum retrying_action action, struct totals *sum)
 {
     struct op_failed_entry entries[LIMIT_BATCH];
     uint32_t count = 0;
@@ -334,7 +364,7 @@ static int change_listed(struct selection *s, enum op_code op, struct totals *su
         (void)format_read_id(s->t->words[i], &id); /* change() has checked it */
         entries[count++] = (struct op_failed_entry){true, {id.high, id.low}};
         if (count == LIMIT_BATCH || i + 1 == s->t->word_count) {
-            rc = change_page(s, op, entries, count, sum);
+            rc = change_page(s, action, entries, count, sum);
             count = 0;
         }
     }
@@ -369,9 +399,9 @@ static int find_tasks(struct selection *s, FILE *found)
 }
 
 /* All are found first, so that a task that fails again is not retried twice. */
-static int change_tasks(struct selection *s, enum op_code op, struct totals *sum)
+static int change_tasks(struct selection *s, enum retrying_action action, struct totals *sum)
 {
-    struct selection by_id = {.t = s->t};
+    struct selection by_id = {.t = s->t, .retrying = s->retrying};
     char *bytes = NULL;
     size_t size = 0;
     FILE *found = open_memstream(&bytes, &size);
@@ -384,14 +414,36 @@ static int change_tasks(struct selection *s, enum op_code op, struct totals *sum
     for (size_t at = 0; at < size && rc == TOOL_DONE; at += LIMIT_BATCH) {
         struct op_failed_entry *entries = (void *)bytes;
 
-        rc = change_page(&by_id, op, entries + at,
+        rc = change_page(&by_id, action, entries + at,
                          (uint32_t)MIN(size - at, LIMIT_BATCH), sum);
     }
     free(bytes);
     return rc;
 }
 
-static int change(struct tool *t, enum op_code op, const char *done)
+/* An error or a task that matches nothing is probably misspelled, so it is a failure. --all is not,
+ * because scripts run it on queues without failures. */
+static int report_no_match(struct selection *s)
+{
+    int rc = TOOL_DONE;
+
+    if (!s->all) {
+        (void)fflush(stdout); /* a failed write shows in ferror at the end */
+        fprintf(stderr, "holdfast: %s: there are ", s->t->command->name);
+        print_none(stderr, s);
+        fprintf(stderr, ": %s\n",
+                s->error.len > 0 && !s->partial
+                    ? "to select by a part of the text, add --partial"
+                : s->retrying ? "'holdfast failed list --retrying' shows their errors"
+                              : "'holdfast failed list' shows their errors");
+    }
+    if (!s->t->json) {
+        rc = hint_at_others(s);
+    }
+    return rc == TOOL_DONE && !s->all ? TOOL_REFUSED : rc;
+}
+
+static int change(struct tool *t, enum retrying_action action, const char *done)
 {
     struct totals sum = {0};
     struct selection s;
@@ -399,6 +451,9 @@ static int change(struct tool *t, enum op_code op, const char *done)
     int rc;
 
     read_selection(t, &s);
+    s.retrying = s.retrying || action == RETRYING_PARK;
+    /* Scripts of earlier releases delete by a whole error, and must not begin to delete more. */
+    s.partial = s.partial && (action != RETRYING_DELETE || tool_flag(t, "partial") != NULL);
     if ((t->word_count > 1) + (tool_flag(t, "error") != NULL || s.task != NULL) +
             s.all !=
         1) {
@@ -416,9 +471,9 @@ static int change(struct tool *t, enum op_code op, const char *done)
     }
     progress_start(t->progress, stderr, t->command->name, PROGRESS_MESSAGES);
     do {
-        rc = t->word_count > 1 ? change_listed(&s, op, &sum)
-             : s.task != NULL  ? change_tasks(&s, op, &sum)
-                               : change_page(&s, op, NULL, 0, &sum);
+        rc = t->word_count > 1 ? change_listed(&s, action, &sum)
+             : s.task != NULL  ? change_tasks(&s, action, &sum)
+                               : change_page(&s, action, NULL, 0, &sum);
         progress_report(t->progress, sum.count, 0);
     } while (rc == TOOL_DONE && s.cursor.data != NULL);
     progress_clear(t->progress);
@@ -432,8 +487,10 @@ static int change(struct tool *t, enum op_code op, const char *done)
     } else {
         printf("%" PRIu64 " %s\n", sum.count, done);
     }
-    if (sum.count == 0 && !t->json) {
-        rc = hint_at_sources(&s);
+    if (sum.count == 0 && sum.skipped == 0) {
+        rc = report_no_match(&s);
+    } else if (sum.count == 0 && t->word_count > 1 && !t->json) {
+        rc = hint_at_others(&s);
     }
     if (sum.skipped > 0) {
         (void)fflush(stdout); /* a failed write shows in ferror at the end */
@@ -446,10 +503,15 @@ static int change(struct tool *t, enum op_code op, const char *done)
 
 int tool_failed_retry(struct tool *t)
 {
-    return change(t, OP_FAILED_RETRY, "retried");
+    return change(t, RETRYING_RETRY, "retried");
+}
+
+int tool_failed_park(struct tool *t)
+{
+    return change(t, RETRYING_PARK, "parked");
 }
 
 int tool_failed_delete(struct tool *t)
 {
-    return change(t, OP_FAILED_DELETE, "deleted");
+    return change(t, RETRYING_DELETE, "deleted");
 }

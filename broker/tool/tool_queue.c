@@ -1,4 +1,6 @@
 /* tool_queue.c: queue create, set, show, list, delete, purge; stats. */
+#include "broker/tool/tool_ask.h" /* first: its statuses replace those of holdfast.h */
+
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_frozen.h"
@@ -507,6 +509,41 @@ int tool_queue_purge(struct tool *t)
     return print_count(t, "purged", count);
 }
 
+/* Replay all messages that were acked since `from_ms`. With `due_from`, each response has a cursor
+ * that leads past the skipped messages. */
+static int replay_since(struct tool *t, int64_t from_ms)
+{
+    struct op_request request = {.op = OP_REPLAY,
+                                 .replay = {.queue = slice_text(t->words[0]),
+                                            .from = {.set = true, .value = from_ms},
+                                            .due_from.set = true}};
+    struct client_answer *last = NULL;
+    uint64_t count = 0;
+    uint64_t skipped = 0;
+    int rc;
+
+    do {
+        struct client_answer *next = NULL;
+
+        rc = tool_ask(t, &request, NULL, &next);
+        client_answer_free(last);
+        last = next;
+        if (rc != TOOL_DONE) {
+            return rc;
+        }
+        count += last->reply.count.count;
+        skipped += last->reply.count.skipped;
+        request.replay.cursor = last->reply.count.cursor;
+        if (!request.replay.to.set) {
+            /* What is acked again meanwhile is not replayed a second time. */
+            request.replay.to = client_optional(true, last->reply.stamp.cluster_ms + 1);
+        }
+    } while (last->reply.count.more);
+    client_answer_free(last);
+    (void)print_count(t, "replayed", count);
+    return tool_report_skipped(t, skipped);
+}
+
 int tool_replay(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
@@ -523,6 +560,9 @@ int tool_replay(struct tool *t)
     }
     if (replay.has_id && !format_read_id(t->words[1], &replay.id)) {
         return tool_usage(t, "%s is not a message ID", t->words[1]);
+    }
+    if (has_from && client_require_level(client, 7, &error) == HF_OK) {
+        return replay_since(t, replay.from_ms);
     }
     if (hf_replay(client, t->words[0], &replay, &count, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);

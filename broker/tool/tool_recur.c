@@ -1,4 +1,6 @@
-/* tool_recur.c: recur set, remove, list. */
+/* tool_recur.c: recur set, run, remove, list. */
+#include "broker/tool/tool_ask.h" /* first: its statuses replace those of holdfast.h */
+
 #include "broker/base/installed.h"
 #include "broker/base/invisible.h"
 #include "broker/tool/tool_command.h"
@@ -179,6 +181,29 @@ int tool_recur_set(struct tool *t)
         return tool_refused(t, t->words[1], &error);
     }
     print_set(t, existed != 0, next_ms);
+    return TOOL_DONE;
+}
+
+int tool_recur_run(struct tool *t)
+{
+    const struct op_request request = {
+        .op = OP_RECUR_RUN,
+        .recur_run = {.queue = slice_text(t->words[0]), .key = slice_text(t->words[1])}};
+    struct client_answer *answer = NULL;
+    char id[HF_ID_TEXT];
+    const int rc = tool_ask(t, &request, NULL, &answer);
+
+    if (rc != TOOL_DONE) {
+        return rc;
+    }
+    hf_id_format((struct hf_id){answer->reply.recur_run.id.high, answer->reply.recur_run.id.low},
+                 id);
+    client_answer_free(answer);
+    if (t->json) {
+        tool_print(json_pack("{s:s, s:s}", "queue", t->words[0], "id", id));
+    } else {
+        printf("%s sent\n", id);
+    }
     return TOOL_DONE;
 }
 

@@ -1,4 +1,6 @@
 /* tool_schedule.c: schedule list, count, get, cancel, reschedule, fire, priority. */
+#include "proto/client/client.h" /* first: its statuses replace those of holdfast.h */
+
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 
@@ -258,7 +260,7 @@ int tool_schedule_get(struct tool *t)
 }
 
 static void print_changed(const struct hf_change *change,
-                          const struct hf_changed *changed)
+                          const struct hf_changed *changed, const struct client_left *left)
 {
     static const char *const done[] = {
         [HF_CHANGE_CANCEL] = "cancelled",
@@ -279,6 +281,9 @@ static void print_changed(const struct hf_change *change,
             format_time(changed->due_ms, due);
             printf(", due %s", due);
         }
+        if (left->count > 0) {
+            printf(", %s%" PRIu64 " left", left->is_lower_bound ? "at least " : "", left->count);
+        }
         printf("\n");
         return;
     }
@@ -296,9 +301,25 @@ static void print_changed(const struct hf_change *change,
     printf("\n");
 }
 
+/* A message that a cancel has left will still run, so that is a failure. The other changes are
+ * meant only for the messages of a key that still wait. */
+static int report_left(const struct tool *t, const struct hf_change *change,
+                       const struct client_left *left)
+{
+    if (left->count == 0) {
+        return TOOL_DONE;
+    }
+    (void)fflush(stdout); /* a failed write shows in ferror at the end */
+    format_print(stderr, "holdfast: %s: not all messages of the key were %s%s%s\n",
+                 t->command->name, change->kind == HF_CHANGE_CANCEL ? "cancelled" : "changed",
+                 left->why[0] != '\0' ? ": " : "", left->why);
+    return change->kind == HF_CHANGE_CANCEL ? TOOL_REFUSED : TOOL_DONE;
+}
+
 static int change(struct tool *t, struct hf_change *change)
 {
     struct hf_client *client = tool_client(t);
+    struct client_left left = {0};
     struct hf_changed changed;
     struct hf_error error;
     bool has;
@@ -310,12 +331,13 @@ static int change(struct tool *t, struct hf_change *change)
         return TOOL_USAGE;
     }
     change->if_version = (uint64_t)version;
-    if ((of_topic(t) ? hf_topic_change : hf_change)(client, t->words[0], change, &changed, &error) != HF_OK) {
+    if (client_change(client, of_topic(t) ? OP_TOPIC_MODIFY : OP_MODIFY, t->words[0], change,
+                      &changed, &left, &error) != HF_OK) {
         return tool_refused(t, change->key != NULL ? change->key : t->words[1], &error);
     }
     if (!t->json) {
-        print_changed(change, &changed);
-        return TOOL_DONE;
+        print_changed(change, &changed, &left);
+        return report_left(t, change, &left);
     }
     line = json_pack("{s:s, s:s, s:I, s:s, s:s}", of_topic(t) ? "topic" : "queue", t->words[0],
                      change->key != NULL ? "key" : "id",
@@ -329,8 +351,11 @@ static int change(struct tool *t, struct hf_change *change)
         (void)json_object_set_new(line, "version",
                                   json_integer((json_int_t)changed.version));
     }
+    if (change->key != NULL) {
+        (void)json_object_set_new(line, "skipped", json_integer((json_int_t)left.count));
+    }
     tool_print(line);
-    return TOOL_DONE;
+    return report_left(t, change, &left);
 }
 
 int tool_schedule_cancel(struct tool *t)

@@ -1,4 +1,6 @@
 /* tool_settle.c: ack, extend, release, fail, reject, park; kick. */
+#include "broker/tool/tool_ask.h" /* first: its statuses replace those of holdfast.h */
+
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/base/units.h"
@@ -157,9 +159,11 @@ int tool_kick(struct tool *t)
     struct hf_client *client = tool_client(t);
     const char *id_text = t->word_count > 1 ? t->words[1] : NULL;
     struct hf_id id = {0, 0};
-    struct hf_error error;
-    uint64_t count = 0;
+    struct op_request request = {.op = OP_KICK};
+    struct client_answer *answer = NULL;
+    struct op_count_reply result;
     int64_t limit = 0;
+    int rc;
     bool has;
 
     if (client == NULL || !tool_flag_number(t, "count", 1, 1024, &has, &limit)) {
@@ -171,15 +175,21 @@ int tool_kick(struct tool *t)
     if (id_text != NULL && !format_read_id(id_text, &id)) {
         return tool_usage(t, "'%s' is not a message ID", id_text);
     }
-    if (hf_kick(client, t->words[0], id_text != NULL ? &id : NULL, (unsigned)limit,
-                &count, &error) != HF_OK) {
-        return tool_refused(t, t->words[0], &error);
+    request.kick = (struct op_kick){.queue = slice_text(t->words[0]),
+                                    .has_id = id_text != NULL,
+                                    .id = {id.high, id.low},
+                                    .count = (uint32_t)limit};
+    rc = tool_ask(t, &request, NULL, &answer);
+    if (rc != TOOL_DONE) {
+        return rc;
     }
+    result = answer->reply.count;
+    client_answer_free(answer);
     if (t->json) {
         tool_print(json_pack("{s:s, s:I}", "queue", t->words[0], "messages",
-                             (json_int_t)count));
+                             (json_int_t)result.count));
     } else {
-        printf("%" PRIu64 " ready again\n", count);
+        printf("%" PRIu64 " ready again\n", result.count);
     }
-    return TOOL_DONE;
+    return tool_report_skipped(t, result.skipped);
 }

@@ -401,4 +401,19 @@ void client_report_leader(struct hf_client *c, int64_t now_ms);
 /* Returns the status that calls get for this failed handshake. */
 int client_report_tls(struct hf_client *c, unsigned node, int status, const char *why);
 
+/* ---- client_schedule.c ---- */
+
+/* The messages of a key that a change has left. */
+struct client_left {
+    uint64_t count;
+    bool is_lower_bound;
+    char why[384];
+};
+
+/* hf_change with OP_MODIFY, or hf_topic_change with OP_TOPIC_MODIFY. It adds to `left`, which may
+ * be NULL. */
+int client_change(struct hf_client *c, enum op_code code, const char *queue,
+                  const struct hf_change *change, struct hf_changed *out,
+                  struct client_left *left, struct hf_error *error);
+
 #endif

@@ -1,6 +1,8 @@
 /* client_schedule.c: schedule control of holdfast.h: count and change. */
 #include "proto/client/client.h"
 
+#include <stdio.h>
+
 void hf_schedule_free(struct hf_schedule *schedule)
 {
     client_answer_free((struct client_answer *)schedule);
@@ -116,9 +118,18 @@ static int change_page(struct hf_client *c, enum op_code code, const char *queue
     return rc;
 }
 
-static int change_all(struct hf_client *c, enum op_code code, const char *queue,
-                      const struct hf_change *change, struct hf_changed *out,
-                      struct hf_error *error)
+static void add_left(struct client_left *left, const struct op_modify_reply *page)
+{
+    left->count += page->skipped;
+    if (page->explanation.len > 0) {
+        (void)snprintf(left->why, sizeof left->why, "%.*s", (int)page->explanation.len,
+                       (const char *)page->explanation.data);
+    }
+}
+
+int client_change(struct hf_client *c, enum op_code code, const char *queue,
+                  const struct hf_change *change, struct hf_changed *out,
+                  struct client_left *left, struct hf_error *error)
 {
     struct client_answer *page = NULL;
     struct hf_changed first = {.count = 0};
@@ -134,6 +145,9 @@ static int change_all(struct hf_client *c, enum op_code code, const char *queue,
     }
     do {
         rc = change_page(c, code, queue, change, &page, error);
+        if (rc == HF_OK && left != NULL) {
+            add_left(left, &page->reply.modify);
+        }
         if (rc == HF_OK && first.count > 0) {
             first.count += page->reply.modify.count;
         } else if (rc == HF_OK) {
@@ -143,7 +157,12 @@ static int change_all(struct hf_client *c, enum op_code code, const char *queue,
     client_answer_free(page);
     if (first.count > 0 && (rc == HF_E_MESSAGE_NOT_FOUND || rc == HF_E_IN_FLIGHT ||
                             rc == HF_E_INVALID_ARGUMENT || rc == HF_E_VERSION_MISMATCH)) {
-        /* None of the last ones could be changed; others were. */
+        /* None of the last ones could be changed; others were. Below level 7, their number is
+         * not reported. */
+        if (left != NULL && rc != HF_E_MESSAGE_NOT_FOUND) {
+            left->count++;
+            left->is_lower_bound = true;
+        }
         rc = HF_OK;
         if (error != NULL) {
             memset(error, 0, sizeof *error);
@@ -161,13 +180,13 @@ static int change_all(struct hf_client *c, enum op_code code, const char *queue,
 int hf_change(struct hf_client *c, const char *queue, const struct hf_change *change,
               struct hf_changed *out, struct hf_error *error)
 {
-    return change_all(c, OP_MODIFY, queue, change, out, error);
+    return client_change(c, OP_MODIFY, queue, change, out, NULL, error);
 }
 
 int hf_topic_change(struct hf_client *c, const char *topic, const struct hf_change *change,
                     struct hf_changed *out, struct hf_error *error)
 {
-    return change_all(c, OP_TOPIC_MODIFY, topic, change, out, error);
+    return client_change(c, OP_TOPIC_MODIFY, topic, change, out, NULL, error);
 }
 
 int hf_cancel(struct hf_client *c, const char *queue, struct hf_id id,

@@ -446,6 +446,15 @@ if [ "$level" -ge 2 ]; then
         hf queue freeze iced --reason "stays frozen"
         hf topic freeze iced
         hf cluster freeze USER_LIMIT
+        # Waiting retries that are changed by a part of their error, and a rule that is run at once.
+        hf queue create bounced retry=fixed retry_initial=1h retry_max=1h
+        for i in 1 2 3; do hf send bounced "$i" --key bounced; done
+        # shellcheck disable=SC2016 # The worker's shell expands it.
+        hf worker bounced --until-empty -- sh -c 'echo "no mailbox $(cat)" >&2; exit 1'
+        hf failed park bounced --error 'mailbox 1'
+        hf failed retry bounced --retrying --error 'mailbox 2'
+        hf recur set bounced report body --every 1d
+        hf recur run bounced report
     fi
     end 4 -TERM
 fi

@@ -162,6 +162,52 @@ static void retry_dead_letters(void)
         REQUEST(FAILED_RETRY, failed_retry, .queue = slice_text("q"), .all = true));
 }
 
+/* Each takes its dedup id again. */
+static void retry_unique_jobs(void)
+{
+    const struct slice queue = slice_text("q");
+
+    (void)scene_queue(slice_text("dead"), "");
+    (void)scene_queue(queue, "dead_letter=dead on_group_dead=continue dedup_mode=until_done "
+                             "dedup_scope=group");
+    (void)scene_send(queue, LIMIT_FIRE,
+                     (struct shape){.indexed = true, .dedup = true, .body_bytes = 70000});
+    scene_settle(queue, SETTLE_REJECT, scene_lease(queue, LIMIT_FIRE, (struct op_receive){0}),
+                 LIMIT_FIRE);
+    scene.rig.now_ms += 600000;
+    (void)rig_fire_due(&scene.rig); /* The queue forgets the ids. */
+    scene_scatter_both(queue);
+    scene_add(REQUEST(FAILED_RETRY, failed_retry, .queue = queue, .all = true));
+}
+
+/* The errors are just short enough for a step to visit all messages, and are masked to be compared. */
+static void change_retries(enum retrying_action kind)
+{
+    const struct slice queue = scene_queue(slice_text("q"), "");
+    struct op_settle_entry *entries;
+
+    (void)scene_send(queue, LIMIT_FIRE, (struct shape){.indexed = true});
+    entries = scene_lease(queue, LIMIT_FIRE, (struct op_receive){0});
+    for (uint32_t i = 0; i < LIMIT_FIRE; i++) {
+        entries[i].delay = (struct optional_ms){true, 3600000};
+        entries[i].reason = scene_filler(400);
+    }
+    scene_settle(queue, SETTLE_FAIL, entries, LIMIT_FIRE);
+    scene_scatter_keys(queue);
+    scene_add(REQUEST(RETRYING_CHANGE, retrying_change, .queue = queue, .kind = kind,
+                      .last_error = scene_filler(400)));
+}
+
+static void retry_now(void)
+{
+    change_retries(RETRYING_RETRY);
+}
+
+static void delete_retries(void)
+{
+    change_retries(RETRYING_DELETE);
+}
+
 static void delete_dead_letters(void)
 {
     scene_dead_letters(slice_text("q"), LIMIT_FIRE);
@@ -238,6 +284,9 @@ const struct scenario change_scenarios[] = {
     {OP_TX, "refused after 255 revokes by id", tx_revokes, HF_E_MESSAGE_NOT_FOUND},
     {OP_REPLAY, "keys and groups", replay_indexed},
     {OP_FAILED_RETRY, "dead letters", retry_dead_letters},
+    {OP_FAILED_RETRY, "unique jobs", retry_unique_jobs},
+    {OP_RETRYING_CHANGE, "retry by error", retry_now},
+    {OP_RETRYING_CHANGE, "delete by error", delete_retries},
     {OP_FAILED_DELETE, "dead letters", delete_dead_letters},
     {OP_FAILED_DELETE, "large messages by id", delete_large_by_id},
     {OP_REDRIVE_START, "256 earlier redrives", start_redrives},

@@ -312,6 +312,18 @@ static void remove_rules(void)
     }
 }
 
+static void run_rules(void)
+{
+    const struct slice queue = first_queue("");
+
+    for (uint32_t i = 0; scene_has_room(); i++) {
+        const struct op_request set = rule(i, "@hourly", LIMIT_TEMPLATE_BYTES);
+
+        (void)scene_apply(&set);
+        scene_add(REQUEST(RECUR_RUN, recur_run, .queue = queue, .key = set.recur_set.key));
+    }
+}
+
 static void store_rules(uint32_t count, const char *cron, uint32_t body_bytes,
                         enum recur_catch_up catch_up)
 {
@@ -473,6 +485,7 @@ const struct scenario timer_scenarios[] = {
     {COMMAND_FIRE, "deferred work of each kind", continue_deferred_work},
     {OP_RECUR_SET, "rare dates", set_rules},
     {OP_RECUR_REMOVE, "large templates", remove_rules},
+    {OP_RECUR_RUN, "large templates", run_rules},
     {COMMAND_GRACE, "one", begin_grace},
     {COMMAND_LEVEL, "100,000 queues", raise_level},
     {0},

@@ -8,7 +8,7 @@ import subprocess
 import unittest
 
 from queues import Queue, cli
-from servers import PORT, ROOT, api, holdfast, root
+from servers import PORT, ROOT, WORK, api, holdfast, root
 
 MARK = "\n[... truncated ...]\n"
 LONG = "first line\n" + "  é🐰\n" * 2000 + "Error: last line"
@@ -91,6 +91,62 @@ class Failed(unittest.TestCase):
         self.assertCountEqual([(m["id"], m["deliveries"]) for m in ready], [(i, 0) for i in timeouts])
         self.assertEqual(q.call("FAILED_DELETE", all=True)["count"], 1)
         self.assertEqual((self.counts(), self.dead.stats()["ready"], q.stats()["ready"]), ((0, 1, 1), 2, 4))
+
+    def test_waiting_retries_are_grouped_and_changed_by_a_part_of_their_error(self):
+        q = self.q
+        q.send(delay="1h")
+        for error in [*(f"550 mailbox user{i}@example.org unavailable" for i in range(3)), "HTTP 503", "HTTP 404"]:
+            q.send()
+            q.settle("fail", reason=error, delay="1h")
+        self.assertEqual(
+            {row["summary"]: row["count"] for row in lines("failed", "list", q.name, "--retrying")},
+            {"550 mailbox * unavailable": 3, "HTTP 503": 1, "HTTP 404": 1},
+        )
+        self.assertIn("wait for a retry (5): add --retrying", holdfast("failed", "retry", q.name, "--all").stderr)
+        for verb, error, advice in ("retry", "551", "no waiting retries"), ("delete", "404", "--partial"):
+            done = holdfast("failed", verb, q.name, "--retrying", "--error", error)
+            self.assertEqual((done.returncode, advice in done.stderr), (1, True), done.stderr)
+        self.assertEqual(cli("failed", "delete", q.name, "--retrying", "--error", "404", "--partial"), "1 deleted\n")
+        self.assertEqual(cli("failed", "retry", q.name, "--retrying", "--error", "550 mailbox"), "3 retried\n")
+        self.assertEqual([m["failures"] for m in q.call("PEEK")["messages"]], [1, 1, 1])
+        self.assertEqual(cli("failed", "park", q.name, "--all"), "1 parked\n")
+        self.assertEqual((errors(q), q.stats()["scheduled"]), ({"HTTP 503": 1}, 1))
+        self.assertEqual(cli("failed", "retry", q.name, "--error", "503"), "1 retried\n")
+
+    def test_a_cancel_by_key_says_what_it_left(self):
+        q = self.q
+        for _ in range(4):
+            q.send(keys=["k"])
+        q.receive()
+        q.settle("release")
+        done = holdfast("schedule", "cancel", q.name, "--key", "k", "--include-ready")
+        self.assertEqual((done.returncode, done.stdout), (1, "2 messages of key k: cancelled, 2 left\n"))
+        self.assertRegex(done.stderr, "holds needs revoke.*ready again after a delivery needs revoke")
+        self.assertEqual(
+            cli("schedule", "cancel", q.name, "--key", "k", "--revoke"), "2 messages of key k: cancelled\n"
+        )
+
+    def test_a_replay_says_how_many_unique_jobs_it_skipped(self):
+        q = Queue(dedup_mode="until_done", retain_acked="1h")
+        for _ in range(3):
+            q.send(dedup_id="a")
+            q.settle("ack")
+        done = holdfast("replay", q.name, "--from", "1970-01-01T00:00:01Z")
+        self.assertEqual((done.returncode, q.stats()["ready"]), (1, 1), done.stderr)
+        self.assertIn("2 skipped because another message in the queue has the same dedup id", done.stderr)
+
+    def test_a_rule_runs_now_and_keeps_its_schedule(self):
+        q = self.q
+        due = q.call("RECUR_SET", key="report", every="1h", overlap="skip", template={"body": "x"})["due"]
+        [sent] = lines("recur", "run", q.name, "report")
+        self.assertIn("not done yet", holdfast("recur", "run", q.name, "report").stderr)
+        self.assertEqual((q.settle("ack"), q.call("RECUR_LIST")["recurs"][0]["due"]), (sent["id"], due))
+
+    def test_a_token_file_may_have_spaces_around_the_token(self):
+        path = WORK / "spaced-token"
+        path.write_text(f" {ROOT}  \t\n")
+        done = holdfast("failed", "list", self.q.name, "--token-file", str(path), token="")
+        self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_what_cannot_move_stays(self):
         for _ in range(4):

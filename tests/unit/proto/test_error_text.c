@@ -82,11 +82,47 @@ static void the_line_names_the_exception(void **state)
     }
 }
 
+static void what_varies_is_masked(void **state)
+{
+    static const char *const rows[][2] = {
+        {"", ""},
+        {"disk full", "disk full"},
+        {"550 mailbox user17 unavailable", "550 mailbox * unavailable"},
+        {"550 mailbox <ann.lee+x@example.org> unavailable.", "550 mailbox <*> unavailable."},
+        {"send failed: 451 try again in 3.5 s", "send failed: 451 try again in * s"},
+        {"order 404 not found", "order * not found"},
+        {"no such order: 404", "no such order: *"},
+        {"17 items are missing", "* items are missing"},
+        {"HTTP 503 from https://a.example/x?y=z after 30ms", "HTTP 503 from * after *"},
+        {"exit status 2", "exit status 2"},
+        {"code=404 id=404", "code=404 id=*"},
+        {"error 1724442618 at 2024-01-02T03:04:05Z", "error * at *"},
+        {"dial tcp 10.0.0.7:5432: refused", "dial tcp *: refused"},
+        {"job deadbeef-face-4bad-abcd-feedfacecafe failed", "job * failed"},
+        {"/tmp/upload_17/a.png is missing", "/tmp/*/a.png is missing"},
+        {"psycopg2.errors.UniqueViolation: key (7)", "psycopg2.errors.UniqueViolation: key (*)"},
+        {"raised S3UploadError in part 3", "raised S3UploadError in part *"},
+        {"E1234", "E1234"},
+        {"ORA-00942: no table t17", "ORA-00942: no table *"},
+        {"order17: failed", "*: failed"},
+    };
+    uint8_t room[128];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct slice masked = error_text_mask(slice_text(rows[i][0]), room);
+
+        room[masked.len] = 0;
+        assert_string_equal((const char *)room, rows[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(both_ends_are_kept_whole),
         cmocka_unit_test(the_line_names_the_exception),
+        cmocka_unit_test(what_varies_is_masked),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -831,6 +831,59 @@ static void dead_letters_are_found_where_they_stand(void **state)
     assert_int_equal(modify(r, op)->error.gone, GONE_CANCELLED);
 }
 
+static void revoke_includes_returned_messages_from_level_7_on(void **state)
+{
+    struct rig *r = *state;
+    struct op_modify cancel = by_key(MODIFY_CANCEL, "k");
+    const struct op_modify_reply *got;
+
+    (void)rig_create(r, "q");
+    rig_level(r, 6);
+    for (int i = 0; i < 5; i++) {
+        (void)send_keyed(r, "k", NULL, 0);
+    }
+    assert_int_equal(rig_receive_for(r, "q", 2, 1000)->count, 2);
+    r->now_ms += 3000;
+    (void)rig_fire_due(r);
+    cancel.include_ready = cancel.revoke = true;
+    got = &modify(r, cancel)->modify;
+    assert_int_equal(got->count, 3);
+    assert_int_equal(got->skipped, 2);
+    assert_non_null(memmem(got->explanation.data, got->explanation.len, "ready again", 11));
+    rig_level(r, 7);
+    got = &modify(r, cancel)->modify;
+    assert_int_equal(got->count, 2);
+    assert_int_equal(got->skipped, 0);
+}
+
+/* The last step changes nothing, and must still report what it left. So must a repeat of each. */
+static void every_step_of_a_cancel_counts_what_it_left(void **state)
+{
+    struct rig *r = *state;
+    struct op_modify cancel = by_key(MODIFY_CANCEL, "k");
+    const struct op_reply *got;
+    uint64_t left = 0;
+
+    (void)rig_create(r, "q");
+    rig_level(r, 7);
+    for (uint32_t i = 0; i < 2 * LIMIT_BATCH + 3; i++) {
+        (void)send_keyed(r, "k", NULL, i == 0 ? 60000 : 0);
+    }
+    cancel.attempt = slice_text("0123456789abcdef");
+    do {
+        const struct op_reply *again;
+
+        got = modify(r, cancel);
+        again = modify(r, cancel);
+        assert_int_equal(got->error.status, HF_OK);
+        assert_int_equal(rig_answer(again), rig_answer(got));
+        left += got->modify.skipped;
+        cancel.cursor = got->modify.cursor;
+    } while (got->modify.more);
+    assert_int_equal(left, 2 * LIMIT_BATCH + 2);
+    assert_int_equal(rig_stats(r, "q")->ready, left);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
@@ -859,6 +912,8 @@ int main(void)
         T(a_lease_beyond_the_bound_is_told),
         T(o06_groups_go_on_after_a_change),
         T(dead_letters_are_found_where_they_stand),
+        T(revoke_includes_returned_messages_from_level_7_on),
+        T(every_step_of_a_cancel_counts_what_it_left),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

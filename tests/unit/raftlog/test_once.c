@@ -561,6 +561,134 @@ static void plain_messages_pay_nothing(void **state)
     assert_int_equal(machine_store_writes(r->machine) - before, 2);
 }
 
+/* Five jobs of one id end in this way, one after the other. */
+static void end_five(struct rig *r, uint32_t level, enum settle_kind kind)
+{
+    rig_level(r, level);
+    set_mode(r, "until_done");
+    assert_int_equal(rig_create(r, "dead"), HF_OK);
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", "dead"), HF_OK);
+    assert_int_equal(rig_set(r, "q", "retain_acked", 3600000), HF_OK);
+    for (int i = 0; i < 5; i++) {
+        assert_false(send_once(r, "a", "job")->duplicate);
+        (void)rig_settle(r, "q", kind, take(r)->receipt, -1);
+    }
+}
+
+static const struct op_failed_reply *retry_all(struct rig *r)
+{
+    const struct op_request retry = {.op = OP_FAILED_RETRY,
+                                     .failed_retry = {.queue = slice_text("q"), .all = true}};
+
+    return &rig_apply(r, &retry)->failed;
+}
+
+/* The holder keeps the id beyond the times at which the queue looks whether to forget it. */
+static void expect_one_holder(struct rig *r)
+{
+    expect_count(r, 1, 0);
+    r->now_ms += 1800000;
+    (void)rig_fire_due(r);
+    assert_true(send_once(r, "a", "new")->duplicate);
+    expect_count(r, 1, 0);
+}
+
+static void a_retried_dead_letter_takes_its_id_again(void **state)
+{
+    struct rig *r = *state;
+    const struct op_failed_reply *got;
+
+    end_five(r, 7, SETTLE_REJECT);
+    got = retry_all(r);
+    assert_int_equal(got->count, 1);
+    assert_int_equal(got->skipped, 4);
+    assert_non_null(memmem(got->explanation.data, got->explanation.len, "dedup id", 8));
+    expect_one_holder(r);
+    (void)rig_settle(r, "q", SETTLE_ACK, take(r)->receipt, -1);
+    assert_int_equal(retry_all(r)->count, 1);
+}
+
+static void at_level_6_all_dead_letters_return(void **state)
+{
+    end_five(*state, 6, SETTLE_REJECT);
+    assert_int_equal(retry_all(*state)->count, 5);
+    assert_false(send_once(*state, "a", "new")->duplicate);
+}
+
+static void a_redriven_message_takes_its_id_again(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request start = {.op = OP_REDRIVE_START,
+                                     .redrive_start.queue = slice_text("dead")};
+
+    end_five(r, 7, SETTLE_REJECT);
+    assert_int_equal(rig_apply(r, &start)->error.status, HF_OK);
+    r->now_ms += 1000;
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_stats(r, "dead")->ready, 4);
+    expect_one_holder(r);
+}
+
+static void a_replayed_message_takes_its_id_again(void **state)
+{
+    struct rig *r = *state;
+    struct op_request replay = {.op = OP_REPLAY,
+                                .replay = {.queue = slice_text("q"), .from.set = true}};
+    const struct op_reply *got;
+
+    end_five(r, 7, SETTLE_ACK);
+    got = rig_apply(r, &replay);
+    assert_int_equal(got->count.count, 1);
+    assert_int_equal(got->count.skipped, 4);
+    expect_one_holder(r);
+    replay.replay = (struct op_replay){.queue = slice_text("q"),
+                                       .has_id = true,
+                                       .id = rig_peek(r, "q", MESSAGE_ACKED, 1)->messages[0].id};
+    assert_int_equal(rig_apply(r, &replay)->error.status, HF_E_IN_USE);
+}
+
+/* A client that passes no cursor must not repeat the same step for ever. */
+static void a_replay_gets_past_a_step_of_skipped_messages(void **state)
+{
+    struct rig *r = *state;
+    struct op_request replay = {.op = OP_REPLAY,
+                                .replay = {.queue = slice_text("q"), .from.set = true}};
+    const struct op_reply *got;
+
+    end_five(r, 7, SETTLE_ACK);
+    for (uint32_t i = 0; i <= LIMIT_FIRE; i++) {
+        (void)send_once(r, i < LIMIT_FIRE ? "a" : "b", "job");
+        (void)rig_settle(r, "q", SETTLE_ACK, take(r)->receipt, -1);
+    }
+    (void)send_once(r, "a", "holder");
+    assert_int_equal(rig_apply(r, &replay)->error.status, HF_E_IN_USE);
+    replay.replay.due_from.set = true;
+    replay.replay.cursor = rig_apply(r, &replay)->count.cursor;
+    got = rig_apply(r, &replay);
+    assert_int_equal(got->count.count, 1);
+    assert_false(got->count.more);
+}
+
+/* Parked jobs share an id if they were sent before the queue had until_done. */
+static void a_kick_leaves_a_parked_message_whose_id_is_taken(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request kick = {.op = OP_KICK, .kick = {.queue = slice_text("q"), .count = 9}};
+    const struct op_reply *got;
+
+    rig_level(r, 7);
+    assert_int_equal(rig_set(r, "q", "dedup_window", 0), HF_OK);
+    for (int i = 0; i < 3; i++) {
+        (void)send_once(r, i < 2 ? "a" : "b", "job");
+        (void)rig_settle(r, "q", SETTLE_PARK, take(r)->receipt, -1);
+    }
+    set_mode(r, "until_done");
+    got = rig_apply(r, &kick);
+    assert_int_equal(got->count.count, 2);
+    assert_int_equal(got->count.skipped, 1);
+    assert_true(send_once(r, "a", "new")->duplicate);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
 
 int main(void)
@@ -578,6 +706,12 @@ int main(void)
         T(a_purge_ends_the_window),
         T(until_done_is_freed_by_ack),
         T(until_done_is_freed_by_every_way_out),
+        T(a_retried_dead_letter_takes_its_id_again),
+        T(at_level_6_all_dead_letters_return),
+        T(a_redriven_message_takes_its_id_again),
+        T(a_replayed_message_takes_its_id_again),
+        T(a_replay_gets_past_a_step_of_skipped_messages),
+        T(a_kick_leaves_a_parked_message_whose_id_is_taken),
         T(deleted_queue_forgets),
         T(replace_takes_the_new_content),
         T(replace_works_for_long_bodies),

@@ -1,5 +1,6 @@
 /* test_retrying.c: jobs that failed: the count and list of those that wait for a retry, the order
  * in which a group's dead letters return, and recurring rules whose last job was parked. */
+#include "proto/run_buckets.h"
 #include "tests/unit/raftlog/group_rig.h"
 
 #define HOUR_MS 3600000LL
@@ -16,6 +17,13 @@ static int setup_level_5(void **state)
 {
     (void)setup_level_4(state);
     rig_level(*state, 5);
+    return 0;
+}
+
+static int setup_level_7(void **state)
+{
+    (void)setup_level_5(state);
+    rig_level(*state, 7);
     return 0;
 }
 
@@ -196,6 +204,52 @@ static void at_level_4_it_does(void **state)
     assert_string_equal(firing_after_a_parked_one(*state), "");
 }
 
+/* The retried messages fail again at once, and so come to lie ahead of the walk. */
+static void a_walk_retries_each_message_once(void **state)
+{
+    struct rig *r = *state;
+    struct op_request retry = {
+        .op = OP_RETRYING_CHANGE,
+        .retrying_change = {.queue = slice_text("q"), .kind = RETRYING_RETRY, .all = true}};
+    const struct op_failed_reply *got;
+
+    (void)send_with(r, NULL, "d", 0, HOUR_MS);
+    for (uint32_t i = 0; i < LIMIT_FIRE + 2; i++) {
+        put(r, NULL, "a");
+        (void)rig_settle(r, "q", SETTLE_FAIL, rig_receive(r, "q", 1)->messages[0].receipt,
+                         HOUR_MS);
+    }
+    got = &rig_apply(r, &retry)->failed;
+    assert_int_equal(got->count, LIMIT_FIRE);
+    settle_next(r, SETTLE_FAIL, 2 * HOUR_MS);
+    retry.retrying_change.cursor = got->cursor;
+    got = &rig_apply(r, &retry)->failed;
+    assert_int_equal(got->count, 2);
+    assert_null(got->cursor.data);
+    expect_retries(r, "a");
+    assert_int_equal(rig_stats(r, "q")->scheduled, 2);
+}
+
+static void acks_and_failures_are_runs_and_releases_are_not(void **state)
+{
+    static const enum settle_kind kinds[] = {SETTLE_RELEASE, SETTLE_FAIL, SETTLE_ACK};
+    struct rig *r = *state;
+    const struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = slice_text("q")};
+    const struct op_queue_info *info;
+
+    put(r, NULL, "a");
+    for (int i = 0; i < 3; i++) {
+        const struct op_receive_reply *got = rig_receive(r, "q", 1);
+
+        r->now_ms += i == 2 ? 4000 : 20;
+        settle(r, kinds[i], got->messages, kinds[i] == SETTLE_ACK ? -1 : 0);
+    }
+    info = read_state(r, &show)->queue_list.queues;
+    assert_int_equal(info->runs, 2);
+    assert_int_equal(info->run_ms, 4020);
+    assert_int_equal(info->run_buckets[run_bucket_of(4000)], 1);
+}
+
 int main(void)
 {
 #define TEST(name, level)                                                              \
@@ -210,6 +264,8 @@ int main(void)
         TEST(at_level_4_parked_ones_return_first, 4),
         TEST(a_parked_job_does_not_hold_its_rule_back, 5),
         TEST(at_level_4_it_does, 4),
+        TEST(a_walk_retries_each_message_once, 7),
+        TEST(acks_and_failures_are_runs_and_releases_are_not, 5),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
