@@ -1,8 +1,8 @@
-# Generated from the chart by deploy/kubernetes/generate (2138933131). See README.md.
+# Generated from the chart by deploy/kubernetes/generate (1196971458). See README.md.
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: holdfast-backups, annotations: {helm.sh/resource-policy: keep}}
 spec:
   accessModes: [ReadWriteOnce]
-  resources: {requests: {storage: 160Gi}}
+  resources: {requests: {storage: "160Gi"}}

@@ -1,76 +1,80 @@
-# Generated from the chart by deploy/kubernetes/generate (4286042280). See README.md.
+# Generated from the chart by deploy/kubernetes/generate (1810034895). See README.md.
 ---
 # Port 7402 needs no login, and shows the names and sizes of all queues. Kubernetes always lets its probes through.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: {name: holdfast}
+metadata: {name: "holdfast"}
 spec:
-  podSelector: {matchLabels: {app: holdfast}}
+  podSelector: {matchLabels: {app: "holdfast"}}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 7400}]
     - ports: [{port: 7401}]
-      from: [{podSelector: {matchLabels: {app: holdfast}}}]
+      from: [{podSelector: {matchLabels: {app: "holdfast"}}}]
     - ports: [{port: 7402}]
-      from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
+      from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: "monitoring"}}}]
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: holdfast, labels: {app: holdfast}}
+metadata: {name: "holdfast", labels: {app: "holdfast"}}
 spec:
   clusterIP: None # Each node has a name of its own.
   publishNotReadyAddresses: true # Nodes must find each other before they are ready.
-  selector: {app: holdfast}
+  selector: {app: "holdfast"}
   ports: [{name: clients, port: 7400}, {name: peers, port: 7401}, {name: http, port: 7402}]
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: holdfast-client, labels: {app: holdfast}}
+metadata:
+  name: holdfast-client
+  labels: {app: "holdfast"}
 spec:
   type: ClusterIP
-  selector: {app: holdfast}
+  selector: {app: "holdfast"}
   ports: [{name: clients, port: 7400}]
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: holdfast-gateway, labels: {app: holdfast-gateway}}
+metadata:
+  name: holdfast-gateway
+  labels: {app: holdfast-gateway}
 spec:
   type: ClusterIP
   selector: {app: holdfast-gateway}
   ports:
-    - {name: http, port: 7480}
+    - {name: "http", port: 7480}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: {name: holdfast}
-spec: {maxUnavailable: 1, selector: {matchLabels: {app: holdfast}}}
+metadata: {name: "holdfast"}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: "holdfast"}}}
 ---
 apiVersion: v1
 kind: ServiceAccount
-metadata: {name: holdfast} # Pods take the name of the nodes' Service from it.
+metadata: {name: "holdfast"} # Pods take the name of the nodes' Service from it.
 automountServiceAccountToken: false
 ---
 # This is not in the pod template, so that resizing restarts no node.
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: holdfast}
+metadata: {name: "holdfast"}
 data: {nodes: "3"}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: holdfast, labels: {app: holdfast}}
+metadata: {name: "holdfast", labels: {app: "holdfast"}}
 spec:
-  serviceName: holdfast
+  serviceName: "holdfast"
   replicas: 3
   podManagementPolicy: Parallel # The nodes wait for each other.
   minReadySeconds: 35 # Clients may get a pod's old address from DNS for 30 s.
-  selector: {matchLabels: {app: holdfast}}
+  selector: {matchLabels: {app: "holdfast"}}
   template:
     metadata:
-      labels: {app: holdfast}
-      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "7402", kubectl.kubernetes.io/default-container: holdfastd}
+      labels: {"app":"holdfast"}
+      annotations: {"kubectl.kubernetes.io/default-container":"holdfastd","prometheus.io/port":"7402","prometheus.io/scrape":"true"}
     spec:
-      serviceAccountName: holdfast
+      serviceAccountName: "holdfast"
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -81,15 +85,15 @@ spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: holdfast}}}
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: "holdfast"}}}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector: {matchLabels: {app: holdfast}}
+          labelSelector: {matchLabels: {app: "holdfast"}}
       initContainers:
         - name: maintenance
-          image: holdfast:0.6.0
+          image: "holdfast:0.6.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -116,14 +120,14 @@ spec:
             - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
       containers:
         - name: holdfastd
-          image: holdfast:0.6.0
+          image: "holdfast:0.6.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAME, valueFrom: {fieldRef: {fieldPath: spec.serviceAccountName}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
-            - {name: NODES, valueFrom: {configMapKeyRef: {name: holdfast, key: nodes}}}
+            - {name: NODES, valueFrom: {configMapKeyRef: {name: "holdfast", key: nodes}}}
           command:
             - /bin/sh
             - -ec
@@ -161,13 +165,13 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              - secret: {name: holdfast, items: [{key: tls.crt, path: ca.crt}]}
-              - secret: {name: holdfast}
+              - secret: {name: "holdfast", items: [{key: tls.crt, path: ca.crt}]}
+              - secret: {name: "holdfast"}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
-        resources: {requests: {storage: 20Gi}}
+        resources: {requests: {storage: "20Gi"}}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -183,10 +187,10 @@ spec:
   selector: {matchLabels: {app: holdfast-gateway}}
   template:
     metadata:
-      labels: {app: holdfast-gateway}
-      annotations: {kubectl.kubernetes.io/default-container: gateway}
+      labels: {"app":"holdfast-gateway"}
+      annotations: {"kubectl.kubernetes.io/default-container":"gateway"}
     spec:
-      serviceAccountName: holdfast
+      serviceAccountName: "holdfast"
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -201,7 +205,7 @@ spec:
           labelSelector: {matchLabels: {app: holdfast-gateway}}
       initContainers:
         - name: login # Only this container has the root token.
-          image: holdfast:0.6.0
+          image: "holdfast:0.6.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -209,7 +213,7 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
             - {name: HOLDFAST_CLUSTER, value: "$(NAME)-0.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-1.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-2.$(NAME).$(NAMESPACE).svc:7400"}
-            - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: root-token}}}
+            - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: "holdfast", key: root-token}}}
           resources: {requests: {cpu: 100m, memory: 64Mi}}
           volumeMounts:
             - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
@@ -236,7 +240,7 @@ spec:
           workingDir: /run/holdfast
       containers:
         - name: gateway
-          image: holdfast:0.6.0
+          image: "holdfast:0.6.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -267,16 +271,16 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              - secret: {name: holdfast, items: [{key: tls.crt, path: ca.crt}]}
-              - secret: {name: holdfast}
+              - secret: {name: "holdfast", items: [{key: tls.crt, path: ca.crt}]}
+              - secret: {name: "holdfast"}
         - {name: login, emptyDir: {medium: Memory}}
         - name: keys
           projected:
             defaultMode: 0440
             sources:
-              - secret: {name: holdfast, items: [{key: key-secret, path: key-secret}]}
+              - secret: {name: "holdfast", items: [{key: key-secret, path: key-secret}]}
               - secret:
-                  name: holdfast
+                  name: "holdfast"
                   items: [{key: ca.crt, path: ca.crt}, {key: tls.crt, path: tls.crt}]
                   optional: true
 ---
@@ -290,10 +294,10 @@ spec:
   selector: {matchLabels: {app: holdfast-admin}}
   template:
     metadata:
-      labels: {app: holdfast-admin}
-      annotations: {kubectl.kubernetes.io/default-container: admin}
+      labels: {"app":"holdfast-admin"}
+      annotations: {"kubectl.kubernetes.io/default-container":"admin"}
     spec:
-      serviceAccountName: holdfast
+      serviceAccountName: "holdfast"
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -303,7 +307,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: admin
-          image: holdfast:0.6.0
+          image: "holdfast:0.6.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -311,7 +315,7 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
             - {name: HOLDFAST_CLUSTER, value: "$(NAME)-0.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-1.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-2.$(NAME).$(NAMESPACE).svc:7400"}
-            - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: root-token}}}
+            - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: "holdfast", key: root-token}}}
           resources: {requests: {cpu: 100m, memory: 64Mi}}
           volumeMounts:
             - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
@@ -325,7 +329,7 @@ spec:
               while sleep 1h; do [ ! -d /srv/archive ] || holdfast archive verify /srv/archive; sleep 23h; done &
               wait
         - name: archiver
-          image: holdfast:0.6.0
+          image: "holdfast:0.6.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -333,26 +337,26 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
             - {name: HOLDFAST_CLUSTER, value: "$(NAME)-0.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-1.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-2.$(NAME).$(NAMESPACE).svc:7400"}
-            - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: root-token}}}
+            - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: "holdfast", key: root-token}}}
           resources: {requests: {cpu: 100m, memory: 64Mi}}
           volumeMounts:
             - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
             - {name: archive, mountPath: /srv}
-          command: [holdfast, archive, run, /srv/archive, --keep=3d]
+          command: [holdfast, archive, run, /srv/archive, "--keep=3d"]
       volumes:
         - name: credentials
           projected:
             defaultMode: 0440
             sources:
-              - secret: {name: holdfast, items: [{key: tls.crt, path: ca.crt}]}
-              - secret: {name: holdfast}
+              - secret: {name: "holdfast", items: [{key: tls.crt, path: ca.crt}]}
+              - secret: {name: "holdfast"}
         - {name: backups, persistentVolumeClaim: {claimName: holdfast-backups}}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: archive}
       spec:
         accessModes: [ReadWriteOnce]
-        resources: {requests: {storage: 100Gi}}
+        resources: {requests: {storage: "100Gi"}}
 ---
 apiVersion: batch/v1
 kind: CronJob
@@ -363,8 +367,11 @@ spec:
   jobTemplate:
     spec:
       template:
+        metadata:
+          labels: {}
+          annotations: {}
         spec:
-          serviceAccountName: holdfast
+          serviceAccountName: "holdfast"
           enableServiceLinks: false
           securityContext:
             runAsNonRoot: true
@@ -379,7 +386,7 @@ spec:
           restartPolicy: OnFailure
           containers:
             - name: backup
-              image: holdfast:0.6.0
+              image: "holdfast:0.6.0"
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
               env:
                 - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -387,7 +394,7 @@ spec:
                 - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
                 - {name: HOLDFAST_TLS_CA, value: /etc/holdfast/ca.crt}
                 - {name: HOLDFAST_CLUSTER, value: "$(NAME)-0.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-1.$(NAME).$(NAMESPACE).svc:7400,$(NAME)-2.$(NAME).$(NAMESPACE).svc:7400"}
-                - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: holdfast, key: root-token}}}
+                - {name: HOLDFAST_TOKEN, valueFrom: {secretKeyRef: {name: "holdfast", key: root-token}}}
               resources: {requests: {cpu: 100m, memory: 64Mi}}
               volumeMounts:
                 - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
@@ -414,6 +421,6 @@ spec:
               projected:
                 defaultMode: 0440
                 sources:
-                  - secret: {name: holdfast, items: [{key: tls.crt, path: ca.crt}]}
-                  - secret: {name: holdfast}
+                  - secret: {name: "holdfast", items: [{key: tls.crt, path: ca.crt}]}
+                  - secret: {name: "holdfast"}
             - {name: backups, persistentVolumeClaim: {claimName: holdfast-backups}}

@@ -274,12 +274,13 @@ endif()
 add_cluster_test(outside ${CMAKE_SOURCE_DIR}/tests/install/outside.sh slow)
 # The scripts of the Helm chart, and the quick start away from Debian.
 add_cluster_test(chart_scripts ${CMAKE_SOURCE_DIR}/tests/install/chart_scripts.sh)
+add_cluster_test(chart_values ${CMAKE_SOURCE_DIR}/tests/install/chart_values.sh slow)
 add_cluster_test(other_systems ${CMAKE_SOURCE_DIR}/tests/install/other_systems.sh unsanitized)
 # Real Kubernetes, Docker and systemd.
 if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
     foreach(step kubernetes.Chart kubernetes.Restarts kubernetes.Certificates kubernetes.Disasters kubernetes.Upgrade
                  kubernetes.Outside kubernetes.Manifest docker.Machine docker.Hosts systemd.Hosts
-                 kubernetes.Bug docker.Bug systemd.Bug)
+                 kubernetes.FiveNodes kubernetes.Bug docker.Bug systemd.Bug)
         string(REPLACE . _ name ${step})
         string(TOLOWER ${name} name)
         string(REPLACE . ";" step ${step})

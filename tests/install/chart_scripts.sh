@@ -59,5 +59,14 @@ env -C login sh -e "$scripts/login.sh" "$work" >said
 holdfast --token-file first queue list
 { ! holdfast --token-file first peek mail 2>&1; } | grep 'no permission'
 { ! holdfast user token holdfast-gateway weak --new-token-file - <<<short 2>&1; } | grep '32 to 128'
-sh -e "$scripts/test.sh"
+sh -e "$scripts/test.sh" 1
+{ ! sh -e "$scripts/test.sh" 3; } | grep 'the number of voters is 1'
+
+# No member may lose its pod. If no node answers, no pod may go.
+current_nodes=3 sh -e "$scripts/members.sh" 1
+{ ! sh -e "$scripts/members.sh" 0; } | grep 'node 1 is a member'
 kill $node && wait $node
+printf '#!/bin/sh\nexec %s --timeout 100ms "$@"\n' "$(command -v holdfast)" | install /dev/stdin bin/holdfast
+PATH=$work/bin:$PATH
+current_nodes=3 sh -e "$scripts/members.sh" 3
+{ ! current_nodes=3 sh -e "$scripts/members.sh" 1; } | grep 'would fall from 3 to 1'

@@ -1,6 +1,6 @@
 image:
   repository: holdfast
-  tag: "" # By default, the chart's version.
+  tag: "" # By default, the chart's version. Quote it, because YAML reads 1.10 as the number 1.1.
   pullSecrets: [] # As in a pod: [{name: registry}]
 
 # `helm install` creates the Secret if it is missing, and lets empty nodes create a cluster. Turn this off with
@@ -9,7 +9,7 @@ bootstrap: true
 
 nodes:
   replicas: 3 # Read "Resize" in the manual before you change it.
-  size: 20Gi
+  size: 20Gi # To change it later, follow "Grow the volumes" in the manual.
   storageClass: ""
   separateMachines: true # Turn it off only for trying out.
   separateZones: false # Nodes always prefer different zones. This makes an even spread a requirement.
@@ -18,6 +18,7 @@ nodes:
     requests: {cpu: "1", memory: 512Mi}
     limits: {memory: 2Gi}
   serviceType: ClusterIP # Of the Service NAME-client.
+  serviceAnnotations: {} # Of that Service, for example to make its load balancer internal.
 
 tls:
   secretName: "" # A Secret with tls.crt, tls.key and ca.crt, such as cert-manager's. By default, the Secret NAME.
@@ -34,17 +35,18 @@ gateway:
   resources:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
-  serviceType: ClusterIP
+  serviceType: ClusterIP # LoadBalancer needs --tls-cert in args, or --allow-insecure to publish plain HTTP.
+  serviceAnnotations: {}
 
 backup:
   schedule: 17 2 * * *
-  size: 160Gi # For seven backups and the one that is being written.
+  size: 160Gi # For seven backups and the one that is being written. See "Grow the volumes" in the manual.
   storageClass: ""
 
 archive:
   enabled: true
   keep: 3d
-  size: 100Gi
+  size: 100Gi # To change it later, follow "Grow the volumes" in the manual.
   storageClass: ""
 
 # Queues, topics and users in the format of `holdfast apply`. Each installation and upgrade applies them; if that
@@ -59,3 +61,6 @@ monitoring:
 # For all pods:
 nodeSelector: {}
 tolerations: []
+podAnnotations: {}
+podLabels: {} # The label `app` belongs to the chart.
+priorityClassName: ""

@@ -24,7 +24,7 @@ images()
 volumes()
 {
     echo '{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: kubernetes.io/no-provisioner,
-      volumeBindingMode: WaitForFirstConsumer,
+      volumeBindingMode: WaitForFirstConsumer, allowVolumeExpansion: true,
       metadata: {name: local, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}}' | sed '1i---'
     for name in m{1..3}-{1..20}; do
         mkdir -p "volumes/$name/lost+found"

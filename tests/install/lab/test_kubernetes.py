@@ -75,13 +75,13 @@ def await_waiting_node() -> None:
 
 
 @contextlib.contextmanager
-def load(name: str) -> Iterator[None]:
+def load(name: str, voters: int = 3) -> Iterator[None]:
     token = sh("secret holdfast root-token")
     tls = ssl.create_default_context(cafile="trusted.crt")
     with holdfast.Client(",".join(f"{node}:7400" for node in NODES), token=token, tls=tls) as client:
         with steady_load(name, get("service/holdfast-gateway", ".spec.clusterIP"), client, token):
             yield
-            await_health()
+            await_health(voters)
 
 
 def use_new_connections() -> None:
@@ -106,6 +106,10 @@ class Installation(unittest.TestCase):
         print(sh("kubectl get pods -o wide; kubectl logs -l app --all-containers --prefix --tail 40 || true"))
         sh("kubectl delete sts,deploy,cronjob,job,pod,pdb,netpol,secret,cm,sa,pvc --all --grace-period 1")
         sh("kubectl delete service -l app")
+
+    def has(self, *bodies: str, voters: int = 3) -> None:
+        await_health(voters)
+        self.assertEqual(tuple(message["body"] for message in cli("peek kept")), bodies)
 
 
 class Chart(Installation):
@@ -187,15 +191,10 @@ class Certificates(Installation):
 
 
 class Disasters(Installation):
-    def has(self, *bodies: str) -> None:
-        await_health()
-        self.assertEqual(tuple(message["body"] for message in cli("peek kept")), bodies)
-
     def test_lost_volumes_and_an_uninstall(self) -> None:
         sh("admin holdfast queue create kept; admin holdfast send kept first")
         sh(page("Backups", 1))
-        (backup,) = Path("backups").glob("*day")
-        sh(f"cp {backup} saved; admin holdfast send kept second")
+        sh("admin sh -c 'cat /backups/*day' >saved; admin holdfast send kept second")
         await_health()
         lose_volumes(0, 1)
         sh(page("Lost volumes", 2, 3, 5))
@@ -220,6 +219,75 @@ class Disasters(Installation):
         self.has("first")
 
 
+class FiveNodes(Installation):
+    """A cluster that has outgrown the values with which it was installed. The tests run in the order of their names."""
+
+    small = {"requests": {"cpu": "50m"}}
+    values = {
+        "nodes": {"separateMachines": False, "resources": small},
+        "gateway": {"replicas": 1, "resources": small},
+        "podLabels": {"team": 2026},
+        # They are too long for the argument of a command.
+        "definitions": {"queues": [{"name": f"q{i}", "labels": {"note": "x" * 100}} for i in range(900)]},
+    }
+    upgrade = "helm upgrade holdfast deploy/kubernetes/chart"
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        super().setUpClass()
+        sh(page("Resize", 1))
+        await_health(5)
+        sh("admin holdfast queue create kept; admin holdfast send kept first")
+
+    def refused(self, command: str, reason: str) -> None:
+        self.assertIn(reason, sh(f"! {command} 2>&1"))
+
+    def test_1_changes_that_would_lose_members_are_refused(self) -> None:
+        sh("admin holdfast stats q899")
+        pods = get("pods -l app=holdfast,team=2026", ".items[*].metadata.uid")
+        self.assertEqual(len(pods.split()), 5)
+        reason = page.settings["Upgrade"]
+        self.refused(f"{self.upgrade} -f values.json --set nodes.resources.requests.cpu=60m --wait", reason.strip())
+        self.refused("helm rollback holdfast 1", reason.strip())
+        sh(page("Upgrade", 1))
+        self.refused(f"{self.upgrade} --reuse-values --set gateway.serviceType=LoadBalancer", "without TLS")
+        self.assertEqual(get("statefulset/holdfast", ".spec.replicas"), "5")
+        self.assertEqual(get("pods -l app=holdfast", ".items[*].metadata.uid"), pods)
+        # An installation that publishes plain HTTP already can still be upgraded.
+        sh("""kubectl patch service holdfast-gateway -p '{"spec": {"type": "LoadBalancer"}}'""")
+        self.assertIn("WARNING", sh(f"{self.upgrade} --reuse-values --set gateway.serviceType=LoadBalancer"))
+        sh(f"{self.upgrade} --reuse-values --set gateway.serviceType=ClusterIP,nodes.size=20480Mi; helm test holdfast")
+
+    def test_2_volumes_grow(self) -> None:
+        self.refused(f"{self.upgrade} --reuse-values --set nodes.size=50Gi", "Grow the volumes")
+        pods = get("pods -l 'app in (holdfast,holdfast-admin)'", ".items[*].metadata.uid")
+        claim = get("pvc/data-holdfast-1", ".metadata.uid")
+        with load("grow", voters=5):
+            sh(page("Grow the volumes", 1, 2, 4))
+            self.assertEqual(get("pods -l 'app in (holdfast,holdfast-admin)'", ".items[*].metadata.uid"), pods)
+            sh(page("Grow the volumes", 3))
+            self.assertNotEqual(get("pvc/data-holdfast-1", ".metadata.uid"), claim)
+        self.assertEqual(get("pvc", "..requests.storage").split(), ["150Gi", *["50Gi"] * 5, "200Gi"])
+
+    def test_3_five_nodes_are_rescued_as_five(self) -> None:
+        """Two volumes survive, and the admin pod's list of addresses has neither of their nodes."""
+        lose_volumes(0, 1, 2)
+        sh(page("Lost volumes", 2, 3, 5).replace("first=holdfast-2", "first=holdfast-4"))
+        self.has("first", voters=5)
+
+    def test_4_five_nodes_are_rebuilt_from_copies_alone(self) -> None:
+        sh(page("Connect", 1) + "admin holdfast queue create shop/mail; admin holdfast send kept second")
+        sh("until admin holdfast archive status /srv/archive --check --max-lag 2s; do sleep 2; done")
+        folder = Path(sh("until admin grep -rl second /srv/archive; do sleep 2; done").split()[-1]).parent.name
+        sh(page("Backups", 1, 2) + "holdfast cluster check-backup copies/backups/*day")
+        self.remove()
+        sh(page("If the namespace is lost", 1))
+        sh(page("Lost volumes", 2, 4, 5).replace("/srv/archive", f"/backups/saved/{folder}"))
+        self.has("first", "second", voters=5)
+        sh("holdfast --cluster holdfast-client:7400 --tls-ca ca.crt --token-file shop.token send shop/mail x")
+        sh("helm test holdfast")
+
+
 class Upgrade(Installation):
     values = None
 
@@ -229,13 +297,13 @@ class Upgrade(Installation):
         sh("cp tls.crt trusted.crt; kubectl rollout status deployment/holdfast-gateway")
         sh(page("Certificates", 2, 3) + "cat ca.crt >>trusted.crt")
         with load("upgrade"):
-            sh(page("Upgrade", 1))
+            sh(page("Upgrade", 2))
         self.assertNotIn("0.4.0", sh("admin holdfast cluster upgrade >&2; admin holdfast cluster status"))
         with load("first-ca"):
             sh(page("Certificates", 5))
             use_new_connections()
         with load("to-helm"):
-            sh(page("Upgrade", 2) + "helm test holdfast")
+            sh(page("Upgrade", 3) + "helm test holdfast")
         sh(page("Backups", 1))
 
 

@@ -9,8 +9,7 @@ spec:
   selector: {matchLabels: {app: {{ $name }}}}
   template:
     metadata:
-      labels: {app: {{ $name }}}
-      annotations: {kubectl.kubernetes.io/default-container: admin}
+      {{- include "holdfast.metadata" (list . (dict "app" $name) (dict "kubectl.kubernetes.io/default-container" "admin")) | nindent 6 }}
     spec:
       {{- include "holdfast.pod" . | nindent 6 }}
       containers:
@@ -29,7 +28,7 @@ spec:
         - name: archiver
           {{- include "holdfast.cli" . | nindent 10 }}
             - {name: archive, mountPath: /srv}
-          command: [holdfast, archive, run, /srv/archive, --keep={{ .Values.archive.keep }}]
+          command: [holdfast, archive, run, /srv/archive, {{ print "--keep=" (include "holdfast.text" .Values.archive.keep) | quote }}]
         {{- end }}
       volumes:
         {{- include "holdfast.credentials" . | nindent 8 }}
@@ -49,6 +48,8 @@ spec:
   jobTemplate:
     spec:
       template:
+        metadata:
+          {{- include "holdfast.metadata" (list . dict dict) | nindent 10 }}
         spec:
           {{- include "holdfast.pod" . | nindent 10 }}
           {{- include "holdfast.beside" (dict "app" $name) | nindent 10 }}

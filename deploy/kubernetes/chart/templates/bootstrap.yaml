@@ -9,6 +9,8 @@ metadata: {name: {{ $name }}-bootstrap-{{ .Release.Revision }}}
 spec:
   ttlSecondsAfterFinished: 180 # Its finished pod keeps the claim from being deleted.
   template:
+    metadata:
+      {{- include "holdfast.metadata" (list . dict dict) | nindent 6 }}
     spec:
       {{- include "holdfast.pod" . | nindent 6 }}
       {{- include "holdfast.beside" (dict "statefulset.kubernetes.io/pod-name" (print $name "-0")) | nindent 6 }}

@@ -13,8 +13,7 @@ spec:
   selector: {matchLabels: {app: {{ $name }}}}
   template:
     metadata:
-      labels: {app: {{ $name }}}
-      annotations: {kubectl.kubernetes.io/default-container: gateway}
+      {{- include "holdfast.metadata" (list . (dict "app" $name) (dict "kubectl.kubernetes.io/default-container" "gateway")) | nindent 6 }}
     spec:
       {{- include "holdfast.pod" . | nindent 6 }}
       topologySpreadConstraints:
@@ -46,10 +45,10 @@ spec:
             - --allow-insecure
             - --drain-time=10s # The Service still sends requests for a moment after SIGTERM.
             {{- range .Values.gateway.args }}
-            - {{ quote . }}
+            - {{ include "holdfast.text" . | quote }}
             {{- end }}
           ports: [{name: http, containerPort: 7480}]
-          {{- $scheme := ternary "HTTPS" "HTTP" (toJson .Values.gateway.args | contains "--tls-cert") }}
+          {{- $scheme := ternary "HTTPS" "HTTP" (include "holdfast.gatewayTls" . | empty | not) }}
           readinessProbe: {httpGet: {path: /readyz, port: http, scheme: {{ $scheme }}}, periodSeconds: 2, timeoutSeconds: 2}
           livenessProbe: {httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}, failureThreshold: 6}
           resources: {{ toJson .Values.gateway.resources }}
@@ -66,11 +65,11 @@ spec:
           projected:
             defaultMode: 0440
             sources:
-              - secret: {name: {{ .Release.Name }}, items: [{key: key-secret, path: key-secret}]}
+              - secret: {name: {{ quote .Release.Name }}, items: [{key: key-secret, path: key-secret}]}
               - secret:
-                  name: {{ .Values.tls.secretName | default .Release.Name }}
+                  name: {{ include "holdfast.tlsSecret" . }}
                   items: [{key: ca.crt, path: ca.crt}, {key: tls.crt, path: tls.crt}]
                   optional: true
         {{- with .Values.gateway.secretName }}
-        - {name: files, secret: {secretName: {{ . }}, defaultMode: 0440}}
+        - {name: files, secret: {secretName: {{ include "holdfast.text" . | quote }}, defaultMode: 0440}}
         {{- end }}

@@ -1,53 +1,63 @@
 {{- $name := .Release.Name -}}
 apiVersion: v1
 kind: Service
-metadata: {name: {{ $name }}, labels: {app: {{ $name }}}}
+metadata: {name: {{ quote $name }}, labels: {app: {{ quote $name }}}}
 spec:
   clusterIP: None # Each node has a name of its own.
   publishNotReadyAddresses: true # Nodes must find each other before they are ready.
-  selector: {app: {{ $name }}}
+  selector: {app: {{ quote $name }}}
   ports: [{name: clients, port: 7400}, {name: peers, port: 7401}, {name: http, port: 7402}]
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: {{ $name }}-client, labels: {app: {{ $name }}}}
+metadata:
+  name: {{ $name }}-client
+  labels: {app: {{ quote $name }}}
+  {{- with .Values.nodes.serviceAnnotations }}
+  annotations: {{ include "holdfast.texts" (list .) }}
+  {{- end }}
 spec:
   type: {{ .Values.nodes.serviceType }}
-  selector: {app: {{ $name }}}
+  selector: {app: {{ quote $name }}}
   ports: [{name: clients, port: 7400}]
 ---
 apiVersion: v1
 kind: Service
-metadata: {name: {{ $name }}-gateway, labels: {app: {{ $name }}-gateway}}
+metadata:
+  name: {{ $name }}-gateway
+  labels: {app: {{ $name }}-gateway}
+  {{- with .Values.gateway.serviceAnnotations }}
+  annotations: {{ include "holdfast.texts" (list .) }}
+  {{- end }}
 spec:
   type: {{ .Values.gateway.serviceType }}
   selector: {app: {{ $name }}-gateway}
   ports:
     {{- range $key, $port := .Values.gateway.ports }}
-    - {name: {{ $key }}, port: {{ $port }}}
+    - {name: {{ quote $key }}, port: {{ $port }}}
     {{- end }}
 ---
 # Port 7402 needs no login, and shows the names and sizes of all queues. Kubernetes always lets its probes through.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata: {name: {{ $name }}}
+metadata: {name: {{ quote $name }}}
 spec:
-  podSelector: {matchLabels: {app: {{ $name }}}}
+  podSelector: {matchLabels: {app: {{ quote $name }}}}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 7400}]
     - ports: [{port: 7401}]
-      from: [{podSelector: {matchLabels: {app: {{ $name }}}}}]
+      from: [{podSelector: {matchLabels: {app: {{ quote $name }}}}}]
     - ports: [{port: 7402}]
-      from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ .Values.monitoring.namespace }}}}}]
+      from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ include "holdfast.text" .Values.monitoring.namespace | quote }}}}}]
 {{- if .Values.monitoring.podMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-metadata: {name: {{ $name }}, labels: {{ toJson .Values.monitoring.labels }}}
+metadata: {name: {{ quote $name }}, labels: {{ include "holdfast.texts" (list .Values.monitoring.labels) }}}
 spec:
   jobLabel: app
-  selector: {matchExpressions: [{key: app, operator: In, values: [{{ $name }}, {{ $name }}-gateway]}]}
+  selector: {matchExpressions: [{key: app, operator: In, values: [{{ quote $name }}, {{ $name }}-gateway]}]}
   podMetricsEndpoints:
     - port: http
       interval: 5s

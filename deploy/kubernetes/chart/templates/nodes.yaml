@@ -1,46 +1,46 @@
 {{- $name := .Release.Name -}}
 apiVersion: v1
 kind: ServiceAccount
-metadata: {name: {{ $name }}} # Pods take the name of the nodes' Service from it.
+metadata: {name: {{ quote $name }}} # Pods take the name of the nodes' Service from it.
 automountServiceAccountToken: false
 ---
 # This is not in the pod template, so that resizing restarts no node.
 apiVersion: v1
 kind: ConfigMap
-metadata: {name: {{ $name }}}
+metadata: {name: {{ quote $name }}}
 data: {nodes: "{{ .Values.nodes.replicas }}"}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata: {name: {{ $name }}}
-spec: {maxUnavailable: 1, selector: {matchLabels: {app: {{ $name }}}}}
+metadata: {name: {{ quote $name }}}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: {{ quote $name }}}}}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: {{ $name }}, labels: {app: {{ $name }}}}
+metadata: {name: {{ quote $name }}, labels: {app: {{ quote $name }}}}
 spec:
-  serviceName: {{ $name }}
+  serviceName: {{ quote $name }}
   replicas: {{ .Values.nodes.replicas }}
   podManagementPolicy: Parallel # The nodes wait for each other.
   minReadySeconds: 35 # Clients may get a pod's old address from DNS for 30 s.
-  selector: {matchLabels: {app: {{ $name }}}}
+  selector: {matchLabels: {app: {{ quote $name }}}}
   template:
     metadata:
-      labels: {app: {{ $name }}}
-      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "7402", kubectl.kubernetes.io/default-container: holdfastd}
+      {{- $annotations := dict "prometheus.io/scrape" "true" "prometheus.io/port" "7402" "kubectl.kubernetes.io/default-container" "holdfastd" }}
+      {{- include "holdfast.metadata" (list . (dict "app" $name) $annotations) | nindent 6 }}
     spec:
       {{- include "holdfast.pod" . | nindent 6 }}
       {{- if .Values.nodes.separateMachines }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: {{ $name }}}}}
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: {{ quote $name }}}}}
       {{- end }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
-          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" .Values.nodes.separateZones }}
-          labelSelector: {matchLabels: {app: {{ $name }}}}
+          whenUnsatisfiable: {{ if .Values.nodes.separateZones }}DoNotSchedule{{ else }}ScheduleAnyway{{ end }}
+          labelSelector: {matchLabels: {app: {{ quote $name }}}}
       initContainers:
         - name: maintenance
           {{- include "holdfast.container" . | nindent 10 }}
@@ -54,7 +54,7 @@ spec:
       containers:
         - name: holdfastd
           {{- include "holdfast.container" . | nindent 10 }}
-            - {name: NODES, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: nodes}}}
+            - {name: NODES, valueFrom: {configMapKeyRef: {name: {{ quote $name }}, key: nodes}}}
           {{- include "holdfast.script" (.Files.Get "scripts/node.sh") | nindent 10 }}
           args:
             - --listen=[::]:7400
@@ -70,7 +70,7 @@ spec:
             - --peer-tls-key=/etc/holdfast/tls.key
             - --peer-tls-ca=/etc/holdfast/ca.crt
             {{- range .Values.nodes.args }}
-            - {{ quote . }}
+            - {{ include "holdfast.text" . | quote }}
             {{- end }}
           workingDir: /var/lib/holdfast
           ports: [{name: clients, containerPort: 7400}, {name: peers, containerPort: 7401}, {name: http, containerPort: 7402}]

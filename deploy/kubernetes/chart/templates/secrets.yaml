@@ -4,10 +4,10 @@
 {{- if and .Values.bootstrap (not (lookup "v1" "Secret" .Release.Namespace $name)) }}
 apiVersion: v1
 kind: Secret
-metadata: {name: {{ $name }}, annotations: {{ $hook }}}
+metadata: {name: {{ quote $name }}, annotations: {{ $hook }}}
 data:
   {{- range list "secret" "root-token" "key-secret" }}
-  {{ . }}: {{ randAlphaNum 48 | b64enc }}
+  {{ . }}: {{ randAlphaNum 48 | b64enc | quote }}
   {{- end }}
 {{- if not .Values.tls.secretName }}
   {{- $names := concat (list "localhost" $name (print $name "-client")) .Values.tls.extraNames }}
