@@ -1,21 +1,125 @@
 /* monitored.c: choose the queues that get metrics.
  *
  * The first by name always do, so that dashboards and autoscalers can rely on them. The other
- * places go to the queues that an alert is most likely to concern, judged from memory alone.
+ * places are shared evenly between teams, so that the many queues of one cannot take the figures
+ * of another. A team is a prefix of names here (prefix_of). Its places go to the queues that an
+ * alert is most likely to concern, judged from memory alone.
+ *
+ * Even shares alone would omit a busy team's backlogs for the idle queues of many others. So
+ * PLACES_FOR_WAITING are first shared among the queues that have messages waiting.
  *
  * Metrics have no pages. If the figures of some queues take long searches, those of the
  * remaining ones are brief (read.h). */
+#include "proto/crc32c.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/read.h"
 #include "raftlog/machine/steps.h"
 
-#include <sys/param.h>
+#include <string.h>
 
-#define QUEUES_BY_NAME 200U
-#define QUEUES_MAX     500U
-#define DAY_MS         86400000
+#define QUEUES_BY_NAME     200U
+#define PLACES_FOR_WAITING 200U
+#define QUEUES_MAX         500U
+#define TEAMS_MAX          512U /* All further prefixes share the last entry. */
+#define TEAM_SLOTS         (2 * TEAMS_MAX)
+#define DAY_MS             86400000
 
 enum urgency { EXPIRING, UNATTENDED, DEAD_LETTERS, BACKLOG, USED, UNUSED, URGENCIES };
+
+struct team {
+    struct slice prefix;
+    uint32_t places; /* How many of its queues get metrics. */
+    uint32_t
+        chosen[URGENCIES]; /* Its queues that have a place, but are not listed yet. */
+    uint32_t omitted[URGENCIES];
+};
+
+struct teams {
+    struct team all[TEAMS_MAX];
+    uint32_t count;
+    struct team *slots[TEAM_SLOTS]; /* A hash table of `all`. */
+};
+
+/* The part before the first slash. Without one, it is the first word, if others follow. */
+static struct slice prefix_of(struct slice name)
+{
+    const uint8_t *slash = memchr(name.data, '/', name.len);
+
+    if (slash != NULL) {
+        return slice_of(name.data, (size_t)(slash - name.data));
+    }
+    for (uint32_t i = 0; i < name.len; i++) {
+        if (strchr(":.-_", name.data[i]) != NULL) {
+            return slice_of(name.data, i);
+        }
+    }
+    return slice_of(name.data, 0);
+}
+
+static struct team *team_of(struct teams *teams, const struct queue *q)
+{
+    const struct slice prefix = prefix_of(slice_of(q->name, q->name_len));
+    uint32_t slot = crc32c(0, prefix.data, prefix.len) % TEAM_SLOTS;
+
+    for (; teams->slots[slot] != NULL; slot = (slot + 1) % TEAM_SLOTS) {
+        if (slice_equal(teams->slots[slot]->prefix, prefix)) {
+            return teams->slots[slot];
+        }
+    }
+    if (teams->count < TEAMS_MAX) {
+        teams->all[teams->count].prefix = prefix;
+        teams->slots[slot] = &teams->all[teams->count++];
+    }
+    return &teams->all[teams->count - 1];
+}
+
+/* Returns URGENCIES if all its queues have a place. */
+static enum urgency most_urgent_omitted(const struct team *team)
+{
+    enum urgency u = 0;
+
+    while (u < URGENCIES && team->omitted[u] == 0) {
+        u++;
+    }
+    return u;
+}
+
+/* Gives each place to the team that has the fewest, for a queue that is more urgent than
+ * `limit`. Returns how many places were taken. */
+static uint32_t share_places(struct teams *teams, uint32_t places, enum urgency limit)
+{
+    for (uint32_t given = 0; given < places; given++) {
+        struct team *best = NULL;
+        enum urgency urgency = limit;
+
+        for (struct team *team = teams->all; team < teams->all + teams->count; team++) {
+            const enum urgency u = most_urgent_omitted(team);
+
+            if (u < limit && (best == NULL || team->places < best->places ||
+                              (team->places == best->places && u < urgency))) {
+                best = team;
+                urgency = u;
+            }
+        }
+        if (best == NULL) {
+            return given;
+        }
+        best->places++;
+        best->omitted[urgency]--;
+        best->chosen[urgency]++;
+    }
+    return places;
+}
+
+static void count_omitted(const struct teams *teams, struct machine_monitored *out)
+{
+    for (uint32_t i = 0; i < teams->count; i++) {
+        for (enum urgency u = 0; u < URGENCIES; u++) {
+            out->omitted += teams->all[i].omitted[u];
+            out->omitted_waiting += u < USED ? teams->all[i].omitted[u] : 0;
+        }
+    }
+}
 
 /* Returns URGENCIES for a queue that does not compete for a place. */
 static enum urgency urgency_of(const struct queue *q, struct slice last_by_name,
@@ -52,41 +156,48 @@ bool machine_monitored(struct machine *m, int64_t now_ms, struct arena *arena,
                        struct machine_monitored *out)
 {
     const uint64_t mark = machine_read_mark(m);
-    uint32_t places[URGENCIES + 1] = {0};
+    struct teams *teams = arena_get(arena, sizeof *teams);
     uint8_t name[LIMIT_QUEUE_NAME];
     struct slice last = slice_text("");
     uint32_t len;
     uint32_t number;
+    uint32_t left;
 
     *out = (struct machine_monitored){
         .list.queues = arena_get(arena, QUEUES_MAX * sizeof *out->list.queues)};
-    if (out->list.queues == NULL) {
+    if (out->list.queues == NULL || teams == NULL) {
         return false;
     }
+    memset(teams, 0, sizeof *teams);
     /* Take one step of counting dead letters. The daemon takes any further steps in later turns. */
     (void)STEP_HIT(DEAD_COUNTED, machine_count_dead_letters(m, STEP(DEAD_COUNTED)));
     while (out->list.count < QUEUES_BY_NAME &&
            queue_next_name(m->store, last, name, &len, &number) &&
            queue_find_number(&m->queues, number) != NULL) {
-        last = add(m, queue_find_number(&m->queues, number), now_ms, mark, &out->list);
+        const struct queue *q = queue_find_number(&m->queues, number);
+
+        team_of(teams, q)->places++;
+        last = add(m, q, now_ms, mark, &out->list);
     }
     for (uint32_t i = 0; i < m->queues.count; i++) {
-        places[urgency_of(m->queues.all[i], last, now_ms)]++;
-    }
-    for (uint32_t u = 0, left = QUEUES_MAX - out->list.count; u < URGENCIES; u++) {
-        const uint32_t omitted = places[u] - MIN(places[u], left);
-
-        out->omitted += omitted;
-        out->omitted_waiting += u < USED ? omitted : 0;
-        places[u] -= omitted;
-        left -= places[u];
-    }
-    for (uint32_t i = 0; i < m->queues.count && out->list.count < QUEUES_MAX; i++) {
         const enum urgency u = urgency_of(m->queues.all[i], last, now_ms);
 
-        if (u < URGENCIES && places[u] > 0) {
-            places[u]--;
-            (void)add(m, m->queues.all[i], now_ms, mark, &out->list);
+        if (u < URGENCIES) {
+            team_of(teams, m->queues.all[i])->omitted[u]++;
+        }
+    }
+    left = QUEUES_MAX - out->list.count;
+    left -= share_places(teams, PLACES_FOR_WAITING, USED);
+    (void)share_places(teams, left, URGENCIES);
+    count_omitted(teams, out);
+    for (uint32_t i = 0; i < m->queues.count && out->list.count < QUEUES_MAX; i++) {
+        const struct queue *q = m->queues.all[i];
+        const enum urgency u = urgency_of(q, last, now_ms);
+        struct team *team = u < URGENCIES ? team_of(teams, q) : NULL;
+
+        if (team != NULL && team->chosen[u] > 0) {
+            team->chosen[u]--;
+            (void)add(m, q, now_ms, mark, &out->list);
         }
     }
     return true;

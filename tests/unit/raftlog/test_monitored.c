@@ -1,4 +1,5 @@
 /* test_monitored.c: which queues get metrics. */
+#include "proto/slice_ops.h"
 #include "tests/lib/rig.h"
 #include "tests/lib/test.h"
 
@@ -49,12 +50,73 @@ static void queues_that_need_attention_come_first_and_the_rest_is_counted(void *
     assert_int_equal(got.omitted_waiting, 50);
 }
 
+static void create_queues(struct rig *r, const char *prefix, unsigned count,
+                          bool with_message)
+{
+    char name[32];
+
+    for (unsigned q = 0; q < count; q++) {
+        (void)snprintf(name, sizeof name, "%s%u", prefix, q);
+        assert_int_equal(rig_create(r, name), HF_OK);
+        if (with_message) {
+            (void)rig_send(r, name, "x");
+        }
+    }
+}
+
+static unsigned listed_with_prefix(struct rig *r, const char *prefix)
+{
+    struct machine_monitored got;
+    unsigned count = 0;
+
+    rig_fresh(r);
+    assert_true(machine_monitored(r->machine, r->now_ms, &r->arena, &got));
+    assert_int_equal(got.list.count, 500);
+    for (uint32_t i = 0; i < got.list.count; i++) {
+        count += slice_starts_with(got.list.queues[i].name, slice_text(prefix));
+    }
+    return count;
+}
+
+static void the_queues_of_one_team_do_not_take_the_places_of_another(void **state)
+{
+    struct rig *r = *state;
+
+    rig_level(r, 6);
+    create_queues(r, "team-a/", 600, true);
+    create_queues(r, "team-b/busy", 50, true);
+    create_queues(r, "team-b/idle", 50, false);
+    create_queues(r, "topic:group", 10, false);
+    assert_int_equal(listed_with_prefix(r, "team-b/busy"), 50);
+    assert_int_equal(listed_with_prefix(r, "team-b/idle"), 50);
+    assert_int_equal(listed_with_prefix(r, "topic:"), 10);
+}
+
+static void idle_queues_of_many_teams_do_not_hide_backlogs(void **state)
+{
+    struct rig *r = *state;
+    char prefix[16];
+
+    rig_level(r, 6);
+    for (unsigned team = 0; team < 600; team++) {
+        (void)snprintf(prefix, sizeof prefix, "t%u/", team);
+        create_queues(r, prefix, 1, false);
+    }
+    create_queues(r, "z/", 100, true);
+    assert_int_equal(listed_with_prefix(r, "z/"), 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(
             queues_that_need_attention_come_first_and_the_rest_is_counted, rig_setup,
             rig_teardown),
+        cmocka_unit_test_setup_teardown(
+            the_queues_of_one_team_do_not_take_the_places_of_another, rig_setup,
+            rig_teardown),
+        cmocka_unit_test_setup_teardown(idle_queues_of_many_teams_do_not_hide_backlogs,
+                                        rig_setup, rig_teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
