@@ -151,7 +151,7 @@ static bool describe(const struct certificates *c, bool peer, enum tls_fault fau
     return true;
 }
 
-/* A fault that the old certificate had too is evidently tolerated, so it must not prevent a
+/* A fault that the old certificate has too is evidently tolerated, so it must not prevent a
  * renewal. That does not hold for the dates, which a renewal is meant to repair. */
 static int judge(const struct certificates *c, const struct certificates *old,
                  struct config_error *error)
@@ -168,6 +168,16 @@ static int judge(const struct certificates *c, const struct certificates *old,
         }
     }
     return HF_OK;
+}
+
+/* A fault of the dates comes and goes with time, so the old certificates are checked again. */
+static int judge_renewal(const struct certificates *fresh, const struct certificates *old,
+                         const char *advertise, struct config_error *error)
+{
+    struct certificates old_now = {.client = old->client, .peer = old->peer};
+
+    check(&old_now, advertise, NULL);
+    return judge(fresh, &old_now, error);
 }
 
 int certificates_verify(const struct certificates *c, struct config_error *error)
@@ -230,7 +240,7 @@ int certificates_load(struct certificate_paths paths, const struct certificates 
     }
     if (rc == HF_OK) {
         check(&fresh, paths.advertise, old);
-        rc = old != NULL ? judge(&fresh, old, error) : HF_OK;
+        rc = old != NULL ? judge_renewal(&fresh, old, paths.advertise, error) : HF_OK;
     }
     if (rc != HF_OK) {
         certificates_done(&fresh);

@@ -2,7 +2,7 @@
  *
  * Every load checks the certificates as the other end will (proto/tls_check.h). What a fault
  * means depends on the moment. A start only warns, because clients may be set up to tolerate
- * the fault. A reload keeps the old certificates, unless those had the same fault. */
+ * the fault. A reload keeps the old certificates, unless those have the same fault. */
 #ifndef HF_BROKER_BASE_CERTIFICATES_H
 #define HF_BROKER_BASE_CERTIFICATES_H
 

@@ -349,6 +349,13 @@ class UnusableCertificates(Case):
         install("port", sign("worse", "root", "subjectAltName=DNS:other.test", "extendedKeyUsage=clientAuth"))
         self.reload(failed=1)
 
+    def test_a_fault_that_has_passed_is_no_longer_tolerated(self):
+        install("port", sign("early", sign("soon", "root", self.CA, days=(3 / 86400, 9)), self.NAMES), "soon")
+        self.start(1, self.FLAGS)
+        until(lambda: self.check_config().returncode == 0, "the CA is valid", interval=0.2)
+        install("port", sign("late", sign("lapsed", "root", self.CA, days=(-9, -1)), self.NAMES), "lapsed")
+        self.reload(failed=1)
+
     def test_expiry_is_that_of_the_whole_chain(self):
         self.start(1, self.FLAGS)
 
