@@ -258,6 +258,10 @@ static void server_apply_options(struct server *s)
                  "the open file limit is too low for max-connections: count=%u",
                  s->conns.max);
     }
+    s->conns.spare = s->conns_most - s->conns.max;
+    if (s->conns.spare > CONN_SPARE_MAX) {
+        s->conns.spare = CONN_SPARE_MAX;
+    }
     s->conns.unsent_max = (uint64_t)s->config->unsent_bytes;
     dispatch_trust_gateways(s->dispatch, s->config->trusted_gateways);
     dispatch_set_limits(

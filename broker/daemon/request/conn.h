@@ -53,6 +53,8 @@
 #define CONN_TRIM_MS     5000  /* memory of a quiet connection is given back after */
 #define CONN_HELLO_BYTES 4096u /* longest frame before hello and login */
 #define CONN_RESERVE     64u   /* places beyond the limit: see conn_places.c */
+#define CONN_SPARE_MAX   448u  /* further places for connections that have not logged in */
+#define CONN_ADDRESS_SLOTS 1024u
 #define CONN_READERS_BYTES (12u << 20)
 
 struct conn;
@@ -78,6 +80,8 @@ struct conn_set {
     uint32_t max;
     TAILQ_HEAD(, conn) newcomers; /* oldest first: see conn_places.c */
     uint32_t newcomer_count;
+    uint32_t newcomers_from[CONN_ADDRESS_SLOTS]; /* by a hash of their address */
+    uint32_t spare; /* Set by the owner: up to CONN_SPARE_MAX, if it has the open files. */
     uint32_t settled;
     uint64_t unsent;     /* bytes of answers that clients have not taken, of all */
     uint64_t unsent_max; /* above it receives and reads are refused; 0 = no bound */

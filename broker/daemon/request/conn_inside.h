@@ -28,6 +28,7 @@ struct conn {
     struct conn *dirty_next;
     TAILQ_ENTRY(conn) as_newcomer;
     enum conn_place place;
+    uint32_t address_slot; /* in set->newcomers_from */
     enum conn_state state;
     bool reading;      /* libuv reads */
     bool paused;       /* back-pressure: frames may wait in the reader */
@@ -56,8 +57,9 @@ struct conn {
     bool screens;       /* CONN_RELAYING: see screen_login */
     size_t unscreened;  /* CONN_RELAYING: bytes of the hello still to forward */
     bool checks_leader; /* CONN_RELAYING: see check_leader */
-    struct op_buffer first_reply; /* CONN_RELAYING: what check_leader has collected */
-    bool input_ended;             /* CONN_RELAYED: the client has closed its side */
+    struct op_buffer
+        first_reply;  /* CONN_RELAYING: held back by check_leader and check_login */
+    bool input_ended; /* CONN_RELAYED: the client has closed its side */
     char tls_version[16], tls_cipher[48]; /* CONN_RELAYED */
     struct op_buffer
         chain;       /* CONN_RELAYED: the client's certificates, until verified */

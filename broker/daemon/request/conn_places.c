@@ -2,13 +2,21 @@
  *
  * A client that leaks connections takes every place below max-connections, and the
  * administrator needs one to stop it. Who a client is shows only at its login. So a node with
- * logins accepts CONN_RESERVE connections beyond the limit, and applies the limit at the login.
+ * logins accepts connections beyond the limit, and applies the limit at the login.
  *
- * A connection is a newcomer until it has logged in or is relayed, and is settled from then on.
- * Administrators may settle in half of the reserve, of which a part is kept for the root token.
- * The other half always belongs to newcomers: when all is taken, the oldest gives way to the
- * next, so that silent connections cannot keep anybody out. */
+ * A connection is a newcomer until it has logged in, and is settled from then on. That includes
+ * one that this node relays (conn_relay.c). Administrators may settle in half of CONN_RESERVE, of
+ * which a part is kept for the root token. The other half and set->spare always belong to
+ * newcomers. When all is taken, one of them gives way to the next, so that silent connections cannot
+ * keep anybody out.
+ *
+ * The clients that are turned away retry, perhaps very fast. They must not push out an
+ * administrator who is in the middle of a login, so choose_victim takes them first. */
 #include "broker/daemon/request/conn_inside.h"
+
+#include "proto/crc32c.h"
+
+#include <string.h>
 
 static uint32_t places_for(const struct conn_set *set, enum dispatch_rank rank)
 {
@@ -22,6 +30,26 @@ static uint32_t places_for(const struct conn_set *set, enum dispatch_rank rank)
     }
 }
 
+/* Prefers one that has had its last response. Otherwise it is the oldest from the address that
+ * has the most newcomers. */
+static struct conn *choose_victim(const struct conn_set *set)
+{
+    struct conn *victim = TAILQ_FIRST(&set->newcomers);
+    uint32_t looks = CONN_RESERVE + CONN_SPARE_MAX;
+
+    for (struct conn *c = victim; c != NULL && looks-- > 0;
+         c = TAILQ_NEXT(c, as_newcomer)) {
+        if (c->state == CONN_LINGERING) {
+            return c;
+        }
+        if (set->newcomers_from[c->address_slot] >
+            set->newcomers_from[victim->address_slot]) {
+            victim = c;
+        }
+    }
+    return victim;
+}
+
 bool conn_place_enter(struct conn *c)
 {
     struct conn_set *set = c->set;
@@ -29,17 +57,19 @@ bool conn_place_enter(struct conn *c)
     if (!dispatch_requires_login(set->dispatch)) {
         return set->count <= set->max;
     }
-    if (set->settled + set->newcomer_count >= set->max + CONN_RESERVE) {
-        struct conn *oldest = TAILQ_FIRST(&set->newcomers);
-
-        if (oldest != NULL && set->newcomer_count >= CONN_RESERVE / 2) {
-            set->metrics->connections_refused++;
-            conn_close(oldest, "max-connections reached, and it has not logged in");
-        } /* Otherwise the limit was lowered, and the newcomers keep their half. */
+    /* If the limit was lowered, the newcomers still keep their places. */
+    if (set->settled + set->newcomer_count >= set->max + CONN_RESERVE + set->spare &&
+        set->newcomer_count >= (CONN_RESERVE / 2) + set->spare) {
+        set->metrics->connections_refused++;
+        conn_close(choose_victim(set),
+                   "max-connections reached, and it has not logged in");
     }
     c->place = PLACE_NEWCOMER;
+    c->address_slot =
+        crc32c(0, c->origin.host, strlen(c->origin.host)) % CONN_ADDRESS_SLOTS;
     TAILQ_INSERT_TAIL(&set->newcomers, c, as_newcomer);
     set->newcomer_count++;
+    set->newcomers_from[c->address_slot]++;
     return true;
 }
 
@@ -64,6 +94,7 @@ void conn_place_leave(struct conn *c)
     if (c->place == PLACE_NEWCOMER) {
         TAILQ_REMOVE(&c->set->newcomers, c, as_newcomer);
         c->set->newcomer_count--;
+        c->set->newcomers_from[c->address_slot]--;
     } else if (c->place == PLACE_SETTLED) {
         c->set->settled--;
     }

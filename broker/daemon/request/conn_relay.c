@@ -13,7 +13,8 @@
  * A relayed client must satisfy both nodes, whose options may differ. The follower has checked TLS
  * in its handshake. The leader checks TLS and the client's address against the greeting. Only the
  * leader can check a login, so a follower that requires one forwards nothing but the HELLO until
- * the leader's response shows that it requires one too. */
+ * the leader's response shows that it requires one too. It then reads the leader's responses up to
+ * that of the login, to apply its own max-connections as for a direct client (conn_places.c). */
 #include "broker/daemon/request/conn_inside.h"
 #include "broker/base/address.h"
 #include "proto/bytes.h"
@@ -21,6 +22,7 @@
 #include "proto/slice_ops.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #define LOCAL_ONLY                                                                     \
     "the leader has no logins and accepts only local clients: set auth = yes on all "  \
@@ -49,9 +51,6 @@ bool conn_relay_begin(void *ctx, struct slice hello)
     struct bytes_writer w = {.data = head, .capacity = sizeof head};
     struct op_buffer greeting = {0};
 
-    if (!conn_place_is_free(c, RANK_USER)) {
-        return false; /* This node would not see who logs in. */
-    }
     bytes_write_text(&w, c->origin.host);
     bytes_write_u32(&w, c->origin.port);
     bytes_write_u8(&w, c->origin.loopback);
@@ -69,7 +68,6 @@ bool conn_relay_begin(void *ctx, struct slice hello)
         return false;
     }
     c->kind = CONN_RELAYING;
-    conn_place_settle(c);
     c->reader.start -= FRAME_HEADER_BYTES + hello.len; /* The leader answers it. */
     c->unscreened = FRAME_HEADER_BYTES + hello.len;
     c->screens = c->session.private && !is_private(c->tunnel);
@@ -146,42 +144,108 @@ static const char *objection_to(const struct conn *c,
     return objection_to_old(c, leader);
 }
 
-/* Collects the leader's first response, and passes it on unless this node objects to it. */
-static void check_leader(struct conn *c, struct slice data)
+/* The first response in c->first_reply. It is absent until it has arrived whole. */
+static struct slice held_reply(const struct conn *c)
 {
-    struct op_buffer *held = &c->first_reply;
+    const struct op_buffer *held = &c->first_reply;
+
+    if (held->len < FRAME_HEADER_BYTES ||
+        held->len - FRAME_HEADER_BYTES < bytes_get_u32(held->data)) {
+        return (struct slice){0};
+    }
+    return slice_of(held->data + FRAME_HEADER_BYTES, bytes_get_u32(held->data));
+}
+
+/* Returns whether this node accepts the leader's response to the HELLO. */
+static bool check_leader(struct conn *c, struct slice message, struct arena *arena)
+{
     const char *objection = "the leader's response to the hello is invalid";
     struct op_reply reply;
+
+    if (op_decode_reply(message, OP_HELLO, arena, &reply) == HF_OK) {
+        objection = reply.error.status == HF_OK ? objection_to(c, &reply.hello) : NULL;
+    }
+    if (objection != NULL) {
+        reject(c, objection);
+        return false;
+    }
+    c->checks_leader = reply.error.status != HF_OK;
+    if (c->checks_leader) {
+        conn_drain(c); /* The response tells the client why. */
+    }
+    return true;
+}
+
+/* This node's copy of the grants may be a moment old, which is good enough for the reserve. */
+static enum dispatch_rank rank_of(const struct conn *c, struct slice user)
+{
+    struct machine *m = raftlog_machine(c->set->log);
+
+    if (slice_equal(user, slice_text(AUTH_ROOT))) {
+        return RANK_ROOT;
+    }
+    return m != NULL &&
+                   (machine_rights(m, user, slice_text(""), true) & RIGHT_CLUSTER) != 0
+               ? RANK_ADMINISTRATOR
+               : RANK_USER;
+}
+
+/* Returns false if the response completes a login for which this node has no place. */
+static bool check_login(struct conn *c, struct slice message, struct arena *arena)
+{
+    struct op_reply reply;
+
+    if (op_decode_reply(message, OP_AUTH_TOKEN, arena, &reply) != HF_OK ||
+        reply.error.status != HF_OK || !reply.auth.done) {
+        return true;
+    }
+    if (conn_place_is_free(c, rank_of(c, reply.auth.user))) {
+        conn_place_settle(c);
+        return true;
+    }
+    c->set->metrics->connections_refused++;
+    reply.error = (struct op_error){.status = HF_E_RATE_LIMITED,
+                                    .element = slice_text("connections"),
+                                    .message = slice_text(DISPATCH_NODE_IS_FULL)};
+    conn_on_reply(c, &reply);
+    conn_drain(c);
+    return false;
+}
+
+static bool checks_replies(const struct conn *c)
+{
+    return c->checks_leader || c->place == PLACE_NEWCOMER;
+}
+
+/* Collects the leader's first responses, and passes each on unless this node objects to it. */
+static void check_replies(struct conn *c, struct slice data)
+{
+    struct op_buffer *held = &c->first_reply;
+    struct slice message;
     struct arena arena;
-    bool accepted = false;
 
     op_buffer_append(held, data.data, data.len);
     if (held->failed) {
         conn_close(c, "out of memory");
         return;
     }
-    if (held->len < FRAME_HEADER_BYTES ||
-        held->len - FRAME_HEADER_BYTES < bytes_get_u32(held->data)) {
-        return;
-    }
-    arena_init(&arena, CONN_HELLO_BYTES);
-    if (op_decode_reply(
-            slice_of(held->data + FRAME_HEADER_BYTES, bytes_get_u32(held->data)),
-            OP_HELLO, &arena, &reply) == HF_OK) {
-        accepted = reply.error.status == HF_OK;
-        objection = accepted ? objection_to(c, &reply.hello) : NULL;
-    }
-    arena_done(&arena);
-    if (objection != NULL) {
-        reject(c, objection);
-    } else {
-        op_buffer_append(&c->out, held->data, held->len);
-        c->checks_leader = !accepted;
-        if (!accepted) {
-            conn_drain(c); /* The leader has told the client why. */
+    while (c->state == CONN_OPEN && checks_replies(c) &&
+           (message = held_reply(c)).data != NULL) {
+        const size_t len = FRAME_HEADER_BYTES + message.len;
+
+        arena_init(&arena, CONN_HELLO_BYTES);
+        if (c->checks_leader ? check_leader(c, message, &arena)
+                             : check_login(c, message, &arena)) {
+            op_buffer_append(&c->out, held->data, len);
         }
+        arena_done(&arena);
+        held->len -= len;
+        memmove(held->data, held->data + len, held->len);
     }
-    op_buffer_done(held);
+    if (c->state == CONN_OPEN && !checks_replies(c)) {
+        op_buffer_append(&c->out, held->data, held->len);
+        op_buffer_done(held);
+    }
     conn_mark(c);
 }
 
@@ -303,8 +367,8 @@ static void on_data(void *owner, struct slice data)
 {
     struct conn *c = owner;
 
-    if (c->checks_leader) {
-        check_leader(c, data);
+    if (c->kind == CONN_RELAYING && checks_replies(c)) {
+        check_replies(c, data);
     } else if (c->kind == CONN_RELAYING) {
         op_buffer_append(&c->out, data.data, data.len);
         conn_mark(c);

@@ -52,6 +52,10 @@ struct dispatch_limits {
 
 /* Who has logged in. An administrator has the permission `cluster`. */
 enum dispatch_rank { RANK_USER, RANK_ADMINISTRATOR, RANK_ROOT };
+/* Why a login gets no place. */
+#define DISPATCH_NODE_IS_FULL                                                          \
+    "the node has reached max-connections: an administrator can find their user with " \
+    "`holdfast connection list`"
 
 /* One client. Initialise with dispatch_session_open; embedded in its connection. */
 struct dispatch_session {

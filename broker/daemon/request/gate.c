@@ -148,9 +148,7 @@ static int login(struct dispatch *d, struct dispatch_session *s,
     } else if (s->auth.known && !has_place(s, m)) {
         full = true;
         d->metrics->connections_refused++;
-        rc = refuse_login(s, &reply, "connections",
-                          "the node has reached max-connections: an administrator can "
-                          "find their user with `holdfast connection list`");
+        rc = refuse_login(s, &reply, "connections", DISPATCH_NODE_IS_FULL);
     } else if (s->auth.known) {
         d->metrics->logins += !before;
         rc = count_user(d, s, &reply);

@@ -7,8 +7,9 @@ import secrets
 import socket
 import ssl
 import subprocess
+import time
 
-from support import PATIENCE, until
+from support import PATIENCE, TIMING, until
 from context import case
 from driver import message
 from proxy import CHANGED, CUT
@@ -158,9 +159,8 @@ def plain_text_on_a_tls_port(t):
     assert error["status"] == "ProtocolError" and "TLS" in error["message"], error
 
 
-@case("c", "direct")
-def an_administrator_gets_past_a_connection_leak(t):
-    use_cluster_with_logins(t, 1)
+def start_with_ten_places(t, size):
+    use_cluster_with_logins(t, size)
     t.cluster.flags += ["--max-connections", "10"]
     t.cluster.heal()
     for user, rights in ("leaky", 1), ("admin", 8):
@@ -168,23 +168,58 @@ def an_administrator_gets_past_a_connection_leak(t):
         t.cluster.call("GRANT_SET", user=user, scope="*", rights=rights)
         t.cluster.call("TOKEN_CREATE", user=user, name="t", hash=hashlib.sha256((TOKEN + user).encode()).digest())
 
-    with contextlib.ExitStack() as leaked:
 
-        def connect():
-            return leaked.enter_context(socket.create_connection(t.cluster.direct[1], PATIENCE))
+class Leak(contextlib.ExitStack):
+    """Connections to one node that stay open until the end of the block."""
 
-        def leak(user):
-            connection = connect()
-            hello = Frame(1, "HELLO", {"version_low": 1, "version_high": 1})
-            connection.sendall(hello.encode() + Frame(2, "AUTH_TOKEN", {"token": (TOKEN + user).encode()}).encode())
-            with connection.makefile("rb") as file:
-                return [Frame.decode(read_frame(file)) for _ in range(2)][1]
+    def __init__(self, address, relay=False):
+        super().__init__()
+        self.address, self.relay = address, relay
 
-        replies = [leak("leaky") for _ in range(100)]
+    def connect(self, source="127.0.0.1"):
+        return self.enter_context(socket.create_connection(self.address, PATIENCE, (source, 0)))
+
+    def greet(self, connection, token=None):
+        """Returns the last response."""
+        frames = [Frame(1, "HELLO", {"version_low": 1, "version_high": 1, "relay": self.relay})]
+        frames += [Frame(2, "AUTH_TOKEN", {"token": token.encode()})] if token else []
+        connection.sendall(b"".join(frame.encode() for frame in frames))
+        with connection.makefile("rb") as file:
+            return [Frame.decode(read_frame(file)) for _ in frames][-1]
+
+    def log_in(self, user):
+        return self.greet(self.connect(), TOKEN + user)
+
+
+@case("c", "direct")
+def an_administrator_gets_past_a_connection_leak(t):
+    start_with_ten_places(t, 1)
+    with Leak(t.cluster.direct[1]) as leak:
+        replies = [leak.log_in("leaky") for _ in range(100)]
         assert sum(reply.status == OK for reply in replies) == 10
         assert "max-connections" in replies[-1].fields["message"]
-        assert sum(leak("admin").status == OK for _ in range(100)) == 16
-        silent = [connect() for _ in range(100)]
+        assert sum(leak.log_in("admin").status == OK for _ in range(100)) == 16
+        slow = leak.connect("127.0.0.2")
+        silent = [leak.connect() for _ in range(600)]
+        begun = time.monotonic()
         assert t.cluster.ask(1, "USER_SET", user="leaky", disabled=True).status == OK
+        print(f"root disabled the user after {time.monotonic() - begun:.3f} s")
+        assert not TIMING or time.monotonic() - begun < 2
         assert silent[0].recv(1) == b""
-        until(lambda: leak("admin").status == OK, "free places")
+        assert leak.greet(slow, t.cluster.token).status == OK
+        until(lambda: leak.log_in("admin").status == OK, "free places")
+
+
+@case("c", "direct")
+def a_follower_gives_its_places_to_relayed_logins(t):
+    start_with_ten_places(t, 3)
+    follower, leader = t.cluster.followers()[0], t.cluster.leader()
+    until(lambda: t.cluster.status(follower)["applied"] >= t.cluster.status(leader)["applied"], "the grants")
+    with Leak(t.cluster.direct[follower]) as direct, Leak(t.cluster.direct[follower], relay=True) as relayed:
+        assert all(relayed.greet(relayed.connect()).fields["node"] == leader for _ in range(20))
+        assert [leak.log_in("leaky").status for leak in [relayed] * 3 + [direct] * 7] == [OK] * 10
+        for leak in direct, relayed:
+            assert "max-connections" in leak.log_in("leaky").fields["message"]
+        assert relayed.greet(relayed.connect()).fields["node"] == leader
+        assert sum(relayed.log_in("admin").status == OK for _ in range(20)) == 16
+        assert relayed.greet(relayed.connect(), t.cluster.token).status == OK
