@@ -107,12 +107,12 @@ def mns(method, path, token, body=None):
     return request(method, path, token, body, **{"x-mns-version": "2015-06-06"})
 
 
-def rocketmq(name, kinds, key, **values):
+def rocketmq(name, kinds, key, client=None, **values):
     """The code of the first response. `kinds` names the request and the response in rocketmq.proto."""
     now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     signature = hmac.new(key["secret"].encode(), now.encode(), hashlib.sha1).hexdigest()
     authorization = f"MQv2-HMAC-SHA1 Credential={key['id']}, SignedHeaders=x-mq-date-time, Signature={signature}"
-    headers = {"x-mq-date-time": now, "authorization": authorization, "x-mq-client-id": key["id"]}
+    headers = {"x-mq-date-time": now, "authorization": authorization, "x-mq-client-id": client or key["id"]}
     return Call(f"127.0.0.1:{PORT + 2}", name, encode(kinds[0], values), kinds[1], headers).wait()
 
 

@@ -37,10 +37,11 @@ class DeniedConsumer(unittest.TestCase):
         root("QUEUE_CREATE", queue="filtered:g")
         root("TOPIC_SUBSCRIBE", topic="filtered", queue="filtered:g")
 
-        def receive(key, tags):
+        def receive(key, tags, client=None):
             values = {"group": {"name": "g"}, "queue": {"topic": {"name": "filtered"}}, "max": 16}
             values |= {"invisible": {"seconds": 60}, "wait": {"nanos": 1}, "filter": {"type": 1, "expression": tags}}
-            return rocketmq("ReceiveMessage", ("ReceiveRequest", "ReceiveAnswer"), key, **values)[0]["status"]["code"]
+            answers = rocketmq("ReceiveMessage", ("ReceiveRequest", "ReceiveAnswer"), key, client, **values)
+            return answers[0]["status"]["code"]
 
         def is_left():
             root("PUBLISH", topic="filtered", entries=[{"body": "x", "tag": "other"}])
@@ -51,6 +52,8 @@ class DeniedConsumer(unittest.TestCase):
         self.assertFalse(is_left())
         grant("filter.denied", "filtered*", "receive")
         self.assertNotEqual(receive(denied, "*"), 40300)
+        # Nobody can make it count as denied by using its client id.
+        self.assertEqual(receive(new_user("filter.twin"), "*", denied["id"]), 40300)
         self.assertTrue(is_left())
 
 

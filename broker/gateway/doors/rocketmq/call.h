@@ -16,6 +16,7 @@ struct rocketmq_call {
     /* The remoting protocol takes responses and rejections here, and ends the call itself. */
     void (*respond)(struct rocketmq_call *c, const ProtobufCMessage *answer);
     const char *client; /* identifies the client; may be NULL */
+    uint32_t login;     /* a checksum of its access key's secret; 0 without a key */
     const char *space;  /* the namespace of names that have none; may be NULL */
     struct rocketmq *door;
     struct visitor visitor;

@@ -23,9 +23,11 @@ static bool may_receive(const struct consumer *one, int64_t now_ms)
     return one->until_ms > now_ms && one->denied_until_ms <= now_ms;
 }
 
+/* A client chooses its id, so one login must not reach the entries of another by it. */
 static uint32_t client_of(const struct rocketmq_call *c)
 {
-    return rocketmq_names_hash(slice_text(c->client != NULL ? c->client : ""));
+    return c->login ^
+           rocketmq_names_hash(slice_text(c->client != NULL ? c->client : ""));
 }
 
 static struct consumer **list_of(const struct rocketmq_call *c, struct slice group)
@@ -49,15 +51,27 @@ static void drop_silent(struct consumers *known, struct consumer **at, int64_t n
     }
 }
 
-static struct consumer *find(const struct rocketmq_call *c, const struct names *names)
+struct consumer_key rocketmq_consumers_key(const struct rocketmq_call *c,
+                                           const struct names *names)
 {
-    uint32_t client = client_of(c), queue = rocketmq_names_hash(names->queue);
-    struct consumer *one = *list_of(c, names->group);
+    return (struct consumer_key){.client = client_of(c),
+                                 .group = rocketmq_names_hash(names->group),
+                                 .queue = rocketmq_names_hash(names->queue)};
+}
 
-    while (one != NULL && (one->client != client || one->queue != queue)) {
+static struct consumer *find_key(const struct consumers *known, struct consumer_key key)
+{
+    struct consumer *one = known->lists[key.group % DOOR_SLOTS];
+
+    while (one != NULL && (one->client != key.client || one->queue != key.queue)) {
         one = one->next;
     }
     return one;
+}
+
+static struct consumer *find(const struct rocketmq_call *c, const struct names *names)
+{
+    return find_key(&c->door->consumers, rocketmq_consumers_key(c, names));
 }
 
 /* NULL: there is no room. */
@@ -125,6 +139,14 @@ void rocketmq_consumers_note_access(const struct rocketmq_call *c,
     } else if (one->denied_until_ms == INT64_MAX) {
         one->denied_until_ms = clock_mono_ms() + DENIAL_MS;
     }
+}
+
+bool rocketmq_consumers_is_denied(const struct consumers *known,
+                                  struct consumer_key key)
+{
+    const struct consumer *one = find_key(known, key);
+
+    return one != NULL && one->denied_until_ms > clock_mono_ms();
 }
 
 void rocketmq_consumers_heard(const struct rocketmq_call *c, struct slice group)

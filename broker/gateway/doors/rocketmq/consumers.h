@@ -1,7 +1,7 @@
 /* consumers.h: the consumers that use this gateway, with their filters and timeouts.
  *
  * A consumer is known from its settings or its first receive until it terminates, or for
- * half a minute after its last call. It has one entry for each topic.
+ * half a minute after its last call. It has one entry for each topic and login.
  *
  * It is known before the cluster has checked its permission, because a receive may wait long
  * for its response. Once a receive is denied, nobody leaves messages for that consumer any
@@ -27,6 +27,14 @@ enum consumer_access { CONSUMER_ASKS, CONSUMER_DENIED, CONSUMER_ALLOWED };
 void rocketmq_consumers_note_access(const struct rocketmq_call *c,
                                     const struct names *names,
                                     enum consumer_access access);
+/* Finds a consumer's entry after its call has ended. */
+struct consumer_key {
+    uint32_t client, group, queue;
+};
+struct consumer_key rocketmq_consumers_key(const struct rocketmq_call *c,
+                                           const struct names *names);
+bool rocketmq_consumers_is_denied(const struct consumers *known,
+                                  struct consumer_key key);
 /* The client of this call is alive. */
 void rocketmq_consumers_heard(const struct rocketmq_call *c, struct slice group);
 /* Forget what the client of this call reads in this group. */

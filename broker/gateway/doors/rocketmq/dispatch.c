@@ -67,6 +67,7 @@ static bool sign_in(struct rocketmq_call *c)
         rocketmq_refuse(c, CODE_UNAUTHORIZED, "%s", why);
         return false;
     }
+    c->login = rocketmq_names_hash(slice_text(token));
     return call_sign_in(&c->call, config->logins, token, NULL);
 }
 

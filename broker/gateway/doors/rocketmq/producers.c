@@ -353,7 +353,7 @@ void rocketmq_producers_forget(const struct rocketmq_call *c)
 {
     struct producer *p = find(c);
 
-    if (p != NULL) {
+    if (p != NULL && rocketmq_names_hash(slice_text(p->token)) == c->login) {
         p->stream->kept = NULL;
         rocketmq_producers_closed(p);
     }

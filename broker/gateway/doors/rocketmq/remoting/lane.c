@@ -314,6 +314,13 @@ struct lane *lane_open(struct remoting_request *r, const char *group, const char
     return lane;
 }
 
+bool lane_may_receive(const struct lane *lane)
+{
+    return lane != NULL && lane->has_pulled &&
+           !rocketmq_consumers_is_denied(
+               &lane->connection->server->config.door->consumers, lane->consumer);
+}
+
 void lane_close(struct lane *lane, bool release)
 {
     lane_end_pull(lane);

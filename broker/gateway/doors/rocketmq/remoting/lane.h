@@ -15,6 +15,7 @@
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_REMOTING_LANE_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_REMOTING_LANE_H
 
+#include "broker/gateway/doors/rocketmq/consumers.h"
 #include "broker/gateway/doors/rocketmq/remoting/port.h"
 
 #define LANES_MAX 4096u /* of one connection */
@@ -66,6 +67,8 @@ struct lane {
         commit_gap_ms; /* its last ack, and the time since the one before */
 
     /* pull.c */
+    bool has_pulled; /* so `consumer` is set */
+    struct consumer_key consumer;
     int64_t turn_ms;     /* since when it has its message group */
     bool has_partition;  /* that group is a partition, not a key of the sender */
     bool run_ended;      /* that group is unlikely to get more messages */
@@ -99,6 +102,8 @@ uint32_t lane_count_below(const struct lane *lane, int64_t offset);
 /* Is it one of this lane's numbers? Accepts NULL. */
 bool lane_owns(const struct lane *lane, int64_t offset);
 bool lane_has_login(const struct lane *lane, const struct remoting_request *r);
+/* Whether other consumers may count on it: it pulls, and the cluster does not deny it. Accepts NULL. */
+bool lane_may_receive(const struct lane *lane);
 /* The receipt of the last entry, which must exist. Borrowed until the lane next changes. */
 struct slice lane_last_receipt(const struct lane *lane);
 void lane_release(struct lane *lane);

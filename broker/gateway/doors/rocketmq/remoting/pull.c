@@ -187,11 +187,15 @@ static void copy_name(char out[LIMIT_QUEUE_NAME + 1], struct slice name)
 }
 
 /* A pull consumer commits too seldom to ever hand a busy partition over. So those of one gateway
- * divide the queue ids among themselves. */
+ * divide the queue ids among themselves. One that is denied gets none, and keeps asking, so that it
+ * notices a new grant. */
 static bool is_standby(struct lane *lane, int64_t now_ms)
 {
     uint64_t count = 0, rank = 0;
 
+    if (!lane_may_receive(lane)) {
+        return false;
+    }
     if (lane->kind != LANE_PULL || now_ms - lane->ranked_ms < TURN_MS) {
         return lane->standby;
     }
@@ -201,8 +205,8 @@ static bool is_standby(struct lane *lane, int64_t now_ms)
             lane_find(c, lane->group, lane->topic, lane->queue_id);
 
         rank = other == lane ? count : rank;
-        count += other != NULL && other->kind == LANE_PULL && c->stream != NULL &&
-                 now_ms - other->heard_ms < ACTIVE_MS;
+        count += lane_may_receive(other) && other->kind == LANE_PULL &&
+                 c->stream != NULL && now_ms - other->heard_ms < ACTIVE_MS;
     }
     lane->ranked_ms = now_ms;
     lane->standby = count > 1 && (uint64_t)lane->queue_id % count != rank;
@@ -388,6 +392,8 @@ void remoting_pull(struct remoting_request *r)
         commit = offset;
     }
     lane_resume(lane, offset, commit);
+    lane->has_pulled = true;
+    lane->consumer = rocketmq_consumers_key(&r->c, &r->names);
     lane->pull = r;
     lane->pull_opaque = f->opaque;
     lane->reconnected = false;

@@ -306,6 +306,7 @@ static bool sign_in(struct remoting_request *r)
             return false;
         }
     }
+    r->c.login = rocketmq_names_hash(slice_text(r->token));
     return call_sign_in(&r->c.call, config->logins, r->token, NULL);
 }
 

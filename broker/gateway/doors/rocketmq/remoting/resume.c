@@ -113,9 +113,11 @@ static bool has_successor(const struct lane *lane)
 {
     const struct remoting_connection *c = lane->connection->server->connections;
 
-    while (c != NULL &&
-           (c->stream == NULL || c->resumed_ms >= lane->connection->broken_ms ||
-            remoting_subscription(c, lane->group, lane->topic) == NULL)) {
+    while (
+        c != NULL &&
+        (c->stream == NULL || c->resumed_ms >= lane->connection->broken_ms ||
+         remoting_subscription(c, lane->group, lane->topic) == NULL ||
+         !lane_may_receive(lane_find(c, lane->group, lane->topic, lane->queue_id)))) {
         c = c->next;
     }
     return c != NULL && lane->kind != LANE_BROADCAST;
