@@ -24,6 +24,7 @@
 #include "raftlog/machine/unused.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/retrying.h"
+#include "raftlog/rules/labels.h"
 
 /* One of the moves that a message remembers, in an answer, without its error. */
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + 64u)
@@ -120,6 +121,31 @@ int machine_find_queue(struct machine *m, struct slice name, struct machine_queu
     }
     describe_queue(m, q, out);
     return HF_OK;
+}
+
+struct slice machine_queue_label(struct machine *m, struct slice queue, struct slice label)
+{
+    const struct queue *q = queue_find(&m->queues, queue);
+
+    return q != NULL ? labels_get(q->config.labels, label) : (struct slice){0};
+}
+
+uint32_t machine_count_queues(struct machine *m, struct slice prefix, uint32_t most)
+{
+    uint8_t name[LIMIT_QUEUE_NAME];
+    uint8_t previous[LIMIT_QUEUE_NAME];
+    struct slice after = prefix;
+    uint32_t count = 0;
+    uint32_t len;
+    uint32_t number;
+
+    while (count < most && queue_next_name(m->store, after, name, &len, &number) &&
+           slice_starts_with(slice_of(name, len), prefix)) {
+        memcpy(previous, name, len);
+        after = slice_of(previous, len);
+        count++;
+    }
+    return count;
 }
 
 bool machine_find_checks(struct machine *m, struct slice topic, struct machine_queue *out)

@@ -3,6 +3,7 @@
 #include "broker/daemon/request/access.h"
 
 #include "broker/daemon/request/access.gen.h"
+#include "broker/daemon/request/broadcast.h"
 #include "proto/pack.h"
 
 #include <inttypes.h>
@@ -107,7 +108,8 @@ static int forbid(const struct asking *q, const char *element, struct slice why)
 
 static bool has(const struct asking *q, uint32_t rights, struct slice name)
 {
-    return (auth_rights(q->auth, q->machine, name, false) & rights) != 0;
+    return (auth_rights(q->auth, q->machine, name, false) & rights) != 0 ||
+           ((rights & RIGHT_RECEIVE) != 0 && broadcast_may_receive(q->auth, q->machine, name));
 }
 
 static bool has_on_all(const struct asking *q, uint32_t rights)
@@ -444,6 +446,9 @@ int access_check(struct auth *a, struct machine *m, const struct op_request *r,
     /* The manager of a queue must be able to tell which attributes its policies give it. */
     if (r->op == OP_POLICY_LIST && r->policy_list.queue.data != NULL &&
         (auth_rights(a, m, r->policy_list.queue, false) & RIGHT_MANAGE) != 0) {
+        return HF_OK;
+    }
+    if (broadcast_allows(a, m, r, arena)) {
         return HF_OK;
     }
     /* A caller without any of these must not learn whether the queue exists. */

@@ -3,6 +3,7 @@
 #include "broker/daemon/request/dispatch_inside.h"
 #include "broker/base/zoneinfo.h"
 #include "broker/daemon/request/access.h"
+#include "broker/daemon/request/broadcast.h"
 
 int dispatch_encode(struct dispatch *d, const struct op_request *request,
                     struct slice *fields)
@@ -135,6 +136,15 @@ int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
     }
     if (request->op == OP_RECEIVE && request->receive.session.data != NULL) {
         request->receive.user = gate_session_owner(d, s, request->receive.session);
+    }
+    if (request->op == OP_QUEUE_CREATE &&
+        broadcast_needs_reader(&s->auth, raftlog_machine(d->log),
+                               request->queue_create.queue)) {
+        int rc =
+            broadcast_add_reader(&s->auth, &request->queue_create, &d->arena, error);
+
+        (void)add_context(d, s, request);
+        return rc == HF_OK ? encode_again(d, request, fields) : rc;
     }
     /* A consumer's name is logged as the actor of its command, which works at every level. So the
      * name is removed from `fields`, but stays in the request. */

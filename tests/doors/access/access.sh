@@ -27,10 +27,10 @@ url=$(deploy/local-cluster gateway --dir "$work/cluster")
 port=$((${url##*:} + 4))
 holdfast-gateway --http-listen "127.0.0.1:$port" --beanstalk-listen "127.0.0.1:$((port + 1))" \
     --grpc-listen "127.0.0.1:$((port + 2))" --key-secret-file "$work/keys" --token-file "$work/token" \
-    2>"$work/gateway" &
+    --remoting-listen "127.0.0.1:$((port + 6))" 2>"$work/gateway" &
 gateway=$!
 wait_started $gateway 'the gateway' grep -q 'ready http' "$work/gateway"
 
-[ $# -gt 0 ] || set -- walk tenants publishers
+[ $# -gt 0 ] || set -- walk tenants publishers readers
 WORK=$work PORT=$port PYTHONPATH=tests/doors/access:tests/doors/rocketmq:tests/doors/troubleshooting:proto/spec:$PYTHONPATH \
     python3 -B -W ignore::ResourceWarning -m unittest "$@"

@@ -738,6 +738,25 @@ bool machine_count_dead_letters(struct machine *m, uint32_t budget)
     return false;
 }
 
+void machine_topic_show(struct machine *m, const struct op_topic_show *op,
+                        struct arena *arena, struct op_reply *reply)
+{
+    (void)m, (void)op, (void)arena;
+    reply->error.status = HF_E_NOT_FOUND;
+}
+
+struct slice machine_queue_label(struct machine *m, struct slice queue, struct slice label)
+{
+    (void)m, (void)queue, (void)label;
+    return (struct slice){0};
+}
+
+uint32_t machine_count_queues(struct machine *m, struct slice prefix, uint32_t most)
+{
+    (void)m, (void)prefix, (void)most;
+    return 0;
+}
+
 struct slice machine_dead_letter_queue(struct machine *m, struct slice name)
 {
     (void)m, (void)name;

@@ -25,9 +25,6 @@
 
 #define ROUNDS_MAX 8u
 #define KNOWN_MS   60000
-/* Many clients get a new id at each start, and a topic has only 256 subscriptions. */
-#define BROADCAST_UNUSED_MS 900000
-#define BROADCAST_MESSAGES  100000
 
 struct finding {
     struct group group;
@@ -431,8 +428,9 @@ static void on_queue(void *ctx, const struct op_reply *reply)
         rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "the group has no dead-letter queue");
     } else if (reply == NULL && f->group.names.broadcasts) {
         pairs_text(&labels, "rocketmq.group", f->group.names.group);
-        rocketmq_group_create_transient(c, f->group.names.queue, BROADCAST_MESSAGES, 0,
-                                        BROADCAST_UNUSED_MS, &labels, on_made);
+        add_settings(&attributes, GROUP_BROADCAST);
+        rocketmq_group_create_queue(c, f->group.names.queue, &attributes, &labels,
+                                    on_made);
     } else if (reply == NULL && c->door->config.reject_unknown_groups) {
         refuse_unknown(c, &f->group.names);
     } else if (reply == NULL) {

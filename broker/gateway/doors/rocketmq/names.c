@@ -8,8 +8,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#define NEW_SUFFIX ":.new"
-
 static bool is_name(const char *text)
 {
     return group_name_is_valid(slice_text(text));
@@ -110,14 +108,14 @@ bool rocketmq_names_read(struct rocketmq_call *c, const Rmq__Resource *topic,
 
 struct slice rocketmq_names_new(struct rocketmq_call *c, const struct names *names)
 {
-    return join(c, "", rocketmq_text(c, names->topic), NEW_SUFFIX, "");
+    return join(c, "", rocketmq_text(c, names->topic), GROUP_NEW_SUFFIX, "");
 }
 
 bool rocketmq_names_broadcast(struct rocketmq_call *c, struct names *names,
                               uint64_t instance)
 {
     names->broadcasts = true;
-    names->queue = join(c, "", rocketmq_text(c, names->topic), ":.b-",
+    names->queue = join(c, "", rocketmq_text(c, names->topic), GROUP_BROADCAST_INFIX,
                         arena_print(c->call.arena, "%016" PRIx64, instance));
     if (names->topic.data == NULL || names->queue.data == NULL) {
         rocketmq_refuse(c, CODE_NOT_IMPLEMENTED,
@@ -134,7 +132,7 @@ bool rocketmq_names_is_new(const struct names *names, struct slice queue)
 
     return queue.len > len && memcmp(queue.data, names->topic.data, len) == 0 &&
            slice_equal(slice_of(queue.data + len, queue.len - len),
-                       slice_text(NEW_SUFFIX));
+                       slice_text(GROUP_NEW_SUFFIX));
 }
 
 bool rocketmq_names_is_group(const struct names *names, struct slice queue)
