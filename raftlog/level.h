@@ -93,7 +93,7 @@
  *      a sender that skips numbers deletes its old results only within the allowance
  *      a transaction searches a queue's leases once for all its revokes, and a little further
  *      a policy takes `max_total_bytes` (budget.h); queues count what they are charged (charge.h)
- *      the rules of a deleted queue are swept, also if it had no messages
+ *      the rules and dedup ids of a deleted queue are swept at once, also if it had no messages
  *      sessions belong to a user, who has a share of them (session_share.h)
  *      the command TOPIC_SKIP (routing/skipping.h)
  *      the commands FREEZE and THAW: frozen queues, topics and features (frozen.h)

@@ -394,8 +394,9 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
         deferred_review(m);
         timers_wake(m);
     }
-    /* Below level 7, the rules of an empty queue stayed until they were due. */
-    if (q->rate.group_due_ms != 0 || history_count(q) != 0 || (m->level >= 7 && q->rules > 0)) {
+    /* Below level 7, the rules and dedup ids of an empty queue stayed until they were due. */
+    if (q->rate.group_due_ms != 0 || history_count(q) != 0 ||
+        (m->level >= 7 && (q->rules > 0 || (!queue_is_frozen(q) && once_any(m, q))))) {
         q->flags |= QUEUE_SWEEPING;
         sweep_expect(m, q);
     }

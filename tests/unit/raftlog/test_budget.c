@@ -181,6 +181,22 @@ static void a_dedup_id_counts_until_it_is_forgotten(void **state)
     assert_int_equal(used(r), CHARGE_QUEUE_BYTES);
 }
 
+static void the_dedup_ids_of_a_deleted_queue_do_not_block_its_team(void **state)
+{
+    struct rig *r = begin(state);
+
+    for (int i = 0; i < 40; i++) {
+        const char *id = arena_print(&r->arena, "%d", i);
+
+        send_one(r, "a-q", (struct op_send_entry){.body = T(""), .dedup_id = T(id)});
+        rig_settle(r, "a-q", SETTLE_ACK, rig_receive(r, "a-q", 1)->messages[0].receipt, -1);
+    }
+    MUST(r, QUEUE_DELETE, queue_delete, .queue = T("a-q"));
+    set_budget(r, 4 * KIB, 0);
+    rig_fire_due(r);
+    assert_int_equal(rig_create(r, "a-q"), HF_OK);
+}
+
 static void data_from_before_level_7_is_counted_and_leaves_nothing_behind(void **state)
 {
     struct rig *r = *state;
@@ -456,6 +472,7 @@ int main(void)
         TEST(empty_messages_fill_a_budget_and_an_ack_makes_room),
         TEST(a_full_budget_rejects_definitions_but_not_their_repeats),
         TEST(a_dedup_id_counts_until_it_is_forgotten),
+        TEST(the_dedup_ids_of_a_deleted_queue_do_not_block_its_team),
         TEST(data_from_before_level_7_is_counted_and_leaves_nothing_behind),
         TEST(a_purge_frees_the_budget_but_cannot_outrun_its_sweep),
         TEST(a_rejected_transaction_takes_its_charge_back),
