@@ -129,6 +129,7 @@ add_cluster_test(http_openapi_long ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.s
 add_cluster_test(signatures ${CMAKE_SOURCE_DIR}/tests/doors/signatures.sh)
 add_cluster_test(gateway_logins ${CMAKE_SOURCE_DIR}/tests/doors/logins.sh)
 add_cluster_test(access_walk ${CMAKE_SOURCE_DIR}/tests/doors/access/access.sh)
+add_cluster_test(teams "${CMAKE_SOURCE_DIR}/tests/doors/access/access.sh;teams")
 add_cluster_test(access_keys ${CMAKE_SOURCE_DIR}/tests/doors/keys.sh)
 add_cluster_test(troubleshooting ${CMAKE_SOURCE_DIR}/tests/doors/troubleshooting/troubleshooting.sh)
 add_cluster_test(gateway_connections ${CMAKE_SOURCE_DIR}/tests/cluster/gateway_connections.sh)

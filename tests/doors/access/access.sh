@@ -16,7 +16,9 @@ umask 077
 export PATH=$build:$PATH HOLDFAST_TOKEN=a-token-of-the-root-of-this-test
 printf '%s\n' "$HOLDFAST_TOKEN" >"$work/root"
 echo 'the secret that keys are made with' >"$work/keys"
-start_cluster --nodes 1 --dir "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root" \
+nodes=1
+[ "${1:-}" != teams ] || nodes=3 # That test kills the leader.
+start_cluster --nodes $nodes --dir "$work/cluster" --build "$build" -- --auth yes --root-token-file "$work/root" \
     --log-level error --trusted-gateways 127.0.0.1
 HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir "$work/cluster")
 export HOLDFAST_CLUSTER
