@@ -379,6 +379,13 @@ HF_API int hf_queue_purge_some(struct hf_client *client, const char *queue,
                                const struct hf_purge *purge, uint64_t *count,
                                struct hf_error *error);
 
+/* Delete no messages, but the history of the jobs that have ended: all of it, or if before_ms is
+ * not NULL, of those that ended before that time. count is as above. HF_E_UNSUPPORTED: the cluster
+ * is below level 7. */
+HF_API int hf_queue_purge_history(struct hf_client *client, const char *queue,
+                                  const int64_t *before_ms, uint64_t *count,
+                                  struct hf_error *error);
+
 struct hf_replay {
     int has_id; /* one message, else all that were acked at from_ms or later */
     struct hf_id id;
@@ -683,6 +690,9 @@ struct hf_messages {
 };
 
 HF_API void hf_messages_free(struct hf_messages *messages);
+/* For an answer of hf_receive: whether this is the last attempt of messages->items[which], because
+ * one more failure reaches the queue's max_failures. */
+HF_API int hf_message_is_last_try(const struct hf_messages *messages, size_t which);
 
 /* Gives messages, possibly none: hf_messages_free. A lost answer is asked for again
  * under the same attempt id, so no message is leased twice by one call. With max > 1 it
@@ -757,7 +767,8 @@ HF_API int hf_schedule_count(struct hf_client *client, const char *queue,
 struct hf_cancel {
     int include_ready;   /* also what is ready and was never handed out, or is parked */
     uint64_t if_version; /* only when the message has this version; 0 = any */
-    int revoke;          /* also what a consumer holds: its receipt is worthless then */
+    int revoke;          /* also what is ready again after a delivery, or what a consumer
+                            holds: its receipt is worthless then */
 };
 
 /* Remove a message that is scheduled, also one that waits for its next try. options may
@@ -811,6 +822,18 @@ struct hf_changed {
 HF_API int hf_change(struct hf_client *client, const char *queue,
                      const struct hf_change *change, struct hf_changed *out,
                      struct hf_error *error);
+
+/* The messages of a key that a change has left as they were. */
+struct hf_change_report {
+    uint64_t left;         /* How many were not changed. */
+    int is_lower_bound;    /* Not 0 if there may be more: below level 7, they are not counted. */
+    char explanation[384]; /* Why they were left; "" if none was. */
+};
+
+/* As hf_change, but also tells whether the result is partial. */
+HF_API int hf_change_with_report(struct hf_client *client, const char *queue,
+                                 const struct hf_change *change, struct hf_changed *out,
+                                 struct hf_change_report *report, struct hf_error *error);
 
 /* ---- messages that a topic holds: timers and prepared messages (cluster level 4) ---- */
 
@@ -915,6 +938,12 @@ HF_API int hf_recur_set(struct hf_client *client, const char *queue,
 HF_API int hf_recur_remove(struct hf_client *client, const char *queue, const char *key,
                            struct hf_error *error);
 
+/* Send the message of a rule now; its schedule stays as it is. id may be NULL. HF_E_NOT_FOUND;
+ * HF_E_IN_USE: the rule has HF_OVERLAP_SKIP, and its previous message still exists. Not repeated:
+ * may end as HF_E_UNKNOWN_OUTCOME. Needs cluster level 7. */
+HF_API int hf_recur_run(struct hf_client *client, const char *queue, const char *key,
+                        struct hf_id *id, struct hf_error *error);
+
 struct hf_recur_info {
     struct hf_bytes key;
     struct hf_bytes body;
@@ -1002,6 +1031,111 @@ HF_API int hf_park(struct hf_client *client, const char *queue, struct hf_bytes 
                    const char *reason, struct hf_settle_result *result,
                    struct hf_error *error);
 
+/* ---- jobs: status, results and progress (cluster level 7) ---- */
+
+#define HF_RESULT_MAX 65536
+
+/* As hf_ack, with a result of at most HF_RESULT_MAX bytes, which hf_job_status then returns.
+ * *dropped (may be NULL): the ack has succeeded, but the result was not stored, because the queue
+ * keeps no history. HF_E_TOO_LARGE. */
+HF_API int hf_ack_with_result(struct hf_client *client, const char *queue,
+                              struct hf_bytes receipt, struct hf_bytes job_result,
+                              struct hf_settle_result *result, int *dropped,
+                              struct hf_error *error);
+/* As hf_extend, with a text on the job's progress, of which 256 bytes are kept. */
+HF_API int hf_extend_with_progress(struct hf_client *client, const char *queue,
+                                   struct hf_bytes receipt, int64_t lease_ms,
+                                   const char *progress, struct hf_settle_result *result,
+                                   struct hf_error *error);
+
+/* From HF_JOB_DEAD on, the job has ended. */
+enum hf_job_state {
+    HF_JOB_UNKNOWN = 0, /* It was never sent to this queue, or has been forgotten. */
+    HF_JOB_WAITING = 1, /* It is ready, or scheduled for later. */
+    HF_JOB_RUNNING = 2,
+    HF_JOB_RETRYING = 3,
+    HF_JOB_DEAD = 4, /* It is parked, or has moved to the dead-letter queue. */
+    HF_JOB_DONE = 5,
+    HF_JOB_CANCELLED = 6,
+    HF_JOB_EXPIRED = 7,
+    HF_JOB_REMOVED = 8 /* It was purged, displaced, deleted as a dead letter, or moved. */
+};
+
+enum hf_attempt_outcome {
+    HF_ATTEMPT_DONE = 1,
+    HF_ATTEMPT_FAILED = 2,
+    HF_ATTEMPT_TIMED_OUT = 3, /* Its lease expired. */
+    HF_ATTEMPT_RELEASED = 4,
+    HF_ATTEMPT_INTERRUPTED = 5 /* The job was cancelled while it ran. */
+};
+
+struct hf_job_attempt {
+    int outcome; /* enum hf_attempt_outcome */
+    int64_t started_at;
+    int64_t ended_at;
+    struct hf_bytes consumer;
+    struct hf_bytes last_error;
+};
+
+/* A time is 0 if it does not apply or is not known. */
+struct hf_job {
+    struct hf_id id;          /* 0 if no job with the key is known */
+    int state;                /* enum hf_job_state */
+    struct hf_bytes reason;   /* why it is dead or was removed, such as "max_failures" */
+    struct hf_bytes moved_to; /* the queue that a dead or moved job went to */
+    const struct hf_bytes *keys;
+    size_t key_count;
+    int64_t sent_at;
+    int64_t due_ms;     /* when a job that is scheduled or retrying becomes ready */
+    int64_t started_at; /* of its last attempt */
+    int64_t ended_at;
+    int64_t kept_until; /* when the queue forgets it */
+    struct hf_bytes consumer;
+    unsigned deliveries;
+    unsigned failures;
+    struct hf_bytes last_error;
+    const struct hf_job_attempt *attempts; /* the last five that have ended, oldest first */
+    size_t attempt_count;
+    struct hf_bytes progress;
+    struct hf_bytes result;
+};
+
+struct hf_jobs {
+    const struct hf_job *items;
+    size_t count;
+    struct hf_bytes cursor; /* hf_job_list: go on from here; absent at the end */
+};
+
+HF_API void hf_jobs_free(struct hf_jobs *jobs);
+
+/* The status of a job in any state. Give an id or a key, and NULL for the other. Of several jobs
+ * with the key, it is the oldest one that has not ended, or else the one that ended last. Gives one
+ * job, also if its state is HF_JOB_UNKNOWN: hf_jobs_free. */
+HF_API int hf_job_status(struct hf_client *client, const char *queue, const struct hf_id *id,
+                         const char *key, struct hf_jobs **out, struct hf_error *error);
+/* The same, as soon as the job has ended or is unknown. When timeout_ms has passed, it gives the
+ * current status, so check the state. The timeout may have any length; -1 means no limit. The wait
+ * goes on across failovers. */
+HF_API int hf_job_wait(struct hf_client *client, const char *queue, const struct hf_id *id,
+                       const char *key, int64_t timeout_ms, struct hf_jobs **out,
+                       struct hf_error *error);
+
+/* All zero: the latest 100 jobs. */
+struct hf_job_filter {
+    const char *key; /* only those that were sent with this key; or NULL */
+    int state;       /* only those that ended in this state; or 0 */
+    int has_before;
+    int64_t before_ms;      /* only those that ended before this time */
+    struct hf_bytes cursor; /* from the last answer to the same question, or absent */
+    unsigned limit;         /* 1..1000; 0 = 100 */
+};
+
+/* One page of the jobs that have ended, newest first. A page may be empty although it has a cursor.
+ * filter may be NULL. Gives jobs: hf_jobs_free. */
+HF_API int hf_job_list(struct hf_client *client, const char *queue,
+                       const struct hf_job_filter *filter, struct hf_jobs **out,
+                       struct hf_error *error);
+
 /* ---- heartbeats of consumer sessions ---- */
 
 /* A lease that ended otherwise than by its receipt: stop working on the message. */
@@ -1020,6 +1154,9 @@ struct hf_heartbeat {
 };
 
 HF_API void hf_heartbeat_free(struct hf_heartbeat *heartbeat);
+/* Why the message of heartbeat->lost[which] is gone, such as HF_GONE_CANCELLED. HF_GONE_UNKNOWN: it
+ * still exists, or the node does not say. */
+HF_API int hf_heartbeat_gone(const struct hf_heartbeat *heartbeat, size_t which);
 
 /* Extends every lease of the session (hf_receive.session), or those of `count` queues
  * (at most 8; count 0: of all): until lease_ms from now, or without has_lease by each
@@ -1060,6 +1197,7 @@ struct hf_tx_result {
     int late;
     int already;
     int capped;
+    unsigned left;  /* cancel by key: its messages that were not cancelled */
     uint64_t count; /* messages cancelled */
 };
 
@@ -1356,9 +1494,10 @@ struct hf_consumer_options {
     /* The message is borrowed for the call. Must not block. Required. */
     enum hf_outcome (*on_message)(void *ctx, struct hf_consumer *consumer,
                                   const struct hf_message *message);
-    /* Stop working on the message, and settle it. Either its lease is lost (taken away, or
-     * at the queue's max_lease_total), or the work has exceeded give_up_after. Somebody else
-     * may have the message, this consumer too: then it comes again, with another receipt.
+    /* Stop working on the message, and settle it. Its job was cancelled, its lease is lost (taken
+     * away, or at the queue's max_lease_total), or the work has exceeded give_up_after; see
+     * hf_consumer_lost. Somebody else may have the message, this consumer too: then it comes again,
+     * with another receipt.
      * The message keeps its place until it is settled or give_up_after has passed. At that
      * limit it fails, unless its lease was lost before, and the next message begins. Your
      * outcome is then ignored, and on_end gets HF_E_STALE_RECEIPT. May be NULL. */
@@ -1369,7 +1508,8 @@ struct hf_consumer_options {
                    enum hf_outcome outcome, const struct hf_error *error);
     /* The cluster refused to send messages, or no leader was found within the client's
      * time limit. It goes on: a refusal is followed by a pause, drawn from 0 to 1 s, 2 s,
-     * ... 60 s. Also called once when hf_consumer_is_stuck becomes true. May be NULL. */
+     * ... 60 s. Also called once when hf_consumer_is_stuck becomes true, and once, with the element
+     * "result", if the queue does not store results because it keeps no history. May be NULL. */
     void (*on_error)(void *ctx, const struct hf_error *error);
     void *ctx;
 };
@@ -1389,8 +1529,21 @@ HF_API int hf_consumer_settle_entry(struct hf_consumer *consumer,
                                     enum hf_outcome outcome,
                                     const struct hf_settle_entry *entry);
 /* Inside on_lost: what the cluster said when it refused to renew the lease, or
- * HF_E_TIMEOUT if the work has exceeded give_up_after. NULL: the lease is over. */
+ * HF_E_TIMEOUT if the work has exceeded give_up_after. If the job was cancelled, `gone` is
+ * HF_GONE_CANCELLED. NULL: the lease is over. */
 HF_API const struct hf_error *hf_consumer_lost(const struct hf_consumer *consumer);
+/* Inside on_message: whether this is the last attempt, because one more failure reaches the queue's
+ * max_failures. */
+HF_API int hf_consumer_is_last_try(const struct hf_consumer *consumer);
+/* Give the job with this receipt a result, inside on_message or later. It is copied, and stored with
+ * the ack, and only then. HF_E_TOO_LARGE: it exceeds HF_RESULT_MAX. HF_E_MESSAGE_NOT_FOUND: the
+ * delivery is not held. */
+HF_API int hf_consumer_set_result(struct hf_consumer *consumer, struct hf_bytes receipt,
+                                  struct hf_bytes result);
+/* Report its progress as a short text. The consumer sends the latest one with a renewal of the
+ * lease, at most once a second. HF_E_MESSAGE_NOT_FOUND. */
+HF_API int hf_consumer_set_progress(struct hf_consumer *consumer, struct hf_bytes receipt,
+                                    const char *text);
 /* Fetch up to `count` messages more than may be worked on (256 in all), so that short work
  * need not wait for the next message. Their leases are kept. One that has waited for 2 s is
  * released, for others to take, and the count is 0 again. Nothing is fetched ahead from a

@@ -1698,6 +1698,11 @@ static int check_request(struct decode *d, struct op_request *request)
         return check_modify(d, &request->modify);
     case OP_GET:
         return check_get(d, &request->get);
+    case OP_SUBSCRIBE:
+        return request->subscribe.credit > 0 || request->subscribe.report_cancels
+                   ? HF_OK
+                   : refuse(d, HF_E_INVALID_ARGUMENT, "credit",
+                            "is 0, so nothing would be delivered: give at least 1");
     case OP_JOB_STATUS:
         return check_named(d, request->job_status.has_id, request->job_status.key);
     case OP_JOB_WAIT:

@@ -730,10 +730,10 @@ struct op_settle_entry {
     /* the message's new rank or priority. Only for release and park; 0..UINT32_MAX */
     int64_t rank;
     /* the job's result, which JOB_STATUS returns if the queue keeps a history. Only
-     * for ack; 0..LIMIT_RESULT bytes */
+     * for ack. Ignored below cluster level 7; 0..LIMIT_RESULT bytes */
     struct slice result;
     /* a short text on the job's progress, which JOB_STATUS returns; a longer one is
-     * cut. Only for extend; 0..LIMIT_PROGRESS bytes */
+     * cut. Only for extend. Ignored below cluster level 7; 0..LIMIT_PROGRESS bytes */
     struct slice progress;
 };
 
@@ -969,7 +969,9 @@ struct op_publish {
 /* The one request with several replies: each has its id, and `more` but the last. */
 struct op_subscribe {
     struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
-    uint32_t credit; /* how many messages may be delivered ahead; 1..LIMIT_CREDIT */
+    /* how many messages may be delivered ahead; at least 1, except for a worker that
+     * asks for reports of cancels; 0..LIMIT_CREDIT */
+    uint32_t credit;
     /* length of each lease in ms; absent = the queue's `lease`; 0 = the lease ends
      * at once; 0..LIMIT_LEASE_MAX_MS */
     struct optional_ms lease;

@@ -553,11 +553,11 @@ static const struct field op_settle_entry_fields[] = {
     {.number = FIELD_RESULT, .kind = KIND_BYTES,
      .flags = FIELD_TOO_LARGE | FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_settle_entry, result), .high = LIMIT_RESULT,
-     .meaning = "the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack"},
+     .meaning = "the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below cluster level 7"},
     {.number = FIELD_PROGRESS, .kind = KIND_TEXT,
      .flags = FIELD_CUT | FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_settle_entry, progress), .high = LIMIT_PROGRESS,
-     .meaning = "a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend"},
+     .meaning = "a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. Ignored below cluster level 7"},
 };
 
 static const struct record op_settle_entry_record = RECORD(op_settle_entry);
@@ -877,9 +877,9 @@ static const struct field op_subscribe_fields[] = {
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_subscribe, queue), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
-    {.number = FIELD_CREDIT, .kind = KIND_U32, .flags = FIELD_REQUIRED,
-     .offset = offsetof(struct op_subscribe, credit), .low = 1, .high = LIMIT_CREDIT,
-     .meaning = "how many messages may be delivered ahead"},
+    {.number = FIELD_CREDIT, .kind = KIND_U32, .flags = FIELD_REQUIRED | FIELD_ALWAYS,
+     .offset = offsetof(struct op_subscribe, credit), .high = LIMIT_CREDIT,
+     .meaning = "how many messages may be delivered ahead; at least 1, except for a worker that asks for reports of cancels"},
     {.number = FIELD_LEASE, .kind = KIND_OPTIONAL_MS,
      .offset = offsetof(struct op_subscribe, lease), .high = LIMIT_LEASE_MAX_MS,
      .meaning = "length of each lease in ms; absent = the queue's `lease`; 0 = the lease ends at once"},

@@ -198,6 +198,41 @@ static const struct tool_flag archive_recover_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+static const struct tool_flag ack_flags[] = {
+    {"result", "TEXT", false, "the job's result, up to 64KiB, which 'job status' shows; for one receipt"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag extend_flags[] = {
+    {"progress", "TEXT", false, "the job's progress, up to 256 bytes, which 'job status' shows"},
+    {NULL, NULL, false, NULL},
+};
+
+#define JOB_FLAGS                                                                      \
+    {"key", "KEY", false, "select the job that was sent with this key"},               \
+    {"result", NULL, false, "print only the job's result, as it is"}
+
+static const struct tool_flag job_status_flags[] = {
+    JOB_FLAGS,
+    STALE_FLAG,
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag job_wait_flags[] = {
+    JOB_FLAGS,
+    {"wait", "DURATION", false, "wait at most this long (default: no limit)"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag job_list_flags[] = {
+    {"key", "KEY", false, "only jobs that were sent with this key"},
+    {"state", "STATE", false, "only jobs that ended in this state: dead, done, cancelled, expired or removed"},
+    {"before", "TIME", false, "only jobs that ended before this time"},
+    {"limit", "N", false, "show up to N jobs (default: 20)"},
+    STALE_FLAG,
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag release_flags[] = {
     {"delay", "DURATION", false, "deliver the message again after this delay (default: 0)"},
     {NULL, NULL, false, NULL},
@@ -508,6 +543,8 @@ static const struct tool_flag queue_purge_flags[] = {
                          "acked"},
     {"before", "TIME", false, "only messages that first became ready, are due, or were "
                            "acked before this time"},
+    {"history", NULL, false, "delete no messages, but the history of finished jobs; with --before, "
+                             "of those that ended before that time"},
     {"dry-run", NULL, false, "only count the messages that would be deleted"},
     {NULL, NULL, false, NULL},
 };
@@ -722,9 +759,9 @@ const struct tool_command tool_commands[] = {
      "\"follows\" only after you ack the one before it.",
      receive_flags, tool_receive},
     {"ack", "QUEUE RECEIPT...", 2, TOOL_WORDS_ANY, "acknowledge processed messages", NULL,
-     NULL, tool_ack},
-    {"extend", "QUEUE RECEIPT DURATION", 3, 3, "extend a lease to DURATION from now", NULL, NULL,
-     tool_extend},
+     ack_flags, tool_ack},
+    {"extend", "QUEUE RECEIPT DURATION", 3, 3, "extend a lease to DURATION from now", NULL,
+     extend_flags, tool_extend},
     {"release", "QUEUE RECEIPT", 2, 2, "return a message without counting a failure",
      NULL, release_flags, tool_release},
     {"fail", "QUEUE RECEIPT", 2, 2, "record a failure and retry later", NULL, fail_flags,
@@ -746,6 +783,20 @@ const struct tool_command tool_commands[] = {
      "Give a message ID or --key; with neither, it explains the queue. With --json, "
      "'reason' is a stable word for scripts.",
      explain_flags, tool_explain},
+    {"job status", "QUEUE [ID]", 1, 2, "show what has become of a job",
+     "Give a message ID or --key. If several jobs have the key, it shows the oldest one that has "
+     "not ended, or else the one that ended last. A job that has ended is known for as long as the "
+     "queue's keep_finished says. Exits with 1 if the job is unknown.",
+     job_status_flags, tool_job_status},
+    {"job wait", "QUEUE [ID]", 1, 2, "wait until a job has ended",
+     "Selects and shows the job as 'job status' does. The wait goes on across failovers. Exits with "
+     "0 if the job is done, with 1 if it has ended otherwise or is unknown, and with 3 if it has "
+     "not ended when --wait is over.",
+     job_wait_flags, tool_job_wait},
+    {"job list", "QUEUE", 1, 1, "list finished jobs, newest first",
+     "Requires the queue attribute keep_finished or retain_acked. Parked messages are still in the "
+     "queue, so use 'failed list' for them.",
+     job_list_flags, tool_job_list},
     {"failed list", "QUEUE", 1, 1, "list a queue's dead letters or waiting retries, by error",
      "Dead letters are the queue's parked messages, and the messages in its dead-letter "
      "queue that came from it. Without --error, --task and --all, they are counted by error. "
@@ -965,7 +1016,8 @@ const struct tool_command tool_commands[] = {
      "run a command for each message",
      "The command gets the message body on stdin, and these environment variables: "
      "HOLDFAST_ID, HOLDFAST_QUEUE, HOLDFAST_RECEIPT, HOLDFAST_DELIVERIES, "
-     "HOLDFAST_FAILURES, HOLDFAST_PRIORITY, HOLDFAST_TAG, HOLDFAST_GROUP, "
+     "HOLDFAST_FAILURES, HOLDFAST_LAST_TRY (1 in the last attempt, otherwise 0), "
+     "HOLDFAST_PRIORITY, HOLDFAST_TAG, HOLDFAST_GROUP, "
      "HOLDFAST_KEYS (one per line), HOLDFAST_SENT_AT and HOLDFAST_ATTR_name. The "
      "worker renews the lease while the command runs. Messages of one group are "
      "processed in order, and different groups can run in parallel.\n"
@@ -975,7 +1027,10 @@ const struct tool_command tool_commands[] = {
      "other exit code fails the message, with stderr as the reason (2 KiB of its start and end). "
      "If a signal kills the command, the reason ends with the signal's name. "
      "The command can also settle the message itself, for example with 'holdfast "
-     "fail QUEUE $HOLDFAST_RECEIPT --delay 10m'. Its exit code is then ignored.\n"
+     "fail QUEUE $HOLDFAST_RECEIPT --delay 10m'. Its exit code is then ignored. To give "
+     "its job a result, it calls 'holdfast ack' with --result.\n"
+     "If the job is cancelled with --revoke, the command gets SIGTERM at once, and SIGKILL "
+     "after 3 s.\n"
      "On SIGTERM, SIGINT or SIGHUP, the worker stops taking messages and waits for "
      "running commands. A second Ctrl-C stops them and releases their messages "
      "without counting a failure. If the cluster has no leader at startup, the "

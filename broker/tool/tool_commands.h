@@ -85,6 +85,9 @@ void tool_show_peeked(const struct tool *t, const struct hf_messages *messages);
 bool tool_show_selected(struct tool *t, const struct hf_messages *messages, int64_t *left);
 
 /* tool_schedule.c */
+/* Read the second word as an id, or --key. Returns TOOL_DONE, or has complained. */
+struct hf_id;
+int tool_read_target(struct tool *t, struct hf_id *id, const char **key);
 int tool_schedule_list(struct tool *t);
 int tool_schedule_count(struct tool *t);
 int tool_schedule_get(struct tool *t);
@@ -92,6 +95,11 @@ int tool_schedule_cancel(struct tool *t);
 int tool_schedule_reschedule(struct tool *t);
 int tool_schedule_fire(struct tool *t);
 int tool_schedule_priority(struct tool *t);
+
+/* tool_job.c */
+int tool_job_status(struct tool *t);
+int tool_job_wait(struct tool *t);
+int tool_job_list(struct tool *t);
 
 /* tool_recur.c */
 int tool_recur_set(struct tool *t);

@@ -125,7 +125,7 @@ static const struct {
 } headings[] = {
     {"Queues", " queue stats "},
     {"Sending and receiving", " send receive worker ack extend release tx "},
-    {"Inspecting messages", " peek explain "},
+    {"Inspecting messages and jobs", " peek explain job "},
     {"Failed messages", " fail reject park kick reclaim replay redrive failed "},
     {"Scheduled and recurring messages", " schedule recur "},
     {"Topics", " topic publish "},

@@ -473,6 +473,26 @@ static unsigned state_bit(const char *name)
     return 0;
 }
 
+static int purge_history(struct tool *t, const struct hf_purge *purge)
+{
+    struct hf_error error;
+    uint64_t count = 0;
+
+    if (purge->states != 0 || tool_flag(t, "dry-run") != NULL) {
+        return tool_usage(t, "--history cannot be used with --state or --dry-run");
+    }
+    if (hf_queue_purge_history(t->client, t->words[0], purge->has_before ? &purge->before_ms : NULL,
+                               &count, &error) != HF_OK) {
+        return tool_refused(t, t->words[0], &error);
+    }
+    if (t->json) {
+        tool_print(json_pack("{s:s, s:I}", "queue", t->words[0], "jobs", (json_int_t)count));
+    } else {
+        printf("purged the history of %" PRIu64 " job%s\n", count, count == 1 ? "" : "s");
+    }
+    return TOOL_DONE;
+}
+
 int tool_queue_purge(struct tool *t)
 {
     struct hf_client *client = tool_client(t);
@@ -495,6 +515,9 @@ int tool_queue_purge(struct tool *t)
                               name);
         }
         purge.states |= bit;
+    }
+    if (tool_flag(t, "history") != NULL) {
+        return purge_history(t, &purge);
     }
     if (tool_flag(t, "dry-run") != NULL) {
         return has_before ? tool_usage(t, "--dry-run cannot be used with --before")

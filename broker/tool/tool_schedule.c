@@ -213,8 +213,7 @@ int tool_schedule_count(struct tool *t)
 
 /* ---- one message, or all of a key ---- */
 
-/* The second word or --key; TOOL_DONE, or it was complained about. */
-static int read_target(struct tool *t, struct hf_id *id, const char **key)
+int tool_read_target(struct tool *t, struct hf_id *id, const char **key)
 {
     *key = tool_flag(t, "key");
     if ((*key != NULL) == (t->word_count == 2)) {
@@ -239,7 +238,7 @@ int tool_schedule_get(struct tool *t)
     const char *key;
     int rc;
 
-    if (client == NULL || read_target(t, &id, &key) != TOOL_DONE) {
+    if (client == NULL || tool_read_target(t, &id, &key) != TOOL_DONE) {
         return TOOL_USAGE;
     }
     do {
@@ -260,7 +259,7 @@ int tool_schedule_get(struct tool *t)
 }
 
 static void print_changed(const struct hf_change *change,
-                          const struct hf_changed *changed, const struct client_left *left)
+                          const struct hf_changed *changed, const struct hf_change_report *report)
 {
     static const char *const done[] = {
         [HF_CHANGE_CANCEL] = "cancelled",
@@ -281,8 +280,8 @@ static void print_changed(const struct hf_change *change,
             format_time(changed->due_ms, due);
             printf(", due %s", due);
         }
-        if (left->count > 0) {
-            printf(", %s%" PRIu64 " left", left->is_lower_bound ? "at least " : "", left->count);
+        if (report->left > 0) {
+            printf(", %s%" PRIu64 " left", report->is_lower_bound ? "at least " : "", report->left);
         }
         printf("\n");
         return;
@@ -304,40 +303,40 @@ static void print_changed(const struct hf_change *change,
 /* A message that a cancel has left will still run, so that is a failure. The other changes are
  * meant only for the messages of a key that still wait. */
 static int report_left(const struct tool *t, const struct hf_change *change,
-                       const struct client_left *left)
+                       const struct hf_change_report *report)
 {
-    if (left->count == 0) {
+    if (report->left == 0) {
         return TOOL_DONE;
     }
     (void)fflush(stdout); /* a failed write shows in ferror at the end */
     format_print(stderr, "holdfast: %s: not all messages of the key were %s%s%s\n",
                  t->command->name, change->kind == HF_CHANGE_CANCEL ? "cancelled" : "changed",
-                 left->why[0] != '\0' ? ": " : "", left->why);
+                 report->explanation[0] != '\0' ? ": " : "", report->explanation);
     return change->kind == HF_CHANGE_CANCEL ? TOOL_REFUSED : TOOL_DONE;
 }
 
 static int change(struct tool *t, struct hf_change *change)
 {
     struct hf_client *client = tool_client(t);
-    struct client_left left = {0};
+    struct hf_change_report report = {0};
     struct hf_changed changed;
     struct hf_error error;
     bool has;
     int64_t version = 0;
     json_t *line;
 
-    if (client == NULL || read_target(t, &change->id, &change->key) != TOOL_DONE ||
+    if (client == NULL || tool_read_target(t, &change->id, &change->key) != TOOL_DONE ||
         !tool_flag_number(t, "if-version", 1, INT64_MAX, &has, &version)) {
         return TOOL_USAGE;
     }
     change->if_version = (uint64_t)version;
     if (client_change(client, of_topic(t) ? OP_TOPIC_MODIFY : OP_MODIFY, t->words[0], change,
-                      &changed, &left, &error) != HF_OK) {
+                      &changed, &report, &error) != HF_OK) {
         return tool_refused(t, change->key != NULL ? change->key : t->words[1], &error);
     }
     if (!t->json) {
-        print_changed(change, &changed, &left);
-        return report_left(t, change, &left);
+        print_changed(change, &changed, &report);
+        return report_left(t, change, &report);
     }
     line = json_pack("{s:s, s:s, s:I, s:s, s:s}", of_topic(t) ? "topic" : "queue", t->words[0],
                      change->key != NULL ? "key" : "id",
@@ -352,10 +351,10 @@ static int change(struct tool *t, struct hf_change *change)
                                   json_integer((json_int_t)changed.version));
     }
     if (change->key != NULL) {
-        (void)json_object_set_new(line, "skipped", json_integer((json_int_t)left.count));
+        (void)json_object_set_new(line, "skipped", json_integer((json_int_t)left.left));
     }
     tool_print(line);
-    return report_left(t, change, &left);
+    return report_left(t, change, &report);
 }
 
 int tool_schedule_cancel(struct tool *t)

@@ -42,6 +42,34 @@ static void print_settled(const char *word, const struct hf_settle_result *r)
     putchar('\n');
 }
 
+/* As hf_settle. With --result or --progress, there is one entry. */
+static int settle_batch(struct tool *t, enum hf_settle_kind kind,
+                        const struct hf_settle_entry *entries, size_t count,
+                        struct hf_settle_result *results, struct hf_error *error)
+{
+    const char *result = kind == HF_ACK ? tool_flag(t, "result") : NULL;
+    const char *progress = kind == HF_EXTEND ? tool_flag(t, "progress") : NULL;
+    int dropped = 0;
+    int rc;
+
+    if (progress != NULL) {
+        return hf_extend_with_progress(t->client, t->words[0], entries->receipt, entries->delay_ms,
+                                       progress, results, error);
+    }
+    if (result == NULL) {
+        return hf_settle(t->client, t->words[0], kind, entries, count, results, error);
+    }
+    rc = hf_ack_with_result(t->client, t->words[0], entries->receipt, hf_text(result), results,
+                            &dropped, error);
+    if (dropped) {
+        format_print(stderr,
+                     "holdfast: ack: the result is not stored, because %s keeps no history: run "
+                     "'holdfast queue set %s keep_finished=1d'\n",
+                     t->words[0], t->words[0]);
+    }
+    return rc;
+}
+
 /* Settle all receipts of `words` in batches; the worst exit code of all. */
 static int settle(struct tool *t, enum hf_settle_kind kind, const char *word,
                   char **receipts, size_t count, const struct hf_settle_entry *like)
@@ -80,8 +108,7 @@ static int settle(struct tool *t, enum hf_settle_kind kind, const char *word,
             entries[i] = *like;
             entries[i].receipt = hf_data(bytes[i], HF_RECEIPT_BYTES);
         }
-        if (hf_settle(client, t->words[0], kind, entries, n, results, &error) !=
-            HF_OK) {
+        if (settle_batch(t, kind, entries, n, results, &error) != HF_OK) {
             free(results);
             return tool_refused(t, t->words[0], &error);
         }
@@ -107,6 +134,9 @@ int tool_ack(struct tool *t)
 {
     struct hf_settle_entry like = {.has_delay = 0};
 
+    if (tool_flag(t, "result") != NULL && t->word_count > 2) {
+        return tool_usage(t, "--result belongs to one job, so give only one receipt");
+    }
     return settle(t, HF_ACK, "acked", t->words + 1, t->word_count - 1, &like);
 }
 

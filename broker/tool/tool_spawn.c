@@ -113,7 +113,7 @@ static void put_env_keys(struct environment *e, const struct hf_message *m)
     put_env(e, "KEYS", hf_data(text, len));
 }
 
-static bool fill_environment(struct environment *e, const struct hf_message *m)
+static bool fill_environment(struct environment *e, const struct hf_message *m, bool last_try)
 {
     char id[HF_ID_TEXT];
     char receipt[HF_RECEIPT_TEXT] = "";
@@ -127,6 +127,7 @@ static bool fill_environment(struct environment *e, const struct hf_message *m)
     put_env(e, "RECEIPT", hf_text(receipt));
     put_env_number(e, "DELIVERIES", m->deliveries);
     put_env_number(e, "FAILURES", m->failures);
+    put_env_number(e, "LAST_TRY", last_try);
     put_env_number(e, "PRIORITY", m->priority);
     put_env_number(e, "SENT_AT", m->sent_at);
     put_env(e, "TAG", m->tag);
@@ -219,7 +220,7 @@ static int spawn(struct spawn *s, const char *path, char *const *argv, int in,
 }
 
 int spawn_start(struct spawn *s, const char *path, char *const *argv,
-                const struct hf_message *message)
+                const struct hf_message *message, bool last_try)
 {
     struct environment env;
     int errors[2] = {-1, -1};
@@ -235,7 +236,7 @@ int spawn_start(struct spawn *s, const char *path, char *const *argv,
     }
     /* The command's end blocks, as it expects. */
     (void)fcntl(errors[1], F_SETFL, 0);
-    rc = fill_environment(&env, message) ? spawn(s, path, argv, in, errors[1], env.all)
+    rc = fill_environment(&env, message, last_try) ? spawn(s, path, argv, in, errors[1], env.all)
                                          : ENOMEM;
     drop_environment(&env);
     if (rc != 0) {

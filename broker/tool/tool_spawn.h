@@ -29,7 +29,7 @@ char *spawn_find_program(const char *name);
  * or a supervisor sends to our process group does not reach it. 0, or an errno; then `reason`
  * says so. */
 int spawn_start(struct spawn *s, const char *path, char *const *argv,
-                const struct hf_message *message);
+                const struct hf_message *message, bool last_try);
 
 /* Read what is on its stderr now, pass it on to ours, remember both its ends. False:
  * nothing more will come. */

@@ -170,6 +170,9 @@ static void print_json(const struct hf_tx_item *item, const struct hf_tx_result 
         json_object_set_new(object, "state_before",
                             json_string(format_state(r->state_before)));
         json_object_set_new(object, "messages", json_integer((json_int_t)r->count));
+        if (item->key.data != NULL) {
+            json_object_set_new(object, "skipped", json_integer(r->left));
+        }
     } else {
         json_object_set_new(object, "late", json_boolean(r->late));
         json_object_set_new(object, "already", json_boolean(r->already));
@@ -190,7 +193,11 @@ static void print_result(const struct hf_tx_item *item, const struct hf_tx_resul
                : r->duplicate ? " (was sent before)"
                               : "");
     } else if (item->kind == HF_TX_CANCEL) {
-        printf("cancel %s: %" PRIu64 " removed\n", item->queue, r->count);
+        printf("cancel %s: %" PRIu64 " removed", item->queue, r->count);
+        if (r->left > 0) {
+            printf(", %u left", r->left);
+        }
+        printf("\n");
     } else {
         printf("%s %s: %s%s\n", tool_item_kind(item->kind), item->queue, format_state(r->state),
                r->already ? ", had been already"

@@ -17,7 +17,7 @@
  *                            `--> ends when every command has ended and is settled
  *
  * The library fails a message at the time limit. Its command then gets SIGTERM, and
- * SIGKILL if it is still there after OVERDUE_KILL_MS.
+ * SIGKILL if it is still there after OVERDUE_KILL_MS. So does the command of a cancelled job.
  *
  * With --until-empty it stops when nothing runs and an ordinary receive finds nothing. The
  * consumers stand in line before that receive, so it gets a message only when more came at
@@ -78,6 +78,7 @@ struct work {
     bool overdue;       /* It has had the first one. */
     bool failed;        /* The library has failed the message for the time limit. */
     bool lost;          /* its lease was over before its command was */
+    bool cancelled;     /* Its job was cancelled, so the end of its command means nothing. */
     struct spawn command;
     enum hf_settle_kind kind;
     struct hf_settle_entry entry;
@@ -112,6 +113,7 @@ struct worker {
     int64_t told_ms;    /* when trouble with the cluster was last told */
     uint64_t done[HF_PARK + 1];
     uint64_t lost;
+    uint64_t cancelled;
     uint64_t by_command;
     bool short_reasons; /* the cluster keeps only the first LIMIT_REASON bytes */
     const char *failed_queue; /* of the last command that failed */
@@ -195,7 +197,9 @@ static void end_work(struct source *source, struct work *work, enum hf_settle_ki
 {
     struct worker *w = source->worker;
 
-    if (work != NULL && work->failed) {
+    if ((work != NULL && work->cancelled) || error->gone == HF_GONE_CANCELLED) {
+        w->cancelled++;
+    } else if (work != NULL && work->failed) {
         w->done[HF_FAIL]++;
     } else if (error->status == HF_OK) {
         w->done[kind]++;
@@ -307,7 +311,6 @@ static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
     struct work *work = calloc(1, sizeof *work + m->receipt.len);
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = work};
 
-    (void)consumer;
     if (work == NULL) {
         return HF_OUTCOME_RELEASE;
     }
@@ -318,7 +321,7 @@ static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
     work->entry.receipt = hf_data(work->receipt, m->receipt.len);
     work->next = w->first;
     w->first = work;
-    if (spawn_start(&work->command, w->path, w->argv, m) != 0) {
+    if (spawn_start(&work->command, w->path, w->argv, m, hf_consumer_is_last_try(consumer)) != 0) {
         warn(m->id, "cannot be processed", work->command.reason);
         settle(work, HF_FAIL);
         return HF_OUTCOME_LATER;
@@ -357,7 +360,9 @@ static void end_command(struct worker *w, struct work *work, int status)
     leave_errors(w, work);
     kind = spawn_end(&work->command, status);
     work->command.pid = 0;
-    if (kind != HF_FAIL || work->overdue || !(w->told || spawn_was_stopped(status))) {
+    if (work->cancelled) {
+        release_stopped(work);
+    } else if (kind != HF_FAIL || work->overdue || !(w->told || spawn_was_stopped(status))) {
         settle(work, kind);
     } else if (w->stopping) {
         release_stopped(work);
@@ -526,7 +531,11 @@ static void on_lost(void *ctx, struct hf_id id, struct hf_bytes receipt)
         return; /* it may go on, with something else */
     }
     work->lost = true;
-    if (why != NULL && why->status == HF_E_TIMEOUT) {
+    if (why != NULL && why->gone == HF_GONE_CANCELLED) {
+        work->cancelled = true;
+        work->signal_ms = work->overdue ? work->signal_ms : 0;
+        warn(id, "its command is stopped", "the job was cancelled");
+    } else if (why != NULL && why->status == HF_E_TIMEOUT) {
         struct worker *w = source->worker;
 
         work->failed = true;
@@ -683,16 +692,20 @@ static void print_summary(const struct worker *w)
 {
     if (w->t->json) {
         tool_print(json_pack(
-            "{s:I, s:I, s:I, s:I, s:I, s:I}", "acked", (json_int_t)w->done[HF_ACK],
+            "{s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "acked", (json_int_t)w->done[HF_ACK],
             "failed", (json_int_t)w->done[HF_FAIL], "rejected",
             (json_int_t)w->done[HF_REJECT], "released", (json_int_t)w->done[HF_RELEASE],
-            "lost", (json_int_t)w->lost, "by_command", (json_int_t)w->by_command));
+            "lost", (json_int_t)w->lost, "by_command", (json_int_t)w->by_command,
+            "cancelled", (json_int_t)w->cancelled));
         return;
     }
     printf("%" PRIu64 " acked, %" PRIu64 " failed, %" PRIu64 " rejected, %" PRIu64
            " released, %" PRIu64 " lost",
            w->done[HF_ACK], w->done[HF_FAIL], w->done[HF_REJECT], w->done[HF_RELEASE],
            w->lost);
+    if (w->cancelled > 0) {
+        printf(", %" PRIu64 " cancelled", w->cancelled);
+    }
     if (w->by_command > 0) {
         printf(", %" PRIu64 " settled by their commands", w->by_command);
     }

@@ -22,15 +22,29 @@
 
 /* ---- writing ---- */
 
+/* The member that says how long a long poll waits; NULL for other requests. */
+static int64_t *wait_of(struct op_request *request)
+{
+    switch (request->op) {
+    case OP_RECEIVE:
+        return &request->receive.wait_ms;
+    case OP_TOPIC_CHECK:
+        return &request->topic_check.wait_ms;
+    case OP_JOB_WAIT:
+        return &request->job_wait.wait_ms;
+    default:
+        return NULL;
+    }
+}
+
 static void write_call(struct hf_client *c, struct client_call *call, unsigned node,
                        struct link *link)
 {
+    int64_t *wait_ms = wait_of(&call->request);
     struct hf_error error;
     int rc;
 
-    if (op_polls(call->request.op) && op_wait_ms(&call->request) != OP_WAIT_QUEUE) {
-        int64_t *wait_ms = call->request.op == OP_RECEIVE ? &call->request.receive.wait_ms
-                                                          : &call->request.topic_check.wait_ms;
+    if (wait_ms != NULL && *wait_ms != OP_WAIT_QUEUE) {
         int64_t left_ms =
             call->wait_until_ms != 0 ? call->wait_until_ms - client_now_ms() : 0;
 
@@ -51,7 +65,8 @@ static void write_call(struct hf_client *c, struct client_call *call, unsigned n
 /* Any node may answer it. */
 static bool may_be_stale(const struct hf_client *c, const struct client_call *call)
 {
-    return c->stale_reads && call->node < 0 && op_is_read(call->request.op);
+    return c->stale_reads && call->node < 0 && op_is_read(call->request.op) &&
+           call->request.op != OP_JOB_WAIT;
 }
 
 /* Where a call is to be written now; NULL: nowhere yet. */

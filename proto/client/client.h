@@ -47,6 +47,7 @@ struct client_answer {
         struct hf_queues queues;
         struct hf_schedule schedule;
         struct hf_heartbeat heartbeat;
+        struct hf_jobs jobs;
         struct hf_topics topics;
         struct hf_redrives redrives;
         struct hf_users users;
@@ -140,7 +141,7 @@ void client_replace(struct hf_client *c, struct client_call *first, uint32_t cou
 struct client_call *client_find(struct hf_client *c, uint64_t id);
 /* A send, publish, prepare or transaction. */
 bool client_is_send(const struct client_call *call);
-/* A receive that waits: silence is natural. */
+/* A receive that waits, or a wait for a job: silence is natural. */
 bool client_is_poll(const struct client_call *call);
 
 /* WAITING -> FLYING on the link of this node; and back. */
@@ -195,12 +196,18 @@ struct client_settle_flags {
     bool untouched;
     bool backoff;
     enum isolation isolation; /* 0 = absent */
+    /* For each entry, the result of an ack or the progress of an extend. May be NULL. */
+    const struct hf_bytes *outputs;
 };
 
-/* As hf_settle_begin, for one delivery. */
-int client_settle_one(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
-                      const struct hf_settle_entry *entry, struct client_settle_flags flags,
-                      hf_settle_fn done, void *ctx, struct hf_error *error);
+/* As hf_settle_begin, with these fields. */
+int client_settle_begin(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
+                        const struct hf_settle_entry *entries, size_t count,
+                        struct client_settle_flags flags, hf_settle_fn done, void *ctx,
+                        struct hf_error *error);
+/* The ack has succeeded, but its result was not stored. struct hf_settle_result cannot grow, so the
+ * element and the sentence of its error say that, although the status is HF_OK. */
+bool client_result_was_dropped(const struct hf_settle_result *result);
 
 /* ---- numbers (client_session.c) ---- */
 
@@ -274,7 +281,9 @@ void client_cancel_receive(struct hf_client *c, const struct client_call *call, 
 
 /* ---- subscriptions (client_subscribe.c) ---- */
 
-/* When client_subscription_step should be called, if messages are wanted. */
+/* Whether it should be on, if so many messages are wanted. */
+bool client_subscription_is_needed(const struct client_subscription *s, uint32_t wanted);
+/* When client_subscription_step should be called, if it is needed. */
 int64_t client_subscription_wake_ms(const struct hf_client *c,
                                     const struct client_subscription *s);
 /* The client is closed: they have ended. */
@@ -403,17 +412,10 @@ int client_report_tls(struct hf_client *c, unsigned node, int status, const char
 
 /* ---- client_schedule.c ---- */
 
-/* The messages of a key that a change has left. */
-struct client_left {
-    uint64_t count;
-    bool is_lower_bound;
-    char why[384];
-};
-
-/* hf_change with OP_MODIFY, or hf_topic_change with OP_TOPIC_MODIFY. It adds to `left`, which may
+/* hf_change_with_report with OP_MODIFY, or the same for a topic with OP_TOPIC_MODIFY. `report` may
  * be NULL. */
 int client_change(struct hf_client *c, enum op_code code, const char *queue,
                   const struct hf_change *change, struct hf_changed *out,
-                  struct client_left *left, struct hf_error *error);
+                  struct hf_change_report *report, struct hf_error *error);
 
 #endif

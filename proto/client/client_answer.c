@@ -211,7 +211,7 @@ static void on_refusal(struct hf_client *c, struct client_call *call, unsigned n
 static bool wait_again(struct hf_client *c, struct client_call *call,
                        const struct op_reply *reply, int64_t now_ms)
 {
-    if (!client_is_poll(call) || reply->receive.count > 0 ||
+    if (!client_is_poll(call) || !op_polls(call->request.op) || reply->receive.count > 0 ||
         call->wait_until_ms - now_ms < WAIT_AGAIN_MS) {
         return false;
     }

@@ -119,7 +119,7 @@ static void table_remove(struct hf_client *c, struct client_call *call)
 
 bool client_is_poll(const struct client_call *call)
 {
-    return op_polls(call->request.op) && call->wait_until_ms != 0;
+    return call->wait_until_ms != 0;
 }
 
 bool client_is_send(const struct client_call *call)

@@ -268,7 +268,7 @@ static void on_messages(void *ctx, struct hf_messages *messages)
         if (taken == NULL) {
             continue;
         }
-        taken->last_try = c->subscription.push_version != 0 && sent->last_try;
+        taken->last_try = sent->last_try;
         taken->suspicion = sent->suspect;
         if (taken->state == HELD_WAITING) {
             (void)client_isolation_claims(taken, taken->taken_ms);
@@ -300,6 +300,12 @@ static uint32_t wanted(const struct hf_consumer *c)
     return c->isolation.probing && room > 1 ? 1 : room;
 }
 
+/* The subscription also reports cancelled jobs, so a consumer without room needs one too. */
+static bool listens(const struct hf_consumer *c)
+{
+    return c->subscription.on_cancelled != NULL && !c->closing && !hf_consumer_is_stuck(c);
+}
+
 /* ---- turns ---- */
 
 void client_step_consumers(struct hf_client *client, int64_t now_ms)
@@ -321,6 +327,7 @@ void client_step_consumers(struct hf_client *client, int64_t now_ms)
         }
         begin_waiting(c);
         release_waiting(c, now_ms);
+        c->subscription.listens = listens(c);
         client_subscription_step(client, &c->subscription, wanted(c), now_ms);
         c->calls--;
         client_consumer_let_go(c);
@@ -346,8 +353,9 @@ int64_t client_consumers_wake_ms(const struct hf_client *client)
         at_ms = due_ms < at_ms ? due_ms : at_ms;
         due_ms = waiting != NULL ? waiting->taken_ms + AHEAD_MS : INT64_MAX;
         at_ms = due_ms < at_ms ? due_ms : at_ms;
-        due_ms = wanted(c) > 0 ? client_subscription_wake_ms(client, &c->subscription)
-                               : INT64_MAX;
+        due_ms = client_subscription_is_needed(&c->subscription, wanted(c))
+                     ? client_subscription_wake_ms(client, &c->subscription)
+                     : INT64_MAX;
         at_ms = due_ms < at_ms ? due_ms : at_ms;
     }
     return at_ms;
@@ -508,6 +516,8 @@ int hf_consumer_open(struct hf_client *client, const char *queue,
         .max_run = RUN_LENGTH,
         .on_messages = on_messages,
         .on_refused = on_refused,
+        .on_accepted = client_consumer_on_subscribed,
+        .on_cancelled = client_consumer_on_cancelled,
         .ctx = c};
     client_subscription_open(client, &c->subscription);
     c->next = client->consumers;
@@ -533,18 +543,26 @@ int hf_consumer_settle_entry(struct hf_consumer *c, enum hf_outcome outcome,
     return client_consumer_settle(c, &how);
 }
 
-int client_consumer_settle(struct hf_consumer *c, const struct client_settlement *how)
+struct held *client_consumer_find(const struct hf_consumer *c, struct hf_bytes receipt)
 {
-    struct hf_bytes receipt = how->entry.receipt;
     struct held *h = c->first;
 
-    if (how->outcome < HF_OUTCOME_ACK || how->outcome > HF_OUTCOME_REJECT) {
-        return HF_E_INVALID_ARGUMENT;
-    }
     while (h != NULL && (h->state != HELD_BEGUN || h->receipt_len != receipt.len ||
                          memcmp(h->receipt, receipt.data, receipt.len) != 0)) {
         h = h->next;
     }
+    return h;
+}
+
+int client_consumer_settle(struct hf_consumer *c, const struct client_settlement *how)
+{
+    struct hf_bytes receipt = how->entry.receipt;
+    struct held *h;
+
+    if (how->outcome < HF_OUTCOME_ACK || how->outcome > HF_OUTCOME_REJECT) {
+        return HF_E_INVALID_ARGUMENT;
+    }
+    h = client_consumer_find(c, receipt);
     if (h == NULL) {
         return client_limit_settle(c, receipt, how->outcome) ? HF_OK : HF_E_MESSAGE_NOT_FOUND;
     }
@@ -675,6 +693,9 @@ void client_consumer_push(struct hf_consumer *c, uint64_t version)
     c->subscription.push_version = version;
     c->subscription.isolate = false; /* An endpoint cannot crash the gateway. */
     c->subscription.max_run = 0;
+    /* The endpoint has the request already, so an early report of a cancel would save nothing. */
+    c->subscription.on_cancelled = NULL;
+    c->subscription.on_accepted = NULL;
     note_change(c->client);
 }
 
@@ -697,7 +718,7 @@ bool client_consumer_is_busy(const struct hf_consumer *c)
     return is_busy(c);
 }
 
-bool client_consumer_is_last_try(const struct hf_consumer *c)
+int hf_consumer_is_last_try(const struct hf_consumer *c)
 {
     return c->in_last_try;
 }

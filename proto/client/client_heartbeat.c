@@ -9,6 +9,11 @@ void hf_heartbeat_free(struct hf_heartbeat *heartbeat)
     client_answer_free((struct client_answer *)heartbeat);
 }
 
+int hf_heartbeat_gone(const struct hf_heartbeat *heartbeat, size_t which)
+{
+    return (int)((const struct client_answer *)heartbeat)->reply.heartbeat.lost[which].gone;
+}
+
 static int convert(struct client_answer *kept)
 {
     const struct op_heartbeat_reply *reply = &kept->reply.heartbeat;

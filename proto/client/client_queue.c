@@ -168,23 +168,23 @@ static bool has_more(const struct client_answer *last)
 
 /* In steps: each goes on where the one before ended, and takes nothing that has come
  * since the first. */
-int hf_queue_purge_some(struct hf_client *c, const char *queue,
-                        const struct hf_purge *purge, uint64_t *count,
-                        struct hf_error *error)
+static int purge_in_steps(struct hf_client *c, const char *queue, struct op_queue_purge purge,
+                          uint64_t *count, struct hf_error *error)
 {
     struct client_answer *last = NULL;
     uint64_t purged = 0;
     int rc = client_check_name(queue, error);
 
+    if (rc == HF_OK && purge.history) {
+        /* An older node would skip the field, and delete the messages. */
+        rc = client_require_level(c, 7, error);
+    }
     while (rc == HF_OK && has_more(last)) {
         struct client_call *call = client_call_new(OP_QUEUE_PURGE);
 
         if (call != NULL) {
+            call->request.queue_purge = purge;
             call->request.queue_purge.queue = slice_text(queue);
-            call->request.queue_purge.states =
-                purge->states != 0 ? purge->states : PURGE_STATES;
-            call->request.queue_purge.before =
-                client_optional(purge->has_before, purge->before_ms);
             if (last != NULL) {
                 call->request.queue_purge.cursor = last->reply.count.cursor;
             }
@@ -197,6 +197,27 @@ int hf_queue_purge_some(struct hf_client *c, const char *queue,
     }
     client_answer_free(last);
     return rc;
+}
+
+int hf_queue_purge_some(struct hf_client *c, const char *queue,
+                        const struct hf_purge *purge, uint64_t *count,
+                        struct hf_error *error)
+{
+    const struct op_queue_purge some = {
+        .states = purge->states != 0 ? purge->states : PURGE_STATES,
+        .before = client_optional(purge->has_before, purge->before_ms)};
+
+    return purge_in_steps(c, queue, some, count, error);
+}
+
+int hf_queue_purge_history(struct hf_client *c, const char *queue, const int64_t *before_ms,
+                           uint64_t *count, struct hf_error *error)
+{
+    const struct op_queue_purge history = {
+        .history = true,
+        .before = client_optional(before_ms != NULL, before_ms != NULL ? *before_ms : 0)};
+
+    return purge_in_steps(c, queue, history, count, error);
 }
 
 static int replay_steps(struct hf_client *c, const char *queue,

@@ -11,6 +11,11 @@ void hf_messages_free(struct hf_messages *messages)
     client_answer_free((struct client_answer *)messages);
 }
 
+int hf_message_is_last_try(const struct hf_messages *messages, size_t which)
+{
+    return ((const struct client_answer *)messages)->reply.receive.messages[which].last_try;
+}
+
 static int convert_letters(const struct op_message *from, struct arena *arena,
                            struct hf_message *to)
 {

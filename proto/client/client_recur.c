@@ -61,6 +61,25 @@ int hf_recur_set(struct hf_client *c, const char *queue, const struct hf_recur *
     return rc;
 }
 
+int hf_recur_run(struct hf_client *c, const char *queue, const char *key, struct hf_id *id,
+                 struct hf_error *error)
+{
+    struct client_call *call;
+    struct op_reply reply;
+    int rc = client_call_about(OP_RECUR_RUN, queue, &call, error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call->request.recur_run.queue = slice_text(queue);
+    call->request.recur_run.key = text_or_none(key);
+    rc = client_ask_numbers(c, call, &reply, error);
+    if (rc == HF_OK && id != NULL) {
+        *id = (struct hf_id){reply.recur_run.id.high, reply.recur_run.id.low};
+    }
+    return rc;
+}
+
 /* ---- list ---- */
 
 void hf_recurs_free(struct hf_recurs *recurs)

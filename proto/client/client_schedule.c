@@ -1,7 +1,7 @@
 /* client_schedule.c: schedule control of holdfast.h: count and change. */
 #include "proto/client/client.h"
 
-#include <stdio.h>
+#include "proto/slice_ops.h"
 
 void hf_schedule_free(struct hf_schedule *schedule)
 {
@@ -98,6 +98,7 @@ static int change_page(struct hf_client *c, enum op_code code, const char *queue
     op->priority = change->priority;
     op->include_ready = change->include_ready != 0;
     op->revoke = change->revoke != 0;
+    op->include_returned = op->revoke; /* Below cluster level 7, revoke does not imply it. */
     op->if_version = change->if_version;
     if (code == OP_TOPIC_MODIFY) {
         const struct op_modify same = *op;
@@ -118,19 +119,19 @@ static int change_page(struct hf_client *c, enum op_code code, const char *queue
     return rc;
 }
 
-static void add_left(struct client_left *left, const struct op_modify_reply *page)
+static void add_left(struct hf_change_report *report, const struct op_modify_reply *reply)
 {
-    left->count += page->skipped;
-    if (page->explanation.len > 0) {
-        (void)snprintf(left->why, sizeof left->why, "%.*s", (int)page->explanation.len,
-                       (const char *)page->explanation.data);
+    report->left += reply->skipped;
+    if (reply->explanation.len > 0) {
+        slice_copy_text(report->explanation, sizeof report->explanation, reply->explanation);
     }
 }
 
 int client_change(struct hf_client *c, enum op_code code, const char *queue,
                   const struct hf_change *change, struct hf_changed *out,
-                  struct client_left *left, struct hf_error *error)
+                  struct hf_change_report *report, struct hf_error *error)
 {
+    struct hf_change_report left = {0};
     struct client_answer *page = NULL;
     struct hf_changed first = {.count = 0};
     int rc = client_check_name(queue, error);
@@ -145,13 +146,13 @@ int client_change(struct hf_client *c, enum op_code code, const char *queue,
     }
     do {
         rc = change_page(c, code, queue, change, &page, error);
-        if (rc == HF_OK && left != NULL) {
-            add_left(left, &page->reply.modify);
-        }
         if (rc == HF_OK && first.count > 0) {
             first.count += page->reply.modify.count;
         } else if (rc == HF_OK) {
             first = changed(&page->reply.modify);
+        }
+        if (rc == HF_OK) {
+            add_left(&left, &page->reply.modify);
         }
     } while (rc == HF_OK && page->reply.modify.more);
     client_answer_free(page);
@@ -159,9 +160,9 @@ int client_change(struct hf_client *c, enum op_code code, const char *queue,
                             rc == HF_E_INVALID_ARGUMENT || rc == HF_E_VERSION_MISMATCH)) {
         /* None of the last ones could be changed; others were. Below level 7, their number is
          * not reported. */
-        if (left != NULL && rc != HF_E_MESSAGE_NOT_FOUND) {
-            left->count++;
-            left->is_lower_bound = true;
+        if (rc != HF_E_MESSAGE_NOT_FOUND) {
+            left.left++;
+            left.is_lower_bound = 1;
         }
         rc = HF_OK;
         if (error != NULL) {
@@ -174,6 +175,9 @@ int client_change(struct hf_client *c, enum op_code code, const char *queue,
     if (rc == HF_OK && out != NULL) {
         *out = first;
     }
+    if (rc == HF_OK && report != NULL) {
+        *report = left;
+    }
     return rc;
 }
 
@@ -181,6 +185,13 @@ int hf_change(struct hf_client *c, const char *queue, const struct hf_change *ch
               struct hf_changed *out, struct hf_error *error)
 {
     return client_change(c, OP_MODIFY, queue, change, out, NULL, error);
+}
+
+int hf_change_with_report(struct hf_client *c, const char *queue, const struct hf_change *change,
+                          struct hf_changed *out, struct hf_change_report *report,
+                          struct hf_error *error)
+{
+    return client_change(c, OP_MODIFY, queue, change, out, report, error);
 }
 
 int hf_topic_change(struct hf_client *c, const char *topic, const struct hf_change *change,

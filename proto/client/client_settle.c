@@ -7,9 +7,12 @@
 /* Of any version of the protocol: receipts are opaque to clients. */
 #define RECEIPT_MAX 96u
 
+_Static_assert(HF_RESULT_MAX == LIMIT_RESULT, "holdfast.h has the limit of the protocol");
+
 static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind kind,
                                           const struct hf_settle_entry *entries,
-                                          size_t count, bool copy)
+                                          size_t count, struct client_settle_flags flags,
+                                          bool copy)
 {
     struct client_call *call = client_call_new(OP_SETTLE);
     struct op_settle_entry *list;
@@ -22,6 +25,7 @@ static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind
     call->array = list;
     for (size_t i = 0; i < count; i++) {
         size += entries[i].receipt.len + entries[i].reason.len;
+        size += flags.outputs != NULL ? flags.outputs[i].len : 0;
     }
     if (list == NULL || (copy && op_buffer_reserve(&call->bytes, size) == NULL)) {
         client_call_free(call);
@@ -33,7 +37,14 @@ static struct client_call *prepare_settle(const char *queue, enum hf_settle_kind
         list[i].receipt = client_keep_bytes(call, entries[i].receipt, copy);
         list[i].delay = client_optional(entries[i].has_delay, entries[i].delay_ms);
         list[i].reason = client_keep_bytes(call, entries[i].reason, copy);
+        if (flags.outputs != NULL) {
+            *(kind == HF_ACK ? &list[i].result : &list[i].progress) =
+                client_keep_bytes(call, flags.outputs[i], copy);
+        }
     }
+    call->request.settle.untouched = flags.untouched;
+    call->request.settle.backoff = flags.backoff;
+    call->request.settle.isolation = flags.isolation;
     call->request.settle.entries = list;
     call->request.settle.count = (uint32_t)count;
     return call;
@@ -49,6 +60,20 @@ static void end_settle(struct client_call *call, const struct hf_error *error,
     } else {
         client_give_results(call, error, results, count * sizeof *results);
     }
+}
+
+static void note_dropped(struct hf_settle_result *result, struct slice queue)
+{
+    (void)client_error(&result->error, HF_OK,
+                       "the results of jobs in %.*s are not stored, because the queue keeps no "
+                       "history: set its keep_finished",
+                       (int)queue.len, (const char *)queue.data);
+    strcpy(result->error.element, "result");
+}
+
+bool client_result_was_dropped(const struct hf_settle_result *result)
+{
+    return result->error.status == HF_OK && result->error.element[0] != '\0';
 }
 
 static void on_settled(struct client_call *call, const struct hf_error *error,
@@ -87,14 +112,18 @@ static void on_settled(struct client_call *call, const struct hf_error *error,
         results[i].capped = from->capped;
         results[i].state = (int)from->state;
         results[i].next_visible_at = from->next_visible_at;
+        if (from->result_dropped) {
+            note_dropped(&results[i], call->request.settle.queue);
+        }
     }
     end_settle(call, error, results, count);
     free(results);
 }
 
 static int make_settle(const char *queue, enum hf_settle_kind kind,
-                       const struct hf_settle_entry *entries, size_t count, bool copy,
-                       struct client_call **out, struct hf_error *error)
+                       const struct hf_settle_entry *entries, size_t count,
+                       struct client_settle_flags flags, bool copy, struct client_call **out,
+                       struct hf_error *error)
 {
     struct client_call *call;
     int rc = client_check_batch(queue, count, error);
@@ -109,7 +138,7 @@ static int make_settle(const char *queue, enum hf_settle_kind kind,
                                 "a receipt must be 1 to %u bytes long", RECEIPT_MAX);
         }
     }
-    call = prepare_settle(queue, kind, entries, count, copy);
+    call = prepare_settle(queue, kind, entries, count, flags, copy);
     if (call == NULL) {
         return client_out_of_memory(error);
     }
@@ -118,41 +147,36 @@ static int make_settle(const char *queue, enum hf_settle_kind kind,
     return HF_OK;
 }
 
+int client_settle_begin(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
+                        const struct hf_settle_entry *entries, size_t count,
+                        struct client_settle_flags flags, hf_settle_fn done, void *ctx,
+                        struct hf_error *error)
+{
+    struct client_call *call;
+    int rc = make_settle(queue, kind, entries, count, flags, true, &call, error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    return client_begin_for(c, call, (void (*)(void))done, ctx, error);
+}
+
 int hf_settle_begin(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
                     const struct hf_settle_entry *entries, size_t count,
                     hf_settle_fn done, void *ctx, struct hf_error *error)
 {
-    struct client_call *call;
-    int rc = make_settle(queue, kind, entries, count, true, &call, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    return client_begin_for(c, call, (void (*)(void))done, ctx, error);
+    return client_settle_begin(c, queue, kind, entries, count, (struct client_settle_flags){0},
+                               done, ctx, error);
 }
 
-int client_settle_one(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
-                      const struct hf_settle_entry *entry, struct client_settle_flags flags,
-                      hf_settle_fn done, void *ctx, struct hf_error *error)
+static int settle(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
+                  const struct hf_settle_entry *entries, size_t count,
+                  const struct hf_bytes *outputs, struct hf_settle_result *results,
+                  struct hf_error *error)
 {
+    const struct client_settle_flags flags = {.outputs = outputs};
     struct client_call *call;
-    int rc = make_settle(queue, kind, entry, 1, true, &call, error);
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    call->request.settle.untouched = flags.untouched;
-    call->request.settle.backoff = flags.backoff;
-    call->request.settle.isolation = flags.isolation;
-    return client_begin_for(c, call, (void (*)(void))done, ctx, error);
-}
-
-int hf_settle(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
-              const struct hf_settle_entry *entries, size_t count,
-              struct hf_settle_result *results, struct hf_error *error)
-{
-    struct client_call *call;
-    int rc = make_settle(queue, kind, entries, count, false, &call, error);
+    int rc = make_settle(queue, kind, entries, count, flags, false, &call, error);
 
     if (rc != HF_OK) {
         return rc;
@@ -160,12 +184,19 @@ int hf_settle(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
     return client_ask_results(c, call, results, error);
 }
 
+int hf_settle(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
+              const struct hf_settle_entry *entries, size_t count,
+              struct hf_settle_result *results, struct hf_error *error)
+{
+    return settle(c, queue, kind, entries, count, NULL, results, error);
+}
+
 static int settle_one(struct hf_client *c, const char *queue, enum hf_settle_kind kind,
-                      const struct hf_settle_entry *entry,
+                      const struct hf_settle_entry *entry, const struct hf_bytes *output,
                       struct hf_settle_result *result, struct hf_error *error)
 {
     struct hf_settle_result settled;
-    int rc = hf_settle(c, queue, kind, entry, 1, &settled, error);
+    int rc = settle(c, queue, kind, entry, 1, output, &settled, error);
 
     if (rc != HF_OK) {
         return rc;
@@ -184,16 +215,46 @@ int hf_ack(struct hf_client *c, const char *queue, struct hf_bytes receipt,
 {
     struct hf_settle_entry entry = {.receipt = receipt};
 
-    return settle_one(c, queue, HF_ACK, &entry, result, error);
+    return settle_one(c, queue, HF_ACK, &entry, NULL, result, error);
+}
+
+int hf_ack_with_result(struct hf_client *c, const char *queue, struct hf_bytes receipt,
+                       struct hf_bytes job_result, struct hf_settle_result *result,
+                       int *dropped, struct hf_error *error)
+{
+    const struct hf_settle_entry entry = {.receipt = receipt};
+    struct hf_settle_result settled;
+    int rc;
+
+    if (job_result.len > LIMIT_RESULT) {
+        return client_error(error, HF_E_TOO_LARGE, "the result has %zu bytes, but the limit is %u",
+                            job_result.len, LIMIT_RESULT);
+    }
+    rc = settle_one(c, queue, HF_ACK, &entry, &job_result, &settled, error);
+    if (rc == HF_OK && result != NULL) {
+        *result = settled;
+    }
+    if (rc == HF_OK && dropped != NULL) {
+        *dropped = client_result_was_dropped(&settled);
+    }
+    return rc;
 }
 
 int hf_extend(struct hf_client *c, const char *queue, struct hf_bytes receipt,
               int64_t lease_ms, struct hf_settle_result *result, struct hf_error *error)
 {
+    return hf_extend_with_progress(c, queue, receipt, lease_ms, NULL, result, error);
+}
+
+int hf_extend_with_progress(struct hf_client *c, const char *queue, struct hf_bytes receipt,
+                            int64_t lease_ms, const char *progress,
+                            struct hf_settle_result *result, struct hf_error *error)
+{
+    const struct hf_bytes text = hf_text(progress);
     struct hf_settle_entry entry = {
         .receipt = receipt, .has_delay = 1, .delay_ms = lease_ms};
 
-    return settle_one(c, queue, HF_EXTEND, &entry, result, error);
+    return settle_one(c, queue, HF_EXTEND, &entry, &text, result, error);
 }
 
 int hf_release(struct hf_client *c, const char *queue, struct hf_bytes receipt,
@@ -203,7 +264,7 @@ int hf_release(struct hf_client *c, const char *queue, struct hf_bytes receipt,
     struct hf_settle_entry entry = {
         .receipt = receipt, .has_delay = 1, .delay_ms = delay_ms};
 
-    return settle_one(c, queue, HF_RELEASE, &entry, result, error);
+    return settle_one(c, queue, HF_RELEASE, &entry, NULL, result, error);
 }
 
 int hf_fail(struct hf_client *c, const char *queue, struct hf_bytes receipt,
@@ -211,7 +272,7 @@ int hf_fail(struct hf_client *c, const char *queue, struct hf_bytes receipt,
 {
     struct hf_settle_entry entry = {.receipt = receipt, .reason = hf_text(reason)};
 
-    return settle_one(c, queue, HF_FAIL, &entry, result, error);
+    return settle_one(c, queue, HF_FAIL, &entry, NULL, result, error);
 }
 
 int hf_reject(struct hf_client *c, const char *queue, struct hf_bytes receipt,
@@ -220,7 +281,7 @@ int hf_reject(struct hf_client *c, const char *queue, struct hf_bytes receipt,
 {
     struct hf_settle_entry entry = {.receipt = receipt, .reason = hf_text(reason)};
 
-    return settle_one(c, queue, HF_REJECT, &entry, result, error);
+    return settle_one(c, queue, HF_REJECT, &entry, NULL, result, error);
 }
 
 int hf_park(struct hf_client *c, const char *queue, struct hf_bytes receipt,
@@ -228,7 +289,7 @@ int hf_park(struct hf_client *c, const char *queue, struct hf_bytes receipt,
 {
     struct hf_settle_entry entry = {.receipt = receipt, .reason = hf_text(reason)};
 
-    return settle_one(c, queue, HF_PARK, &entry, result, error);
+    return settle_one(c, queue, HF_PARK, &entry, NULL, result, error);
 }
 
 /* ---- kick and noop ---- */

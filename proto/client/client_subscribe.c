@@ -97,6 +97,7 @@ static void subscribe(struct hf_client *c, struct client_subscription *s,
     request.subscribe.push_version = s->push_version;
     request.subscribe.isolate = s->isolate;
     request.subscribe.max_run = s->max_run;
+    request.subscribe.report_cancels = s->on_cancelled != NULL;
     if (s->list_held != NULL) {
         s->list_held(s->ctx, &held);
         s->listed = (uint32_t)(held.len / RECEIPT_BYTES);
@@ -134,12 +135,17 @@ static void seek_leader(struct hf_client *c, struct client_subscription *s,
     }
 }
 
+bool client_subscription_is_needed(const struct client_subscription *s, uint32_t wanted)
+{
+    return wanted > 0 || s->held > 0 || (s->listens && !s->needs_credit);
+}
+
 void client_subscription_step(struct hf_client *c, struct client_subscription *s,
                               uint32_t wanted, int64_t now_ms)
 {
     struct op_request request = {.op = OP_CREDIT};
 
-    s->wanted = s->state == SUBSCRIPTION_OFF && (wanted > 0 || s->held > 0) &&
+    s->wanted = s->state == SUBSCRIPTION_OFF && client_subscription_is_needed(s, wanted) &&
                 now_ms >= s->retry_ms;
     if (s->wanted && finder_leader_link(&c->finder) != NULL) {
         subscribe(c, s, wanted, now_ms);
@@ -191,6 +197,7 @@ static void next_attempt(struct client_subscription *s)
 /* HF_E_PROTOCOL: more than it had credit for. */
 static int on_pushed(struct client_subscription *s, struct client_answer *kept)
 {
+    const struct op_subscribe_reply *reply = &kept->reply.subscribe;
     uint32_t count = kept->reply.subscribe.count;
     struct slice ended = kept->reply.subscribe.ended;
     int rc = count <= s->credit && ended.len % RECEIPT_BYTES == 0
@@ -203,7 +210,8 @@ static int on_pushed(struct client_subscription *s, struct client_answer *kept)
     }
     s->tries = 0;
     s->may_prefetch = !kept->reply.subscribe.rate_limited;
-    if (count == 0 && ended.len == 0) { /* the first reply */
+    if (count == 0 && ended.len == 0 && reply->cancelled_count == 0) { /* the first reply */
+        s->needs_credit = false;
         s->watched = ended.data != NULL;
         s->credit += s->watched ? 0 : s->listed; /* an older node took none for them */
         s->listed = 0;
@@ -216,6 +224,11 @@ static int on_pushed(struct client_subscription *s, struct client_answer *kept)
     }
     if (ended.len > 0 && s->on_leases_ended != NULL) {
         s->on_leases_ended(s->ctx, ended);
+    }
+    for (uint32_t i = 0; s->on_cancelled != NULL && i < reply->cancelled_count; i++) {
+        const struct message_id id = reply->cancelled[i].id;
+
+        s->on_cancelled(s->ctx, (struct hf_id){id.high, id.low});
     }
     if (count == 0) {
         client_answer_free(kept);
@@ -249,7 +262,10 @@ static void on_over(struct hf_client *c, struct client_subscription *s,
     default:
         break;
     }
-    if (!ending) {
+    if (!ending && s->listens && !s->needs_credit && error->status == HF_E_INVALID_ARGUMENT &&
+        slice_equal(error->element, slice_text("credit"))) {
+        s->needs_credit = true;
+    } else if (!ending) {
         pause_after(c, s, error->retry_after_ms, now_ms);
         client_error_from_op(&converted, error);
         s->on_refused(s->ctx, &converted);
@@ -362,7 +378,7 @@ int64_t client_subscriptions_wake_ms(const struct hf_client *c)
     int64_t at_ms = INT64_MAX;
 
     for (const struct client_subscription *s = c->subscriptions; s != NULL; s = s->next) {
-        if (s->kept && (s->keep > 0 || s->held > 0) &&
+        if (s->kept && client_subscription_is_needed(s, s->keep) &&
             client_subscription_wake_ms(c, s) < at_ms) {
             at_ms = client_subscription_wake_ms(c, s);
         }

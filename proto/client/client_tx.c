@@ -3,8 +3,12 @@
 
 #include "proto/check.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+
+_Static_assert(sizeof(void *) < 8 || sizeof(struct hf_tx_result) == 72,
+               "programs built with release 0.5.0 allocate arrays of this size");
 
 static bool is_settle(const struct hf_tx_item *item)
 {
@@ -157,6 +161,7 @@ static void convert(const struct op_tx_result *from, struct hf_tx_result *to)
     to->late = from->late;
     to->already = from->already;
     to->capped = from->capped;
+    to->left = from->skipped < UINT_MAX ? (unsigned)from->skipped : UINT_MAX;
     to->count = from->count;
 }
 

@@ -39,6 +39,11 @@ struct held {
     bool untouched; /* it was begun, and is released as if it had not been */
     bool backoff;
     enum hf_outcome outcome; /* HF_OUTCOME_LATER until it is being settled. */
+    uint8_t *result; /* A copy; NULL until the owner gives one. */
+    size_t result_len;
+    char *progress; /* A copy; NULL until the owner reports any. */
+    bool progress_unsent;
+    int64_t next_progress_ms; /* A renewal is not sent early for progress before this. */
     struct hf_id id;
     uint8_t receipt_len;
     uint8_t receipt[LIMIT_RECEIPT];
@@ -100,6 +105,7 @@ struct hf_consumer {
     bool in_probe; /* on_message is called for one */
     bool in_last_try;
     const struct op_message *in_message; /* only with a push target */
+    bool reported_dropped_result;
     bool closing;
     bool closed; /* by its owner: to be freed */
 };
@@ -110,6 +116,8 @@ struct hf_consumer {
 void client_consumer_begin(struct held *h);
 /* The message before it in its run is gone, and has left it a place. */
 void client_consumer_promote(struct held *h);
+/* The delivery that was begun with this receipt and is not being settled, or NULL. */
+struct held *client_consumer_find(const struct hf_consumer *c, struct hf_bytes receipt);
 void client_consumer_move(struct held *h, enum held_state state);
 /* These call the owner's functions of the same names. */
 void client_consumer_on_lost(struct hf_consumer *c, struct hf_id id,
@@ -141,6 +149,11 @@ void client_consumer_let_go(struct hf_consumer *c);
 void client_consumer_keep(struct held *h, int64_t now_ms);
 void client_consumer_renew(struct hf_consumer *c, int64_t now_ms);
 void client_consumer_tell_lost(struct hf_consumer *c, int64_t now_ms);
+/* The subscription calls these two, with the consumer as ctx. */
+void client_consumer_on_cancelled(void *ctx, struct hf_id id);
+void client_consumer_on_subscribed(void *ctx);
+/* Send its last progress, ahead of a settle that leaves the message in the queue. */
+void client_consumer_flush_progress(struct held *h);
 /* Renew the lease with `isolation`, then call client_isolation_marked. No other renewal
  * may be under way. */
 void client_consumer_mark(struct held *h, enum isolation isolation);

@@ -1,10 +1,16 @@
-/* consumer_lease.c: renews the leases of a consumer, and reports those that are lost. */
+/* consumer_lease.c: renews the leases of a consumer, and reports those that are lost.
+ *
+ * A renewal also carries the progress of its job, and is sent early for that. The subscription
+ * reports a cancelled job at once. A cancel that happens while there is no subscription shows in the
+ * next renewal, so all leases are renewed when a subscription begins. */
 #include "proto/client/consumer.h"
 
 #include "proto/planted.h"
 
 #include <stdlib.h>
 #include <string.h>
+
+#define PROGRESS_INTERVAL_MS 1000
 
 static struct held *held_of(struct keeper_lease *lease)
 {
@@ -44,6 +50,7 @@ static void on_renewed(void *ctx, const struct hf_error *error,
             keeper_remove(&c->keeper, lease);
             lost(held_of(lease), error);
         } else if (results == NULL || i >= count) {
+            held_of(lease)->progress_unsent = held_of(lease)->progress != NULL;
             keeper_retry(&c->keeper, lease, now_ms);
         } else if (results[i].error.status == HF_E_LEASE_CAP_REACHED &&
                    (held_of(lease)->state == HELD_BEGUN || r->marks)) {
@@ -81,9 +88,96 @@ void client_consumer_tell_lost(struct hf_consumer *c, int64_t now_ms)
     }
 }
 
+void client_consumer_on_cancelled(void *ctx, struct hf_id id)
+{
+    struct hf_consumer *c = ctx;
+    struct held *h = c->first;
+    struct hf_error why;
+
+    while (h != NULL && !(h->lease.kept && h->id.high == id.high && h->id.low == id.low)) {
+        h = h->next;
+    }
+    if (h == NULL) {
+        return; /* Another consumer of the same name holds it, or it is being settled. */
+    }
+    (void)client_error(&why, HF_E_MESSAGE_NOT_FOUND, "the job was cancelled");
+    why.gone = HF_GONE_CANCELLED;
+    keeper_remove(&c->keeper, &h->lease);
+    lost(h, &why);
+}
+
+void client_consumer_on_subscribed(void *ctx)
+{
+    for (struct held *h = ((struct hf_consumer *)ctx)->first; h != NULL; h = h->next) {
+        keeper_hurry(&h->lease, 0);
+    }
+}
+
+int hf_consumer_set_progress(struct hf_consumer *c, struct hf_bytes receipt, const char *text)
+{
+    struct held *h = client_consumer_find(c, receipt);
+    char *copy;
+
+    if (h == NULL || text == NULL) {
+        return h == NULL ? HF_E_MESSAGE_NOT_FOUND : HF_E_INVALID_ARGUMENT;
+    }
+    /* A longer text keeps one more character, so that the node cuts between two. */
+    copy = strndup(text, LIMIT_PROGRESS + 4);
+    if (copy == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    free(h->progress);
+    h->progress = copy;
+    h->progress_unsent = true;
+    keeper_hurry(&h->lease, h->next_progress_ms);
+    return HF_OK;
+}
+
+static struct hf_settle_entry renewal_entry(const struct held *h)
+{
+    return (struct hf_settle_entry){.receipt = hf_data(h->receipt, h->receipt_len),
+                                    .has_delay = 1,
+                                    .delay_ms = h->consumer->keeper.options.visibility_ms};
+}
+
+/* Absent if there is nothing new. */
+static struct hf_bytes take_progress(struct held *h, int64_t now_ms)
+{
+    if (!h->progress_unsent) {
+        return hf_text(NULL);
+    }
+    h->progress_unsent = false;
+    h->next_progress_ms = now_ms + PROGRESS_INTERVAL_MS;
+    return hf_text(h->progress);
+}
+
+static void on_flushed(void *ctx, const struct hf_error *error,
+                       const struct hf_settle_result *results, size_t count)
+{
+    (void)ctx;
+    (void)error; /* The settle that follows meets the same trouble, and reports it. */
+    (void)results;
+    (void)count;
+}
+
+void client_consumer_flush_progress(struct held *h)
+{
+    const struct hf_settle_entry entry = renewal_entry(h);
+    struct hf_bytes progress;
+
+    if (h->progress_unsent && h->lease.kept) {
+        progress = take_progress(h, client_now_ms());
+        (void)client_settle_begin(h->consumer->client, h->consumer->queue, HF_EXTEND, &entry, 1,
+                                  (struct client_settle_flags){.outputs = &progress}, on_flushed,
+                                  NULL, NULL);
+    }
+}
+
 void client_consumer_renew(struct hf_consumer *c, int64_t now_ms)
 {
     struct hf_settle_entry entries[HF_BATCH_MAX];
+    struct hf_bytes progress[HF_BATCH_MAX];
+    const struct client_settle_flags flags = {.outputs = progress};
     struct hf_error error;
     struct renewal *r;
 
@@ -100,18 +194,14 @@ void client_consumer_renew(struct hf_consumer *c, int64_t now_ms)
         free(r); /* no lease is left to renew */
         return;
     }
-    memset(entries, 0, sizeof entries);
     for (size_t i = 0; i < r->count; i++) {
-        const struct held *h = held_of(r->leases[i]);
-
-        entries[i].receipt = hf_data(h->receipt, h->receipt_len);
-        entries[i].has_delay = 1;
-        entries[i].delay_ms = c->keeper.options.visibility_ms;
+        entries[i] = renewal_entry(held_of(r->leases[i]));
+        progress[i] = take_progress(held_of(r->leases[i]), now_ms);
     }
     c->renewal = r;
     c->calls++;
-    if (hf_settle_begin(c->client, c->queue, HF_EXTEND, entries, r->count, on_renewed,
-                        r, &error) != HF_OK) {
+    if (client_settle_begin(c->client, c->queue, HF_EXTEND, entries, r->count, flags,
+                            on_renewed, r, &error) != HF_OK) {
         on_renewed(r, &error, NULL, 0);
     }
 }
@@ -119,10 +209,7 @@ void client_consumer_renew(struct hf_consumer *c, int64_t now_ms)
 void client_consumer_mark(struct held *h, enum isolation isolation)
 {
     struct hf_consumer *c = h->consumer;
-    const struct hf_settle_entry entry = {.receipt =
-                                              hf_data(h->receipt, h->receipt_len),
-                                          .has_delay = 1,
-                                          .delay_ms = c->keeper.options.visibility_ms};
+    const struct hf_settle_entry entry = renewal_entry(h);
     const struct client_settle_flags flags = {.isolation = isolation};
     struct renewal *r = calloc(1, sizeof *r);
     struct hf_error error;
@@ -136,8 +223,8 @@ void client_consumer_mark(struct held *h, enum isolation isolation)
     r->leases[r->count++] = &h->lease;
     c->renewal = r;
     c->calls++;
-    if (client_settle_one(c->client, c->queue, HF_EXTEND, &entry, flags, on_renewed, r,
-                          &error) != HF_OK) {
+    if (client_settle_begin(c->client, c->queue, HF_EXTEND, &entry, 1, flags, on_renewed, r,
+                            &error) != HF_OK) {
         on_renewed(r, &error, NULL, 0);
     }
 }

@@ -5,6 +5,7 @@
 #include "proto/planted.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 struct held *client_consumer_follower(const struct held *h)
 {
@@ -63,12 +64,43 @@ static void unlink_held(struct held *h)
     h->answer = NULL;
 }
 
+static void free_held(struct held *h)
+{
+    free(h->result);
+    free(h->progress);
+    free(h);
+}
+
+int hf_consumer_set_result(struct hf_consumer *c, struct hf_bytes receipt, struct hf_bytes result)
+{
+    struct held *h = client_consumer_find(c, receipt);
+    uint8_t *copy = NULL;
+
+    if (result.len > LIMIT_RESULT) {
+        return HF_E_TOO_LARGE;
+    }
+    if (h == NULL) {
+        return HF_E_MESSAGE_NOT_FOUND;
+    }
+    if (result.data != NULL) {
+        copy = malloc(result.len + 1);
+        if (copy == NULL) {
+            return HF_E_MEMORY_LOW;
+        }
+        memcpy(copy, result.data, result.len);
+    }
+    free(h->result);
+    h->result = copy;
+    h->result_len = copy != NULL ? result.len : 0;
+    return HF_OK;
+}
+
 void client_consumer_drop(struct held *h)
 {
     unlink_held(h);
     run_leave(&h->run);
     client_isolation_ended(h);
-    free(h);
+    free_held(h);
 }
 
 void client_consumer_release(struct held *h)
@@ -125,6 +157,15 @@ static bool release_plainly(struct held *h, const struct hf_settle_result *resul
     return begin_settling(h, &entry, NULL) == HF_OK;
 }
 
+static void report_dropped_result(struct hf_consumer *c, const struct hf_settle_result *result)
+{
+    struct hf_error error = result->error;
+
+    c->reported_dropped_result = true;
+    error.status = HF_E_INVALID_ARGUMENT;
+    client_consumer_on_error(c, &error);
+}
+
 static void on_settled(void *ctx, const struct hf_error *error,
                        const struct hf_settle_result *results, size_t count)
 {
@@ -136,6 +177,9 @@ static void on_settled(void *ctx, const struct hf_error *error,
     if (release_plainly(h, result)) {
         return;
     }
+    if (result != NULL && client_result_was_dropped(result) && !c->reported_dropped_result) {
+        report_dropped_result(c, result);
+    }
     if (!h->overdue) {
         client_consumer_on_end(c, h->id, hf_data(h->receipt, h->receipt_len),
                                h->outcome, result != NULL ? &result->error : error);
@@ -145,7 +189,7 @@ static void on_settled(void *ctx, const struct hf_error *error,
     c->handing_over -= h->hands_over;
     pass_on(h, error, result);
     c->calls--;
-    free(h);
+    free_held(h);
     client_consumer_let_go(c);
 }
 
@@ -159,13 +203,15 @@ static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
         [HF_OUTCOME_REJECT] = HF_REJECT,
     };
     struct hf_consumer *c = h->consumer;
+    const struct hf_bytes result = hf_data(h->result, h->result_len);
     const struct client_settle_flags flags = {
+        .outputs = h->outcome == HF_OUTCOME_ACK ? &result : NULL,
         .untouched = (h->state != HELD_BEGUN || h->untouched) && !h->plainly &&
                      !PLANTED(client_counts_unstarted),
         .backoff = h->backoff};
 
-    return client_settle_one(c->client, c->queue, kinds[h->outcome], entry, flags,
-                             on_settled, h, error);
+    return client_settle_begin(c->client, c->queue, kinds[h->outcome], entry, 1, flags,
+                               on_settled, h, error);
 }
 
 void client_consumer_finish(struct held *h, enum hf_outcome outcome,
@@ -177,6 +223,9 @@ void client_consumer_finish(struct held *h, enum hf_outcome outcome,
 
     if (how != NULL && !PLANTED(client_drops_reason)) {
         entry = *how;
+    }
+    if (outcome != HF_OUTCOME_ACK) {
+        client_consumer_flush_progress(h);
     }
     unlink_held(h);
     h->outcome = outcome;

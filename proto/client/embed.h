@@ -59,7 +59,7 @@ struct client_call {
     int64_t written_ms;
     uint32_t open_sends;   /* of a send: admission.open when it was written */
     unsigned tries;        /* refusals that may pass */
-    int64_t wait_until_ms; /* OP_RECEIVE */
+    int64_t wait_until_ms; /* of a long poll; otherwise 0 */
     int64_t
         queue_until_ms; /* the same, as the queue says: the longest that it may take */
     struct hf_error refusal; /* the last one, status HF_OK = none */
@@ -147,6 +147,9 @@ struct client_subscription {
     void (*on_accepted)(void *ctx);
     /* It is off because client_subscription_end was called; it may be freed. May be NULL. */
     void (*on_ended)(void *ctx);
+    /* If set, the leader reports cancelled jobs (`report_cancels` of SUBSCRIBE). */
+    void (*on_cancelled)(void *ctx, struct hf_id id);
+    bool listens; /* It subscribes for those reports even if no message is wanted. */
     /* With these two, the leader reports the end of leases (`watch` of SUBSCRIBE). list_held
      * appends the receipts of the `held` leases that were not reported yet. */
     void (*list_held)(void *ctx, struct op_buffer *receipts);
@@ -165,6 +168,7 @@ struct client_subscription {
     enum subscription_state state;
     bool wanted;       /* it is off and should not be */
     bool watched;      /* the node that accepted it last reports the end of leases */
+    bool needs_credit; /* The leader is of release 0.5.0 or earlier, and reports no cancels. */
     bool may_prefetch; /* The latest reply has shown that there is no rate limit. */
     bool probe;        /* of the reply that on_messages gets */
     uint32_t listed;   /* receipts in its SUBSCRIBE */
@@ -199,8 +203,6 @@ void client_consumer_push(struct hf_consumer *consumer, uint64_t version);
 
 /* Inside on_message: is the message a probe of the circuit breaker? */
 bool client_consumer_is_probe(const struct hf_consumer *consumer);
-/* Inside on_message: would a failure reach the queue's max_failures? */
-bool client_consumer_is_last_try(const struct hf_consumer *consumer);
 
 /* Inside on_message: the message as the cluster sent it, with the fields that hf_message lacks. */
 const struct op_message *client_consumer_received(const struct hf_consumer *consumer);

@@ -48,6 +48,7 @@ bool keeper_add(struct keeper *k, struct keeper_lease *l, int64_t deadline_ms,
     memset(l, 0, sizeof *l);
     l->begun_ms = now_ms;
     l->deadline_ms = deadline_ms;
+    l->early_ms = INT64_MAX;
     l->kept = true;
     schedule(k, l, now_ms);
     l->prev = k->last;
@@ -78,6 +79,16 @@ bool keeper_begin(struct keeper *k, struct keeper_lease *l, int64_t now_ms)
     return true;
 }
 
+void keeper_hurry(struct keeper_lease *l, int64_t at_ms)
+{
+    l->early_ms = at_ms < l->early_ms ? at_ms : l->early_ms;
+}
+
+static int64_t due_ms_of(const struct keeper_lease *l)
+{
+    return l->early_ms < l->renew_at_ms ? l->early_ms : l->renew_at_ms;
+}
+
 void keeper_remove(struct keeper *k, struct keeper_lease *l)
 {
     if (!l->kept) {
@@ -106,8 +117,8 @@ int64_t keeper_due_ms(const struct keeper *k)
     int64_t due_ms = INT64_MAX;
 
     for (l = k->first; l != NULL; l = l->next) {
-        if (!l->out && l->renew_at_ms < due_ms) {
-            due_ms = l->renew_at_ms;
+        if (!l->out && due_ms_of(l) < due_ms) {
+            due_ms = due_ms_of(l);
         }
     }
     return due_ms;
@@ -120,10 +131,11 @@ size_t keeper_take(struct keeper *k, int64_t now_ms, struct keeper_lease **out,
     size_t count = 0;
 
     for (l = k->first; l != NULL && count < capacity; l = l->next) {
-        if (l->out || l->renew_at_ms > now_ms) {
+        if (l->out || due_ms_of(l) > now_ms) {
             continue;
         }
         l->out = true;
+        l->early_ms = INT64_MAX;
         out[count++] = l;
     }
     return count;

@@ -33,6 +33,7 @@ struct keeper_lease {
     int64_t begun_ms; /* INT64_MAX: its work waits */
     int64_t deadline_ms;
     int64_t renew_at_ms; /* INT64_MAX: no more, it ends at deadline_ms */
+    int64_t early_ms;    /* see keeper_hurry; INT64_MAX: no early renewal is wanted */
     bool kept;           /* it is in the keeper */
     bool out;            /* taken and not yet reported on */
 };
@@ -61,6 +62,10 @@ void keeper_wait(struct keeper *k, struct keeper_lease *l, int64_t now_ms);
 /* The work begins, and give_up_after counts from now. False: it is not kept any more,
  * or less than min_life is left. */
 bool keeper_begin(struct keeper *k, struct keeper_lease *l, int64_t now_ms);
+
+/* Make it due at this time at the latest, once, even if it is otherwise renewed no more. If it is
+ * out, that takes effect afterwards. */
+void keeper_hurry(struct keeper_lease *l, int64_t at_ms);
 
 /* Also for one that is out, or not kept. */
 void keeper_remove(struct keeper *k, struct keeper_lease *l);

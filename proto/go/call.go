@@ -153,6 +153,11 @@ func waitOf(request wire.Request) *time.Duration {
 		return r.Wait
 	case *wire.TopicCheckRequest:
 		return &r.Wait
+	case *wire.JobWaitRequest:
+		if r.Wait == nil {
+			return wire.Ptr(defaultJobWait)
+		}
+		return r.Wait
 	}
 	return nil
 }
@@ -165,6 +170,8 @@ func shortenWait(request wire.Request, elapsed time.Duration) {
 		}
 	case *wire.TopicCheckRequest:
 		r.Wait = max(r.Wait-elapsed, 0)
+	case *wire.JobWaitRequest:
+		r.Wait = wire.Ptr(max(*waitOf(r)-elapsed, 0))
 	}
 }
 

@@ -22,6 +22,8 @@ type Client struct {
 	producer *producer
 	settles  gatherer[settleKey, wire.SettleEntry, settled]
 
+	withoutHistory sync.Map // the names of the queues whose dropped results have been reported
+
 	isolationToken chan struct{} // full while a worker runs a suspect alone
 
 	mu        sync.Mutex // orders the start of a worker and Close

@@ -94,7 +94,8 @@ func (c *conn) post(request wire.Request) {
 // roundTrip waits for the reply to a request. written reports whether the node may have received it.
 func (c *conn) roundTrip(ctx context.Context, op wire.Op, fields []byte) (reply *wire.Reply, written bool, err error) {
 	replies := make(chan *wire.Reply, 1)
-	id, err := c.start(op, fields, listener{longPoll: op == wire.OpReceive || op == wire.OpTopicCheck, receive: func(reply *wire.Reply) bool {
+	longPoll := op == wire.OpReceive || op == wire.OpTopicCheck || op == wire.OpJobWait
+	id, err := c.start(op, fields, listener{longPoll: longPoll, receive: func(reply *wire.Reply) bool {
 		replies <- reply
 		return false
 	}})

@@ -91,6 +91,12 @@ func hasStatus(err error, statuses ...wire.Status) bool {
 	return false
 }
 
+// jobWasCancelled reports whether a settle was rejected because a cancel has removed its message.
+func jobWasCancelled(err error) bool {
+	found := asError(err)
+	return found != nil && found.Gone == wire.GoneCancelled
+}
+
 func isRetriable(err error) bool {
 	found := asError(err)
 	return found != nil && found.Status.Class() == wire.ClassRetriable

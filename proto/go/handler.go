@@ -13,8 +13,9 @@ import (
 // A Handler processes one message. Returning nil acks it. An error or a panic counts as a failure, and
 // the queue's retry policy applies; [Retry], [Later] and [Reject] ask for something else.
 //
-// The context is cancelled with the cause [ErrLeaseLost], [ErrGaveUp] or [ErrStopped]. What the handler
-// returns after that is ignored, even nil. With ErrGaveUp the message has already failed; the others release it.
+// The context is cancelled with the cause [ErrCancelled], [ErrLeaseLost], [ErrGaveUp] or [ErrStopped]. What
+// the handler returns after that is ignored, even nil. With ErrGaveUp the message has already failed, and with
+// ErrCancelled it is gone; the others release it.
 type Handler func(ctx context.Context, m *Message) error
 
 // The causes with which a handler's context is cancelled; see context.Cause.
@@ -23,6 +24,16 @@ var (
 	ErrGaveUp    = errors.New("holdfast: the handler ran longer than GiveUpAfter")
 	ErrStopped   = errors.New("holdfast: the worker's grace period is over")
 )
+
+// ErrCancelled is the cause if the job itself was cancelled, with [Revoke]. That also ends its lease, so errors.Is
+// matches it with [ErrLeaseLost] too.
+var ErrCancelled error = cancelledError{}
+
+type cancelledError struct{}
+
+func (cancelledError) Error() string { return "holdfast: the job was cancelled" }
+
+func (cancelledError) Unwrap() error { return ErrLeaseLost }
 
 // With errors.Is, these match the errors that [Retry], [Later] and [Reject] return. They are meant for hooks and
 // tests. A handler that returns one of them has simply failed.

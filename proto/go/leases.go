@@ -11,6 +11,9 @@ import (
 // A new leader keeps expired leases for this long, so a lease that could not be extended is not lost sooner.
 const failoverGrace = wire.LimitGraceMs * time.Millisecond
 
+// The time between the renewals that are sent early to report progress.
+const progressInterval = time.Second
+
 // A job is a message that a worker holds. The worker's mutex guards the fields below the first group.
 type job struct {
 	message                  *Message
@@ -28,6 +31,9 @@ type job struct {
 	lost     bool
 	settling bool
 
+	unverified     bool      // it may have been cancelled while there was no subscription
+	nextProgressAt time.Time // a renewal is not sent early for progress before this
+
 	abandonment *time.Timer // while its handler is overdue
 }
 
@@ -35,6 +41,7 @@ type job struct {
 func (w *worker) hold(record *wire.Message, clock clock) *job {
 	left := record.NextVisibleAt.Sub(clock.cluster)
 	j := &job{message: w.queue.newMessage(record), lease: w.lease, interval: w.interval, minLife: w.minLife}
+	j.message.renewer = w.reschedule
 	granted := left
 	if !record.LeasedSince.IsZero() { // a repeated delivery has less than its whole lease left
 		granted = record.NextVisibleAt.Sub(record.LeasedSince)
@@ -58,14 +65,36 @@ func (j *job) setDeadline(deadline time.Time) {
 	j.deadline, j.renewAt = deadline, deadline.Add(-j.interval-j.minLife)
 }
 
-// lose cancels a job whose lease has ended. w.mu is held.
-func (w *worker) lose(j *job) {
+// lose cancels a job whose lease has ended, with the cause ErrLeaseLost or ErrCancelled. w.mu is held.
+func (w *worker) lose(j *job, cause error) {
 	if j.running && !j.lost {
-		j.cancel(ErrLeaseLost)
-		w.logAbout(j, slog.LevelWarn, "the lease of a running handler is lost")
+		if j.cancel(cause); cause != ErrCancelled {
+			w.logAbout(j, slog.LevelWarn, "the lease of a running handler is lost")
+		}
 	}
 	j.lost = true
 	w.announce()
+}
+
+// revoke cancels the jobs that a subscription has reported. Other workers may hold some of them. w.mu is held.
+func (w *worker) revoke(cancelled []wire.CancelledJob) {
+	ids := make(map[ID]bool, len(cancelled))
+	for _, each := range cancelled {
+		ids[each.ID] = true
+	}
+	for j := range w.jobs {
+		if ids[j.message.ID] {
+			w.lose(j, ErrCancelled)
+		}
+	}
+}
+
+// verifyLeases has all leases renewed now, which shows the cancels that no subscription has reported. w.mu is held.
+func (w *worker) verifyLeases() {
+	for j := range w.jobs {
+		j.unverified = true
+	}
+	notify(w.reschedule)
 }
 
 // start reports whether enough of the lease is left to run the handler. w.mu is held.
@@ -129,10 +158,13 @@ func (w *worker) checkLeases() (due []*job, next time.Time) {
 			w.giveUp(j)
 		case j.lost || j.settling || j.message.ending.Load() != nil:
 		case j.capped && reached(j.deadline) || reached(j.deadline.Add(failoverGrace)):
-			w.lose(j)
-		case j.capped || j.renewing:
-		case j.renewAt.Sub(now) < min(j.interval/4, tick) || reached(j.renewAt): // what is nearly due comes along
-			j.renewing = true
+			w.lose(j, ErrLeaseLost)
+		case j.renewing:
+		case j.unverified,
+			j.message.unsentProgress.Load() != nil && reached(j.nextProgressAt),
+			// What is nearly due comes along.
+			!j.capped && (j.renewAt.Sub(now) < min(j.interval/4, tick) || reached(j.renewAt)):
+			j.renewing, j.unverified = true, false
 			due = append(due, j)
 		}
 	}
@@ -142,8 +174,12 @@ func (w *worker) checkLeases() (due []*job, next time.Time) {
 
 func (w *worker) extend(jobs []*job, isolation wire.Isolation) {
 	entries := make([]wire.SettleEntry, len(jobs))
+	progress, sentAt := make([]*string, len(jobs)), time.Now()
 	for i, j := range jobs {
 		entries[i] = wire.SettleEntry{Receipt: j.message.Receipt, Delay: &j.lease}
+		if progress[i] = j.message.unsentProgress.Swap(nil); progress[i] != nil {
+			entries[i].Progress = *progress[i]
+		}
 	}
 	ctx, cancel := context.WithTimeout(w.alive, w.client.options.Timeout)
 	defer cancel()
@@ -160,7 +196,9 @@ func (w *worker) extend(jobs []*job, isolation wire.Isolation) {
 		if err == nil {
 			result = results[i]
 		}
-		j.renewing = false
+		if j.renewing = false; progress[i] != nil {
+			j.nextProgressAt = sentAt.Add(progressInterval)
+		}
 		switch {
 		case j.settling || j.message.ending.Load() != nil:
 		case result.err == nil:
@@ -168,10 +206,13 @@ func (w *worker) extend(jobs []*job, isolation wire.Isolation) {
 			j.capped = result.capped
 		case hasStatus(result.err, wire.StatusLeaseCapReached):
 			j.capped = true
+		case jobWasCancelled(result.err):
+			w.lose(j, ErrCancelled)
 		case hasStatus(result.err, wire.StatusStaleReceipt, wire.StatusMessageNotFound, wire.StatusQueueNotFound,
 			wire.StatusReceiptMalformed):
-			w.lose(j)
+			w.lose(j, ErrLeaseLost)
 		default:
+			j.message.unsentProgress.CompareAndSwap(nil, progress[i])
 			j.renewAt = time.Now().Add(max(j.interval/2, 2*tick))
 		}
 	}

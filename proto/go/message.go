@@ -1,8 +1,10 @@
 package holdfast
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -10,12 +12,16 @@ import (
 )
 
 // A Message is one delivery of a message. Its most used fields are Body, ID, Attributes, Keys, Group,
-// Deliveries and Failures. Attribute values are nil, bool, int64, float64, string or []byte.
+// Deliveries, Failures and LastTry. Attribute values are nil, bool, int64, float64, string or []byte.
 type Message struct {
 	wire.Message
 
 	client *Client
 	ending atomic.Pointer[settled] // set once the delivery is settled
+
+	result         atomic.Pointer[[]byte]
+	unsentProgress atomic.Pointer[string]
+	renewer        chan struct{} // wakes the worker that renews the lease; nil after Receive
 }
 
 func (q *Queue) newMessage(record *wire.Message) *Message {
@@ -26,6 +32,34 @@ func (q *Queue) newMessage(record *wire.Message) *Message {
 
 // JSON decodes the body into value.
 func (m *Message) JSON(value any) error { return json.Unmarshal(m.Body, value) }
+
+// SetResult gives the job a result, which is stored with the ack, and only then. It returns [ErrTooLarge] if
+// the result exceeds 64 KiB.
+func (m *Message) SetResult(result []byte) error {
+	if len(result) > wire.LimitResult {
+		return errorf(wire.StatusTooLarge, "the result has %d bytes, but the limit is %d", len(result), wire.LimitResult)
+	}
+	m.result.Store(wire.Ptr(bytes.Clone(result)))
+	return nil
+}
+
+// SetResultJSON is like [Message.SetResult], with a value as JSON.
+func (m *Message) SetResultJSON(value any) error {
+	result, err := json.Marshal(value)
+	if err != nil {
+		return errorf(wire.StatusInvalidArgument, "cannot encode the result as JSON: %w", err)
+	}
+	return m.SetResult(result)
+}
+
+// SetProgress reports progress as a short text, without waiting. A worker sends the latest value at most once a
+// second. After [Queue.Receive], [Message.Extend] sends it.
+func (m *Message) SetProgress(text string) {
+	text = strings.ToValidUTF8(text[:min(len(text), wire.LimitProgress)], "")
+	if m.unsentProgress.Swap(&text) == nil {
+		notify(m.renewer)
+	}
+}
 
 // Ack deletes the message.
 func (m *Message) Ack(ctx context.Context) error {
@@ -73,8 +107,17 @@ func (o outcome) key(queue string) settleKey {
 }
 
 func (o outcome) entry(m *Message) wire.SettleEntry {
-	return wire.SettleEntry{Receipt: m.Receipt, Delay: o.delay, Reason: bothEnds(o.reason)}
+	entry := wire.SettleEntry{Receipt: m.Receipt, Delay: o.delay, Reason: bothEnds(o.reason)}
+	if result := m.result.Load(); result != nil && o.kind == wire.SettleAck {
+		entry.Result = *result
+	}
+	if progress := m.unsentProgress.Load(); progress != nil && o.kind == wire.SettleExtend {
+		entry.Progress = *progress
+	}
+	return entry
 }
+
+func settleBytes(entry wire.SettleEntry) int { return len(entry.Reason) + len(entry.Result) }
 
 // settled is the cluster's response for one receipt.
 type settled struct {
@@ -98,7 +141,7 @@ func (m *Message) settle(ctx context.Context, o outcome) settled {
 	ctx, cancel := context.WithTimeout(ctx, m.client.options.Timeout)
 	defer cancel()
 	entry := o.entry(m)
-	result, err := m.client.settles.do(ctx, o.key(m.Queue), entry, len(entry.Reason))
+	result, err := m.client.settles.do(ctx, o.key(m.Queue), entry, settleBytes(entry))
 	if err != nil {
 		result.err = err
 	}
@@ -119,6 +162,9 @@ func (c *Client) settleAll(ctx context.Context, g *gate, key settleKey, entries 
 	}
 	results := make([]settled, len(reply.Results))
 	for i, r := range reply.Results {
+		if r.ResultDropped {
+			c.warnOfDroppedResults(key.queue)
+		}
 		err := entryError(r.Status, r.ErrorDetail)
 		// An ack or an extension can be repeated. Any other retry finds its own receipt used up.
 		if call.doubt && key.kind != wire.SettleAck && key.kind != wire.SettleExtend {
@@ -131,4 +177,11 @@ func (c *Client) settleAll(ctx context.Context, g *gate, key settleKey, entries 
 		results[i] = settled{r.State, r.Late, r.Capped, call.sentAt.Add(r.NextVisibleAt.Sub(call.clusterTime)), err}
 	}
 	return results, checkCount(len(results), len(entries))
+}
+
+func (c *Client) warnOfDroppedResults(queue string) {
+	if _, reported := c.withoutHistory.LoadOrStore(queue, true); !reported {
+		const text = "holdfast: the results of jobs are not stored, because the queue keeps no history: set its keep_finished"
+		c.options.Logger.Warn(text, "queue", queue)
+	}
 }

@@ -47,7 +47,7 @@ func (w *worker) nextOutcomes() (key settleKey, jobs []*job) {
 	jobs = make([]*job, 0, min(len(w.unsettled), wire.LimitBatch))
 	rest, bytes := w.unsettled[:0], 0
 	for _, j := range w.unsettled {
-		more := bytes + len(j.outcome.reason)
+		more := bytes + settleBytes(j.outcome.entry(j.message))
 		if len(jobs) == 0 || fitsBatch(len(jobs)+1, more) && j.outcome.key(w.queue.name) == key {
 			jobs, bytes = append(jobs, j), more
 		} else {
@@ -93,9 +93,9 @@ func (w *worker) settleAnswered(j *job, result *settled) {
 		w.settle(j, outcome{kind: wire.SettleRelease})
 		return
 	}
-	lost := j.lost
+	expected := j.lost || jobWasCancelled(result.err)
 	go func() { // the logger is the program's code, and may block
-		if !lost {
+		if !expected {
 			w.log.Warn("holdfast: cannot settle a message", "id", j.message.ID.String(), "error", result.err)
 		}
 		again := (isRetriable(result.err) || isLost(result.err)) && sleep(w.accepting, 5*tick)

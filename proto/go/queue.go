@@ -74,7 +74,8 @@ type CancelOption func(*wire.Cancel)
 // IncludeReady also removes messages that are parked, or due but never delivered.
 func IncludeReady() CancelOption { return func(c *wire.Cancel) { c.IncludeReady = true } }
 
-// Revoke also removes messages that a consumer holds.
+// Revoke also removes messages that are ready again after a delivery, and those that a consumer holds, whose
+// handlers are cancelled.
 func Revoke() CancelOption { return func(c *wire.Cancel) { c.Revoke = true } }
 
 func newCancel(key string, options []CancelOption) *wire.Cancel {
@@ -88,8 +89,39 @@ func newCancel(key string, options []CancelOption) *wire.Cancel {
 // Cancel removes the scheduled messages that were sent with a key. It returns [ErrMessageNotFound],
 // [ErrInFlight] or [ErrInvalidArgument] if the message is gone, leased or ready.
 func (q *Queue) Cancel(ctx context.Context, key string, options ...CancelOption) error {
-	c := newCancel(key, options)
-	return q.modify(ctx, wire.ModifyRequest{Kind: wire.ModifyCancel, Key: key, IncludeReady: c.IncludeReady, Revoke: c.Revoke})
+	_, err := q.CancelWithReport(ctx, ByKey(key), options...)
+	return err
+}
+
+// A CancelReport says what a cancel has done.
+type CancelReport struct {
+	Cancelled int
+	// Left is the number of messages with the key that are still there, and Explanation says why. Nodes of
+	// release 0.5.0 or earlier do not count them.
+	Left        int
+	Explanation string
+}
+
+// CancelWithReport is like [Queue.Cancel], but also takes an id, and tells how many messages were left.
+func (q *Queue) CancelWithReport(ctx context.Context, target Target, options ...CancelOption) (CancelReport, error) {
+	c := newCancel(target.key, options)
+	request := wire.ModifyRequest{
+		Queue: q.name, Kind: wire.ModifyCancel, ID: target.id, Key: target.key,
+		IncludeReady: c.IncludeReady, Revoke: c.Revoke, IncludeReturned: c.Revoke,
+	}
+	var report CancelReport
+	err := modifyPages(func(cursor []byte) (*wire.ModifyReply, error) {
+		request.Cursor = cursor
+		page, err := q.client.Ops.Modify(ctx, request)
+		if err == nil {
+			report.Cancelled += int(page.Count)
+			if report.Left += int(page.Skipped); page.Explanation != "" {
+				report.Explanation = page.Explanation
+			}
+		}
+		return page, err
+	})
+	return report, err
 }
 
 // Reschedule makes the scheduled messages with a key ready after delay. It returns
@@ -150,6 +182,15 @@ func (q *Queue) Recur(ctx context.Context, key string, when Schedule, body []byt
 		Until: when.Until, Count: when.Count, CatchUp: when.CatchUp, Overlap: when.Overlap,
 	})
 	return err
+}
+
+// RunRecurring sends the message of the rule named key now, and returns its id. The rule's schedule stays as it is.
+func (q *Queue) RunRecurring(ctx context.Context, key string) (ID, error) {
+	reply, err := q.client.Ops.RecurRun(ctx, wire.RecurRunRequest{Queue: q.name, Key: key})
+	if err != nil {
+		return ID{}, err
+	}
+	return reply.ID, nil
 }
 
 // RemoveRecurring removes the rule named key.

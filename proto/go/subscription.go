@@ -19,16 +19,19 @@ type subscription struct {
 	ended     chan error
 }
 
-// keepSubscribed returns when the worker stops, or with an error if its first subscription is rejected.
+// keepSubscribed returns when the worker stops, or with an error if its first subscription is rejected. A
+// subscription also reports cancelled jobs, so a worker without room subscribes too, with no credit.
 func (w *worker) keepSubscribed() error {
 	var pause backoff
-	for started := false; w.accepting.Err() == nil; {
-		begun, err := w.subscribe()
+	for started, needsCredit := false, false; w.accepting.Err() == nil; {
+		begun, err := w.subscribe(needsCredit)
 		if begun {
-			started, pause = true, backoff{}
+			started, needsCredit, pause = true, false, backoff{}
 		}
 		switch {
 		case w.accepting.Err() != nil:
+		case !needsCredit && hasStatus(err, wire.StatusInvalidArgument) && asError(err).Element == "credit":
+			needsCredit = true // the node is of release 0.5.0 or earlier, and reports no cancels
 		case err == nil || isLost(err) || leaderIsGone(err):
 			if !begun {
 				sleep(w.accepting, tick)
@@ -44,12 +47,12 @@ func (w *worker) keepSubscribed() error {
 }
 
 // subscribe runs one subscription to its end, and reports whether the leader had accepted it.
-func (w *worker) subscribe() (begun bool, err error) {
+func (w *worker) subscribe(needsCredit bool) (begun bool, err error) {
 	// All free credit is at least what a lost subscription had left, which a repeated delivery needs.
 	s := &subscription{ended: make(chan error, 1)}
 	w.setStream(s)
 	defer w.setStream(nil)
-	for w.addCredit(s) == 0 {
+	for w.addCredit(s) == 0 && needsCredit {
 		select {
 		case <-w.freed:
 		case <-w.accepting.Done():
@@ -66,7 +69,7 @@ func (w *worker) subscribe() (begun bool, err error) {
 		return false, err
 	}
 	request := &wire.SubscribeRequest{
-		Queue: w.queue.name, Credit: uint32(s.credit), Filter: w.filter, Attempt: w.attempt,
+		Queue: w.queue.name, Credit: uint32(s.credit), Filter: w.filter, Attempt: w.attempt, ReportCancels: true,
 		Isolate: w.isolateSuspects, MaxRun: uint32(min(wire.LimitBatch, max(usualRun, 1+w.ahead))),
 	}
 	if w.lease != 0 {
@@ -179,6 +182,9 @@ func (w *worker) receive(s *subscription, conn *conn, reply *wire.Reply) (more b
 	if s.abandoned {
 		return false, nil
 	}
+	if !s.begun {
+		w.verifyLeases()
+	}
 	s.begun = true
 	s.credit -= len(delivery.Messages)
 	if len(delivery.Messages) > 0 {
@@ -199,6 +205,9 @@ func (w *worker) receive(s *subscription, conn *conn, reply *wire.Reply) (more b
 			w.announce()
 		}
 		w.enqueue(first)
+	}
+	if len(delivery.Cancelled) > 0 {
+		w.revoke(delivery.Cancelled)
 	}
 	w.dispatch()
 	return delivery.More, nil

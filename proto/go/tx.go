@@ -25,7 +25,7 @@ func (q *Queue) TxCancel(key string, options ...CancelOption) TxItem {
 
 // TxAck is the step that acks the message.
 func (m *Message) TxAck() TxItem {
-	return TxItem{item: wire.TxItem{Queue: m.Queue, Kind: wire.TxAck, Settle: &wire.SettleEntry{Receipt: m.Receipt}}, message: m}
+	return TxItem{item: wire.TxItem{Queue: m.Queue, Kind: wire.TxAck}, message: m}
 }
 
 // Finish acks the message and runs the other steps in one transaction. After it has succeeded, a worker
@@ -40,7 +40,9 @@ func (m *Message) Finish(ctx context.Context, steps ...TxItem) error {
 func (c *Client) Tx(ctx context.Context, steps ...TxItem) (results []wire.TxResult, err error) {
 	items := make([]wire.TxItem, len(steps))
 	for i, step := range steps {
-		if items[i] = step.item; step.item.Kind == wire.TxSend {
+		if items[i] = step.item; step.message != nil {
+			items[i].Settle = wire.Ptr(outcome{kind: wire.SettleAck}.entry(step.message))
+		} else if step.item.Kind == wire.TxSend {
 			entries := []wire.SendEntry{step.send.entry()}
 			items[i].Send = &entries[0]
 			if hook := c.options.Hooks.Send; hook != nil {

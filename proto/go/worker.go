@@ -253,6 +253,9 @@ func (w *worker) handle(j *job, hasSlot *bool) {
 			}
 		}
 		o := w.judge(j, err, context.Cause(ctx))
+		if o.kind != wire.SettleAck && ctx.Err() == nil && j.message.unsentProgress.Load() != nil {
+			w.extend([]*job{j}, 0) // the message stays in the queue, so its status shows how far it got
+		}
 		cancel(nil)
 		w.mu.Lock()
 		if *hasSlot = j.running; j.running {
@@ -276,7 +279,9 @@ func (w *worker) judge(j *job, err, cancellation error) outcome {
 		err = unexpected
 	}
 	if cancellation != nil {
-		w.log.Warn("holdfast: the handler was cancelled", "id", j.message.ID.String(), "cause", cancellation, "error", err)
+		if cancellation != ErrCancelled {
+			w.log.Warn("holdfast: the handler was cancelled", "id", j.message.ID.String(), "cause", cancellation, "error", err)
+		}
 		return outcome{kind: wire.SettleRelease}
 	}
 	if unexpected != nil {

@@ -814,6 +814,12 @@ static void repeats_and_transactions(void **state)
     assert_int_equal(number(m, "ready"), 1);
     assert_int_equal(number(m, "scheduled"), 1);
     json_decref(m);
+    tool(c, 0, "send out c --key k --delay 1h");
+    snprintf(input, sizeof input, "{\"do\": \"cancel\", \"queue\": \"out\", \"key\": \"k\"}");
+    tool_input(c, &r, input, strlen(input), "tx");
+    assert_int_equal(r.exit_code, 0);
+    assert_non_null(strstr(r.out, "cancel out: 1 removed, 1 left"));
+    run_done(&r);
     snprintf(input, sizeof input,
              "{\"do\": \"cancel\", \"queue\": \"out\", \"key\": \"k\", "
              "\"include_ready\": true}");
@@ -1001,6 +1007,62 @@ static void stale_looks_need_no_leader(void **state)
 }
 
 /* The first command may come before the cluster has raised its level by itself. */
+static void expect_output(struct cluster *c, int code, const char *part, const char *line)
+{
+    cluster_cli_expect(cluster_addresses(c), code, part, line);
+}
+
+static void receive_receipt(struct cluster *c, const char *line, char receipt[80])
+{
+    json_t *message = json_line(c, 0, 0, line);
+
+    receipt_of(message, receipt);
+    json_decref(message);
+}
+
+static void jobs_have_a_status_and_a_result(void **state)
+{
+    struct cluster *c = *state;
+    char receipt[80];
+    char line[300];
+    json_t *job;
+
+    tool(c, 0, "queue create reports keep_finished=1h");
+    expect_output(c, 1, "knows no such job", "job status reports --key first");
+    tool(c, 0, "send reports a --key first");
+    expect_output(c, 3, "still waiting", "job wait reports --key first --wait 10ms");
+    receive_receipt(c, "receive reports", receipt);
+    snprintf(line, sizeof line, "extend reports %s 1m --progress halfway", receipt);
+    tool(c, 0, line);
+    expect_output(c, 0, "progress    halfway", "job status reports --key first");
+    snprintf(line, sizeof line, "ack reports %s --result 42", receipt);
+    tool(c, 0, line);
+    job = json_line(c, 0, 0, "job wait reports --key first");
+    assert_string_equal(text(job, "state"), "done");
+    assert_string_equal(text(job, "result"), "42");
+    assert_int_equal(json_array_size(json_object_get(job, "attempts")), 1);
+    snprintf(line, sizeof line, "job status reports %s --result", text(job, "id"));
+    json_decref(job);
+    expect_output(c, 0, "42", line);
+
+    tool(c, 0, "send reports b --key second --delay 1h");
+    tool(c, 0, "schedule cancel reports --key second");
+    expect_output(c, 1, "the job is cancelled", "job wait reports --key second");
+    job = json_line(c, 0, 0, "job list reports");
+    assert_string_equal(text(job, "state"), "cancelled");
+    json_decref(job);
+    expect_output(c, 0, "done key=first: 42", "job list reports --state done");
+    tool(c, 2, "job list reports --state running");
+
+    tool(c, 0, "send reports c");
+    expect_output(c, 0, "history of 2 jobs", "queue purge reports --history");
+    expect_stat(c, "reports", "ready", 1);
+    tool(c, 0, "queue set reports keep_finished=0");
+    receive_receipt(c, "receive reports", receipt);
+    snprintf(line, sizeof line, "ack reports %s --result 42", receipt);
+    expect_output(c, 0, "keeps no history", line);
+}
+
 static int setup_upgraded(void **state)
 {
     int rc = cluster_group_setup(state);
@@ -1057,6 +1119,7 @@ int main(void)
         cluster_unit_test(slow_lines_are_not_held_back),
         cluster_unit_test(delays_and_times_are_kept),
         cluster_unit_test(schedule_is_controlled),
+        cluster_unit_test(jobs_have_a_status_and_a_result),
         cluster_unit_test(rules_send_again_and_again),
         cluster_unit_test(commands_in_a_loop_leave_its_input_alone),
         cluster_unit_test(what_nobody_can_read_is_not_acked),

@@ -206,15 +206,15 @@ static void message_reaches_the_command(void **state)
         script, sizeof script, c, "told",
         "wc -c >$1/told.new\n"
         "echo $HOLDFAST_QUEUE $HOLDFAST_TAG $HOLDFAST_PRIORITY "
-        "$HOLDFAST_DELIVERIES ${#HOLDFAST_ID} ${#HOLDFAST_RECEIPT} >>$1/told.new\n"
+        "$HOLDFAST_DELIVERIES $HOLDFAST_LAST_TRY ${#HOLDFAST_ID} ${#HOLDFAST_RECEIPT} >>$1/told.new\n"
         "mv $1/told.new $1/told.out");
-    assert_status(queue_create(k, "told", "lease=30000"), HF_OK);
+    assert_status(queue_create(k, "told", "lease=30000 max_failures=1"), HF_OK);
     assert_status(queue_send(k, "told", body, (uint32_t)size, &entry).status, HF_OK);
     worker = start_worker(c, "told", "1", NULL, script);
     until(k, "told", 1, 0);
     stop_worker(worker);
     said = read_file(c, "told.out");
-    assert_string_equal(said, "200000\ntold blue 2 1 32 62\n");
+    assert_string_equal(said, "200000\ntold blue 2 1 1 32 62\n");
     free(said);
     free(body);
     cluster_agree(c);
@@ -488,6 +488,28 @@ static void a_hung_command_fails_and_is_killed(void **state)
     assert_true(slice_equal(a.reply.receive.messages[0].last_error,
                             slice_text("the handler exceeded give_up_after (500ms)")));
     answer_done(&a);
+    cluster_agree(c);
+}
+
+/* The lease is so long that no renewal can tell the worker. The second message needs the slot. */
+static void a_cancel_stops_the_command(void **state)
+{
+    struct cluster *c = *state;
+    struct caller *k = cluster_test_caller(c, "revoked");
+    char script[4096];
+    pid_t worker;
+
+    write_script(script, sizeof script, c, "revoked",
+                 "[ $(cat) = short ] || { touch $1/revoked.began; sleep 3600; }");
+    assert_status(queue_create(k, "revoked", "lease=3600000"), HF_OK);
+    cluster_cli_expect(cluster_addresses(c), 0, "", "send revoked long --key long");
+    put(k, "revoked", "short");
+    worker = start_worker(c, "revoked", "1", NULL, script);
+    until_file(c, "revoked.began");
+    cluster_cli_expect(cluster_addresses(c), 0, "", "schedule cancel revoked --key long --revoke");
+    until(k, "revoked", 1, 0);
+    stop_worker(worker);
+    assert_int_equal(queue_stats(k, "revoked", NULL).failed, 0);
     cluster_agree(c);
 }
 
@@ -766,6 +788,7 @@ int main(void)
         cluster_unit_test(a_command_may_settle_its_message_itself),
         cluster_unit_test(a_worker_may_end_when_its_queues_are_empty),
         cluster_unit_test(a_hung_command_fails_and_is_killed),
+        cluster_unit_test(a_cancel_stops_the_command),
         cluster_unit_test(work_survives_the_leader),
         cluster_unit_test(x02_a_command_that_never_can_is_run_ever_more_seldom),
         cluster_unit_test(groups_keep_their_order),

@@ -627,6 +627,9 @@ static void make_consistent(struct dice *r, struct arena *arena,
             request->get.cursor = (struct slice){0};
         }
         break;
+    case OP_SUBSCRIBE:
+        request->subscribe.report_cancels |= request->subscribe.credit == 0;
+        break;
     case OP_JOB_STATUS:
         make_named(r, &request->job_status.has_id, &request->job_status.id,
                    &request->job_status.key);

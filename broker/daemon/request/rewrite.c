@@ -201,6 +201,30 @@ static void skip_early_partial(struct dispatch *d, struct op_request *request)
     }
 }
 
+static void skip_outputs(struct op_settle_entry *entry)
+{
+    if (entry != NULL) {
+        entry->result = entry->progress = (struct slice){0};
+    }
+}
+
+/* Below level 7, results and progress are skipped, as older nodes do. A rejection would leave all
+ * messages of the request unsettled or unrenewed, so that their jobs would run again. */
+static void skip_early_outputs(struct dispatch *d, struct op_request *request)
+{
+    if ((request->op != OP_SETTLE && request->op != OP_TX) || request->level < 7 ||
+        !dispatch_leads(d) || machine_level(raftlog_machine(d->log)) >= 7) {
+        return;
+    }
+    for (uint32_t i = 0; request->op == OP_SETTLE && i < request->settle.count; i++) {
+        skip_outputs(&request->settle.entries[i]);
+    }
+    for (uint32_t i = 0; request->op == OP_TX && i < request->tx.count; i++) {
+        skip_outputs(request->tx.items[i].settle);
+    }
+    request->skipped = true;
+}
+
 int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
                             struct slice *fields, struct op_error *error)
 {
@@ -211,6 +235,7 @@ int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
 
     skip_early_fields(d, request);
     skip_early_partial(d, request);
+    skip_early_outputs(d, request);
     if (!request->skipped || !op_is_logged(op)) {
         return HF_OK;
     }

@@ -81,7 +81,8 @@ func (s *Server) Drain(queue string, handler holdfast.Handler, options ...holdfa
 }
 
 // DrainStrict is like [Server.Drain], but fails the test if the handler panics, exits, exceeds its time limit,
-// or returns any error but those of Retry, Later and Reject.
+// or returns any error but those of Retry, Later and Reject. The error of a handler whose job was cancelled
+// does not count.
 func (s *Server) DrainStrict(queue string, handler holdfast.Handler, options ...holdfast.WorkOption) {
 	s.t.Helper()
 	failed, fail := context.WithCancelCause(context.Background())
@@ -107,8 +108,8 @@ func reportFailures(handler holdfast.Handler, report func(error)) holdfast.Handl
 				err = fmt.Errorf("panic: %v\n\n%s", value, debug.Stack())
 			}
 			reportTimeLimit()
-			if err != nil && !errors.Is(err, holdfast.ErrRetry) && !errors.Is(err, holdfast.ErrLater) &&
-				!errors.Is(err, holdfast.ErrReject) {
+			if err != nil && context.Cause(ctx) != holdfast.ErrCancelled && !errors.Is(err, holdfast.ErrRetry) &&
+				!errors.Is(err, holdfast.ErrLater) && !errors.Is(err, holdfast.ErrReject) {
 				report(err)
 			}
 		}()

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"go.opentelemetry.io/otel"
@@ -23,11 +24,19 @@ import (
 // A later delivery begins a trace of its own, or traces would last for days.
 const childWithin = time.Minute
 
+const (
+	// How many handlers in a row continue one trace.
+	maxDepth = 3
+	// The member of tracestate that counts them.
+	depthKey = "holdfast"
+)
+
 // Hooks returns hooks that create the spans "send QUEUE" and "process QUEUE". A nil provider stands for
 // the global one.
 //
-// A first delivery within a minute of its send is a child of the send. Any other links to it. A message
-// that already has a traceparent keeps it.
+// A first delivery within a minute of its send is a child of the send. Any other links to it. So do
+// the messages of a batch, and one whose trace has already passed through three handlers. A message that
+// already has a traceparent keeps it.
 func Hooks(provider trace.TracerProvider) holdfast.Hooks {
 	if provider == nil {
 		provider = otel.GetTracerProvider()
@@ -42,6 +51,7 @@ func (t tracer) send(ctx context.Context, destination string, messages []wire.Se
 	ctx, span := t.Start(ctx, "send "+destination, trace.WithSpanKind(trace.SpanKindProducer), describe("send", destination))
 	if len(messages) > 1 {
 		span.SetAttributes(attribute.Int("messaging.batch.message_count", len(messages)))
+		ctx = trace.ContextWithSpanContext(ctx, atDepth(span.SpanContext(), maxDepth))
 	}
 	carrier := propagation.MapCarrier{}
 	propagation.TraceContext{}.Inject(ctx, carrier)
@@ -73,8 +83,8 @@ func (t tracer) handle(ctx context.Context, m *holdfast.Message, handler holdfas
 	switch {
 	case !sender.IsValid():
 		options = append(options, trace.WithNewRoot())
-	case m.Deliveries <= 1 && m.FirstReceivedAt.Sub(m.SentAt) <= childWithin:
-		ctx = trace.ContextWithRemoteSpanContext(ctx, sender)
+	case m.Deliveries <= 1 && m.FirstReceivedAt.Sub(m.SentAt) <= childWithin && depthOf(sender) < maxDepth:
+		ctx = trace.ContextWithRemoteSpanContext(ctx, atDepth(sender, depthOf(sender)+1))
 	default:
 		options = append(options, trace.WithNewRoot(), trace.WithLinks(trace.Link{SpanContext: sender}))
 	}
@@ -92,6 +102,17 @@ func (t tracer) handle(ctx context.Context, m *holdfast.Message, handler holdfas
 		record(span, err)
 	}
 	return err
+}
+
+func depthOf(span trace.SpanContext) int {
+	depth, _ := strconv.Atoi(span.TraceState().Get(depthKey)) // 0 if it is absent
+	return max(depth, 0)
+}
+
+// atDepth returns a span whose descendants inherit the depth with the rest of tracestate.
+func atDepth(span trace.SpanContext, depth int) trace.SpanContext {
+	state, _ := span.TraceState().Insert(depthKey, strconv.Itoa(depth)) // the key and the value are valid
+	return span.WithTraceState(state)
 }
 
 func describe(operation, destination string) trace.SpanStartOption {

@@ -1512,3 +1512,12 @@ const LimitWaitMs = 60000
 
 // LimitGraceMs is LIMIT_GRACE_MS of limits.h.
 const LimitGraceMs = 5000
+
+// LimitList is LIMIT_LIST of limits.h.
+const LimitList = 1000
+
+// LimitProgress is LIMIT_PROGRESS of limits.h.
+const LimitProgress = 256
+
+// LimitResult is LIMIT_RESULT of limits.h.
+const LimitResult = 65536

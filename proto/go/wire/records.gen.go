@@ -1247,9 +1247,11 @@ type SettleEntry struct {
 	Reason string
 	// Rank: the message's new rank or priority. Only for release and park.
 	Rank *int64
-	// Result: the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack.
+	// Result: the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below
+	// cluster level 7.
 	Result []byte
 	// Progress: a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend.
+	// Ignored below cluster level 7.
 	Progress string
 }
 
@@ -2114,7 +2116,8 @@ func (r *PublishRequest) decode(d *decoder) {
 type SubscribeRequest struct {
 	// Queue: name of the queue.
 	Queue string
-	// Credit: how many messages may be delivered ahead.
+	// Credit: how many messages may be delivered ahead; at least 1, except for a worker that asks for reports of
+	// cancels.
 	Credit uint32
 	// Lease: length of each lease in ms; absent = the queue's lease; 0 = the lease ends at once.
 	Lease *time.Duration

@@ -381,9 +381,15 @@ export interface SettleEntryInput {
   reason?: string;
   /** the message's new rank or priority. Only for release and park */
   rank?: number | bigint;
-  /** the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack */
+  /**
+   * the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below cluster
+   * level 7
+   */
   result?: Uint8Array;
-  /** a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend */
+  /**
+   * a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. Ignored
+   * below cluster level 7
+   */
   progress?: string;
 }
 

@@ -9,6 +9,7 @@
  * @typedef {{ type: "redirect", settings: import("./settings.js").Settings } | { worker: number } & (
  *   | { type: "start", policy: import("./policy.js").Policy, slots: SharedArrayBuffer }
  *   | { type: "returned", receipt: string, ending: Ending }
+ *   | { type: "progress", receipt: string, text: string }
  *   | { type: "responded" }
  *   | { type: "stop" }
  * )} Command To the lease thread.
@@ -18,14 +19,16 @@
  *   | { type: "warning", error: PlainError }
  *   | { type: "ended", error?: PlainError | "abandoned" }
  * )} Report From the lease thread.
+ * @typedef {"now" | "soon" | "mayWait"} Urgency "now" does not need the event loop, which a handler may block. "mayWait"
+ *   also waits for the immediates that are already queued.
  */
 
 /**
- * Returns the function that sends a notice. One that `mayWait` also waits for the immediates that are already queued.
+ * Returns the function that sends a notice.
  * @template Incoming, Outgoing
  * @param {import("node:worker_threads").MessagePort | import("node:worker_threads").Worker} port
  * @param {(notice: Incoming) => void} receive
- * @returns {(notice: Outgoing, mayWait?: boolean) => void}
+ * @returns {(notice: Outgoing, urgency?: Urgency) => void}
  */
 function openChannel(port, receive) {
   /** @type {Outgoing[]} */
@@ -38,9 +41,11 @@ function openChannel(port, receive) {
       port.postMessage(waiting.splice(0));
     }
   };
-  return (notice, mayWait = false) => {
+  return (notice, urgency = "soon") => {
     waiting.push(notice);
-    if (!mayWait && !urgent) {
+    if (urgency === "now") {
+      flush();
+    } else if (urgency === "soon" && !urgent) {
       urgent = true;
       process.nextTick(flush);
     } else if (waiting.length === 1) {

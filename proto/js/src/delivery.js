@@ -4,13 +4,28 @@
 
 /** @import { Fields } from "./codec.js" */
 
+const NOTICE_INTERVAL = 100; // A handler may set its progress in a tight loop, and each notice crosses threads.
+
 class Delivery {
+  /** @type {Uint8Array | undefined} What the ack is to carry. */
+  jobResult;
+  /** @type {string | undefined} */
+  progress;
   /** @type {Fields | undefined} The result of the program's own settle. */
   result;
   /** @type {Promise<unknown> | undefined} The program's own settle, while it is under way. It never rejects. */
   settling;
   /** @type {AbortController | undefined} Made on demand, because that is slow. */
   #controller;
+  /** @type {NodeJS.Timeout | undefined} Set while the lease thread does not have the latest progress. */
+  #noticeTimer;
+  #nextNoticeAt = 0;
+  #notify;
+
+  /** @param {(text: string) => void} [notify] Passes progress on to the lease thread. */
+  constructor(notify) {
+    this.#notify = notify;
+  }
 
   get controller() {
     this.#controller ??= new AbortController();
@@ -19,6 +34,26 @@ class Delivery {
 
   get aborted() {
     return this.#controller?.signal.aborted ?? false;
+  }
+
+  /** @param {string} text */
+  setProgress(text) {
+    this.progress = text;
+    if (this.#notify) {
+      this.#noticeTimer ??= setTimeout(() => this.flushProgress(), NOTICE_INTERVAL).unref();
+      if (performance.now() >= this.#nextNoticeAt) {
+        this.flushProgress();
+      }
+    }
+  }
+
+  flushProgress() {
+    if (this.#noticeTimer) {
+      clearTimeout(this.#noticeTimer);
+      this.#noticeTimer = undefined;
+      this.#nextNoticeAt = performance.now() + NOTICE_INTERVAL;
+      this.#notify?.(this.progress ?? "");
+    }
   }
 
   /** @param {Promise<Fields>} settle */

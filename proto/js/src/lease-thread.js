@@ -60,11 +60,11 @@ class LeaseThread {
 
   /**
    * @param {Command} command
-   * @param {boolean} [mayWait]
+   * @param {import("./channel.js").Urgency} [urgency]
    * @returns {void}
    */
-  send(command, mayWait) {
-    this.#running?.send(command, mayWait);
+  send(command, urgency) {
+    this.#running?.send(command, urgency);
   }
 
   /** @param {string} address */

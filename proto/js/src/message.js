@@ -2,13 +2,15 @@
 
 "use strict";
 
+const { isUint8Array } = require("#platform").types;
 const { GoneReason, MessageState, SettleKind, TxKind } = require("../generated/enums.js");
-const { Op } = require("../generated/spec.js");
+const { TooLarge } = require("../generated/errors.js");
+const { Limit, Op } = require("../generated/spec.js");
 const { rejection } = require("./core/call.js");
 const { unknownOutcome } = require("./core/repeat.js");
 const { Delivery } = require("./delivery.js");
-const { hooked, toEntry } = require("./outgoing.js");
-const { invalid, milliseconds, rejectUnknown } = require("./values.js");
+const { hooked, stringify, toEntry } = require("./outgoing.js");
+const { invalid, milliseconds, rejectUnknown, resultsDropped } = require("./values.js");
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
@@ -42,6 +44,7 @@ class Message {
     this.group = details.group || undefined;
     this.deliveries = details.deliveries;
     this.failures = details.failures;
+    this.lastTry = details.lastTry;
     this.sentAt = details.sentAt ?? new Date(0);
   }
 
@@ -62,8 +65,37 @@ class Message {
     return JSON.parse(this.text().replace(/^\uFEFF/, ""));
   }
 
+  /** @param {string | Uint8Array} result */
+  setResult(result) {
+    if (typeof result !== "string" && !isUint8Array(result)) {
+      throw invalid("result", "a string or a Uint8Array (use setResultJson for other values)", result);
+    }
+    const bytes = typeof result === "string" ? Buffer.from(result) : result;
+    if (bytes.length > Limit.RESULT) {
+      throw new TooLarge(`the result has ${bytes.length} bytes, but the limit is ${Limit.RESULT}`);
+    }
+    this.#delivery.jobResult = new Uint8Array(bytes);
+  }
+
+  /** @param {unknown} value */
+  setResultJson(value) {
+    this.setResult(stringify(value, "the result"));
+  }
+
+  /** @param {string} text */
+  setProgress(text) {
+    if (typeof text !== "string") {
+      throw invalid("progress", "a string", text);
+    }
+    this.#delivery.setProgress(Buffer.from(text.slice(0, Limit.PROGRESS)).toString());
+  }
+
   async ack() {
-    await this.#settle(SettleKind.ACK, {});
+    const { resultDropped } = await this.#settle(SettleKind.ACK, { result: this.#delivery.jobResult });
+    if (resultDropped && !this.#engine.queuesWithoutHistory.has(this.queue)) {
+      this.#engine.queuesWithoutHistory.add(this.queue);
+      console.error("holdfast:", resultsDropped(this.queue).message);
+    }
   }
 
   async fail(reason = "", options = {}) {
@@ -80,7 +112,7 @@ class Message {
 
   /** @param {api.Duration} lease */
   async extend(lease) {
-    await this.#request(SettleKind.EXTEND, { delay: milliseconds(lease, "lease") });
+    await this.#request(SettleKind.EXTEND, { delay: milliseconds(lease, "lease"), progress: this.#delivery.progress });
   }
 
   /** @type {api.Message<T>["finish"]} */
@@ -105,7 +137,9 @@ class Message {
     });
     const sends = send.map(({ queue, ...message }) => ({ queue, kind: TxKind.SEND, send: toEntry(message) }));
     const items = [
-      ...ack.map(({ queue, receipt }) => ({ queue, kind: TxKind.ACK, settle: { receipt } })),
+      ...ack.map(({ queue, receipt }, index) => {
+        return { queue, kind: TxKind.ACK, settle: { receipt, result: deliveries[index].jobResult } };
+      }),
       ...cancel.map(({ queue, ...target }) => ({ queue, kind: TxKind.CANCEL, cancel: target })),
       ...sends,
     ];

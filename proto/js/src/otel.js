@@ -16,6 +16,8 @@ const { attempt, findVerdict, Later } = require("./verdict.js");
 /** @import { Attributes } from "../types/values.js" */
 
 const CHILD_WITHIN = 60_000;
+const MAX_DEPTH = 3; // How many handlers in a row continue one trace.
+const DEPTH = "holdfast"; // The member of `tracestate` that counts them.
 const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})/;
 
 /**
@@ -41,6 +43,16 @@ function extract({ traceparent, tracestate }) {
   const traceState = typeof tracestate === "string" ? createTraceState(tracestate) : undefined;
   const span = { traceId, spanId, traceFlags: Number.parseInt(flags, 16), traceState, isRemote: true };
   return isSpanContextValid(span) ? span : undefined;
+}
+
+/**
+ * The descendants of the result inherit the depth with the rest of `tracestate`.
+ * @param {SpanContext} span
+ * @param {number} depth
+ * @returns {SpanContext}
+ */
+function atDepth(span, depth) {
+  return { ...span, traceState: (span.traceState ?? createTraceState()).set(DEPTH, String(depth)) };
 }
 
 /**
@@ -92,8 +104,9 @@ function tracing(provider = trace.getTracerProvider()) {
       const count = messages.length > 1 ? { "messaging.batch.message_count": messages.length } : {};
       const attributes = { ...labels("send", destination), ...count };
       const span = tracer.startSpan(`send ${destination}`, { kind: SpanKind.PRODUCER, attributes });
+      const sender = messages.length > 1 ? atDepth(span.spanContext(), MAX_DEPTH) : span.spanContext();
       for (const message of messages) {
-        inject(span.spanContext(), message);
+        inject(sender, message);
       }
       return within(span, send);
     },
@@ -101,13 +114,14 @@ function tracing(provider = trace.getTracerProvider()) {
     handling(message, handle) {
       const sender = extract(message.attributes);
       const waited = Number(message.details.firstReceivedAt ?? Date.now()) - Number(message.sentAt);
-      const isChild = sender && message.deliveries === 1 && waited <= CHILD_WITHIN;
+      const depth = Math.max(Number(sender?.traceState?.get(DEPTH)) || 0, 0);
+      const isChild = sender && message.deliveries === 1 && waited <= CHILD_WITHIN && depth < MAX_DEPTH;
       const options = {
         kind: SpanKind.CONSUMER,
         attributes: { ...labels("process", message.queue), "messaging.message.id": message.id },
         links: sender && !isChild ? [{ context: sender }] : [],
       };
-      const parent = isChild ? trace.setSpanContext(ROOT_CONTEXT, sender) : ROOT_CONTEXT;
+      const parent = isChild ? trace.setSpanContext(ROOT_CONTEXT, atDepth(sender, depth + 1)) : ROOT_CONTEXT;
       return within(tracer.startSpan(`process ${message.queue}`, options, parent), handle);
     },
   };

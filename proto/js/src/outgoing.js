@@ -14,12 +14,12 @@ const { describe, invalid } = require("./values.js");
 /** @import { Engine } from "./core/engine.js" */
 
 /** @param {unknown} value */
-function stringify(value) {
+function stringify(value, what = "the message") {
   let text;
   try {
     text = JSON.stringify(value);
   } catch (cause) {
-    throw new InvalidArgument(`cannot encode the message as JSON: ${describe(cause)}`, { cause });
+    throw new InvalidArgument(`cannot encode ${what} as JSON: ${describe(cause)}`, { cause });
   }
   if (text === undefined) {
     throw invalid("json", "a JSON value", value);
@@ -104,4 +104,4 @@ function produce(engine, op, fields, messages, signal) {
   });
 }
 
-module.exports = { toEntry, hooked, produce };
+module.exports = { stringify, toEntry, hooked, produce };

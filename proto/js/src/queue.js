@@ -5,10 +5,11 @@ const { ModifyKind, RecurCatchUp, RecurOverlap } = require("../generated/enums.j
 const { QueueExists } = require("../generated/errors.js");
 const { durationAttributes, Op } = require("../generated/spec.js");
 const { HoldfastError } = require("./error.js");
+const jobs = require("./jobs.js");
 const { Message } = require("./message.js");
 const { modify } = require("./modify.js");
 const { produce, toEntry } = require("./outgoing.js");
-const { invalid, milliseconds } = require("./values.js");
+const { choose, invalid, milliseconds } = require("./values.js");
 const { Worker } = require("./worker.js");
 
 /** @import * as api from "../types/index.js" */
@@ -32,19 +33,6 @@ function queueAttributes(attributes) {
 
 /** @param {api.SendResult} result */
 const sendResult = ({ id, due, duplicate, replaced }) => ({ id, due, duplicate, replaced });
-
-/**
- * @param {Record<string, number>} values
- * @param {string} name
- * @param {string | undefined} word
- */
-function choose(values, name, word) {
-  const value = values[String(word).toUpperCase()];
-  if (word !== undefined && value === undefined) {
-    throw invalid(name, `one of ${Object.keys(values).join(", ").toLowerCase()}`, word);
-  }
-  return value;
-}
 
 /**
  * @template T
@@ -113,14 +101,36 @@ class Queue {
     return results.map((result) => (result instanceof HoldfastError ? result : sendResult(result)));
   }
 
+  /** @type {api.Queue<T>["status"]} */
+  status(target) {
+    return jobs.status(this.#engine, this.name, target);
+  }
+
+  /** @type {api.Queue<T>["wait"]} */
+  wait(target) {
+    return jobs.wait(this.#engine, this.name, target);
+  }
+
+  /** @type {api.Queue<T>["finished"]} */
+  finished(options = {}) {
+    return jobs.finished(this.#engine, this.name, options);
+  }
+
   /** @type {api.Queue<T>["cancel"]} */
-  cancel(target) {
-    return modify((fields) => this.#call(Op.MODIFY, fields), ModifyKind.CANCEL, target);
+  async cancel(target) {
+    return (await this.cancelWithReport(target)).cancelled;
+  }
+
+  /** @type {api.Queue<T>["cancelWithReport"]} */
+  async cancelWithReport(target) {
+    const whole = target?.revoke ? { ...target, includeReturned: true } : target;
+    const { count, ...rest } = await modify((fields) => this.#call(Op.MODIFY, fields), ModifyKind.CANCEL, whole);
+    return { cancelled: count, ...rest };
   }
 
   /** @type {api.Queue<T>["reschedule"]} */
-  reschedule(target) {
-    return modify((fields) => this.#call(Op.MODIFY, fields), ModifyKind.RESCHEDULE, target);
+  async reschedule(target) {
+    return (await modify((fields) => this.#call(Op.MODIFY, fields), ModifyKind.RESCHEDULE, target)).count;
   }
 
   /** @type {api.Queue<T>["recur"]} */
@@ -132,6 +142,11 @@ class Queue {
       overlap: choose(RecurOverlap, "overlap", overlap),
     });
     return /** @type {api.records.RecurSetReply} */ (reply);
+  }
+
+  /** @type {api.Queue<T>["runRecurring"]} */
+  async runRecurring({ key }) {
+    return (await this.#call(Op.RECUR_RUN, { key })).id;
   }
 
   /** @type {api.Queue<T>["removeRecurring"]} */

@@ -86,6 +86,8 @@ function obey(command) {
     consumer.start();
   } else if (command.type === "returned") {
     consumers.get(worker)?.returned(command.receipt, command.ending);
+  } else if (command.type === "progress") {
+    consumers.get(worker)?.progressed(command.receipt, command.text);
   } else if (command.type === "responded") {
     consumers.get(worker)?.responded();
   } else {

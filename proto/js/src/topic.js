@@ -48,13 +48,13 @@ class Topic {
   }
 
   /** @type {api.Topic<T>["cancel"]} */
-  cancel(target) {
-    return modify((fields) => this.#call(Op.TOPIC_MODIFY, fields), ModifyKind.CANCEL, target);
+  async cancel(target) {
+    return (await modify((fields) => this.#call(Op.TOPIC_MODIFY, fields), ModifyKind.CANCEL, target)).count;
   }
 
   /** @type {api.Topic<T>["reschedule"]} */
-  reschedule(target) {
-    return modify((fields) => this.#call(Op.TOPIC_MODIFY, fields), ModifyKind.RESCHEDULE, target);
+  async reschedule(target) {
+    return (await modify((fields) => this.#call(Op.TOPIC_MODIFY, fields), ModifyKind.RESCHEDULE, target)).count;
   }
 
   /** @type {api.Topic<T>["prepare"]} */

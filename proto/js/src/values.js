@@ -46,6 +46,26 @@ function rejectUnknown(rest) {
 }
 
 /**
+ * The number of the enum's value that a word names.
+ * @param {Record<string, number>} values
+ * @param {string} name
+ * @param {string | undefined} word
+ */
+function choose(values, name, word) {
+  const value = values[String(word).toUpperCase()];
+  if (word !== undefined && value === undefined) {
+    throw invalid(name, `one of ${Object.keys(values).join(", ").toLowerCase()}`, word);
+  }
+  return value;
+}
+
+/** @param {string} queue */
+function resultsDropped(queue) {
+  const problem = `the results of jobs in ${queue} are not stored, because the queue keeps no history`;
+  return new InvalidArgument(`${problem}: set its keepFinished`, { details: { element: "result" } });
+}
+
+/**
  * Also true for an error of another realm. Under Jest, that is every error of Node.js itself.
  * @param {unknown} value
  * @returns {value is Error}
@@ -66,4 +86,4 @@ function asBuffer(bytes) {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-module.exports = { invalid, milliseconds, rejectUnknown, isError, describe, asBuffer };
+module.exports = { invalid, milliseconds, rejectUnknown, choose, resultsDropped, isError, describe, asBuffer };

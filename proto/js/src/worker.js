@@ -32,8 +32,11 @@ function logError(error, message) {
   }
 }
 
-/** @param {string} text */
-const abortError = (text) => Object.assign(new Error(text), { name: "AbortError" });
+/**
+ * @param {string} text
+ * @param {api.CancelCause} cause
+ */
+const abortError = (text, cause) => Object.assign(new Error(text, { cause }), { name: "AbortError" });
 
 /** @param {unknown} result What a handler has returned. */
 function checkResult(result) {
@@ -143,7 +146,9 @@ class Worker {
     if (this.#stopping || !this.#slots.change(ticket, Progress.OFFERED, Progress.RUNNING)) {
       return; // The lease thread takes it back.
     }
-    const delivery = new Delivery();
+    const delivery = new Delivery((text) => {
+      this.#thread.send({ worker: this.#id, type: "progress", receipt, text }, "now");
+    });
     const message = new Message(this.#engine, fields, delivery);
     const { receipt } = message;
     const { hooks } = this.#engine;
@@ -158,6 +163,7 @@ class Worker {
     let verdict = { kind: SettleKind.ACK };
     try {
       await (hooks ? hooks.handling(message, handle) : handle());
+      verdict.jobResult = delivery.jobResult;
     } catch (error) {
       verdict = verdictOf(error);
       if (!findVerdict(error) && !delivery.aborted) {
@@ -168,13 +174,16 @@ class Worker {
       await delivery.settling;
     }
     this.#running.delete(receipt);
+    delivery.flushProgress();
+    // The lease thread may ack on the evidence of the slot alone, which cannot hold a result.
     const succeeded =
       verdict.kind === SettleKind.ACK &&
+      !verdict.jobResult &&
       !delivery.result &&
       this.#slots.change(ticket, Progress.RUNNING, Progress.SUCCEEDED);
     const mayWait = succeeded && this.#queuedStarts > 0 && performance.now() - begunAt < QUICK;
     const ending = delivery.result ? { result: delivery.result } : verdict;
-    this.#thread.send({ worker: this.#id, type: "returned", receipt, ending }, mayWait);
+    this.#thread.send({ worker: this.#id, type: "returned", receipt, ending }, mayWait ? "mayWait" : "soon");
   };
 
   /**
@@ -184,17 +193,21 @@ class Worker {
   async #cancel(receipt, reason) {
     const job = this.#running.get(receipt);
     if (reason === "gaveUp") {
-      const error = abortError(`${this.#policy.overdueReason} and was cancelled; raise giveUpAfter if it needs longer`);
+      const text = `${this.#policy.overdueReason} and was cancelled; raise giveUpAfter if it needs longer`;
+      const error = abortError(text, "gaveUp");
       this.#thread.send({ worker: this.#id, type: "responded" });
       job?.delivery.controller.abort(error);
       return this.#report(error, job?.message); // A handler that blocked the event loop has returned by now.
+    }
+    if (reason === "cancelled") {
+      return job?.delivery.controller.abort(abortError("the job was cancelled", "cancelled"));
     }
     if (reason === "lost") {
       await job?.delivery.settling; // a handler that settles its message ends the lease itself
     }
     if (job && !job.delivery.aborted && !(reason === "lost" && job.delivery.result)) {
       const why = reason === "lost" ? "its lease was lost" : "the worker is stopping";
-      const error = abortError(`the handler was cancelled: ${why}`);
+      const error = abortError(`the handler was cancelled: ${why}`, reason === "lost" ? "leaseLost" : "stopping");
       job.delivery.controller.abort(error);
       this.#report(error, job.message);
     }

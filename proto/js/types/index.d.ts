@@ -92,9 +92,48 @@ export type Target = { key: string } | { id: string };
 export interface CancelOptions {
   /** Also remove messages that are due but were never delivered. */
   includeReady?: boolean;
-  /** Also remove messages that are leased. */
+  /** Also remove messages that are leased, whose handlers are cancelled, or are ready again after a delivery. */
   revoke?: boolean;
 }
+
+export interface CancelReport {
+  cancelled: number;
+  /** How many messages with the key are still there. Nodes of release 0.5.0 or earlier do not count them. */
+  left: number;
+  /** Why they were left. */
+  explanation: string;
+}
+
+/** The states of a job that has ended. */
+export type EndState = "dead" | "done" | "cancelled" | "expired" | "removed";
+
+export interface JobStatus extends Omit<records.Job, "state" | "attempts"> {
+  /** It is "unknown" if the job was never sent to this queue, or has been forgotten. */
+  state: "unknown" | "waiting" | "running" | "retrying" | EndState;
+  /** Its last attempts that have ended, oldest first. */
+  attempts: (Omit<records.JobAttempt, "outcome"> & {
+    outcome: "done" | "failed" | "timedOut" | "released" | "interrupted";
+  })[];
+}
+
+export interface WaitOptions extends Abortable {
+  /** Default: no limit. */
+  timeout?: Duration;
+}
+
+export interface FinishedOptions extends Abortable {
+  /** Only the jobs that were sent with this key. */
+  key?: string;
+  /** Only those that ended in this state. */
+  state?: EndState;
+  /** Only those that ended before this time. */
+  before?: Date;
+  /** Default: 100. */
+  limit?: number;
+}
+
+/** Why a worker has cancelled a handler: the `cause` of `message.signal.reason`. */
+export type CancelCause = "cancelled" | "leaseLost" | "gaveUp" | "stopping";
 
 export interface Transaction {
   ack?: readonly Message[];
@@ -135,15 +174,28 @@ export interface Queue<T = unknown> {
   sendJson(value: T, options?: MessageOptions & Abortable): Promise<SendResult>;
   /** Resolves to a result or an error for each message. Rejects if one is malformed, or all fail for one reason. */
   sendBatch(messages: readonly Outgoing<T>[], options?: Abortable): Promise<(SendResult | HoldfastError)[]>;
+  /** The status of a job in any state. */
+  status(target: Target & Abortable): Promise<JobStatus>;
+  /**
+   * Resolves to the status when the job has ended or is unknown. When `timeout` has passed, it resolves to the current
+   * status, so check `state`.
+   */
+  wait(target: Target & WaitOptions): Promise<JobStatus>;
+  /** Lists the jobs that have ended, newest first. */
+  finished(options?: FinishedOptions): Promise<JobStatus[]>;
   /**
    * Removes scheduled messages, and resolves to their number, which is too low if a reply was lost on the way.
    * Rejects with `MessageNotFound` if there is none, and with `InFlight` if a consumer holds it.
    */
   cancel(target: Target & CancelOptions): Promise<number>;
+  /** Like `cancel`, but also tells how many messages with the key were left, and why. */
+  cancelWithReport(target: Target & CancelOptions): Promise<CancelReport>;
   /** Gives scheduled messages a new time, and resolves to their number. */
   reschedule(target: Target & ({ delay: Duration } | { deliverAt: Date })): Promise<number>;
   /** Creates or replaces a rule that sends the message at an interval or by a cron expression. */
   recur(message: Outgoing<T>, rule: Rule): Promise<records.RecurSetReply>;
+  /** Sends the message of a rule now, and resolves to its id. The rule's schedule stays as it is. */
+  runRecurring(rule: { key: string }): Promise<string>;
   /** Removes a rule. The messages that it has sent are kept. */
   removeRecurring(rule: { key: string }): Promise<void>;
   /** Makes the gateways POST the queue's messages to `url`. */
@@ -210,15 +262,26 @@ export interface Message<T = unknown> {
   /** The number of deliveries, including this one. */
   readonly deliveries: number;
   readonly failures: number;
+  /** Whether this is the last attempt, because one more failure reaches the queue's `maxFailures`. */
+  readonly lastTry: boolean;
   readonly sentAt: Date;
   /** All fields, such as `priority`, `follows`, `lastError` and `deadLetters`. */
   readonly details: records.Message;
-  /** A worker aborts it when the handler should end. The message is then not acked, even if the handler returns. */
+  /**
+   * A worker aborts it when the handler should end. The message is then not acked, even if the handler returns.
+   * `signal.reason.cause` is a `CancelCause`.
+   */
   readonly signal: AbortSignal;
   /** The body, decoded as UTF-8. */
   text(): string;
   /** The body, parsed as JSON. */
   json(): T;
+  /** Gives the job a result, which is stored with the ack, and only then. Throws `TooLarge` above 64 KiB. */
+  setResult(result: string | Uint8Array): void;
+  /** Like `setResult`, with a value as JSON. */
+  setResultJson(value: unknown): void;
+  /** Reports progress. A worker sends the latest text at most once a second. After `receive`, `extend` sends it. */
+  setProgress(text: string): void;
   /** Removes the message. */
   ack(): Promise<void>;
   /** Counts a failure. The message comes again after `delay`, or by the queue's retry policy. */

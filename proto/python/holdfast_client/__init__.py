@@ -3,6 +3,7 @@
 from . import errors, records
 from ._async import AsyncClient, AsyncQueue, AsyncTopic
 from ._async_worker import AsyncConsumer
+from ._calls import CancelReport
 from ._core.job import WorkOptions
 from ._error import HandlersAbandoned
 from ._hooks import Hooks
@@ -59,6 +60,7 @@ from .errors import (
 )
 
 # END imported errors
+from .records import JobState
 
 __all__ = [
     "AsyncClient",
@@ -68,12 +70,14 @@ __all__ = [
     "AsyncTopic",
     "AttributeValue",
     "BaseMessage",
+    "CancelReport",
     "Client",
     "ClientOptions",
     "Consumer",
     "Duration",
     "HandlersAbandoned",
     "Hooks",
+    "JobState",
     "Later",
     "Message",
     "Outgoing",

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Self, Unpack
 
 from . import _calls as calls
+from . import _job_calls as job_calls
 from . import _topic_calls as topic_calls
 from ._async_worker import AsyncConsumer, AsyncHandler, TaskPool, serve, stop
 from ._core.job import Policy, WorkOptions
@@ -75,9 +76,14 @@ class AsyncQueue(calls.Named, AsyncCaller):
     stats = awaitable(calls.stats)
     send = awaitable(calls.send)
     send_batch = awaitable(calls.send_batch)
+    status = awaitable(job_calls.status)
+    wait = awaitable(job_calls.wait)
+    finished = awaitable(job_calls.finished)
     cancel = awaitable(calls.cancel)
+    cancel_with_report = awaitable(calls.cancel_with_report)
     reschedule = awaitable(calls.reschedule)
     recur = awaitable(calls.recur)
+    run_recurring = awaitable(calls.run_recurring)
     remove_recurring = awaitable(calls.remove_recurring)
     set_push = awaitable(calls.set_push)
     remove_push = awaitable(calls.remove_push)

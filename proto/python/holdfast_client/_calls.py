@@ -3,6 +3,7 @@
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import nullcontext
+from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal, Unpack
 
@@ -120,12 +121,26 @@ def receive(self: Named, max: int, wait: Duration, lease: Duration | None, filte
     return list((yield Request(Op.RECEIVE, fields)).fields.get(Field.MESSAGES, ()))
 
 
-def modify(op: int, kind: ModifyKind, key: str | None, id: str | None, fields: Fields) -> Plan[int]:
+@dataclass(frozen=True)
+class CancelReport:
+    """What a cancel has done."""
+
+    cancelled: int
+    left: int
+    """How many messages with the key are still there. Nodes of release 0.5.0 or earlier do not count them."""
+    explanation: str
+    """Why they were left."""
+
+
+def target(key: str | None, id: str | None) -> Fields:
     if (key is None) == (id is None):
         raise TypeError("give either key= or id=")
-    fields |= {Field.KIND: kind}
-    fields |= {Field.KEY: key} if id is None else {Field.ID: id_bytes(id)}
-    count = 0
+    return {Field.KEY: key} if id is None else {Field.ID: id_bytes(id)}
+
+
+def _modify_pages(op: int, fields: Fields) -> Plan[tuple[int, int, str]]:
+    """Returns how many messages were changed, how many were left, and why."""
+    count, left, explanation = 0, 0, ""
     while True:
         try:
             reply = (yield Request(op, fields)).fields
@@ -133,12 +148,18 @@ def modify(op: int, kind: ModifyKind, key: str | None, id: str | None, fields: F
             if count == 0:
                 raise
             if isinstance(error, MessageNotFound | InFlight | InvalidArgument):
-                return count  # only the last page had nothing to change
+                return count, left, explanation  # only the last page had nothing to change
             raise UnknownOutcome(f"only some of the messages were changed: {error}") from error
         count += int(reply.get(Field.COUNT, 0))
+        left += int(reply.get(Field.SKIPPED, 0))
+        explanation = reply.get(Field.EXPLANATION) or explanation
         if not reply.get(Field.MORE):
-            return count
+            return count, left, explanation
         fields = {**fields, Field.CURSOR: reply[Field.CURSOR]}
+
+
+def modify(op: int, kind: ModifyKind, key: str | None, id: str | None, fields: Fields) -> Plan[int]:
+    return (yield from _modify_pages(op, {**fields, Field.KIND: kind, **target(key, id)}))[0]
 
 
 def cancel(
@@ -146,11 +167,21 @@ def cancel(
 ) -> Plan[int]:
     """Remove the scheduled messages with this key or id, and return their number.
 
-    `include_ready` also removes those that are due but were never delivered, and `revoke` those that are leased.
-    Raises `MessageNotFound` if there is none, and `InFlight` if a consumer holds it.
+    `include_ready` also removes those that are due but were never delivered. `revoke` also removes those that are
+    leased, whose handlers are cancelled, and those that are ready again after a delivery. Raises `MessageNotFound` if
+    there is none, and `InFlight` if a consumer holds it.
     """
-    fields = {Field.QUEUE: self.name, Field.INCLUDE_READY: include_ready, Field.REVOKE: revoke}
-    return modify(Op.MODIFY, ModifyKind.CANCEL, key, id, fields)
+    return (yield from cancel_with_report(self, key=key, id=id, include_ready=include_ready, revoke=revoke)).cancelled
+
+
+def cancel_with_report(
+    self: Named, *, key: str | None = None, id: str | None = None, include_ready: bool = False, revoke: bool = False
+) -> Plan[CancelReport]:
+    """Like `cancel`, but also tell how many messages with the key were left, and why."""
+    fields: Fields = {Field.QUEUE: self.name, Field.KIND: ModifyKind.CANCEL, Field.INCLUDE_READY: include_ready}
+    if revoke:
+        fields |= {Field.REVOKE: True, Field.INCLUDE_RETURNED: True}
+    return CancelReport(*(yield from _modify_pages(Op.MODIFY, fields | target(key, id))))
 
 
 def new_time(delay: Duration | None, deliver_at: datetime | None) -> Fields:
@@ -201,6 +232,11 @@ def recur(
         Field.COUNT: count,
     }
     return RecurSetReply.decode((yield Request(Op.RECUR_SET, fields)).fields)
+
+
+def run_recurring(self: Named, *, key: str) -> Plan[str]:
+    """Send the message of a rule now, and return its id. The rule's schedule stays as it is."""
+    return bytes((yield Request(Op.RECUR_RUN, {Field.QUEUE: self.name, Field.KEY: key})).fields[Field.ID]).hex()
 
 
 def remove_recurring(self: Named, *, key: str) -> Plan[None]:

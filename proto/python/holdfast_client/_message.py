@@ -5,29 +5,39 @@ import threading
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from datetime import datetime
-from typing import Any
+from typing import Any, Literal, TypedDict, Unpack, cast
 
 from . import records
 from ._core.call import Request
 from ._core.job import Job
 from ._core.repeat import unknown
+from ._core.settler import warn_once_of_dropped_results
 from ._error import rejection
-from ._outgoing import Outgoing, hooked
+from ._outgoing import Body, Outgoing, encode_body, hooked
 from ._plan import Caller, Plan, awaitable, blocking
 from ._runners import LoopRunner, ThreadRunner
-from ._spec import Field, Op
+from ._spec import Field, Limit, Op
 from ._values import AttributeValue, Duration, Fields, milliseconds, seconds, to_datetime
-from .errors import MessageNotFound, StaleReceipt
+from .errors import MessageNotFound, StaleReceipt, TooLarge
 from .records import GoneReason, MessageState, SettleKind, TxKind
+
+CancelCause = Literal["cancelled", "lease_lost", "gave_up", "stopping"]
+
+
+class ResultOptions(TypedDict, total=False):
+    json: Any
+    """The result as a value to encode, instead of `body`."""
 
 
 class BaseMessage(Caller):
     """What `Message` and `AsyncMessage` have in common."""
 
-    __slots__ = ("_fields", "_job")
+    __slots__ = ("_fields", "_job", "_result", "_progress")
 
     def __init__(self, runner: ThreadRunner | LoopRunner, fields: Fields, job: Job | None = None) -> None:
         self._runner, self._fields, self._job = runner, fields, job
+        self._result: bytes | None = None
+        self._progress: str | None = None
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.id} of {self.queue}, {len(self.body)} bytes>"
@@ -84,6 +94,17 @@ class BaseMessage(Caller):
         return int(self._fields.get(Field.FAILURES, 0))
 
     @property
+    def last_try(self) -> bool:
+        """Whether this is the last attempt, because one more failure reaches the queue's `max_failures`."""
+        return bool(self._fields.get(Field.LAST_TRY))
+
+    @property
+    def cancel_cause(self) -> CancelCause | None:
+        """Why the worker has cancelled the handler, or None if it has not."""
+        cancellation = self._job.cancellation if self._job else None
+        return cast(CancelCause, cancellation.name.lower()) if cancellation else None
+
+    @property
     def sent_at(self) -> datetime:
         return to_datetime(self._fields.get(Field.SENT_AT, 0))
 
@@ -96,6 +117,36 @@ class BaseMessage(Caller):
     def details(self) -> records.Message:
         """All fields, such as `priority`, `last_error` and `dead_letters`."""
         return records.Message.decode(self._fields)
+
+    def set_result(self, body: Body | None = None, **options: Unpack[ResultOptions]) -> None:
+        """Give the job a result: bytes, text or `json=`. It is stored with the ack, and only then.
+
+        Raises `TooLarge` if it exceeds 64 KiB.
+        """
+        result = encode_body(body, options, "a result")
+        if len(result) > Limit.RESULT:
+            raise TooLarge(f"the result has {len(result)} bytes, but the limit is {Limit.RESULT}")
+        self._result = result
+
+    def set_progress(self, text: str) -> None:
+        """Report progress as a short text, without waiting.
+
+        A worker sends the latest value at most once a second. After `receive`, `extend` sends it.
+        """
+        if not isinstance(text, str):
+            raise TypeError(f"progress is a str, not {type(text).__name__}")
+        self._progress = text[: Limit.PROGRESS].encode(errors="backslashreplace").decode()
+        if self._job:
+            self._job.set_progress(self._progress)
+
+    def _entry(self, kind: int) -> Fields:
+        """The fields of a settle that come from the message."""
+        entry: Fields = {Field.RECEIPT: self.receipt}
+        if kind == SettleKind.ACK and self._result is not None:
+            entry[Field.RESULT] = self._result
+        elif kind == SettleKind.EXTEND and self._progress is not None:
+            entry[Field.PROGRESS] = self._progress
+        return entry
 
 
 @contextmanager
@@ -113,7 +164,7 @@ def _settling(messages: Sequence[BaseMessage], results: list[Fields]) -> Iterato
 
 def _settle(message: BaseMessage, kind: SettleKind, delay: Duration | None = None, reason: str = "") -> Plan[None]:
     entry = {
-        Field.RECEIPT: message.receipt,
+        **message._entry(kind),
         Field.DELAY: None if delay is None else milliseconds(delay, "delay"),
         Field.REASON: reason or None,
     }
@@ -132,6 +183,8 @@ def _settle(message: BaseMessage, kind: SettleKind, delay: Duration | None = Non
             parked = result.get(Field.STATE) == MessageState.PARKED
             if not result.get(Field.GIVEN_BACK) or (kind in (SettleKind.REJECT, SettleKind.PARK) and not parked):
                 raise unknown(error)
+        if result.get(Field.RESULT_DROPPED):
+            warn_once_of_dropped_results(message.queue)
         results.append(result)
 
 
@@ -192,7 +245,7 @@ def _transact(
     caller: Caller, acks: list[BaseMessage], sends: list[tuple[str, Outgoing]], cancels: Iterable[tuple[str, Fields]]
 ) -> Plan[list[records.TxResult]]:
     items: list[Fields] = [
-        {Field.QUEUE: m.queue, Field.KIND: TxKind.ACK, Field.SETTLE: {Field.RECEIPT: m.receipt}} for m in acks
+        {Field.QUEUE: m.queue, Field.KIND: TxKind.ACK, Field.SETTLE: m._entry(SettleKind.ACK)} for m in acks
     ]
     items += ({Field.QUEUE: queue, Field.KIND: TxKind.CANCEL, Field.CANCEL: target} for queue, target in cancels)
     hooks = caller._runner.settings.hooks

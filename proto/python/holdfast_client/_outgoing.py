@@ -52,20 +52,24 @@ _DURATIONS = {"delay": Field.DELAY, "ttl": Field.TTL}
 _encode_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 
 
+def encode_body(body: Body | None, options: Mapping[str, Any], what: str = "a message") -> bytes:
+    """The bytes of `body`, or of the option `json`."""
+    if (body is None) != ("json" in options):
+        raise TypeError(f"{what} needs either a body or json=")
+    if body is None:
+        return _encode_json(options["json"]).encode()
+    if isinstance(body, str):
+        return body.encode()
+    if isinstance(body, bytes | bytearray | memoryview):
+        return bytes(body)
+    raise TypeError(f"a body is bytes or str, not {type(body).__name__}; use json= to send other values")
+
+
 def entry(body: Body | None, options: SendOptions) -> Fields:
     """The message as an entry of SEND."""
-    if (body is None) != ("json" in options):
-        raise TypeError("a message needs either a body or json=")
-    fields: Fields = {}
+    fields: Fields = {Field.BODY: encode_body(body, options)}
     if body is None:
-        fields[Field.BODY] = _encode_json(options["json"]).encode()
         fields[Field.ATTRIBUTES] = {"content-type": "application/json"}
-    elif isinstance(body, str):
-        fields[Field.BODY] = body.encode()
-    elif isinstance(body, bytes | bytearray | memoryview):
-        fields[Field.BODY] = bytes(body)
-    else:
-        raise TypeError(f"a body is bytes or str, not {type(body).__name__}; use json= to send other values")
     given: Mapping[str, Any] = options
     for name, value in given.items():
         if name not in SendOptions.__optional_keys__:

@@ -32,7 +32,6 @@ from .records import SettleKind
 CHECK_EVERY = 0.05  # how often a waiting thread looks for a cancellation
 KILL_AFTER_CANCEL = AFTER_CANCEL - 1  # early enough for a stop to release the message
 EXIT_WITHIN = 5.0  # for an idle child, when the worker ends
-CANCEL = "cancel"
 
 
 class ProcessDied(Exception):
@@ -118,8 +117,9 @@ class ProcessPool(ThreadPool):
             while not _is_given_up(job):
                 ready = wait([child.channel, child.watch], CHECK_EVERY)
                 if child.channel in ready:
-                    receipt, outcome, settling, result = child.channel.recv()
+                    receipt, outcome, settling, result, progress = child.channel.recv()
                     if receipt == fields[Field.RECEIPT]:
+                        job.progress = progress
                         if outcome:
                             return True, outcome
                         started = True
@@ -128,7 +128,7 @@ class ProcessPool(ThreadPool):
                     break
                 if job.cancellation and cancelled_at == math.inf:
                     cancelled_at = time.monotonic()
-                    child.channel.send(CANCEL)
+                    child.channel.send(job.cancellation)
                 if job.cancellation is Cancellation.STOPPING and time.monotonic() > cancelled_at + KILL_AFTER_CANCEL:
                     break
         return started, None
@@ -148,10 +148,17 @@ class ParentsJob(Job):
     def __init__(self, fields: Fields, channel: Connection, sending: threading.Lock) -> None:
         super().__init__(fields, 0, 0)
         self._channel, self._sending = channel, sending
+        self._settling = False
 
     def report(self, settling: bool, result: Fields | None = None, outcome: Verdict | None = None) -> None:
         with self._sending:
-            self._channel.send((self.fields[Field.RECEIPT], outcome, settling, result))
+            self._settling = settling
+            self._channel.send((self.fields[Field.RECEIPT], outcome, settling, result, self.progress))
+
+    def set_progress(self, text: str) -> None:
+        if text != self.progress:
+            self.progress = text
+            self.report(self._settling)
 
 
 def _child_main(runner: ThreadRunner, handler: Handler, channel: Connection) -> None:
@@ -162,11 +169,12 @@ def _child_main(runner: ThreadRunner, handler: Handler, channel: Connection) -> 
     def listen() -> None:
         try:
             while (order := channel.recv()) is not None:
-                if order != CANCEL:
+                if not isinstance(order, Cancellation):
                     job = ParentsJob(order, channel, sending)
                     message = Message(runner, order, job)
                     work.put((job, message))
                 else:
+                    job.cancellation = order
                     message.cancelled.set()
         except (EOFError, OSError):
             kill_own_group()

@@ -497,6 +497,9 @@ class Limit:
     GRACE_MS: Final = 5000
     ITERATIONS: Final = 10000000
     ITERATIONS_MIN: Final = 4096
+    LIST: Final = 1000
+    PROGRESS: Final = 256
+    RESULT: Final = 65536
     SESSION_WINDOW: Final = 1024
 
 

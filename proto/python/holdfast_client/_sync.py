@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Self, Unpack
 
 from . import _calls as calls
+from . import _job_calls as job_calls
 from . import _topic_calls as topic_calls
 from ._core.job import Policy, WorkOptions
 from ._executor import stop_workers
@@ -70,9 +71,14 @@ class Queue(calls.Named, SyncCaller):
     send = blocking(calls.send)
     _store = blocking(calls.store)
     send_batch = blocking(calls.send_batch)
+    status = blocking(job_calls.status)
+    wait = blocking(job_calls.wait)
+    finished = blocking(job_calls.finished)
     cancel = blocking(calls.cancel)
+    cancel_with_report = blocking(calls.cancel_with_report)
     reschedule = blocking(calls.reschedule)
     recur = blocking(calls.recur)
+    run_recurring = blocking(calls.run_recurring)
     remove_recurring = blocking(calls.remove_recurring)
     set_push = blocking(calls.set_push)
     remove_push = blocking(calls.remove_push)

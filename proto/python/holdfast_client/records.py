@@ -485,9 +485,11 @@ class SettleEntry:
     rank: int | None = None
     """the message's new rank or priority. Only for release and park"""
     result: bytes | None = None
-    """the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack"""
+    """the job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below cluster
+    level 7"""
     progress: str | None = None
-    """a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend"""
+    """a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. Ignored below
+    cluster level 7"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:

@@ -62,3 +62,23 @@ def spans_of_handlers(t):
         span = next_span(client, "process", t.queue)
         assert span["error"] == is_error[body_of(received)], (received, span)
         assert span["attributes"]["messaging.message.id"] == received["id"], span
+
+
+@case("trace")
+def a_chain_of_jobs_does_not_stay_in_one_trace(t):
+    t.create()
+    t.put("x", attributes={"traceparent": f"00-{'ab' * 16}-{'cd' * 8}-01", "tracestate": "vendor=1"})
+    client, traces = t.worker(trace=True), []
+    for _ in range(9):
+        begin = client.next("begin")
+        traces.append(begin["trace_id"])
+        client.finish(begin["message"], "forward", to=t.queue, message=message("successor"))
+    assert [traces.count(trace_id) for trace_id in dict.fromkeys(traces)] == [3, 4, 2], traces
+
+
+@case("trace")
+def each_job_of_a_batch_has_a_trace_of_its_own(t):
+    t.create()
+    client = t.worker(auto=True, trace=True)
+    client.do("batch", queue=t.queue, messages=[message("x")] * 3, trace=True)
+    assert len({client.next("begin")["trace_id"] for _ in range(3)}) == 3

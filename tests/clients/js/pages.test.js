@@ -31,8 +31,12 @@ test("the first lines", async (t) => {
   assert.deepEqual([ackedTotal, scheduled, failed], [1, 0, 0]);
 });
 
+test("a result", async (t) => {
+  await run(t, ["page2.js"], "3 pages\n");
+});
+
 test("the page's test", async (t) => {
-  await run(t, ["page2.js"], "a reminder arrives");
+  await run(t, ["page3.js"], "a reminder arrives");
 });
 
 test("order timeout", async (t) => {
@@ -47,6 +51,31 @@ test("long job", async (t) => {
 
 test("outbox", async (t) => {
   await run(t, ["examples/outbox.mjs"], "2 messages are ready\n");
+});
+
+test("a web page with a job's progress, its result and a cancel button", async (t) => {
+  const server = await startServer();
+  const env = { ...process.env, HOLDFAST_CLUSTER: server.address, PORT: "0" };
+  const options = { env, stdio: ["ignore", "pipe", "inherit"], timeout: 120_000, killSignal: "SIGKILL" };
+  const child = spawn(process.execPath, ["examples/job-page.mjs"], options);
+  t.after(() => server.close().finally(() => child.kill("SIGKILL")));
+  const home = String(await once(child.stdout, "data")).trim();
+  const start = async () => (await fetch(home, { method: "POST" })).url;
+  const status = async (page, isWanted) => {
+    const job = await (await fetch(`${page}/status`)).json();
+    return isWanted(job) ? job : status(page, isWanted);
+  };
+  const hasEnded = ({ state }) => state !== "waiting" && state !== "running";
+
+  const cancelled = await start();
+  assert.equal((await fetch(cancelled, { method: "DELETE" })).status, 200);
+  assert.equal((await status(cancelled, hasEnded)).state, "cancelled");
+  const finished = await start();
+  assert.match(await (await fetch(finished)).text(), /<button id="cancel">/);
+  assert.match((await status(finished, ({ text }) => text)).text, /^page \d+ of 10$/);
+  assert.deepEqual(await status(finished, hasEnded), { state: "done", text: "Your report has 10 pages." });
+  child.kill("SIGTERM");
+  assert.deepEqual(await once(child, "close"), [0, null]);
 });
 
 test("a program ends after its last worker, without closing its client", async (t) => {

@@ -12,7 +12,10 @@ for (const result of await mail.sendBatch([{ json: { to: "ann" } }, { body: "tex
 }
 export const retryAfter = (error: QueueFull | QueueNotFound) => (error instanceof QueueFull ? 0 : error.retryAfter);
 (await client.ops.peek({ queue: "mail" })).messages[0].sentAt?.getTime();
+export const timedOut = (await mail.wait({ key: "k", timeout: "1m" })).attempts[0].outcome === "timedOut";
 
+// @ts-expect-error: a job in this state has not ended
+await mail.finished({ state: "running" });
 // @ts-expect-error: not the queue's type
 await mail.sendJson({ to: 1 });
 // @ts-expect-error: not a body

@@ -45,9 +45,13 @@ def test_several_queues(holdfast):
     expect_all_done(holdfast.client.queue("videos"))
 
 
+def test_a_result(holdfast):
+    assert subprocess.check_output([sys.executable, "-c", BLOCKS[3]], timeout=120) == b"3 pages\n"
+
+
 def test_the_test_on_the_page(holdfast):
     names = {}
-    exec(BLOCKS[3], names)
+    exec(BLOCKS[4], names)
     names["test_reminder"](holdfast)
 
 

@@ -101,6 +101,26 @@ def test_a_process_that_dies_while_idle_fails_no_message(jobs, run, victim):
     await_stats(jobs, acked_total=2, failed=0)
 
 
+def test_progress_results_and_cancels_cross_processes(jobs, run):
+    jobs.set(keep_finished=3600, lease=3600)
+    long, short = jobs.send("long").id, jobs.send("short").id
+    program = run(
+        """
+        def handle(message):
+            if message.text() == "long":
+                message.set_progress("halfway")
+                message.cancelled.wait()
+                print("cause", message.cancel_cause)
+            message.set_result(json=[42])
+        jobs.work(handle, processes=1)
+        """
+    )
+    until(lambda: jobs.status(id=long).progress == "halfway")
+    jobs.cancel(id=long, revoke=True)
+    assert program.await_line("cause") == "cancelled"
+    assert jobs.wait(id=short).result == b"[42]"
+
+
 def test_closures_verdicts_and_message_methods(holdfast, jobs, run):
     other = holdfast.client.queue("other")
     other.create()

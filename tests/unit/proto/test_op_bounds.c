@@ -1231,6 +1231,8 @@ static void a_subscription_has_credit(void **state)
     refuses(x, request, HF_E_INVALID_ARGUMENT, "credit");
     request.subscribe.credit = 0;
     refuses(x, request, HF_E_INVALID_ARGUMENT, "credit");
+    request.subscribe.report_cancels = true;
+    accepts(x, request);
     request.subscribe.credit = 1;
     request.subscribe.session = slice_text("short");
     refuses(x, request, HF_E_INVALID_ARGUMENT, "session");

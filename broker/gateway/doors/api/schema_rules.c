@@ -65,6 +65,7 @@ static const struct {
          "entries")},
     {"op_cancel", ONE_OF("id", "key")},
     {"op_get", ONE_OF("id", "key") ", id cursor"},
+    {"op_subscribe", "credit !credit>0"},
     {"op_job_status", ONE_OF("id", "key")},
     {"op_job_wait", ONE_OF("id", "key")},
     {"op_queue_purge", "history=true states"},

@@ -5,11 +5,12 @@
 
 "use strict";
 
-const { MessageState, SettleKind } = require("../../generated/enums.js");
+const { GoneReason, MessageState, SettleKind } = require("../../generated/enums.js");
 const { Limit, messageRecord } = require("../../generated/spec.js");
 const { decode } = require("../codec.js");
 const { HoldfastError } = require("../error.js");
 const { Progress } = require("../slots.js");
+const { resultsDropped } = require("../values.js");
 const { after } = require("./call.js");
 const { Isolation } = require("./isolation.js");
 const { Overdue } = require("./overdue.js");
@@ -19,8 +20,8 @@ const { Subscription } = require("./subscription.js");
 /** @import { Fields } from "../codec.js" */
 /** @import { Outcome, Reply } from "./call.js" */
 /**
- * @typedef {"lost" | "gaveUp" | "stopping"} Cancellation
- * @typedef {{ kind: number, delay?: number, reason?: string }} Verdict How to settle a message.
+ * @typedef {"cancelled" | "lost" | "gaveUp" | "stopping"} Cancellation
+ * @typedef {{ kind: number, delay?: number, reason?: string, jobResult?: Uint8Array }} Verdict How to settle a message.
  * @typedef {Verdict | { result: Fields }} Ending `result` is that of a handler that settled its message itself.
  *
  * @typedef {object} Job Its times are those of `performance.now()`.
@@ -34,6 +35,9 @@ const { Subscription } = require("./subscription.js");
  * @property {boolean} following It waits behind another message of its run.
  * @property {boolean} renewing
  * @property {boolean} renewable
+ * @property {boolean} unverified It may have been cancelled while there was no subscription. A renewal will tell.
+ * @property {number} nextProgressAt A renewal is not sent early for `unsentProgress` before this time.
+ * @property {string} [unsentProgress]
  * @property {Job} [follower] The next message of its run.
  * @property {Cancellation} [cancellation]
  *
@@ -51,11 +55,14 @@ const LEASE_FIELDS = Object.fromEntries(
 );
 const LEASE_TICK = 100;
 const MIN_TICK = 5;
+const PROGRESS_INTERVAL = 1000; // between the renewals that are sent early to report progress
 const HELD_PER_PLACE = 17; // Bounds the runs from nodes that do not know `maxRun`.
 const AFTER_CANCEL = 5000; // for how long a stop waits for cancelled handlers
 
 /** @param {HoldfastError} error */
 const isGone = (error) => ["StaleReceipt", "MessageNotFound", "QueueNotFound"].includes(error.status);
+/** @param {HoldfastError} error */
+const isCancelled = (error) => error.details.gone === GoneReason.CANCELLED;
 
 class Consumer {
   /** @type {Map<string, Job>} By receipt. */
@@ -71,6 +78,7 @@ class Consumer {
   #blocked = false;
   #stopping = false;
   #ended = false;
+  #warnedOfResults = false;
   #policy;
   #executor;
   #freeTickets;
@@ -97,6 +105,9 @@ class Consumer {
     const receiver = {
       room: () => this.#room(),
       deliver: (reply) => this.#deliver(reply),
+      listens: () => !this.#stopping && !this.#blocked,
+      cancelled: (ids) => this.#cancelled(new Set(ids)),
+      subscribed: () => this.#verifyLeases(),
       drained: () => this.#advance(),
       warn: executor.warn,
       refused: (error) => this.stop(error),
@@ -145,9 +156,27 @@ class Consumer {
       this.#settled(job, { fields: ending.result, clockOffset: 0 });
       return this.#advance();
     }
-    // A cancelled handler may have returned before its work was done, so its verdict does not count.
-    this.#settle(job, job.cancellation ? { kind: SettleKind.RELEASE } : ending);
+    if (job.cancellation) {
+      // The handler may have returned before its work was done, so its verdict does not count.
+      this.#settle(job, { kind: SettleKind.RELEASE });
+    } else if (ending.kind !== SettleKind.ACK && job.unsentProgress !== undefined) {
+      job.state = "settling"; // The message stays in the queue, so its status shows how far it got.
+      this.#renew(job, undefined, () => this.#settle(job, ending));
+    } else {
+      this.#settle(job, ending);
+    }
     this.#startHandlers();
+  }
+
+  /**
+   * @param {string} receipt
+   * @param {string} text
+   */
+  progressed(receipt, text) {
+    const job = this.#jobs.get(receipt);
+    if (job?.state === "running") {
+      job.unsentProgress = text;
+    }
   }
 
   /** The program's thread has received the cancellation of a handler past its time limit. */
@@ -190,6 +219,8 @@ class Consumer {
           following: false,
           renewing: false,
           renewable: true,
+          unverified: false,
+          nextProgressAt: 0,
         };
         this.#jobs.set(message.receipt, job);
         if (previous && message.follows) {
@@ -285,7 +316,9 @@ class Consumer {
 
   /** @param {Job} job */
   #start(job) {
-    if (job.state === "waiting" && job.undecoded) {
+    if (job.state === "waiting" && job.cancellation === "cancelled") {
+      this.#release(job);
+    } else if (job.state === "waiting" && job.undecoded) {
       job.state = "running";
       job.ticket = /** @type {number} */ (this.#freeTickets.pop());
       this.#executor.slots.offer(job.ticket);
@@ -311,7 +344,7 @@ class Consumer {
    * @param {Verdict} verdict
    */
   #settle(job, verdict, untouched = false, unstarted = untouched) {
-    const { kind, delay, reason } = verdict;
+    const { kind, delay, reason, jobResult } = verdict;
     const { receipt, id } = job.message;
     /** @param {Outcome} outcome */
     const done = (outcome) => {
@@ -324,15 +357,18 @@ class Consumer {
         if (untouched && outcome.status === "StaleReceipt" && outcome.details.messageState === MessageState.LEASED) {
           return this.#settle(job, verdict, false, true);
         }
-        if (!(isGone(outcome) && (unstarted || job.cancellation))) {
+        if (!(isGone(outcome) && (unstarted || job.cancellation || isCancelled(outcome)))) {
           this.#executor.warn(`the outcome of message ${id} of ${this.#policy.queue} was not confirmed`, outcome);
         }
+      } else if (outcome.fields.resultDropped && !this.#warnedOfResults) {
+        this.#warnedOfResults = true;
+        this.#executor.warn(`message ${id} was acked`, resultsDropped(this.#policy.queue));
       }
       this.#settled(job, outcome);
     };
     job.state = "settling";
     this.#stopFollowing(job);
-    this.#settler.add({ kind, untouched, entry: { receipt, delay, reason }, done });
+    this.#settler.add({ kind, untouched, entry: { receipt, delay, reason, result: jobResult }, done });
   }
 
   /**
@@ -429,10 +465,24 @@ class Consumer {
    */
   #watchLease(job, now) {
     const dueShare = this.#policy.intervalShare + this.#policy.minLifeShare;
+    const isDue = job.renewable && job.expiresAt - now <= job.lease * dueShare;
+    const isEarly = job.unverified || (job.unsentProgress !== undefined && now >= job.nextProgressAt);
+    if (job.cancellation === "cancelled") {
+      return;
+    }
     if (now >= job.expiresAt + (job.renewable ? Limit.GRACE_MS : 0)) {
       this.#lose(job); // a new leader prolongs leases, so an overdue one may be valid until now
-    } else if (job.renewable && !job.renewing && job.expiresAt - now <= job.lease * dueShare) {
+    } else if (!job.renewing && (isDue || (isEarly && job.cancellation !== "lost"))) {
       this.#renew(job);
+    }
+  }
+
+  #verifyLeases() {
+    for (const job of this.#jobs.values()) {
+      if (job.state === "running" || job.state === "waiting") {
+        job.unverified = true;
+        this.#watchLease(job, performance.now());
+      }
     }
   }
 
@@ -444,11 +494,19 @@ class Consumer {
   #renew(job, isolation, afterwards) {
     /** @param {Outcome} outcome */
     const done = (outcome) => {
+      if (outcome instanceof HoldfastError && outcome.category !== "client") {
+        job.unsentProgress ??= entry.progress;
+      }
       this.#renewed(job, outcome);
       afterwards?.();
     };
-    const entry = { receipt: job.message.receipt, delay: job.lease };
+    const entry = { receipt: job.message.receipt, delay: job.lease, progress: job.unsentProgress };
+    if (entry.progress !== undefined) {
+      job.unsentProgress = undefined;
+      job.nextProgressAt = performance.now() + PROGRESS_INTERVAL;
+    }
     job.renewing = true;
+    job.unverified = false;
     this.#settler.add({ kind: SettleKind.EXTEND, untouched: false, isolation, entry, done });
   }
 
@@ -461,6 +519,8 @@ class Consumer {
     if (!(outcome instanceof HoldfastError)) {
       job.expiresAt = outcome.fields.nextVisibleAt - outcome.clockOffset;
       job.renewable &&= !outcome.fields.capped;
+    } else if (isCancelled(outcome)) {
+      this.#revoke(job);
     } else if (isGone(outcome)) {
       this.#lose(job);
     } else if (job.state === "waiting" || job.state === "running") {
@@ -479,6 +539,28 @@ class Consumer {
       job.renewable = false;
       job.cancellation = "lost";
       this.#executor.cancel(job.message.receipt, "lost");
+    }
+  }
+
+  /** @param {Set<string>} ids */
+  #cancelled(ids) {
+    for (const job of this.#jobs.values()) {
+      if (ids.has(job.message.id)) {
+        this.#revoke(job);
+      }
+    }
+  }
+
+  /**
+   * The job was cancelled. One that waits stays until its turn, because the rest of its run is still leased.
+   * @param {Job} job
+   */
+  #revoke(job) {
+    if (this.#takeBack(job)) {
+      job.cancellation = "cancelled";
+    } else if (job.state === "running" && !job.cancellation) {
+      job.cancellation = "cancelled";
+      this.#executor.cancel(job.message.receipt, "cancelled");
     }
   }
 

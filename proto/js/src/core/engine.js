@@ -16,6 +16,8 @@ const { LONG_POLLS, NUMBERED, nameCancel, unknownOutcome } = require("./repeat.j
 /** @import { Done, Reply, Request } from "./call.js" */
 
 class Engine {
+  /** @type {Set<string>} The queues whose dropped results have been reported. */
+  queuesWithoutHistory = new Set();
   #settings;
   #dispatcher;
   #producer;

@@ -16,7 +16,7 @@ const { decode } = require("../codec.js");
 /** @type {Operation[]} */
 const NUMBERED = [Op.SEND, Op.PUBLISH, Op.TX, Op.TOPIC_PREPARE];
 /** @type {Operation[]} */
-const LONG_POLLS = [Op.RECEIVE, Op.TOPIC_CHECK];
+const LONG_POLLS = [Op.RECEIVE, Op.TOPIC_CHECK, Op.JOB_WAIT];
 
 /** @param {unknown} error */
 const isSessionGone = (error) =>

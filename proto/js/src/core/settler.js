@@ -10,6 +10,19 @@ const { Call, rejection } = require("./call.js");
 /** @import { Fields } from "../codec.js" */
 /** @typedef {{ kind: number, untouched: boolean, isolation?: number, entry: Fields, done: Done }} Settle */
 
+/**
+ * How many of the first settles fit into one request.
+ * @param {Settle[]} settles
+ */
+function fitting(settles) {
+  let bytes = 0;
+  const excess = settles.findIndex(({ entry }, index) => {
+    bytes += entry.result?.length ?? 0;
+    return index === Limit.BATCH || bytes > Limit.BATCH_BYTES;
+  });
+  return excess < 0 ? settles.length : excess;
+}
+
 class Settler {
   /** @type {Map<string, Settle[]>} */
   #waiting = new Map();
@@ -44,7 +57,7 @@ class Settler {
     this.#waiting.clear();
     for (const group of groups) {
       while (group.length > 0) {
-        const batch = group.splice(0, Limit.BATCH);
+        const batch = group.splice(0, fitting(group));
         const { kind, untouched, isolation } = batch[0];
         const entries = batch.map(({ entry }) => entry);
         const fields = { queue: this.#queue, kind, entries, untouched: untouched || null, isolation };

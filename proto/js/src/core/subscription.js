@@ -1,9 +1,11 @@
 // A stream of messages from one queue, which continues across failovers and errors.
+//
+// The stream also reports cancelled jobs. So a receiver without room subscribes too, with no credit.
 
 "use strict";
 
 const { randomBytes } = require("#platform").crypto;
-const { NotLeader, Timeout } = require("../../generated/errors.js");
+const { InvalidArgument, NotLeader, Timeout } = require("../../generated/errors.js");
 const { Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
 const { after, backoff, Call, ignore } = require("./call.js");
@@ -15,6 +17,9 @@ const { Lost } = require("./link.js");
  * @typedef {object} Receiver
  * @property {() => number} room How many more messages it can hold.
  * @property {(reply: Reply) => void} deliver Takes messages, which use up room.
+ * @property {() => boolean} listens Whether it wants to hear of cancels, even without room.
+ * @property {(ids: string[]) => void} cancelled These messages were cancelled. Other receivers may hold some of them.
+ * @property {() => void} subscribed Cancels are reported from now on, but earlier ones were missed.
  * @property {() => void} drained The stream has ended after `end`.
  * @property {(error: HoldfastError) => void} refused The first attempt failed for a lasting reason. There is no other.
  * @property {(what: string, error: HoldfastError) => void} warn
@@ -33,6 +38,7 @@ class Subscription {
   #ending = false;
   #confirmed = false;
   #everConfirmed = false;
+  #needsCredit = false; // The leader is of release 0.5.0 or earlier, and reports no cancels.
   #credit = 0; // given, and not yet seen to be used
   #failures = 0;
   // Each delivery is an attempt. Subscribing with the first unseen one brings back what was lost on the way.
@@ -55,14 +61,16 @@ class Subscription {
 
   /** Gives credit for all of the receiver's room, subscribing first if necessary. */
   refill() {
-    const credit = this.#receiver.room() - this.#credit;
-    if (credit <= 0 || this.#ending || this.#timer) {
+    const credit = Math.max(this.#receiver.room() - this.#credit, 0);
+    const beginsToListen = !this.#call && !this.#needsCredit && this.#receiver.listens();
+    if ((credit === 0 && !beginsToListen) || this.#ending || this.#timer) {
       return;
     }
     if (!this.#call) {
       const attempt = Buffer.concat([this.#attemptPrefix], 16);
       attempt.writeBigUInt64BE(this.#attempt, 8);
-      const request = { op: Op.SUBSCRIBE, fields: { ...this.#fields, credit, attempt }, reply: DELIVERY };
+      const fields = { ...this.#fields, credit, attempt, reportCancels: true };
+      const request = { op: Op.SUBSCRIBE, fields, reply: DELIVERY };
       this.#credit = credit;
       this.#call = new Call(request, (outcome) => this.#ended(outcome), this.#dispatcher.deadline(), {
         onMore: (reply) => this.#pushed(reply),
@@ -119,6 +127,10 @@ class Subscription {
     if (!this.#confirmed && this.#ending) {
       this.#tell(Op.UNSUBSCRIBE, {});
     }
+    if (!this.#confirmed) {
+      this.#needsCredit = false;
+      this.#receiver.subscribed();
+    }
     this.#confirmed = true;
     this.#everConfirmed = true;
     this.#failures = 0;
@@ -127,6 +139,9 @@ class Subscription {
       this.#attempt++;
       this.#credit -= reply.fields.messages.length;
       this.#receiver.deliver(reply);
+    }
+    if (reply.fields.cancelled.length > 0) {
+      this.#receiver.cancelled(reply.fields.cancelled.map((/** @type {Fields} */ job) => job.id));
     }
     this.refill();
   }
@@ -142,7 +157,9 @@ class Subscription {
       return this.#receiver.drained();
     }
     let pause = 0;
-    if (outcome instanceof HoldfastError && !(outcome instanceof Lost || outcome instanceof NotLeader)) {
+    if (outcome instanceof InvalidArgument && outcome.element === "credit" && !this.#needsCredit) {
+      this.#needsCredit = true;
+    } else if (outcome instanceof HoldfastError && !(outcome instanceof Lost || outcome instanceof NotLeader)) {
       if (["client", "fatal"].includes(outcome.category) && !this.#everConfirmed) {
         return this.#receiver.refused(outcome);
       }

@@ -13,7 +13,7 @@ from ..errors import InvalidArgument, SequenceTooOld
 if TYPE_CHECKING:
     from .link import Link
 
-LONG_POLLS = frozenset({Op.RECEIVE, Op.TOPIC_CHECK})
+LONG_POLLS = frozenset({Op.RECEIVE, Op.TOPIC_CHECK, Op.JOB_WAIT})
 
 
 @dataclass(slots=True)

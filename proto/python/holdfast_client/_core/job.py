@@ -90,6 +90,7 @@ class State(enum.Enum):
 
 
 class Cancellation(enum.Enum):
+    CANCELLED = "its job was cancelled"
     LEASE_LOST = "its lease was lost"
     GAVE_UP = "it exceeded give_up_after"
     STOPPING = "the worker is stopping"
@@ -99,7 +100,7 @@ class Cancellation(enum.Enum):
 class Job:
     """Its times are those of the host's clock.
 
-    The handler's thread writes only `give_up_at`, `self_settling` and `result`.
+    The handler's thread writes only `give_up_at`, `self_settling`, `result` and `progress`.
     """
 
     fields: Fields
@@ -119,6 +120,15 @@ class Job:
     """The handler is settling the message, or has done so. A rejected renewal then means nothing."""
     result: Fields | None = None
     """The result of the handler's own settle."""
+    progress: str | None = None
+    stored_progress: str | None = None
+    next_progress_at: float = 0.0
+    """A renewal is not sent early for `progress` before this time."""
+    unverified: bool = False
+    """It may have been cancelled while there was no subscription. A renewal will tell."""
+
+    def set_progress(self, text: str) -> None:
+        self.progress = text
 
     def report(self, settling: bool, result: Fields | None = None) -> None:
         """The handler begins to settle the message itself, has done so with this result, or has failed to."""

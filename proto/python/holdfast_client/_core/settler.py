@@ -1,8 +1,9 @@
 """Gathers the settles of one queue that are ready together into shared requests."""
 
+import logging
 from collections import Counter, defaultdict
 from collections.abc import Callable
-from functools import partial
+from functools import lru_cache, partial
 
 from .._error import HoldfastError, rejection
 from .._spec import Field, Limit, Op
@@ -15,6 +16,23 @@ Flag = tuple[int, int]
 """A field that applies to all entries of a request, and its value."""
 
 ACK_REQUESTS = 2  # while this many are unanswered, further acks collect until they fill a request
+
+
+@lru_cache(maxsize=1024)
+def warn_once_of_dropped_results(queue: str) -> None:
+    logging.getLogger("holdfast").warning(
+        "the results of jobs in %s are not stored, because the queue keeps no history: set its keep_finished", queue
+    )
+
+
+def _fitting(items: list[tuple[Fields, Done]]) -> int:
+    """How many of the first items fit into one request."""
+    size = 0
+    for count, (entry, _) in enumerate(items[: Limit.BATCH]):
+        size += len(entry.get(Field.RESULT, b""))
+        if size > Limit.BATCH_BYTES:
+            return count
+    return min(len(items), Limit.BATCH)
 
 
 class Settler:
@@ -38,8 +56,9 @@ class Settler:
         self._scheduled = False
         for (kind, flag), items in list(self._waiting.items()):
             while items and not self._collects(kind, len(items)):
-                entries, callbacks = zip(*items[: Limit.BATCH], strict=True)
-                del items[: Limit.BATCH]
+                count = _fitting(items)
+                entries, callbacks = zip(*items[:count], strict=True)
+                del items[:count]
                 fields: Fields = {Field.QUEUE: self._queue, Field.KIND: kind, Field.ENTRIES: entries}
                 if flag:
                     fields[flag[0]] = flag[1]
@@ -58,6 +77,8 @@ class Settler:
                 done(outcome)
         else:
             for done, result in zip(callbacks, outcome.fields[Field.RESULTS], strict=True):
+                if result.get(Field.RESULT_DROPPED):
+                    warn_once_of_dropped_results(self._queue)
                 status = result.get(Field.STATUS)
                 done(rejection(status, result) if status else Reply(result, outcome.cluster_ms, outcome.clock_offset))
         self._after_replies()

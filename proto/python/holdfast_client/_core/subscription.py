@@ -1,4 +1,7 @@
-"""A stream of messages from one queue, which continues across failovers and errors."""
+"""A stream of messages from one queue, which continues across failovers and errors.
+
+The stream also reports cancelled jobs. So a consumer without room subscribes too, with no credit.
+"""
 
 import logging
 import os
@@ -8,7 +11,7 @@ from typing import Protocol
 from .._error import HoldfastError
 from .._spec import Field, Op
 from .._values import Fields
-from ..errors import NotLeader, QueueNotFound, Timeout
+from ..errors import InvalidArgument, NotLeader, QueueNotFound, Timeout
 from .call import Call, Outcome, Reply, Request, backoff, ignore
 from .dispatcher import Dispatcher
 from .host import Timer
@@ -23,6 +26,12 @@ class Consumer(Protocol):
 
     def deliver(self, messages: list[Fields], reply: Reply) -> None:
         """Take messages, which use up room."""
+
+    def cancelled(self, ids: set[bytes]) -> None:
+        """These messages were cancelled. Other consumers may hold some of them."""
+
+    def subscribed(self) -> None:
+        """Cancels are reported from now on, but earlier ones were missed."""
 
     def advance(self) -> None:
         """The stream has ended after `interrupt`."""
@@ -44,6 +53,7 @@ class Subscription:
         """Runs before each retry that is due to a deleted queue."""
         self._credit = 0  # given and not yet seen to be used
         self._failures = 0
+        self._needs_credit = not fields.get(Field.REPORT_CANCELS)
         # Each delivery is an attempt. Subscribing with the first unseen one brings back what was lost on the way.
         self._attempt_prefix, self._attempt = os.urandom(8), 1
 
@@ -54,8 +64,8 @@ class Subscription:
 
     def refill(self) -> None:
         """Give credit for all of the consumer's room, subscribing first if necessary."""
-        more = self._consumer.room() - self._credit
-        if more <= 0 or self._on_end or self._timer:
+        more = max(self._consumer.room() - self._credit, 0)
+        if self._on_end or self._timer or not more and (self._call or self._needs_credit):
             return
         if self._call is None:
             self._credit = more
@@ -103,10 +113,15 @@ class Subscription:
         self.rate_limited = bool(reply.fields.get(Field.RATE_LIMITED))
         if first and self._ending:
             self._tell(Op.UNSUBSCRIBE, {})
+        if first and self._fields.get(Field.REPORT_CANCELS):
+            self._needs_credit = False
+            self._consumer.subscribed()
         if messages := reply.fields.get(Field.MESSAGES):
             self._attempt += 1
             self._credit -= len(messages)
             self._consumer.deliver(messages, reply)
+        if cancelled := reply.fields.get(Field.CANCELLED):
+            self._consumer.cancelled({job[Field.ID] for job in cancelled})
         self.refill()
 
     def _ended(self, outcome: Outcome) -> None:
@@ -120,7 +135,9 @@ class Subscription:
                 self._attempt_prefix = os.urandom(8)
             return (self._on_end or self._consumer.advance)()
         pause = 0.0
-        if isinstance(outcome, HoldfastError) and not isinstance(outcome, Lost | NotLeader):
+        if isinstance(outcome, InvalidArgument) and outcome.element == "credit" and not self._needs_credit:
+            self._needs_credit = True  # The node is of release 0.5.0 or earlier, and reports no cancels.
+        elif isinstance(outcome, HoldfastError) and not isinstance(outcome, Lost | NotLeader):
             if outcome.category in ("client", "fatal") and not self._ever_confirmed:
                 return self._consumer.fail(outcome)
             if isinstance(outcome, QueueNotFound) and self.on_missing:

@@ -28,6 +28,7 @@ from .subscription import Subscription
 log = logging.getLogger("holdfast")
 
 LEASE_TICK = 0.1
+PROGRESS_INTERVAL = 1.0  # seconds between the renewals that are sent early to report progress
 AFTER_CANCEL = 5.0  # seconds for which a cancelled handler is awaited, in a stop or after its time limit
 MOST_HELD = 17  # times the capacity, for nodes that do not limit the length of a run
 FAILOVER_GRACE = Limit.GRACE_MS / 1000  # a new leader prolongs leases, so an overdue one may still be valid
@@ -72,7 +73,8 @@ class Worker:
     def __init__(self, engine: Engine, policy: Policy, executor: Executor) -> None:
         dispatcher = engine.dispatcher
         self._host, self._policy, self._executor = dispatcher.host, policy, executor
-        self._subscription = Subscription(dispatcher, policy.subscription, self)
+        fields = {**policy.subscription, Field.REPORT_CANCELS: policy.interruptible or None}
+        self._subscription = Subscription(dispatcher, fields, self)
         self._settler = Settler(dispatcher, policy.queue, self.advance)
         self._jobs: dict[bytes, Job] = {}  # by receipt
         self._startable: deque[Job] = deque()
@@ -130,10 +132,14 @@ class Worker:
             self._remember(job, verdict)
         elif job.cancellation:  # the handler may have returned before its work was done
             verdict = SettleKind.RELEASE, {}
-        self._settle(job, verdict)
+        if verdict[0] != SettleKind.ACK and job.progress != job.stored_progress and not job.cancellation:
+            job.state = State.SETTLING  # The message stays in the queue, so its status shows how far it got.
+            self.renew(job, then=partial(self._settle, job, verdict))
+        else:
+            self._settle(job, verdict)
         self._start_handlers()
 
-    # The subscription calls these four.
+    # The subscription calls these six.
 
     def room(self) -> int:
         policy, held = self._policy, len(self._jobs)
@@ -167,6 +173,15 @@ class Worker:
         if self._lease_timer is None:
             self._lease_timer = self._host.after(LEASE_TICK, self._watch_leases)
         self.advance()
+
+    def cancelled(self, ids: set[bytes]) -> None:
+        for job in [job for job in self._jobs.values() if job.fields[Field.ID] in ids]:
+            self._revoke(job)
+
+    def subscribed(self) -> None:
+        for job in self._jobs.values():
+            job.unverified = True
+        self._check_leases()
 
     def fail(self, error: HoldfastError) -> None:
         log.error("the worker of %s is ending: %s: %s", self._policy.queue, error.status, error)
@@ -205,11 +220,16 @@ class Worker:
         def answered(outcome: Outcome) -> None:
             if entry[Field.RECEIPT] == job.fields[Field.RECEIPT]:
                 self._renewed(job, outcome)
+            if isinstance(outcome, Reply) or outcome.category == "client":
+                job.stored_progress = progress
             if then:
                 then()
 
-        job.renewing = True
+        job.renewing, job.unverified, progress = True, False, job.progress
         entry = {Field.RECEIPT: job.fields[Field.RECEIPT], Field.DELAY: round(job.lease * 1000)}
+        if progress != job.stored_progress:
+            entry[Field.PROGRESS] = progress
+            job.next_progress_at = self._host.now() + PROGRESS_INTERVAL
         self._settler.settle(SettleKind.EXTEND, entry, answered, (Field.ISOLATION, isolation) if isolation else None)
 
     def start_handler(self, job: Job) -> None:
@@ -270,9 +290,9 @@ class Worker:
                 if untouched and leased:
                     return self._settle(job, verdict)
                 started = job.give_up_at < math.inf
-                # Celery itself cancels a revoked task, and deletes a reply queue without awaiting its acks.
-                removed = outcome.details.gone == GoneReason.CANCELLED or isinstance(outcome, QueueNotFound)
-                expected = removed and not self._policy.interruptible
+                # Celery deletes a reply queue without awaiting its acks.
+                deleted = isinstance(outcome, QueueNotFound) and not self._policy.interruptible
+                expected = deleted or outcome.details.gone == GoneReason.CANCELLED
                 if not isinstance(outcome, GONE) or started and not job.cancellation and not expected:
                     log.warning("the %s of %s was not confirmed: %s", kind.name.lower(), self._name(job), outcome)
             elif self._finished and self._host.now() < job.expires_at:
@@ -319,17 +339,28 @@ class Worker:
 
     def _watch_leases(self) -> None:
         self._lease_timer = self._host.after(LEASE_TICK, self._watch_leases) if self._jobs else None
-        now, due_share = self._host.now(), self._policy.interval_share + self._policy.min_life_share
+        self._check_leases()
+        self.advance()
+
+    def _check_leases(self) -> None:
+        now = self._host.now()
         for job in list(self._jobs.values()):
             if job.state is State.RUNNING and now >= job.give_up_at:
                 self._give_up(job)
             elif job.state not in (State.WAITING, State.RUNNING) or job.result is not None:
                 continue
+            elif job.cancellation is Cancellation.CANCELLED:
+                continue
             elif now >= job.expires_at + FAILOVER_GRACE * job.renewable and not self._outlives_lease(job):
                 self._lose(job)
-            elif job.renewable and not job.renewing and job.expires_at - now <= job.lease * due_share:
+            elif not job.renewing and self._needs_renewal(job, now):
                 self.renew(job)
-        self.advance()
+
+    def _needs_renewal(self, job: Job, now: float) -> bool:
+        if job.unverified or job.progress != job.stored_progress and now >= job.next_progress_at:
+            return job.cancellation is not Cancellation.LEASE_LOST
+        due_share = self._policy.interval_share + self._policy.min_life_share
+        return job.renewable and job.expires_at - now <= job.lease * due_share
 
     def _outlives_lease(self, job: Job) -> bool:
         """Its handler cannot be cancelled. After an outage, a late renewal or ack still prevents a second delivery."""
@@ -341,6 +372,8 @@ class Worker:
             job.expires_at = outcome.host_time(outcome.fields[Field.NEXT_VISIBLE_AT])
             if outcome.fields.get(Field.CAPPED):
                 job.renewable = False
+        elif outcome.details.gone == GoneReason.CANCELLED and self._policy.interruptible:
+            self._revoke(job)
         elif isinstance(outcome, GONE):
             self._lose(job)
         elif job.state in (State.WAITING, State.RUNNING):
@@ -357,9 +390,17 @@ class Worker:
             if not self._outlives_lease(job):
                 self._cancel(job, Cancellation.LEASE_LOST)
 
+    def _revoke(self, job: Job) -> None:
+        """The job was cancelled. One that waits stays until its turn, because the rest of its run is still leased."""
+        if job.state is State.WAITING:
+            job.cancellation = Cancellation.CANCELLED
+        elif job.state is State.RUNNING and job.result is None:
+            self._cancel(job, Cancellation.CANCELLED)
+
     def _cancel(self, job: Job, reason: Cancellation) -> None:
         if job.cancellation is None:
-            log.warning("cancelling the handler of %s: %s", self._name(job), reason.value)
+            level = logging.INFO if reason is Cancellation.CANCELLED else logging.WARNING
+            log.log(level, "cancelling the handler of %s: %s", self._name(job), reason.value)
             job.cancellation = reason
             self._executor.cancel(job)
 

@@ -38,13 +38,14 @@ async def ignore_cancellations(inbox):
 async def handle(command, message):
     receipt = message.receipt.hex()
     inbox = orders[receipt] = asyncio.Queue()
-    emit(event="begin", message=common.describe(message), **common.trace_id(command))
+    received[receipt] = message
+    emit(event="begin", message=common.describe(message), last_try=message.last_try, **common.trace_id(command))
     if command.get("auto"):
         return
     try:
         order = await inbox.get()
     except asyncio.CancelledError:
-        emit(event="cancelled", receipt=receipt)
+        emit(event="cancelled", receipt=receipt, cause=message.cancel_cause)
         order = await ignore_cancellations(inbox)
     if order["outcome"] == "odd" and order["n"] == len(common.ODD):
         asyncio.current_task().cancel()
@@ -92,13 +93,26 @@ async def run(command):
             received.update((message.receipt.hex(), message) for message in messages)
             return {"messages": list(map(common.describe, messages))}
         case "ack":
-            await received[command["receipt"]].ack()
+            await common.set_outputs(received[command["receipt"]], command).ack()
+        case "result" | "progress":
+            common.set_outputs(received[command["receipt"]], command)
+        case "status":
+            return common.describe_job(await target.status(**common.target(command)))
+        case "wait":
+            return common.describe_job(await target.wait(**common.target(command), timeout=ms(command["timeout_ms"])))
+        case "finished":
+            jobs = await target.finished(**common.finished_arguments(command))
+            return {"jobs": list(map(common.describe_job, jobs))}
         case "tx":
             await client.tx(ack=[received[command["receipt"]]], send=[outgoing(command["message"], command["to"])])
         case "reschedule":
             await target.reschedule(key=command["key"], delay=ms(command["delay_ms"]))
+        case "cancel" if command.get("report"):
+            return vars(await target.cancel_with_report(**common.cancel_arguments(command)))
         case "cancel":
-            await target.cancel(key=command["key"], include_ready=command.get("include_ready", False))
+            await target.cancel(**common.cancel_arguments(command))
+        case "run_recurring":
+            return {"id": await target.run_recurring(key=command["key"])}
         case "recur":
             await target.recur(outgoing(command["message"]), key=command["key"], every=ms(command["every_ms"]))
         case "work":

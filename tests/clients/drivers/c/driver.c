@@ -212,6 +212,22 @@ static json_t *call(const char *name, const json_t *command,
     if (strcmp(name, "batch") == 0) {
         return batch(queue, json_object_get(command, "messages"), error);
     }
+    if (strcmp(name, "status") == 0 || strcmp(name, "wait") == 0) {
+        return jobs_status(client, command, error);
+    }
+    if (strcmp(name, "finished") == 0) {
+        return jobs_finished(client, command, error);
+    }
+    if (strcmp(name, "run_recurring") == 0) {
+        struct hf_id id;
+
+        return hf_recur_run(client, queue, text_in(command, "key"), &id, error) == HF_OK
+                   ? json_pack("{so}", "id", id_json(id))
+                   : NULL;
+    }
+    if (json_is_true(json_object_get(command, "report"))) {
+        return jobs_cancel(client, command, error);
+    }
     if (strcmp(name, "check") == 0) {
         return check(command, error);
     }
@@ -234,6 +250,11 @@ static json_t *call(const char *name, const json_t *command,
                                NULL, error);
     } else if (strcmp(name, "fork") == 0) {
         send_from_child(queue, entry->body, error);
+    } else if (strcmp(name, "result") == 0 || strcmp(name, "progress") == 0) {
+        error->status = worker_set_output(command);
+    } else if (strcmp(name, "ack") == 0 && text_in(command, "result") != NULL) {
+        (void)hf_ack_with_result(client, queue, bytes_of_hex(text_in(command, "receipt")),
+                                 hf_text(text_in(command, "result")), NULL, NULL, error);
     } else if (strcmp(name, "ack") == 0) {
         (void)hf_ack(client, queue, bytes_of_hex(text_in(command, "receipt")), NULL,
                      error);

@@ -32,6 +32,12 @@ void emit(json_t *line);
  * which may be NULL. */
 void answer(int64_t id, const struct hf_error *error, json_t *result);
 
+/* ---- jobs.c ---- */
+
+json_t *jobs_status(struct hf_client *client, const json_t *command, struct hf_error *error);
+json_t *jobs_finished(struct hf_client *client, const json_t *command, struct hf_error *error);
+json_t *jobs_cancel(struct hf_client *client, const json_t *command, struct hf_error *error);
+
 /* ---- operation.c ---- */
 
 void operation_run(struct hf_client *client, const json_t *command,
@@ -41,6 +47,8 @@ void operation_run(struct hf_client *client, const json_t *command,
 
 void worker_start(struct hf_client *client, const json_t *command);
 void worker_finish(const json_t *command);
+/* The commands result and progress. Returns a status. */
+int worker_set_output(const json_t *command);
 void worker_stop(void);
 /* Call after each poll. Returns whether there still is a worker. */
 bool worker_turn(void);

@@ -37,23 +37,26 @@ static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
     json_t *message = message_json(m);
 
     (void)ctx;
-    (void)consumer;
     worker.has_begun = true;
     if (!worker.automatic) {
         json_object_set_new(worker.running, text_in(message, "receipt"), json_true());
     }
-    emit(json_pack("{ssso}", "event", "begin", "message", message));
+    emit(json_pack("{sssosb}", "event", "begin", "message", message, "last_try",
+                   hf_consumer_is_last_try(consumer)));
     return worker.automatic ? HF_OUTCOME_ACK : HF_OUTCOME_LATER;
 }
 
 static void on_lost(void *ctx, struct hf_id id, struct hf_bytes receipt)
 {
+    const struct hf_error *why = hf_consumer_lost(worker.consumer);
+
     (void)ctx;
     (void)id;
-    if (hf_consumer_lost(worker.consumer) != NULL) {
-        (void)fprintf(stderr, "%s\n", hf_consumer_lost(worker.consumer)->sentence);
+    if (why != NULL) {
+        (void)fprintf(stderr, "%s\n", why->sentence);
     }
-    emit(json_pack("{ssso}", "event", "cancelled", "receipt", hex_of_bytes(receipt)));
+    emit(json_pack("{sssoss}", "event", "cancelled", "receipt", hex_of_bytes(receipt), "cause",
+                   why != NULL && why->gone == HF_GONE_CANCELLED ? "cancelled" : "lost"));
 }
 
 static void on_error(void *ctx, const struct hf_error *error)
@@ -62,6 +65,8 @@ static void on_error(void *ctx, const struct hf_error *error)
     if ((!worker.has_begun && error->unreachable == 0) ||
         hf_consumer_is_stuck(worker.consumer)) {
         worker.error = *error;
+    } else if (error->unreachable == 0) {
+        (void)fprintf(stderr, "%s\n", error->sentence);
     }
 }
 
@@ -130,6 +135,16 @@ void worker_finish(const json_t *command)
     }
     worker.burning = json_deep_copy(command);
     CHECK(pthread_create(&worker.thread, NULL, burn, worker.burning) == 0);
+}
+
+int worker_set_output(const json_t *command)
+{
+    const struct hf_bytes receipt = bytes_of_hex(text_in(command, "receipt"));
+    const char *result = text_in(command, "result");
+
+    return result != NULL
+               ? hf_consumer_set_result(worker.consumer, receipt, hf_text(result))
+               : hf_consumer_set_progress(worker.consumer, receipt, text_in(command, "progress"));
 }
 
 void worker_stop(void)

@@ -143,17 +143,32 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 	case "receive":
 		return d.receive(ctx, queue, c)
 	case "ack":
-		err = d.message(c.Receipt).Ack(ctx)
+		if c.Result != "" {
+			err = d.message(c.Receipt).SetResult([]byte(c.Result))
+		}
+		if err == nil {
+			err = d.message(c.Receipt).Ack(ctx)
+		}
+	case "result":
+		err = d.message(c.Receipt).SetResult([]byte(c.Result))
+	case "progress":
+		d.message(c.Receipt).SetProgress(c.Progress)
+	case "status":
+		return describeJob(queue.Status(ctx, c.target()))
+	case "wait":
+		return describeJob(queue.Wait(ctx, c.target(), c.Timeout.duration()))
+	case "finished":
+		return finished(ctx, queue, c)
 	case "tx":
 		_, err = d.client.Tx(ctx, d.message(c.Receipt).TxAck(), d.forward(c))
 	case "reschedule":
 		err = queue.Reschedule(ctx, c.Key, c.Delay.duration())
 	case "cancel":
-		var options []holdfast.CancelOption
-		if c.IncludeReady {
-			options = append(options, holdfast.IncludeReady())
-		}
-		err = queue.Cancel(ctx, c.Key, options...)
+		return cancel(ctx, queue, c)
+	case "run_recurring":
+		var id holdfast.ID
+		id, err = queue.RunRecurring(ctx, c.Key)
+		result["id"] = id.String()
 	case "recur":
 		err = queue.Recur(ctx, c.Key, holdfast.Schedule{Every: c.Every.duration()}, c.Message.body(), c.Message.options()...)
 	case "work":

@@ -29,6 +29,10 @@ type command struct {
 	Messages                                                    []message
 	Workers                                                     []command
 
+	Job, State, Result, Progress string
+	Revoke, Report               bool
+	Limit                        int
+
 	IncludeReady    bool  `json:"include_ready"`
 	IsolateSuspects *bool `json:"isolate_suspects"`
 
@@ -39,6 +43,8 @@ type command struct {
 	Every       millis `json:"every_ms"`
 	Grace       millis `json:"grace_ms"`
 	GiveUpAfter millis `json:"give_up_after_ms"`
+	Timeout     millis `json:"timeout_ms"`
+	Before      int64  `json:"before_ms"`
 	Burn        millis `json:"burn_ms"`
 }
 

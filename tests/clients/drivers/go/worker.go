@@ -56,11 +56,21 @@ func (d *driver) handler(c command) holdfast.Handler {
 func (d *driver) handle(ctx context.Context, m *holdfast.Message, auto bool) error {
 	receipt, orders := hex.EncodeToString(m.Receipt), make(chan command, 1)
 	d.handlers.Store(receipt, orders)
-	d.print(object{"event": "begin", "message": describeMessage(m), "trace_id": trace.SpanContextFromContext(ctx).TraceID()})
+	d.received.Store(receipt, m)
+	d.print(object{
+		"event": "begin", "message": describeMessage(m), "last_try": m.LastTry,
+		"trace_id": trace.SpanContextFromContext(ctx).TraceID(),
+	})
 	if auto {
 		return nil
 	}
-	defer context.AfterFunc(ctx, func() { d.print(object{"event": "cancelled", "receipt": receipt}) })()
+	defer context.AfterFunc(ctx, func() {
+		cause := context.Cause(ctx).Error()
+		if errors.Is(context.Cause(ctx), holdfast.ErrCancelled) {
+			cause = "cancelled"
+		}
+		d.print(object{"event": "cancelled", "receipt": receipt, "cause": cause})
+	})()
 	order := <-orders
 	err := d.finish(ctx, m, order)
 	if order.Wrapped {

@@ -162,11 +162,31 @@ public final class Driver {
                 messages.forEach(m -> received.put(Values.receipt(m), m));
                 return Map.of("messages", messages.stream().map(Values::describe).toList());
             }
-            case "ack" -> received.get(receipt).ack();
+            case "ack" -> {
+                if (c.has("result")) {
+                    received.get(receipt).setResult(Values.text(c, "result"));
+                }
+                received.get(receipt).ack();
+            }
+            case "result" -> received.get(receipt).setResult(Values.text(c, "result"));
+            case "progress" -> received.get(receipt).setProgress(Values.text(c, "progress"));
+            case "status" -> {
+                return Values.describe(queue.status(Values.target(c)));
+            }
+            case "wait" -> {
+                return Values.describe(queue.await(Values.target(c), Values.millis(c, "timeout_ms")));
+            }
+            case "finished" -> {
+                return Map.of("jobs", queue.finished(Values.finished(c)).stream().map(Values::describe).toList());
+            }
             case "tx" -> client.tx(received.get(receipt).txAck(), forward(c));
             case "reschedule" -> queue.reschedule(key, Values.millis(c, "delay_ms"));
-            case "cancel" -> queue.cancel(key, Values.flag(c, "include_ready")
-                    ? new CancelOption[] {CancelOption.INCLUDE_READY} : new CancelOption[0]);
+            case "cancel" -> {
+                return cancel(queue, c);
+            }
+            case "run_recurring" -> {
+                return Map.of("id", queue.runRecurring(key));
+            }
             case "recur" -> queue.recur(key, Schedule.every(Values.millis(c, "every_ms")), message);
             case "work" -> work(c);
             case "serve" -> serve(c);
@@ -175,6 +195,17 @@ public final class Driver {
             default -> throw new IllegalArgumentException("unknown command " + c);
         }
         return Map.of();
+    }
+
+    private static Map<String, Object> cancel(Holdfast.Queue queue, JsonObject c) {
+        CancelOption[] options = Arrays.stream(CancelOption.values())
+                .filter(option -> Values.flag(c, option.name().toLowerCase())).toArray(CancelOption[]::new);
+        if (!Values.flag(c, "report")) {
+            queue.cancel(Values.text(c, "key"), options);
+            return Map.of();
+        }
+        var report = queue.cancelWithReport(Values.target(c), options);
+        return Map.of("cancelled", report.cancelled(), "left", report.left(), "explanation", report.explanation());
     }
 
     private Map<String, Object> send(Holdfast.Queue queue, Outgoing message, JsonObject c) {
@@ -249,7 +280,8 @@ public final class Driver {
     private void handle(Message message, boolean auto) throws Exception {
         CompletableFuture<JsonObject> order = new CompletableFuture<>();
         orders.put(Values.receipt(message), order);
-        print(Map.of("event", "begin", "message", Values.describe(message),
+        received.put(Values.receipt(message), message);
+        print(Map.of("event", "begin", "message", Values.describe(message), "last_try", message.isLastTry(),
                 "trace_id", Span.current().getSpanContext().getTraceId()));
         if (auto) {
             return;
@@ -258,7 +290,8 @@ public final class Driver {
             order.get();
         } catch (InterruptedException e) {
             if (message.isCancelled()) {
-                print(Map.of("event", "cancelled", "receipt", Values.receipt(message)));
+                print(Map.of("event", "cancelled", "receipt", Values.receipt(message),
+                        "cause", message.cancelCause().name().toLowerCase()));
             }
         }
         JsonObject c = order.join();

@@ -1,12 +1,16 @@
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
+import example.holdfast.FinishedOptions;
 import example.holdfast.HoldfastException;
 import example.holdfast.Message;
 import example.holdfast.Outgoing;
 import example.holdfast.SendResult;
+import example.holdfast.Target;
+import example.holdfast.wire.Wire;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -53,6 +57,26 @@ final class Values {
             });
         }
         return out;
+    }
+
+    static Target target(JsonObject c) {
+        return c.has("job") ? Target.id(text(c, "job")) : Target.key(text(c, "key"));
+    }
+
+    static FinishedOptions finished(JsonObject c) {
+        FinishedOptions options = new FinishedOptions().key(text(c, "key"));
+        if (c.has("state")) {
+            options.state(Wire.JobState.valueOf(text(c, "state").toUpperCase()));
+        }
+        if (c.has("before_ms")) {
+            options.before(Instant.ofEpochMilli(c.get("before_ms").getAsLong()));
+        }
+        return c.has("limit") ? options.limit(number(c, "limit")) : options;
+    }
+
+    static Map<String, Object> describe(Wire.Job job) {
+        return Map.of("id", job.id(), "state", job.state().name().toLowerCase(), "progress", job.progress(),
+                "result", new String(job.result(), StandardCharsets.UTF_8), "attempts", job.attempts().size());
     }
 
     static String receipt(Message message) {

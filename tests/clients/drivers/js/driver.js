@@ -63,6 +63,10 @@ function describe({ id, receipt, body, attributes, deliveries, failures }) {
   return { id, receipt, body: body.toString("hex"), attributes: described, deliveries, failures };
 }
 
+function describeJob({ id, state, result, progress, attempts }) {
+  return { id, state, result: result.toString(), progress, attempts: attempts.length };
+}
+
 const describeError = (error) => ({ status: error.constructor.name, message: error.message, element: error.element });
 
 function fail() {
@@ -95,11 +99,14 @@ const THROWN = {
 };
 
 async function handle(message, auto, traceId) {
-  emit({ event: "begin", message: describe(message), trace_id: traceId() });
+  received.set(message.receipt, message);
+  emit({ event: "begin", message: describe(message), last_try: message.lastTry, trace_id: traceId() });
   if (auto) {
     return;
   }
-  message.signal.addEventListener("abort", () => emit({ event: "cancelled", receipt: message.receipt }));
+  message.signal.addEventListener("abort", () => {
+    emit({ event: "cancelled", receipt: message.receipt, cause: message.signal.reason.cause });
+  });
   const order = await new Promise((resolve) => orders.set(message.receipt, resolve));
   const end = performance.now() + (order.burn_ms ?? 0);
   while (performance.now() < end) {}
@@ -187,7 +194,24 @@ async function run(command) {
       return { messages: messages.map(describe) };
     }
     case "ack":
+      if (command.result) {
+        received.get(command.receipt).setResult(command.result);
+      }
       return received.get(command.receipt).ack();
+    case "result":
+      return received.get(command.receipt).setResult(command.result);
+    case "progress":
+      return received.get(command.receipt).setProgress(command.progress);
+    case "status":
+      return describeJob(await queue.status({ id: command.job, key: command.key }));
+    case "wait":
+      return describeJob(await queue.wait({ id: command.job, key: command.key, timeout: command.timeout_ms }));
+    case "finished": {
+      const { key, state, limit, before_ms: before } = command;
+      return {
+        jobs: (await queue.finished({ key, state, limit, before: before && new Date(before) })).map(describeJob),
+      };
+    }
     case "tx":
       return void (await client.tx({
         ack: [received.get(command.receipt)],
@@ -195,8 +219,12 @@ async function run(command) {
       }));
     case "reschedule":
       return void (await queue.reschedule({ key: command.key, delay: command.delay_ms }));
-    case "cancel":
-      return void (await queue.cancel({ key: command.key, includeReady: command.include_ready }));
+    case "cancel": {
+      const target = { key: command.key, includeReady: command.include_ready, revoke: command.revoke };
+      return command.report ? queue.cancelWithReport(target) : void (await queue.cancel(target));
+    }
+    case "run_recurring":
+      return { id: await queue.runRecurring({ key: command.key }) };
     case "recur":
       return queue.recur({ body, ...options }, { key: command.key, every: command.every_ms });
     case "work":

@@ -8,7 +8,7 @@ import sys
 import threading
 import time
 from contextlib import suppress
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import holdfast_client as holdfast
 
@@ -67,6 +67,36 @@ def describe(message):
         "deliveries": message.deliveries,
         "failures": message.failures,
     }
+
+
+def describe_job(job):
+    texts = {"result": job.result.decode(), "progress": job.progress}
+    return {"id": job.id, "state": job.state.name.lower(), "attempts": len(job.attempts), **texts}
+
+
+def target(command):
+    return {"key": command.get("key"), "id": command.get("job")}
+
+
+def finished_arguments(command):
+    arguments = {name: command[name] for name in ("key", "limit") if name in command}
+    if "state" in command:
+        arguments["state"] = holdfast.JobState[command["state"].upper()]
+    if "before_ms" in command:
+        arguments["before"] = datetime.fromtimestamp(0, UTC) + ms(command["before_ms"])
+    return arguments
+
+
+def cancel_arguments(command):
+    return {name: command[name] for name in ("key", "include_ready", "revoke") if name in command}
+
+
+def set_outputs(message, command):
+    if "result" in command:
+        message.set_result(command["result"])
+    if "progress" in command:
+        message.set_progress(command["progress"])
+    return message
 
 
 def describe_error(error):

@@ -49,13 +49,14 @@ def send_from_child(target, message):
 def handle(command, message):
     receipt = message.receipt.hex()
     inbox = orders[receipt] = queue.SimpleQueue()
-    emit(event="begin", message=common.describe(message), **common.trace_id(command))
+    received[receipt] = message
+    emit(event="begin", message=common.describe(message), last_try=message.last_try, **common.trace_id(command))
     if command.get("auto"):
         return
     waiting.add(threading.current_thread())
     while inbox.empty():
         if message.cancelled.wait(0.005):
-            emit(event="cancelled", receipt=receipt)
+            emit(event="cancelled", receipt=receipt, cause=message.cancel_cause)
             break
     order = inbox.get()
     waiting.remove(threading.current_thread())
@@ -99,13 +100,26 @@ def run(command):
             received.update((message.receipt.hex(), message) for message in messages)
             return {"messages": list(map(common.describe, messages))}
         case "ack":
-            received[command["receipt"]].ack()
+            common.set_outputs(received[command["receipt"]], command).ack()
+        case "result" | "progress":
+            common.set_outputs(received[command["receipt"]], command)
+        case "status":
+            return common.describe_job(target.status(**common.target(command)))
+        case "wait":
+            return common.describe_job(target.wait(**common.target(command), timeout=ms(command["timeout_ms"])))
+        case "finished":
+            jobs = target.finished(**common.finished_arguments(command))
+            return {"jobs": list(map(common.describe_job, jobs))}
         case "tx":
             client.tx(ack=[received[command["receipt"]]], send=[outgoing(command["message"], command["to"])])
         case "reschedule":
             target.reschedule(key=command["key"], delay=ms(command["delay_ms"]))
+        case "cancel" if command.get("report"):
+            return vars(target.cancel_with_report(**common.cancel_arguments(command)))
         case "cancel":
-            target.cancel(key=command["key"], include_ready=command.get("include_ready", False))
+            target.cancel(**common.cancel_arguments(command))
+        case "run_recurring":
+            return {"id": target.run_recurring(key=command["key"])}
         case "recur":
             target.recur(outgoing(command["message"]), key=command["key"], every=ms(command["every_ms"]))
         case "work":

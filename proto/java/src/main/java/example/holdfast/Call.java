@@ -54,6 +54,8 @@ final class Call<R extends Fields> {
                     receive.waitTime(Time.atLeastZero(receive.waitTime().minusMillis(Time.now() - started)));
                 } else if (request instanceof Wire.TopicCheckRequest check && check.waitTime() != null) {
                     check.waitTime(Time.atLeastZero(check.waitTime().minusMillis(Time.now() - started)));
+                } else if (request instanceof Wire.JobWaitRequest job) {
+                    job.waitTime(Time.atLeastZero(JobCalls.waitOf(job).minusMillis(Time.now() - started)));
                 }
             }
         } catch (HoldfastException | CancellationException e) {

@@ -23,7 +23,8 @@ record Caller(Finder finder, Threads threads, long timeout, Hooks hooks) {
             return cancel(request, r::attempt, r::attempt);
         }
         Duration wait = request instanceof Wire.ReceiveRequest receive ? receive.waitTime()
-                : request instanceof Wire.TopicCheckRequest check ? check.waitTime() : null;
+                : request instanceof Wire.TopicCheckRequest check ? check.waitTime()
+                : request instanceof Wire.JobWaitRequest job ? JobCalls.waitOf(job) : null;
         return new Call<>(this, request, deadline() + (wait == null ? 0 : Math.max(Time.millis(wait), 0))).run();
     }
 

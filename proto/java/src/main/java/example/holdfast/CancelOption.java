@@ -4,6 +4,6 @@ package example.holdfast;
 public enum CancelOption {
     /** Also those that are parked, or due but never delivered. */
     INCLUDE_READY,
-    /** Also those that a consumer holds. */
+    /** Also those that are ready again after a delivery, or that a consumer holds, whose handlers are cancelled. */
     REVOKE
 }

@@ -89,7 +89,7 @@ final class Connection {
             throw lost();
         }
         boolean longPoll = request instanceof Wire.ReceiveRequest || request instanceof Wire.SubscribeRequest
-                || request instanceof Wire.TopicCheckRequest;
+                || request instanceof Wire.TopicCheckRequest || request instanceof Wire.JobWaitRequest;
         pending.put(++lastId, new Pending(listener, longPoll, Time.now()));
         unwritten.add(new Frame(lastId, request.operation(), fields));
         notifyAll();

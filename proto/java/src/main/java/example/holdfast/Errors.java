@@ -93,6 +93,11 @@ final class Errors {
         return error instanceof HoldfastException e && Arrays.asList(statuses).contains(e.status());
     }
 
+    /** Whether a settle was rejected because a cancel has removed its message. */
+    static boolean jobWasCancelled(HoldfastException error) {
+        return error != null && error.detail().gone() == Wire.GoneReason.CANCELLED;
+    }
+
     static boolean isRetriable(Throwable error) {
         return error instanceof HoldfastException e && e.status().isRetriable();
     }

@@ -5,6 +5,7 @@ import example.holdfast.wire.Wire;
 import java.lang.System.Logger;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -117,16 +118,18 @@ public final class Holdfast implements AutoCloseable {
         }
     }
 
-    /** Visits all pages of a key's messages. */
-    private static void modifyPages(Supplier<Wire.ModifyReply> modify, Consumer<byte[]> setCursor) {
-        boolean changed = false;
+    /** Visits all pages of a key's messages, and returns their replies. */
+    private static List<Wire.ModifyReply> modifyPages(Supplier<Wire.ModifyReply> modify, Consumer<byte[]> setCursor) {
+        List<Wire.ModifyReply> pages = new ArrayList<>();
         try {
-            for (var page = modify.get(); page.more(); page = modify.get()) {
-                changed |= page.count() > 0;
+            Wire.ModifyReply page;
+            do {
+                page = modify.get();
+                pages.add(page);
                 setCursor.accept(page.cursor());
-            }
+            } while (page.more());
         } catch (HoldfastException | CancellationException e) {
-            if (!changed) {
+            if (pages.stream().allMatch(page -> page.count() == 0)) {
                 throw e;
             }
             // These only say that the last page had nothing to change.
@@ -134,16 +137,19 @@ public final class Holdfast implements AutoCloseable {
                 throw Errors.unknownOutcome(e);
             }
         }
+        return pages;
     }
 
     /** A handle for a named queue. It is safe for concurrent use. */
     public final class Queue {
         private final String name;
         private final Producer.Destination destination;
+        private final JobCalls jobs;
 
         private Queue(String name) {
             this.name = name;
             destination = new Producer.Destination(name, Producer.Route.QUEUE);
+            jobs = new JobCalls(ops, name);
         }
 
         public String name() {
@@ -211,15 +217,48 @@ public final class Holdfast implements AutoCloseable {
             return producer.send(destination, messages);
         }
 
+        /** Returns the status of a job in any state. Its state is UNKNOWN if the queue knows no such job. */
+        public Wire.Job status(Target target) {
+            return jobs.status(target);
+        }
+
+        /** Waits until a job has ended or is unknown, and returns its status. */
+        public Wire.Job await(Target target) {
+            return jobs.await(target, Time.FOREVER);
+        }
+
+        /** Like {@link #await(Target)}, but returns the current status when the timeout has passed. */
+        public Wire.Job await(Target target, Duration timeout) {
+            return jobs.await(target, Time.millis(Time.atLeastZero(timeout)));
+        }
+
+        /** Lists the jobs that have ended, newest first. */
+        public List<Wire.Job> finished(FinishedOptions options) {
+            return jobs.finished(options);
+        }
+
         /**
          * Removes the scheduled messages with a key. Throws MessageNotFound, InFlight or InvalidArgument if the
          * message is gone, leased or ready.
          */
         public void cancel(String key, CancelOption... options) {
+            cancelWithReport(Target.key(key), options);
+        }
+
+        /** Like {@link #cancel}, but also takes an id, and tells how many messages were left. */
+        public CancelReport cancelWithReport(Target target, CancelOption... options) {
             List<CancelOption> chosen = List.of(options);
-            modify(new Wire.ModifyRequest().kind(Wire.ModifyKind.CANCEL).key(key)
-                    .includeReady(chosen.contains(CancelOption.INCLUDE_READY))
-                    .revoke(chosen.contains(CancelOption.REVOKE)));
+            var request = new Wire.ModifyRequest().kind(Wire.ModifyKind.CANCEL).id(target.id).key(target.key)
+                    .includeReady(chosen.contains(CancelOption.INCLUDE_READY));
+            if (chosen.contains(CancelOption.REVOKE)) {
+                request.revoke(true).includeReturned(true);
+            }
+            CancelReport report = new CancelReport(0, 0, "");
+            for (Wire.ModifyReply page : modify(request)) {
+                String explanation = page.explanation().isEmpty() ? report.explanation() : page.explanation();
+                report = new CancelReport(report.cancelled() + page.count(), report.left() + page.skipped(), explanation);
+            }
+            return report;
         }
 
         /**
@@ -235,8 +274,8 @@ public final class Holdfast implements AutoCloseable {
             modify(new Wire.ModifyRequest().kind(Wire.ModifyKind.RESCHEDULE).key(key).deliverAt(time));
         }
 
-        private void modify(Wire.ModifyRequest request) {
-            modifyPages(() -> ops.modify(request.queue(name)), request::cursor);
+        private List<Wire.ModifyReply> modify(Wire.ModifyRequest request) {
+            return modifyPages(() -> ops.modify(request.queue(name)), request::cursor);
         }
 
         /** Creates or replaces the rule with this key, by which the cluster sends a message repeatedly. */
@@ -244,6 +283,11 @@ public final class Holdfast implements AutoCloseable {
             var request = new Wire.RecurSetRequest().queue(name).key(key).template(message.entry());
             schedule.fill.accept(request);
             ops.recurSet(request);
+        }
+
+        /** Sends the message of the rule with this key now, and returns its id. The schedule stays as it is. */
+        public String runRecurring(String key) {
+            return ops.recurRun(new Wire.RecurRunRequest().queue(name).key(key)).id();
         }
 
         /** Removes the rule with this key. */

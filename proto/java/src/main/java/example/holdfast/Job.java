@@ -23,6 +23,10 @@ final class Job {
     /** The lease has ended. */
     boolean lost;
     boolean settling;
+    /** It may have been cancelled while there was no subscription. A renewal will tell. */
+    boolean unverified;
+    /** A renewal is not sent early for progress before this time. */
+    long nextProgressAt;
 
     Job(Message message) {
         this.message = message;
@@ -47,9 +51,9 @@ final class Job {
                 frame -> frame.getClassName().equals("java.lang.Runtime") && frame.getMethodName().equals("exit"));
     }
 
-    void cancel() {
-        if (!message.cancelled) {
-            message.cancelled = true;
+    void cancel(CancelCause cause) {
+        if (!message.isCancelled()) {
+            message.cancelCause = cause;
             if (thread != null) {
                 thread.interrupt();
             }

@@ -9,6 +9,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Collectors;
 
 /** Handles and settles the messages that a worker holds. Its monitor guards all state of the worker. */
 final class Jobs {
@@ -138,11 +139,11 @@ final class Jobs {
     synchronized HandlersAbandonedException finish() {
         stopAccepting();
         for (Job job : held.stream().filter(Job::isExiting).toList()) {
-            takeSlot(job, "the handler called System.exit");
+            takeSlot(job, CancelCause.STOPPING, "the handler called System.exit");
         }
         BooleanSupplier done = () -> held.isEmpty() && overdue.allAbandoned();
         waitUntil(done, graceEnds);
-        held.forEach(Job::cancel);
+        held.forEach(job -> job.cancel(CancelCause.STOPPING));
         waitUntil(done, Time.now() + CANCELLED_HANDLER_WAIT);
         leases.end();
         notifyAll();
@@ -162,20 +163,27 @@ final class Jobs {
     }
 
     /** Cancels a job whose lease has ended. */
-    synchronized void lose(Job job) {
+    synchronized void lose(Job job, CancelCause cause) {
         job.lost = true;
-        job.cancel();
-        if (job.thread != null) {
+        job.cancel(cause);
+        if (job.thread != null && cause != CancelCause.CANCELLED) {
             log(Level.WARNING, "the lease of a running handler is lost", job);
         }
         notifyAll();
+    }
+
+    /** Cancels the jobs that a subscription has reported. Other workers may hold some of them. */
+    synchronized void revoke(List<Wire.CancelledJob> cancelled) {
+        Set<String> ids = cancelled.stream().map(Wire.CancelledJob::id).collect(Collectors.toSet());
+        held.stream().filter(job -> ids.contains(job.message.id())).forEach(job -> lose(job, CancelCause.CANCELLED));
     }
 
     /** Gives up on the handlers whose time is up, and returns when to look again. */
     synchronized long checkTimeLimits(long now) {
         for (Job job : held.stream().filter(job -> job.thread != null && job.giveUpAt <= now).toList()) {
             overdue.add(job, now + CANCELLED_HANDLER_WAIT);
-            takeSlot(job, "the handler exceeded give_up_after (" + Time.describe(options.giveUpAfter()) + ")");
+            takeSlot(job, CancelCause.GAVE_UP,
+                    "the handler exceeded give_up_after (" + Time.describe(options.giveUpAfter()) + ")");
         }
         long next = overdue.check(now);
         if (stopping) {
@@ -188,9 +196,9 @@ final class Jobs {
     }
 
     /** Fails the message of a running handler, and frees its slot. */
-    private void takeSlot(Job job, String reason) {
+    private void takeSlot(Job job, CancelCause cause, String reason) {
         log(Level.ERROR, reason, job);
-        job.cancel();
+        job.cancel(cause);
         job.thread = null;
         if (job.lost) {
             settled(job, LOST);
@@ -253,7 +261,7 @@ final class Jobs {
         try {
             client.caller.hooks().onHandle(job.message, options.handler());
         } catch (Throwable e) {
-            outcome = job.message.cancelled ? null : judge(job, e);
+            outcome = job.message.isCancelled() ? null : judge(job, e);
         }
         synchronized (this) {
             Thread.interrupted(); // a cancellation must not reach the thread's next task
@@ -263,9 +271,24 @@ final class Jobs {
                 return false;
             }
             job.thread = null;
-            // A cancelled handler may have returned early, so its return is no proof that the work is done.
-            settle(job, job.message.cancelled ? Outcome.release(null) : outcome);
+            conclude(job, outcome);
             return true;
+        }
+    }
+
+    /** Settles the message of a handler that has ended. */
+    private void conclude(Job job, Outcome outcome) {
+        if (job.message.isCancelled()) {
+            // The handler may have returned early, so its return is no proof that the work is done.
+            settle(job, Outcome.release(null));
+        } else if (outcome.kind() != Wire.SettleKind.ACK && job.message.unsentProgress.get() != null) {
+            job.settling = true; // The message stays in the queue, so its status shows how far it got.
+            client.caller.threads().execute(() -> {
+                leases.reportProgress(job);
+                settle(job, outcome);
+            });
+        } else {
+            settle(job, outcome);
         }
     }
 
@@ -311,7 +334,7 @@ final class Jobs {
                 settle(job, Outcome.release(null));
                 return;
             }
-            if (error != null && !job.message.cancelled) {
+            if (error != null && !job.message.isCancelled() && !Errors.jobWasCancelled(error)) {
                 Holdfast.LOG.log(Level.WARNING, "cannot settle " + job.message + ": " + error.getMessage());
             }
             if (!stopping && (Errors.isRetriable(error) || Errors.isLost(error))) {

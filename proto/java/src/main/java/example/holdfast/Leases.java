@@ -12,6 +12,9 @@ import java.util.concurrent.TimeUnit;
 
 /** Extends a worker's leases by their receipts. HEARTBEAT would also keep messages that never arrived. */
 final class Leases {
+    /** The time between the renewals that are sent early to report progress. */
+    private static final long PROGRESS_INTERVAL = 1000;
+
     private final Holdfast client;
     private final WorkerBuilder.Options options;
     private final Jobs worker; // its monitor guards the jobs and nextCheck
@@ -29,6 +32,7 @@ final class Leases {
 
     /** Starts to look after a delivery, whose stamp is given in cluster time and in local time. */
     void begin(Job job, long stamp, long localStamp) {
+        job.message.renewer = wake;
         Wire.Message record = job.message.details();
         long end = record.nextVisibleAt().toEpochMilli();
         // A repeated delivery has less than its whole lease left.
@@ -65,6 +69,17 @@ final class Leases {
         extend(List.of(job), isolation);
     }
 
+    /** Sends the last progress of a handler that has ended, and waits for the response. */
+    void reportProgress(Job job) {
+        extend(List.of(job), null);
+    }
+
+    /** Has all leases renewed now, which shows the cancels that nobody has reported. The caller holds the monitor. */
+    void verifyAll() {
+        jobs.forEach(job -> job.unverified = true);
+        wake.release();
+    }
+
     /** Runs until {@link #end}. */
     void renew() {
         try {
@@ -95,18 +110,23 @@ final class Leases {
                 // A new leader keeps expired leases for a while, so one that could not be extended is not lost sooner.
                 long end = job.deadline + (job.capped ? 0 : Wire.LIMIT_GRACE_MS);
                 if (end <= now) {
-                    worker.lose(job);
+                    worker.lose(job, CancelCause.LEASE_LOST);
                     continue;
                 }
                 nextCheck = Math.min(nextCheck, end);
-                if (job.capped || job.renewing) {
+                if (job.renewing) {
                     continue;
                 }
-                if (job.renewAt - now <= Math.min(job.interval / 4, Time.TICK)) { // what is nearly due comes along
+                long earlyAt = job.unverified ? now
+                        : job.message.unsentProgress.get() != null ? job.nextProgressAt : Time.FOREVER;
+                long renewAt = job.capped ? Time.FOREVER : job.renewAt;
+                // What is nearly due comes along.
+                if (earlyAt <= now || renewAt - now <= Math.min(job.interval / 4, Time.TICK)) {
                     job.renewing = true;
+                    job.unverified = false;
                     due.add(job);
                 } else {
-                    nextCheck = Math.min(nextCheck, job.renewAt);
+                    nextCheck = Math.min(nextCheck, Math.min(earlyAt, renewAt));
                 }
             }
             return nextCheck;
@@ -114,10 +134,12 @@ final class Leases {
     }
 
     private void extend(List<Job> batch, Wire.Isolation isolation) {
-        List<Settler.Result> results = client.settler.extend(options.queue(), isolation, batch.stream()
+        long sentAt = Time.now();
+        List<Wire.SettleEntry> entries = batch.stream()
                 .map(job -> new Wire.SettleEntry().receipt(job.message.details().receipt())
-                        .delay(Duration.ofMillis(job.lease)))
-                .toList());
+                        .delay(Duration.ofMillis(job.lease)).progress(job.message.unsentProgress.getAndSet(null)))
+                .toList();
+        List<Settler.Result> results = client.settler.extend(options.queue(), isolation, entries);
         HoldfastException trouble = null;
         synchronized (worker) {
             for (int i = 0; i < batch.size(); i++) {
@@ -127,15 +149,22 @@ final class Leases {
                 if (!job.needsLease()) {
                     continue;
                 }
+                String progress = entries.get(i).progress();
+                if (!progress.isEmpty()) {
+                    job.nextProgressAt = sentAt + PROGRESS_INTERVAL;
+                }
                 if (result.error() == null) {
                     job.setDeadline(result.deadline());
                     job.capped = result.capped();
                 } else if (Errors.has(result.error(), Status.LEASE_CAP_REACHED)) {
                     job.capped = true;
+                } else if (Errors.jobWasCancelled(result.error())) {
+                    worker.lose(job, CancelCause.CANCELLED);
                 } else if (Errors.has(result.error(), Status.STALE_RECEIPT, Status.MESSAGE_NOT_FOUND,
                         Status.QUEUE_NOT_FOUND, Status.RECEIPT_MALFORMED)) {
-                    worker.lose(job);
+                    worker.lose(job, CancelCause.LEASE_LOST);
                 } else {
+                    job.message.unsentProgress.compareAndSet(null, progress.isEmpty() ? null : progress);
                     job.renewAt = Time.now() + Math.max(job.interval / 2, 2 * Time.TICK);
                     trouble = result.error();
                 }

@@ -5,13 +5,19 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 
 /** One delivery of a message. A worker settles it; after {@link Holdfast.Queue#receive} the caller has to. */
 public final class Message {
     /** Set once the delivery is settled. */
     volatile Settler.Result ending;
-    volatile boolean cancelled;
+    volatile CancelCause cancelCause;
+    volatile byte[] result;
+    final AtomicReference<String> unsentProgress = new AtomicReference<>();
+    /** Wakes the worker that renews the lease. It is null after a receive. */
+    Semaphore renewer;
 
     private final Holdfast client;
     private final Wire.Message record;
@@ -67,14 +73,49 @@ public final class Message {
         return record.failures();
     }
 
+    /** Whether this is the last attempt, because one more failure reaches the queue's max_failures. */
+    public boolean isLastTry() {
+        return record.lastTry();
+    }
+
     /** All fields of the delivery, such as its receipt and its times. */
     public Wire.Message details() {
         return record;
     }
 
-    /** Whether the handler should stop: the lease is lost, it has run too long, or the grace period is over. */
+    /** Whether the handler should stop. {@link #cancelCause} says why. */
     public boolean isCancelled() {
-        return cancelled;
+        return cancelCause != null;
+    }
+
+    /** Why the worker has cancelled the handler, or null if it has not. */
+    public CancelCause cancelCause() {
+        return cancelCause;
+    }
+
+    /** Gives the job a result, which is stored with the ack, and only then. Throws TooLarge if it exceeds 64 KiB. */
+    public void setResult(byte[] bytes) {
+        if (bytes.length > Wire.LIMIT_RESULT) {
+            throw Errors.of(Wire.Status.TOO_LARGE,
+                    "the result has " + bytes.length + " bytes, but the limit is " + Wire.LIMIT_RESULT);
+        }
+        result = bytes.clone();
+    }
+
+    /** Like {@link #setResult(byte[])}, with a text as UTF-8. */
+    public void setResult(String text) {
+        setResult(text.getBytes(StandardCharsets.UTF_8));
+    }
+
+    /**
+     * Reports progress as a short text, without waiting. A worker sends the latest value at most once a second. After
+     * a receive, {@link #extend} sends it.
+     */
+    public void setProgress(String text) {
+        String cut = text.substring(0, Math.min(text.length(), Wire.LIMIT_PROGRESS));
+        if (!cut.isEmpty() && unsentProgress.getAndSet(cut) == null && renewer != null) {
+            renewer.release();
+        }
     }
 
     /** Deletes the message. */
@@ -104,8 +145,8 @@ public final class Message {
 
     /** The step of a transaction that acks the message. */
     public TxStep txAck() {
-        var entry = new Wire.SettleEntry().receipt(record.receipt());
-        return new TxStep(() -> new Wire.TxItem().queue(queue()).kind(Wire.TxKind.ACK).settle(entry), this);
+        return new TxStep(() -> new Wire.TxItem().queue(queue()).kind(Wire.TxKind.ACK)
+                .settle(Settler.entry(this, Outcome.ACK)), this);
     }
 
     /** Acks the message and runs the steps in one transaction. A worker then ignores how the handler ends. */

@@ -2,9 +2,12 @@ package example.holdfast;
 
 import example.holdfast.wire.Wire.Status;
 import example.holdfast.wire.Wire;
+import java.lang.System.Logger.Level;
 import java.util.Collections;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 
 /** Settles messages. Those that are ready together share a request. */
 final class Settler {
@@ -23,6 +26,8 @@ final class Settler {
 
     private final Caller caller;
     private final Gatherer<Key, Wire.SettleEntry, Result> gatherer;
+    /** The queues whose dropped results have been reported. */
+    private final Set<String> withoutHistory = ConcurrentHashMap.newKeySet();
 
     Settler(Caller caller) {
         this.caller = caller;
@@ -31,13 +36,13 @@ final class Settler {
 
     Result settle(Message message, Outcome outcome) {
         Wire.SettleEntry entry = entry(message, outcome);
-        return gatherer.call(key(message, outcome), entry, entry.reason().length());
+        return gatherer.call(key(message, outcome), entry, bytes(entry));
     }
 
     /** For {@code afterRequest}, see {@link Gatherer#submit(Object, Object, long, Runnable)}. */
     CompletableFuture<Result> settleAsync(Message message, Outcome outcome, Runnable afterRequest) {
         Wire.SettleEntry entry = entry(message, outcome);
-        return gatherer.submit(key(message, outcome), entry, entry.reason().length(), afterRequest)
+        return gatherer.submit(key(message, outcome), entry, bytes(entry), afterRequest)
                 .exceptionally(crash -> new Result(Errors.unknownOutcome(crash)));
     }
 
@@ -50,9 +55,15 @@ final class Settler {
         return new Key(message.queue(), outcome.kind(), outcome.untouched(), null);
     }
 
-    private static Wire.SettleEntry entry(Message message, Outcome outcome) {
+    static Wire.SettleEntry entry(Message message, Outcome outcome) {
         return new Wire.SettleEntry().receipt(message.details().receipt()).delay(outcome.delay())
-                .reason(outcome.reason());
+                .reason(outcome.reason())
+                .result(outcome.kind() == Wire.SettleKind.ACK ? message.result : null)
+                .progress(outcome.kind() == Wire.SettleKind.EXTEND ? message.unsentProgress.get() : null);
+    }
+
+    private static long bytes(Wire.SettleEntry entry) {
+        return entry.reason().length() + entry.result().length;
     }
 
     private List<Result> request(Key key, List<Wire.SettleEntry> entries, long deadline) {
@@ -64,6 +75,10 @@ final class Settler {
         try {
             List<Wire.SettleResult> results = call.run().results();
             Errors.checkCount(results.size(), entries.size());
+            if (results.stream().anyMatch(Wire.SettleResult::resultDropped) && withoutHistory.add(key.queue)) {
+                Holdfast.LOG.log(Level.WARNING, "the results of jobs in " + key.queue
+                        + " are not stored, because the queue keeps no history: set its keep_finished");
+            }
             return results.stream().map(result -> interpret(result, key.kind, call)).toList();
         } catch (HoldfastException e) {
             if (entries.size() > 1 && Errors.blamesOneEntry(e)) {

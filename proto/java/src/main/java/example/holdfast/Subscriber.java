@@ -7,13 +7,18 @@ import java.lang.System.Logger.Level;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 
-/** Keeps a worker subscribed to its queue, and gives the leader credit for each free place. */
+/**
+ * Keeps a worker subscribed to its queue, and gives the leader credit for each free place. A subscription also reports
+ * cancelled jobs, so a worker without a free place subscribes too, with no credit.
+ */
 final class Subscriber {
     private final Caller caller;
     private final WorkerBuilder.Options options;
     private final Jobs jobs;
     /** Identifies the first delivery that has not arrived. Its second half counts the deliveries. */
     private final ByteBuffer attempt = ByteBuffer.wrap(Session.randomId());
+    /** The leader is of release 0.5.0 or earlier, and reports no cancels. */
+    private boolean needsCredit;
 
     Subscriber(Caller caller, WorkerBuilder.Options options, Jobs jobs) {
         this.caller = caller;
@@ -30,10 +35,14 @@ final class Subscriber {
             HoldfastException error = subscription.run();
             if (subscription.begun) {
                 started = true;
+                needsCredit = false;
                 backoff = new Backoff();
             }
             long pause = subscription.begun ? 0 : Time.TICK;
-            if (error != null && !jobs.isStopping() && !Errors.isLost(error) && !Errors.leaderIsGone(error)) {
+            if (!needsCredit && Errors.has(error, Status.INVALID_ARGUMENT)
+                    && error.detail().element().equals("credit")) {
+                needsCredit = true;
+            } else if (error != null && !jobs.isStopping() && !Errors.isLost(error) && !Errors.leaderIsGone(error)) {
                 if (!started && !Errors.isRetriable(error)) {
                     throw error;
                 }
@@ -57,7 +66,7 @@ final class Subscriber {
 
         /** Returns why the subscription ended, or null. */
         HoldfastException run() {
-            jobs.waitUntil(() -> jobs.isStopping() || jobs.freePlaces() > 0, Time.FOREVER);
+            jobs.waitUntil(() -> jobs.isStopping() || !needsCredit || jobs.freePlaces() > 0, Time.FOREVER);
             try {
                 if (!jobs.isStopping()) {
                     connection = caller.finder().leader(caller.deadline(), jobs::isStopping);
@@ -80,7 +89,7 @@ final class Subscriber {
                 // All free places are at least the credit that a lost subscription had left, which a repeat needs.
                 jobs.credit = Math.max(jobs.freePlaces(), 0);
                 try {
-                    if (jobs.credit > 0) { // a suspect may have taken its turn meanwhile
+                    if (jobs.credit > 0 || !needsCredit) { // a suspect may have taken its turn meanwhile
                         stream();
                     }
                 } finally {
@@ -91,7 +100,7 @@ final class Subscriber {
         }
 
         private void stream() {
-            var request = new Wire.SubscribeRequest().queue(options.queue()).credit(jobs.credit)
+            var request = new Wire.SubscribeRequest().queue(options.queue()).credit(jobs.credit).reportCancels(true)
                     .filter(options.filter()).attempt(attempt.array()).isolate(options.isolateSuspects())
                     .maxRun(Math.min(Wire.LIMIT_BATCH, Math.max(Jobs.USUAL_RUN, 1 + options.ahead())))
                     .lease(options.lease() == 0 ? null : Duration.ofMillis(options.lease()));
@@ -131,6 +140,9 @@ final class Subscriber {
                 if (ended) {
                     return false;
                 }
+                if (!begun) {
+                    jobs.leases.verifyAll();
+                }
                 begun = true;
                 if (delivery.more()) {
                     jobs.setPrefetch(!delivery.rateLimited());
@@ -139,6 +151,9 @@ final class Subscriber {
                     jobs.credit -= delivery.messages().size();
                     attempt.putLong(8, attempt.getLong(8) + 1);
                     jobs.accept(delivery.messages(), reply.clusterMillis(), connection);
+                }
+                if (!delivery.cancelled().isEmpty()) {
+                    jobs.revoke(delivery.cancelled());
                 }
                 return delivery.more() || end(null);
             }

@@ -9,8 +9,10 @@ import example.holdfast.wire.Wire;
 import io.opentelemetry.api.OpenTelemetry;
 import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.api.trace.SpanBuilder;
+import io.opentelemetry.api.trace.SpanContext;
 import io.opentelemetry.api.trace.SpanKind;
 import io.opentelemetry.api.trace.StatusCode;
+import io.opentelemetry.api.trace.TraceState;
 import io.opentelemetry.api.trace.Tracer;
 import io.opentelemetry.api.trace.propagation.W3CTraceContextPropagator;
 import io.opentelemetry.context.Context;
@@ -30,6 +32,10 @@ import java.util.function.Consumer;
 public final class Tracing implements Hooks {
     /** A later delivery begins a trace of its own with a link, or traces would last for days. */
     private static final Duration CHILD_WITHIN = Duration.ofMinutes(1);
+    /** How many handlers in a row continue one trace. The messages of a batch continue none. */
+    private static final int MAX_DEPTH = 3;
+    /** The member of tracestate that counts them. */
+    private static final String DEPTH = "holdfast";
 
     private static final TextMapGetter<Message> ATTRIBUTES = new TextMapGetter<>() {
         @Override
@@ -55,12 +61,13 @@ public final class Tracing implements Hooks {
         if (messages.size() > 1) {
             span.setAttribute("messaging.batch.message_count", messages.size());
         }
+        Context sender = messages.size() > 1 ? atDepth(span.getSpanContext(), MAX_DEPTH) : Context.root().with(span);
         for (Wire.SendEntry message : messages) {
             if (message.attributes().containsKey("traceparent")) {
                 continue;
             }
             Map<String, Object> attributes = new LinkedHashMap<>(message.attributes());
-            W3CTraceContextPropagator.getInstance().inject(Context.current().with(span), attributes, Map::put);
+            W3CTraceContextPropagator.getInstance().inject(sender, attributes, Map::put);
             message.attributes(attributes);
         }
         return error -> {
@@ -73,13 +80,14 @@ public final class Tracing implements Hooks {
 
     @Override
     public void onHandle(Message message, Handler handler) throws Exception {
-        Context sender = W3CTraceContextPropagator.getInstance().extract(Context.root(), message, ATTRIBUTES);
+        Context extracted = W3CTraceContextPropagator.getInstance().extract(Context.root(), message, ATTRIBUTES);
+        SpanContext sender = Span.fromContext(extracted).getSpanContext();
         SpanBuilder builder = describe("process", message.queue(), SpanKind.CONSUMER)
                 .setAttribute("messaging.message.id", message.id());
-        if (isPrompt(message.details())) {
-            builder.setParent(sender);
+        if (sender.isValid() && isPrompt(message.details()) && depthOf(sender) < MAX_DEPTH) {
+            builder.setParent(atDepth(sender, depthOf(sender) + 1));
         } else {
-            builder.setNoParent().addLink(Span.fromContext(sender).getSpanContext());
+            builder.setNoParent().addLink(sender);
         }
         Span span = builder.startSpan();
         Scope scope = span.makeCurrent();
@@ -93,6 +101,18 @@ public final class Tracing implements Hooks {
         } finally {
             span.end();
         }
+    }
+
+    private static int depthOf(SpanContext span) {
+        String text = span.getTraceState().get(DEPTH);
+        return text != null && text.matches("[0-9]{1,9}") ? Integer.parseInt(text) : 0;
+    }
+
+    /** Returns a context with this span as the parent. Its descendants inherit the depth with the tracestate. */
+    private static Context atDepth(SpanContext span, int depth) {
+        TraceState state = span.getTraceState().toBuilder().put(DEPTH, Integer.toString(depth)).build();
+        return Context.root().with(Span.wrap(
+                SpanContext.createFromRemoteParent(span.getTraceId(), span.getSpanId(), span.getTraceFlags(), state)));
     }
 
     private static void fail(Span span, Throwable error) {

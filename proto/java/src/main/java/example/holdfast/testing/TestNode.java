@@ -1,5 +1,6 @@
 package example.holdfast.testing;
 
+import example.holdfast.CancelCause;
 import example.holdfast.Handler;
 import example.holdfast.Holdfast;
 import example.holdfast.HoldfastException;
@@ -93,14 +94,17 @@ public final class TestNode implements AutoCloseable {
         drain(queue, handler, () -> false);
     }
 
-    /** Like {@link #drain}, but throws an AssertionError if the handler throws anything but a {@link Verdict}. */
+    /**
+     * Like {@link #drain}, but throws an AssertionError if the handler throws anything but a {@link Verdict}, unless
+     * its job was cancelled.
+     */
     public void drainStrict(String queue, Handler handler) throws InterruptedException {
         AtomicReference<Throwable> failure = new AtomicReference<>();
         drain(queue, message -> {
             try {
                 handler.handle(message);
             } catch (Throwable e) {
-                if (Verdict.find(e) == null) {
+                if (Verdict.find(e) == null && message.cancelCause() != CancelCause.CANCELLED) {
                     failure.compareAndSet(null, e);
                 }
                 throw e;

@@ -19,6 +19,9 @@ public final class Wire {
     public static final int LIMIT_ITERATIONS = 10000000;
     public static final int LIMIT_WAIT_MS = 60000;
     public static final int LIMIT_GRACE_MS = 5000;
+    public static final int LIMIT_LIST = 1000;
+    public static final int LIMIT_PROGRESS = 256;
+    public static final int LIMIT_RESULT = 65536;
 
     private Wire() {}
 
@@ -2415,12 +2418,18 @@ public final class Wire {
         public SettleEntry rank(Long value) { rank = value; return this; }
 
         byte[] result;
-        /** The job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. */
+        /**
+         * The job's result, which JOB_STATUS returns if the queue keeps a history. Only for ack. Ignored below
+         * cluster level 7.
+         */
         public byte[] result() { return result == null ? new byte[0] : result; }
         public SettleEntry result(byte[] value) { result = value; return this; }
 
         String progress;
-        /** A short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. */
+        /**
+         * A short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend.
+         * Ignored below cluster level 7.
+         */
         public String progress() { return progress == null ? "" : progress; }
         public SettleEntry progress(String value) { progress = value; return this; }
 
@@ -3250,7 +3259,10 @@ public final class Wire {
         public SubscribeRequest queue(String value) { queue = value; return this; }
 
         Long credit;
-        /** How many messages may be delivered ahead. */
+        /**
+         * How many messages may be delivered ahead; at least 1, except for a worker that asks for reports of
+         * cancels.
+         */
         public long credit() { return credit == null ? 0 : credit; }
         public SubscribeRequest credit(long value) { credit = value; return this; }
 

@@ -1,0 +1,321 @@
+/* tool_job.c: `job status`, `job wait` and `job list`. */
+#include "broker/tool/tool_command.h"
+#include "broker/tool/tool_commands.h"
+#include "broker/tool/tool_json.h"
+#include "proto/error_text.h"
+
+#include <string.h>
+
+#define DEFAULT_LIMIT 20
+#define PAGE          1000
+#define PREVIEW_WIDTH 60
+
+static const char *const states[] = {
+    [HF_JOB_UNKNOWN] = "unknown",     [HF_JOB_WAITING] = "waiting", [HF_JOB_RUNNING] = "running",
+    [HF_JOB_RETRYING] = "retrying",   [HF_JOB_DEAD] = "dead",       [HF_JOB_DONE] = "done",
+    [HF_JOB_CANCELLED] = "cancelled", [HF_JOB_EXPIRED] = "expired", [HF_JOB_REMOVED] = "removed"};
+
+static const char *const outcomes[] = {
+    [0] = "unknown",
+    [HF_ATTEMPT_DONE] = "done",
+    [HF_ATTEMPT_FAILED] = "failed",
+    [HF_ATTEMPT_TIMED_OUT] = "timed_out",
+    [HF_ATTEMPT_RELEASED] = "released",
+    [HF_ATTEMPT_INTERRUPTED] = "interrupted"};
+
+static const char *state_name(int state)
+{
+    return states[state > 0 && state <= HF_JOB_REMOVED ? state : 0];
+}
+
+static const char *outcome_name(int outcome)
+{
+    return outcomes[outcome > 0 && outcome <= HF_ATTEMPT_INTERRUPTED ? outcome : 0];
+}
+
+/* ---- JSON ---- */
+
+static void put_time(json_t *object, const char *name, int64_t time_ms)
+{
+    if (time_ms != 0) {
+        (void)json_object_set_new(object, name, json_integer(time_ms));
+    }
+}
+
+static json_t *json_of_attempts(const struct hf_job *job)
+{
+    json_t *list = json_array();
+
+    for (size_t i = 0; i < job->attempt_count; i++) {
+        const struct hf_job_attempt *a = &job->attempts[i];
+        json_t *object = json_pack("{s:s}", "outcome", outcome_name(a->outcome));
+
+        put_time(object, "started_at", a->started_at);
+        put_time(object, "ended_at", a->ended_at);
+        format_json_bytes(object, "consumer", a->consumer);
+        format_json_bytes(object, "last_error", a->last_error);
+        (void)json_array_append_new(list, object);
+    }
+    return list;
+}
+
+static json_t *json_of(const struct hf_job *job)
+{
+    const struct hf_message keyed = {.keys = job->keys, .key_count = job->key_count};
+    json_t *object = json_object();
+    char id[HF_ID_TEXT];
+
+    if (job->id.low != 0) {
+        hf_id_format(job->id, id);
+        (void)json_object_set_new(object, "id", json_string(id));
+    }
+    (void)json_object_set_new(object, "state", json_string(state_name(job->state)));
+    format_json_bytes(object, "reason", job->reason);
+    format_json_bytes(object, "moved_to", job->moved_to);
+    tool_json_add_contents(object, &keyed);
+    put_time(object, "sent_at", job->sent_at);
+    put_time(object, "due", job->due_ms);
+    put_time(object, "started_at", job->started_at);
+    put_time(object, "ended_at", job->ended_at);
+    put_time(object, "kept_until", job->kept_until);
+    format_json_bytes(object, "consumer", job->consumer);
+    (void)json_object_set_new(object, "deliveries", json_integer(job->deliveries));
+    (void)json_object_set_new(object, "failures", json_integer(job->failures));
+    format_json_bytes(object, "last_error", job->last_error);
+    (void)json_object_set_new(object, "attempts", json_of_attempts(job));
+    format_json_bytes(object, "progress", job->progress);
+    format_json_bytes(object, "result", job->result);
+    return object;
+}
+
+/* ---- text ---- */
+
+static void print_time(const char *label, int64_t time_ms)
+{
+    char text[FORMAT_TIME];
+
+    if (time_ms != 0) {
+        format_time(time_ms, text);
+        printf("%-11s %s\n", label, text);
+    }
+}
+
+static void print_text(const char *label, struct hf_bytes text)
+{
+    if (text.len > 0) {
+        printf("%-11s", label);
+        format_error(stdout, text);
+    }
+}
+
+static void print_error_summary(struct hf_bytes error)
+{
+    struct slice summary = error_text_summary(slice_of(error.data, error.len));
+
+    if (summary.len > 0) {
+        printf(": ");
+        format_text(stdout, hf_data(summary.data, summary.len));
+    }
+}
+
+static void print_attempt(const struct hf_job_attempt *a)
+{
+    char started[FORMAT_TIME];
+    char span[FORMAT_SPAN];
+
+    format_time(a->started_at, started);
+    format_span(a->ended_at - a->started_at, span);
+    printf("%-11s %s %s after %s", "attempt", started, outcome_name(a->outcome), span);
+    if (a->consumer.len > 0) {
+        printf(" on ");
+        format_text(stdout, a->consumer);
+    }
+    print_error_summary(a->last_error);
+    putchar('\n');
+}
+
+static void print_details(const struct hf_job *job)
+{
+    char id[HF_ID_TEXT];
+
+    hf_id_format(job->id, id);
+    printf("%-11s %s\n%-11s %s\n", "id", id, "state", state_name(job->state));
+    print_text("reason", job->reason);
+    print_text("moved to", job->moved_to);
+    for (size_t i = 0; i < job->key_count; i++) {
+        print_text("key", job->keys[i]);
+    }
+    print_time("sent", job->sent_at);
+    print_time("due", job->due_ms);
+    print_time("started", job->started_at);
+    print_time("ended", job->ended_at);
+    print_time("kept until", job->kept_until);
+    print_text("worker", job->consumer);
+    if (job->deliveries > 0) {
+        printf("%-11s %u, of which %u failed\n", "deliveries", job->deliveries, job->failures);
+    }
+    for (size_t i = 0; i < job->attempt_count; i++) {
+        print_attempt(&job->attempts[i]);
+    }
+    print_text("last error", job->last_error);
+    print_text("progress", job->progress);
+    print_text("result", job->result);
+}
+
+static void print_line(const struct hf_job *job)
+{
+    char ended[FORMAT_TIME];
+    char id[HF_ID_TEXT];
+
+    hf_id_format(job->id, id);
+    format_time(job->ended_at, ended);
+    printf("%s %s %s", ended, id, state_name(job->state));
+    if (job->reason.len > 0) {
+        printf(" (");
+        format_text(stdout, job->reason);
+        putchar(')');
+    }
+    for (size_t i = 0; i < job->key_count; i++) {
+        printf(" key=");
+        format_text(stdout, job->keys[i]);
+    }
+    if (job->result.len > 0) {
+        printf(": ");
+        format_preview(stdout, job->result, PREVIEW_WIDTH);
+    } else if (job->state != HF_JOB_DONE) {
+        print_error_summary(job->last_error);
+    }
+    putchar('\n');
+}
+
+/* ---- the commands ---- */
+
+static int read_target(struct tool *t, struct hf_id *id, const char **key)
+{
+    if (t->json && tool_flag(t, "result") != NULL) {
+        return tool_usage(t, "--result cannot be used with --json");
+    }
+    return tool_client(t) != NULL ? tool_read_target(t, id, key) : TOOL_USAGE;
+}
+
+/* Takes the answer, and returns the job's state. */
+static int show(const struct tool *t, struct hf_jobs *answer)
+{
+    const struct hf_job *job = answer->items;
+    const int state = job->state;
+
+    if (t->json) {
+        tool_print(json_of(job));
+    } else if (tool_flag(t, "result") != NULL && job->result.len > 0) {
+        format_body(stdout, job->result);
+    } else if (tool_flag(t, "result") == NULL && state != HF_JOB_UNKNOWN) {
+        print_details(job);
+    }
+    hf_jobs_free(answer);
+    if (state == HF_JOB_UNKNOWN) {
+        (void)tool_failed(t, "the queue knows no such job",
+                          "it was never sent, or it ended earlier than the queue's keep_finished "
+                          "reaches back");
+    }
+    return state;
+}
+
+int tool_job_status(struct tool *t)
+{
+    struct hf_id id = {0, 0};
+    struct hf_error error;
+    struct hf_jobs *answer;
+    const char *key = NULL;
+
+    if (read_target(t, &id, &key) != TOOL_DONE) {
+        return TOOL_USAGE;
+    }
+    if (hf_job_status(t->client, t->words[0], key == NULL ? &id : NULL, key, &answer, &error) !=
+        HF_OK) {
+        return tool_refused(t, t->words[0], &error);
+    }
+    return show(t, answer) == HF_JOB_UNKNOWN ? TOOL_REFUSED : TOOL_DONE;
+}
+
+int tool_job_wait(struct tool *t)
+{
+    struct hf_id id = {0, 0};
+    struct hf_error error;
+    struct hf_jobs *answer;
+    const char *key = NULL;
+    int64_t wait_ms = 0;
+    bool has_wait;
+    int state;
+
+    if (read_target(t, &id, &key) != TOOL_DONE ||
+        !tool_flag_duration(t, "wait", &has_wait, &wait_ms)) {
+        return TOOL_USAGE;
+    }
+    if (hf_job_wait(t->client, t->words[0], key == NULL ? &id : NULL, key, has_wait ? wait_ms : -1,
+                    &answer, &error) != HF_OK) {
+        return tool_refused(t, t->words[0], &error);
+    }
+    state = show(t, answer);
+    if (state == HF_JOB_DONE || state == HF_JOB_UNKNOWN) {
+        return state == HF_JOB_DONE ? TOOL_DONE : TOOL_REFUSED;
+    }
+    (void)fflush(stdout); /* A failed write shows in ferror at the end. */
+    fprintf(stderr, "holdfast: job wait: the job is %s%s\n", state < HF_JOB_DEAD ? "still " : "",
+            state_name(state));
+    return state < HF_JOB_DEAD ? TOOL_UNREACHABLE : TOOL_REFUSED;
+}
+
+static int read_filter(struct tool *t, struct hf_job_filter *filter)
+{
+    const char *state = tool_flag(t, "state");
+    bool has_before;
+
+    if (!tool_flag_time(t, "before", &has_before, &filter->before_ms)) {
+        return TOOL_USAGE;
+    }
+    filter->has_before = has_before;
+    filter->key = tool_flag(t, "key");
+    for (int each = HF_JOB_DEAD; state != NULL && each <= HF_JOB_REMOVED; each++) {
+        filter->state = strcmp(state, states[each]) == 0 ? each : filter->state;
+    }
+    if (state != NULL && filter->state == 0) {
+        return tool_usage(t, "--state %s is not dead, done, cancelled, expired or removed", state);
+    }
+    return TOOL_DONE;
+}
+
+int tool_job_list(struct tool *t)
+{
+    struct hf_job_filter filter = {0};
+    struct hf_jobs *page = NULL;
+    struct hf_error error;
+    int64_t left = DEFAULT_LIMIT;
+    bool has_limit;
+
+    if (tool_client(t) == NULL || read_filter(t, &filter) != TOOL_DONE ||
+        !tool_flag_number(t, "limit", 1, 1000000000, &has_limit, &left)) {
+        return TOOL_USAGE;
+    }
+    do {
+        struct hf_jobs *previous = page; /* It holds the cursor. */
+        int rc;
+
+        filter.limit = left < PAGE ? (unsigned)left : PAGE;
+        rc = hf_job_list(t->client, t->words[0], &filter, &page, &error);
+        hf_jobs_free(previous);
+        if (rc != HF_OK) {
+            return tool_refused(t, t->words[0], &error);
+        }
+        for (size_t i = 0; i < page->count; i++) {
+            if (t->json) {
+                tool_print(json_of(&page->items[i]));
+            } else {
+                print_line(&page->items[i]);
+            }
+        }
+        left -= (int64_t)page->count;
+        filter.cursor = page->cursor;
+    } while (left > 0 && filter.cursor.data != NULL);
+    hf_jobs_free(page);
+    return TOOL_DONE;
+}
