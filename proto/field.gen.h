@@ -295,8 +295,23 @@
     X(HISTORY, 353, "history", "bool") \
     X(KEPT_UNTIL, 354, "kept_until", "int") \
     X(OUTCOME, 355, "outcome", "uint") \
+    X(BUNDLE, 356, "bundle", "text") \
+    X(BUNDLE_QUEUE, 357, "bundle_queue", "text") \
+    X(ON_DEAD, 358, "on_dead", "uint") \
+    X(CLOSE_WITHIN, 359, "close_within", "int") \
     X(CREDENTIAL, 360, "credential", "bytes") \
+    X(FINAL_JOB, 361, "final_job", "fields") \
+    X(BUNDLE_INFO, 362, "bundle_info", "fields") \
+    X(BUNDLES, 363, "bundles", "maps") \
+    X(PARTS, 364, "parts", "maps") \
+    X(PENDING, 365, "pending", "uint") \
+    X(SUCCEEDED, 366, "succeeded", "uint") \
+    X(REMOVED, 367, "removed", "uint") \
+    X(CLOSED_AT, 368, "closed_at", "int") \
+    X(FINAL_ID, 369, "final_id", "id") \
     X(PARTIAL, 370, "partial", "bool") \
+    X(IS_DEAD, 371, "is_dead", "bool") \
+    X(ACTIVE_BUNDLES, 372, "active_bundles", "uint") \
     X(PUSH_VERSION, 400, "push_version", "uint") \
     X(PROBE, 401, "probe", "bool") \
     X(ROTATE, 402, "rotate", "bool") \

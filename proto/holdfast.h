@@ -91,7 +91,8 @@ enum hf_status {
     HF_E_IN_USE = -36,
     HF_E_PUSH_TARGET_CHANGED = -37,
     HF_E_FROZEN = -38,
-    HF_E_ALREADY_DECIDED = -39
+    HF_E_ALREADY_DECIDED = -39,
+    HF_E_BUNDLE_ENDED = -48
 };
 /* END statuses */
 #endif

@@ -347,6 +347,7 @@ struct decode {
     const char *list;   /* name of the list we are in, or NULL; */
     uint32_t index;     /* and which of its elements */
     const char *inside; /* name of the single record we are in, or NULL */
+    bool allows_parts; /* The messages of this request can join a bundle. */
 };
 
 static struct slice arena_text(struct arena *arena, const char *text)
@@ -1071,6 +1072,15 @@ static int check_send_entry(struct decode *d, const struct op_send_entry *entry)
 {
     uint64_t bytes = (uint64_t)entry->body.len + entry->attributes.len;
 
+    if (entry->bundle_queue.data != NULL && entry->bundle.data == NULL) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "bundle_queue",
+                      "is not allowed here: it requires bundle");
+    }
+    if (entry->bundle.data != NULL && !d->allows_parts) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "bundle",
+                      "is not allowed here: only a message that is sent to a queue, "
+                      "alone or in a transaction, can be a part of a bundle");
+    }
     if (entry->delay.set && entry->deliver_at.set) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "deliver_at",
                       "cannot be combined with delay: use only one of them");
@@ -1666,8 +1676,31 @@ static int check_one_subject(struct decode *d, struct slice queue, struct slice 
                   given == 0 ? "is missing" : "cannot be combined with another name", fields);
 }
 
+static int check_final_job(struct decode *d, const struct op_send_entry *job)
+{
+    const char *odd = NULL;
+    int rc;
+
+    if (job == NULL) {
+        return HF_OK;
+    }
+    if (job->delay.set || job->deliver_at.set) {
+        odd = job->delay.set ? "delay" : "deliver_at";
+    } else if (job->dedup_id.data != NULL) {
+        odd = "dedup_id";
+    }
+    d->inside = "final_job";
+    rc = odd == NULL ? check_send_entry(d, job)
+                     : refuse(d, HF_E_INVALID_ARGUMENT, odd,
+                              "is not allowed here: a final job is sent once, when the "
+                              "last part of its bundle has ended");
+    d->inside = NULL;
+    return rc;
+}
+
 static int check_request(struct decode *d, struct op_request *request)
 {
+    d->allows_parts = request->op == OP_SEND || request->op == OP_TX;
     switch (request->op) {
     case OP_FREEZE:
         return check_one_subject(d, request->freeze.queue, request->freeze.topic,
@@ -1703,6 +1736,8 @@ static int check_request(struct decode *d, struct op_request *request)
                    ? HF_OK
                    : refuse(d, HF_E_INVALID_ARGUMENT, "credit",
                             "is 0, so nothing would be delivered: give at least 1");
+    case OP_BUNDLE_CLOSE:
+        return check_final_job(d, request->bundle_close.final_job);
     case OP_JOB_STATUS:
         return check_named(d, request->job_status.has_id, request->job_status.key);
     case OP_JOB_WAIT:

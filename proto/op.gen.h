@@ -109,6 +109,11 @@
     X(JOB_STATUS, 111, READ) \
     X(JOB_WAIT, 112, READ) \
     X(JOB_LIST, 113, READ) \
+    X(BUNDLE_OPEN, 114, LOGGED) \
+    X(BUNDLE_CLOSE, 115, LOGGED) \
+    X(BUNDLE_CANCEL, 116, LOGGED) \
+    X(BUNDLE_SHOW, 117, READ) \
+    X(BUNDLE_LIST, 118, READ) \
     X(RECEIVE_WITHDRAW, 127, OTHER)
 
 #define OP_AUDITED_MAP(X) \
@@ -158,7 +163,8 @@
     X(CLUSTER_RECOVER) \
     X(RETRYING_CHANGE) \
     X(RECUR_RUN) \
-    X(RECOVER)
+    X(RECOVER) \
+    X(BUNDLE_CANCEL)
 
 /* The state of a message. DELETED never appears in a listing; it is the result of an
  * ack. */
@@ -373,6 +379,21 @@ enum attempt_outcome {
     JOB_ATTEMPT_TIMED_OUT = 3, /* its lease expired */
     JOB_ATTEMPT_RELEASED = 4, /* the worker gave it back, or an operator reclaimed it */
     JOB_ATTEMPT_INTERRUPTED = 5, /* the job was cancelled while it ran */
+};
+
+/* The state of a bundle. From BUNDLE_FINISHED on, it has ended. */
+enum bundle_state {
+    BUNDLE_OPEN = 1,
+    BUNDLE_CLOSED = 2, /* its final job waits for its parts */
+    BUNDLE_FINISHED = 3,
+    BUNDLE_CANCELLED = 4,
+    BUNDLE_ABANDONED = 5, /* it was not closed in time */
+};
+
+/* Whether a dead part holds the final job of its bundle back. */
+enum bundle_on_dead {
+    ON_DEAD_WAIT = 1,
+    ON_DEAD_CONTINUE = 2,
 };
 
 /* The detail of a status other than OK, of a reply or of one entry. Absent fields
@@ -638,8 +659,15 @@ struct op_send_entry {
     /* for gateways: its partition in a receive with `partitioned`; absent = 0.
      * Ignored for recurring messages, and by topics below cluster level 6; 1..65535 */
     uint32_t partition;
+    /* the message becomes a part of this bundle, which must be open or closed. Only
+     * in SEND and TX; 1..LIMIT_KEY bytes */
+    struct slice bundle;
+    /* the queue of that bundle, on which the sender needs `send`; absent = the
+     * message's own queue; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice bundle_queue;
     struct slice publisher; /* set by the state machine: routing/publisher.h */
     struct slice checker; /* set by the state machine, from a TOPIC_PREPARE */
+    struct slice part_of; /* set by the state machine: bundle/part.h */
     bool park; /* set by the state machine, from `park` of a SEND */
 };
 
@@ -1724,6 +1752,47 @@ struct op_job_list {
     uint32_t limit;
 };
 
+struct op_bundle_open {
+    /* the queue that gets the final job; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice queue;
+    struct slice bundle; /* name of the bundle; 1..LIMIT_KEY bytes */
+    /* 1 = a dead part holds the final job back until it is retried or deleted; 2 =
+     * it does not. Default 1; 1..2; default 1 */
+    enum bundle_on_dead on_dead;
+    /* the bundle is abandoned unless it is closed within this many ms; default one
+     * day; 1000..LIMIT_RETENTION_MAX_MS; default 86400000 */
+    int64_t close_within_ms;
+};
+
+struct op_bundle_close {
+    struct slice queue; /* the queue of the bundle; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice bundle; /* name of the bundle; 1..LIMIT_KEY bytes */
+    /* the message, as in SEND, with at most 32768 bytes of body and attributes. It
+     * cannot have `delay`, `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle
+     * only finishes */
+    struct op_send_entry *final_job;
+};
+
+struct op_bundle_cancel {
+    struct slice queue; /* the queue of the bundle; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice bundle; /* name of the bundle; 1..LIMIT_KEY bytes */
+};
+
+struct op_bundle_show {
+    struct slice queue; /* the queue of the bundle; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice bundle; /* name of the bundle; 1..LIMIT_KEY bytes */
+    /* maximum number of `parts`; default 10; 1..LIMIT_LIST; default 10 */
+    uint32_t limit;
+};
+
+struct op_bundle_list {
+    struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
+    /* start after this name: the last one of the previous page; 0..LIMIT_KEY bytes */
+    struct slice after;
+    /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
+    uint32_t limit;
+};
+
 struct op_receive_withdraw {
     uint64_t request_id; /* id of the request that waits */
 };
@@ -1958,6 +2027,7 @@ struct op_queue_info {
     uint64_t finished; /* number of jobs in its history */
     /* bytes of that history, and of the attempts and the progress of its live jobs */
     uint64_t history_bytes;
+    uint64_t active_bundles; /* number of its bundles that are open or closed */
     uint64_t runs; /* the same */
     uint64_t run_ms; /* the same */
     const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */
@@ -2122,6 +2192,8 @@ struct op_message {
     /* only in a receive with `isolate`: 1 if its last lease expired, 2 if that
      * happened at least twice in a row */
     enum suspicion suspect;
+    struct slice bundle; /* the bundle that it is a part of */
+    struct slice bundle_queue; /* the queue of that bundle */
 };
 
 struct op_receive_reply {
@@ -2709,7 +2781,8 @@ struct op_job {
     enum job_state state; /* the job's state */
     /* of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`,
      * `displaced` or `parked`. Of a removed one: `purged`, `displaced`, `deleted`
-     * (as a dead letter) or `moved`. It may be absent if the queue keeps no history */
+     * (as a dead letter) or `moved`. `bundle` if it is a final job that was not
+     * sent. It may be absent if the queue keeps no history */
     struct slice reason;
     struct slice moved_to; /* the queue that a dead or moved job went to */
     /* the keys by which it can be found; raw msgpack; 0..LIMIT_KEYS */
@@ -2749,6 +2822,54 @@ struct op_job_list_reply {
     uint32_t count;
     /* repeat the request with it; absent on the last page; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
+};
+
+/* The state of a bundle. Its four counts add up to `total`. */
+struct op_bundle_info {
+    struct slice bundle; /* its name */
+    /* 1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned */
+    enum bundle_state state;
+    enum bundle_on_dead on_dead; /* as in BUNDLE_OPEN */
+    uint64_t total; /* number of parts that have joined */
+    /* parts that wait or run. Purged ones count here until they are swept, which
+     * takes moments */
+    uint64_t pending;
+    uint64_t succeeded; /* parts that were acked */
+    uint64_t dead; /* parts that are parked or in a dead-letter queue */
+    /* parts that were cancelled, expired, displaced, purged, replaced, or deleted as
+     * dead letters */
+    uint64_t removed;
+    int64_t created_at; /* Unix ms when it was opened */
+    /* Unix ms when an open bundle is abandoned; otherwise 0 or absent */
+    int64_t expires_at;
+    int64_t closed_at; /* Unix ms when it was closed; 0 or absent = it was not */
+    /* Unix ms when it finished, or was cancelled or abandoned; 0 or absent = it has
+     * not ended */
+    int64_t ended_at;
+    struct message_id final_id; /* id of the final job, once that was sent */
+};
+
+struct op_bundle_part {
+    struct message_id id; /* id of the message */
+    /* the queue that it is in now; absent if that is frozen or deleted */
+    struct slice queue;
+    bool is_dead; /* it is parked or in a dead-letter queue */
+};
+
+struct op_bundle_reply {
+    struct op_bundle_info *bundle_info; /* the bundle */
+    bool existed; /* BUNDLE_OPEN: the queue had a bundle of this name already */
+    /* BUNDLE_SHOW: the dead and the pending parts, each in the order in which they
+     * were sent. The dead ones come first if they hold the final job back;
+     * 0..LIMIT_LIST */
+    struct op_bundle_part *parts;
+    uint32_t count;
+};
+
+struct op_bundle_list_reply {
+    struct op_bundle_info *bundles; /* the bundles; 0..LIMIT_LIST */
+    uint32_t count;
+    bool more; /* there are further bundles */
 };
 
 #define OP_REQUEST_MEMBERS \
@@ -2852,6 +2973,11 @@ struct op_job_list_reply {
     struct op_job_status job_status; \
     struct op_job_wait job_wait; \
     struct op_job_list job_list; \
+    struct op_bundle_open bundle_open; \
+    struct op_bundle_close bundle_close; \
+    struct op_bundle_cancel bundle_cancel; \
+    struct op_bundle_show bundle_show; \
+    struct op_bundle_list bundle_list; \
     struct op_receive_withdraw receive_withdraw;
 
 #define OP_REPLY_MEMBERS \
@@ -2902,6 +3028,8 @@ struct op_job_list_reply {
     struct op_frozen_export_reply frozen_export; /* FROZEN_EXPORT */ \
     struct op_recover_reply recover; /* RECOVER */ \
     struct op_job_reply job; /* JOB_STATUS, JOB_WAIT */ \
-    struct op_job_list_reply job_list; /* JOB_LIST */
+    struct op_job_list_reply job_list; /* JOB_LIST */ \
+    struct op_bundle_reply bundle; /* BUNDLE_OPEN, BUNDLE_CLOSE, BUNDLE_CANCEL, BUNDLE_SHOW */ \
+    struct op_bundle_list_reply bundle_list; /* BUNDLE_LIST */
 
 #endif

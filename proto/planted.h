@@ -55,6 +55,14 @@
     X(counter_kept, "a message that leaves SCHEDULED stays counted there")             \
     X(dead_letter_dropped, "given up with no dead-letter queue there: deleted")        \
     X(expiry_has_no_status, "the history lacks the jobs that have expired")            \
+    X(cancelled_part_succeeds, "a bundle counts a cancelled part as a success")        \
+    X(expired_part_succeeds, "a bundle counts an expired part as a success")           \
+    X(purged_part_succeeds, "a bundle counts a purged part as a success")              \
+    X(displaced_part_succeeds, "a bundle counts a displaced part as a success")        \
+    X(deleted_part_succeeds, "a deleted dead letter counts as a success")              \
+    X(dead_part_succeeds, "a dead-lettered part counts as a success")                  \
+    X(kicked_part_stays_dead, "a part that is kicked still counts as dead")            \
+    X(final_job_not_rechecked, "a final job ignores a part that joined late")          \
     X(ttl_under_lease,                                                                 \
       "a time to live that runs out takes the message from its holder")                \
     X(open_group_unreviewed,                                                           \

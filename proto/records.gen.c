@@ -31,6 +31,8 @@ _Static_assert(sizeof(enum push_control) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum retrying_action) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum job_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum attempt_outcome) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum bundle_state) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum bundle_on_dead) == 4, "decoded as KIND_U32");
 
 static const struct enumeration message_state_names = {"message_state",
                                                        "deleted|ready|leased|scheduled|parked|acked"};
@@ -63,6 +65,8 @@ static const struct enumeration retrying_action_names = {"retrying_action",
                                                          "|retry|park|delete"};
 static const struct enumeration job_state_names = {"job_state",
                                                    "unknown|waiting|running|retrying|dead|done|cancelled|expired|removed"};
+static const struct enumeration bundle_on_dead_names = {"bundle_on_dead",
+                                                        "|wait|continue"};
 static const struct enumeration node_role_names = {"node_role",
                                                    "blank|spare|standby|voter"};
 static const struct enumeration condition_names = {"condition",
@@ -76,6 +80,8 @@ static const struct enumeration push_state_names = {"push_state",
                                                     "|active|held|trying|stopped|unreachable"};
 static const struct enumeration attempt_outcome_names = {"attempt_outcome",
                                                          "|done|failed|timed_out|released|interrupted"};
+static const struct enumeration bundle_state_names = {"bundle_state",
+                                                      "|open|closed|finished|cancelled|abandoned"};
 
 #define RECORD(s) \
     {.name = #s, .fields = s##_fields, .count = sizeof s##_fields / sizeof s##_fields[0], \
@@ -439,6 +445,14 @@ static const struct field op_send_entry_fields[] = {
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_send_entry, partition), .low = 1, .high = 65535,
      .meaning = "for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and by topics below cluster level 6"},
+    {.number = FIELD_BUNDLE, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_send_entry, bundle), .low = 1, .high = LIMIT_KEY,
+     .meaning = "the message becomes a part of this [bundle](bundles.md), which must be open or closed. Only in SEND and TX"},
+    {.number = FIELD_BUNDLE_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_send_entry, bundle_queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME,
+     .meaning = "the queue of that bundle, on which the sender needs `send`; absent = the message's own queue"},
 };
 
 static const struct record op_send_entry_record = RECORD(op_send_entry);
@@ -2061,6 +2075,74 @@ static const struct field op_job_list_fields[] = {
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
 
+static const struct field op_bundle_open_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_bundle_open, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "the queue that gets the final job"},
+    {.number = FIELD_BUNDLE, .kind = KIND_TEXT, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_bundle_open, bundle), .low = 1, .high = LIMIT_KEY,
+     .meaning = "name of the bundle"},
+    {.number = FIELD_ON_DEAD, .kind = KIND_U32,
+     .offset = offsetof(struct op_bundle_open, on_dead), .low = 1, .high = 2,
+     .absent = 1, .words = "wait|continue", .enumeration = &bundle_on_dead_names,
+     .meaning = "1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not. Default 1"},
+    {.number = FIELD_CLOSE_WITHIN, .kind = KIND_I64,
+     .offset = offsetof(struct op_bundle_open, close_within_ms), .low = 1000,
+     .high = LIMIT_RETENTION_MAX_MS, .absent = 86400000,
+     .meaning = "the bundle is abandoned unless it is closed within this many ms; default one day"},
+};
+
+static const struct field op_bundle_close_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_bundle_close, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "the queue of the bundle"},
+    {.number = FIELD_BUNDLE, .kind = KIND_TEXT, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_bundle_close, bundle), .low = 1, .high = LIMIT_KEY,
+     .meaning = "name of the bundle"},
+    {.number = FIELD_FINAL_JOB, .kind = KIND_RECORD,
+     .offset = offsetof(struct op_bundle_close, final_job),
+     .record = &op_send_entry_record,
+     .meaning = "the message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have `delay`, `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle only finishes"},
+};
+
+static const struct field op_bundle_cancel_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_bundle_cancel, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "the queue of the bundle"},
+    {.number = FIELD_BUNDLE, .kind = KIND_TEXT, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_bundle_cancel, bundle), .low = 1, .high = LIMIT_KEY,
+     .meaning = "name of the bundle"},
+};
+
+static const struct field op_bundle_show_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_bundle_show, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "the queue of the bundle"},
+    {.number = FIELD_BUNDLE, .kind = KIND_TEXT, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_bundle_show, bundle), .low = 1, .high = LIMIT_KEY,
+     .meaning = "name of the bundle"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_bundle_show, limit), .low = 1, .high = LIMIT_LIST,
+     .absent = 10, .meaning = "maximum number of `parts`; default 10"},
+};
+
+static const struct field op_bundle_list_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
+     .offset = offsetof(struct op_bundle_list, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
+    {.number = FIELD_AFTER, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_bundle_list, after), .high = LIMIT_KEY,
+     .meaning = "start after this name: the last one of the previous page"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_bundle_list, limit), .low = 1, .high = LIMIT_LIST,
+     .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+};
+
 static const struct field op_receive_withdraw_fields[] = {
     {.number = FIELD_REQUEST_ID, .kind = KIND_U64,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_ANY,
@@ -2544,6 +2626,10 @@ static const struct field op_queue_info_fields[] = {
      .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, history_bytes),
      .meaning = "bytes of that history, and of the attempts and the progress of its live jobs"},
+    {.number = FIELD_ACTIVE_BUNDLES, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, active_bundles),
+     .meaning = "number of its [bundles](bundles.md) that are open or closed"},
 };
 
 static const struct record op_queue_info_record = RECORD(op_queue_info);
@@ -2876,6 +2962,12 @@ static const struct field op_message_fields[] = {
      .offset = offsetof(struct op_message, suspect), .high = UINT32_MAX,
      .enumeration = &suspicion_names,
      .meaning = "only in a receive with `isolate`: 1 if its last lease expired, 2 if that happened at least twice in a row"},
+    {.number = FIELD_BUNDLE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_message, bundle), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the [bundle](bundles.md) that it is a part of"},
+    {.number = FIELD_BUNDLE_QUEUE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_message, bundle_queue), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the queue of that bundle"},
 };
 
 static const struct record op_message_record = RECORD(op_message);
@@ -4041,7 +4133,7 @@ static const struct field op_job_fields[] = {
      .enumeration = &job_state_names, .meaning = "the job's [state](#states-of-a-job)"},
     {.number = FIELD_REASON, .kind = KIND_TEXT,
      .offset = offsetof(struct op_job, reason), .high = LIMIT_FRAME_BYTES,
-     .meaning = "of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. It may be absent if the queue keeps no history"},
+     .meaning = "of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. `bundle` if it is a final job that was not sent. It may be absent if the queue keeps no history"},
     {.number = FIELD_MOVED_TO, .kind = KIND_TEXT,
      .offset = offsetof(struct op_job, moved_to), .high = LIMIT_FRAME_BYTES,
      .meaning = "the queue that a dead or moved job went to"},
@@ -4106,6 +4198,92 @@ static const struct field op_job_list_reply_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_job_list_reply, cursor), .high = LIMIT_CURSOR,
      .meaning = "repeat the request with it; absent on the last page"},
+};
+
+static const struct field op_bundle_info_fields[] = {
+    {.number = FIELD_BUNDLE, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_info, bundle), .high = LIMIT_FRAME_BYTES,
+     .meaning = "its name"},
+    {.number = FIELD_STATE, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_info, state), .high = UINT32_MAX,
+     .enumeration = &bundle_state_names,
+     .meaning = "1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned"},
+    {.number = FIELD_ON_DEAD, .kind = KIND_U32, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_info, on_dead), .high = UINT32_MAX,
+     .enumeration = &bundle_on_dead_names, .meaning = "as in BUNDLE_OPEN"},
+    {.number = FIELD_TOTAL, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_info, total),
+     .meaning = "number of parts that have joined"},
+    {.number = FIELD_PENDING, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_info, pending),
+     .meaning = "parts that wait or run. Purged ones count here until they are swept, which takes moments"},
+    {.number = FIELD_SUCCEEDED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_info, succeeded),
+     .meaning = "parts that were acked"},
+    {.number = FIELD_DEAD, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_info, dead),
+     .meaning = "parts that are parked or in a dead-letter queue"},
+    {.number = FIELD_REMOVED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_info, removed),
+     .meaning = "parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters"},
+    {.number = FIELD_CREATED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_bundle_info, created_at), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "Unix ms when it was opened"},
+    {.number = FIELD_EXPIRES_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_bundle_info, expires_at), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when an open bundle is abandoned; otherwise 0 or absent"},
+    {.number = FIELD_CLOSED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_bundle_info, closed_at), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when it was closed; 0 or absent = it was not"},
+    {.number = FIELD_ENDED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_bundle_info, ended_at), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms when it finished, or was cancelled or abandoned; 0 or absent = it has not ended"},
+    {.number = FIELD_FINAL_ID, .kind = KIND_ID,
+     .offset = offsetof(struct op_bundle_info, final_id),
+     .meaning = "[id](#message-ids) of the final job, once that was sent"},
+};
+
+static const struct record op_bundle_info_record = RECORD(op_bundle_info);
+
+static const struct field op_bundle_part_fields[] = {
+    {.number = FIELD_ID, .kind = KIND_ID, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_part, id),
+     .meaning = "[id](#message-ids) of the message"},
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_bundle_part, queue), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the queue that it is in now; absent if that is frozen or deleted"},
+    {.number = FIELD_IS_DEAD, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_bundle_part, is_dead), .high = 1,
+     .meaning = "it is parked or in a dead-letter queue"},
+};
+
+static const struct record op_bundle_part_record = RECORD(op_bundle_part);
+
+static const struct field op_bundle_reply_fields[] = {
+    {.number = FIELD_BUNDLE_INFO, .kind = KIND_RECORD, .flags = FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_reply, bundle_info),
+     .record = &op_bundle_info_record, .meaning = "the bundle"},
+    {.number = FIELD_EXISTED, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_bundle_reply, existed), .high = 1,
+     .meaning = "BUNDLE_OPEN: the queue had a bundle of this name already"},
+    {.number = FIELD_PARTS, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_bundle_reply, parts),
+     .offset_more = offsetof(struct op_bundle_reply, count), .high = LIMIT_LIST,
+     .record = &op_bundle_part_record,
+     .meaning = "BUNDLE_SHOW: the dead and the pending parts, each in the order in which they were sent. The dead ones come first if they hold the final job back"},
+};
+
+static const struct field op_bundle_list_reply_fields[] = {
+    {.number = FIELD_BUNDLES, .kind = KIND_RECORDS,
+     .offset = offsetof(struct op_bundle_list_reply, bundles),
+     .offset_more = offsetof(struct op_bundle_list_reply, count), .high = LIMIT_LIST,
+     .record = &op_bundle_info_record, .meaning = "the bundles"},
+    {.number = FIELD_MORE, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_bundle_list_reply, more), .high = 1,
+     .meaning = "there are further bundles"},
 };
 
 static const struct record requests[OP_NUMBERS] = {
@@ -4211,6 +4389,11 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_JOB_STATUS] = RECORD(op_job_status),
     [OP_JOB_WAIT] = RECORD(op_job_wait),
     [OP_JOB_LIST] = RECORD(op_job_list),
+    [OP_BUNDLE_OPEN] = RECORD(op_bundle_open),
+    [OP_BUNDLE_CLOSE] = RECORD(op_bundle_close),
+    [OP_BUNDLE_CANCEL] = RECORD(op_bundle_cancel),
+    [OP_BUNDLE_SHOW] = RECORD(op_bundle_show),
+    [OP_BUNDLE_LIST] = RECORD(op_bundle_list),
     [OP_RECEIVE_WITHDRAW] = RECORD(op_receive_withdraw),
 };
 
@@ -4317,6 +4500,11 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_JOB_STATUS] = RECORD(op_job_reply),
     [OP_JOB_WAIT] = RECORD(op_job_reply),
     [OP_JOB_LIST] = RECORD(op_job_list_reply),
+    [OP_BUNDLE_OPEN] = RECORD(op_bundle_reply),
+    [OP_BUNDLE_CLOSE] = RECORD(op_bundle_reply),
+    [OP_BUNDLE_CANCEL] = RECORD(op_bundle_reply),
+    [OP_BUNDLE_SHOW] = RECORD(op_bundle_reply),
+    [OP_BUNDLE_LIST] = RECORD(op_bundle_list_reply),
     [OP_RECEIVE_WITHDRAW] = {.name = "nothing"},
 };
 

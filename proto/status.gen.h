@@ -44,6 +44,7 @@
     X(HF_E_IN_USE, -36, "InUse", CLIENT, "still in use") \
     X(HF_E_PUSH_TARGET_CHANGED, -37, "PushTargetChanged", CLIENT, "the push target was changed or removed") \
     X(HF_E_FROZEN, -38, "Frozen", RETRIABLE, "the queue, topic or feature is frozen") \
-    X(HF_E_ALREADY_DECIDED, -39, "AlreadyDecided", CLIENT, "the prepared message was decided the other way")
+    X(HF_E_ALREADY_DECIDED, -39, "AlreadyDecided", CLIENT, "the prepared message was decided the other way") \
+    X(HF_E_BUNDLE_ENDED, -48, "BundleEnded", CLIENT, "the bundle has finished, or was cancelled or abandoned")
 
 #endif

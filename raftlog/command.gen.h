@@ -56,7 +56,10 @@
     X(THAW, thaw, LIMIT_FIRE, false) \
     X(RETRYING_CHANGE, retrying_change, LIMIT_FIRE, false) \
     X(RECUR_RUN, recur_run, 8, true) \
-    X(RECOVER, recover, request->recover.count, true)
+    X(RECOVER, recover, request->recover.count, true) \
+    X(BUNDLE_OPEN, bundle_open, 1, true) \
+    X(BUNDLE_CLOSE, bundle_close, 8, true) \
+    X(BUNDLE_CANCEL, bundle_cancel, 1, false)
 
 /* The highest level that any operation or field needs. */
 #define COMMAND_LEVEL_NEEDED 7u

@@ -102,6 +102,8 @@
  *      the commands RETRYING_CHANGE and RECUR_RUN; errors are selected masked, or by a part (failed.h)
  *      the history of jobs (history/history.h): `keep_finished`, which `retain_acked` implies; an ack
  *      with `result`, an extend with `progress`, a purge with `history`
+ *      bundles (bundle/bundle.h): the commands BUNDLE_OPEN, BUNDLE_CLOSE and BUNDLE_CANCEL; a message
+ *      with `bundle`
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -351,7 +351,7 @@ static int change(struct tool *t, struct hf_change *change)
                                   json_integer((json_int_t)changed.version));
     }
     if (change->key != NULL) {
-        (void)json_object_set_new(line, "skipped", json_integer((json_int_t)left.left));
+        (void)json_object_set_new(line, "skipped", json_integer((json_int_t)report.left));
     }
     tool_print(line);
     return report_left(t, change, &report);

@@ -54,6 +54,8 @@ nav:
               - docs/applications.md
               - Examples: docs/examples/README.md
           - docs/http.md
+          - Job status and results: docs/jobs.md
+          - Bundles of jobs: docs/bundles.md
           - docs/topics.md
           - docs/push.md
           - docs/troubleshooting.md

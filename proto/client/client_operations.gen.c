@@ -75,6 +75,11 @@ bool client_may_repeat(const struct op_request *r)
     case OP_JOB_STATUS:
     case OP_JOB_WAIT:
     case OP_JOB_LIST:
+    case OP_BUNDLE_OPEN:
+    case OP_BUNDLE_CLOSE:
+    case OP_BUNDLE_CANCEL:
+    case OP_BUNDLE_SHOW:
+    case OP_BUNDLE_LIST:
         return true;
     case OP_QUEUE_PURGE:
         return r->queue_purge.before.set ||

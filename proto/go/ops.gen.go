@@ -618,7 +618,8 @@ func (o Ops) Recover(ctx context.Context, request wire.RecoverRequest) (*wire.Re
 // JobStatus: Get the status of a job in any state, by id or key. If several jobs have the key, it is the oldest
 // one that has not ended, or else the one that ended last. A job that has ended is known for as long as the
 // queue's keep_finished or retain_acked says. Without such a history, only its state is known, by its id and for
-// about five minutes. A job that is not known has the state unknown, which is not an error.
+// about five minutes. A job that is not known has the state unknown, which is not an error. A key that is the
+// name of one of the queue's bundles selects its final job, which has a provisional id until it is sent.
 func (o Ops) JobStatus(ctx context.Context, request wire.JobStatusRequest) (*wire.JobReply, error) {
 	return ask[wire.JobReply](ctx, o.client, &request)
 }
@@ -638,6 +639,41 @@ func (o Ops) JobWait(ctx context.Context, request wire.JobWaitRequest) (*wire.Jo
 // One request visits at most 16384 jobs, so a page may be empty although it has a cursor.
 func (o Ops) JobList(ctx context.Context, request wire.JobListRequest) (*wire.JobListReply, error) {
 	return ask[wire.JobListReply](ctx, o.client, &request)
+}
+
+// BundleOpen: Open a bundle of jobs. A bundle belongs to the queue that gets its final job. Sends to any queue
+// join it with bundle and bundle_queue. If the queue has a bundle of this name, in any state, nothing changes
+// and the response describes that bundle.
+func (o Ops) BundleOpen(ctx context.Context, request wire.BundleOpenRequest) (*wire.BundleReply, error) {
+	return ask[wire.BundleReply](ctx, o.client, &request)
+}
+
+// BundleClose: Close a bundle, and give it its final job. That job is sent exactly once, in the same step in
+// which the last part ends, or now if none is left. It gets the bundle's name as a further key, and the
+// attributes bundle, bundle_succeeded, bundle_dead and bundle_removed. The queue takes it even if it is full or
+// paused. Parts can still join until then. Closing a bundle again changes nothing. Fails with BundleEnded if it
+// was cancelled or abandoned.
+func (o Ops) BundleClose(ctx context.Context, request wire.BundleCloseRequest) (*wire.BundleReply, error) {
+	return ask[wire.BundleReply](ctx, o.client, &request)
+}
+
+// BundleCancel: Cancel a bundle and its parts. The final job is never sent, and no further part can join. The
+// parts that wait or run are cancelled in steps after the response. Dead parts stay where they are. Fails with
+// BundleEnded if the bundle has finished.
+func (o Ops) BundleCancel(ctx context.Context, request wire.BundleCancelRequest) (*wire.BundleReply, error) {
+	return ask[wire.BundleReply](ctx, o.client, &request)
+}
+
+// BundleShow: Get the state and the counts of a bundle. The response also names the first of the parts that have
+// not ended.
+func (o Ops) BundleShow(ctx context.Context, request wire.BundleShowRequest) (*wire.BundleReply, error) {
+	return ask[wire.BundleReply](ctx, o.client, &request)
+}
+
+// BundleList: List the bundles of a queue. They are ordered by name, and returned in pages. A bundle that has
+// ended is kept for a day, or for as long as the queue keeps finished jobs if that is longer.
+func (o Ops) BundleList(ctx context.Context, request wire.BundleListRequest) (*wire.BundleListReply, error) {
+	return ask[wire.BundleListReply](ctx, o.client, &request)
 }
 
 // ReceiveWithdraw: End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response

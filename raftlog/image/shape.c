@@ -26,6 +26,7 @@
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/retrying.h"
 #include "raftlog/machine/history/record.h"
+#include "raftlog/machine/bundle/bundle.h"
 #include "raftlog/machine/owner.h"
 
 #define ANY UINT32_MAX
@@ -82,6 +83,7 @@ static const struct {
     [TREE_PUSH] = {1, LIMIT_QUEUE_NAME, TARGET_HEAD_BYTES, TARGET_BYTES_MAX},
     [TREE_RETRYING] = {RETRYING_KEY_BYTES, RETRYING_KEY_BYTES, 8, 8},
     [TREE_CHECKS] = {4 + 1 + 1 + 20, 4 + 1 + LIMIT_USER + 20, 1, 1},
+    [TREE_BUNDLE] = {BUNDLE_PREFIX_BYTES + 1, BUNDLE_NAME_KEY_BYTES, 1, BUNDLE_FINAL_BYTES},
     [TREE_DEFERRED] = {1, ANY, 1, ANY},
     [TREE_HISTORY] = {HISTORY_KEY_BYTES, HISTORY_KEY_BYTES_MAX, 1, ANY},
     [TREE_SKIPPING] = {1 + 1 + 4, LIMIT_QUEUE_NAME + 1 + 4, 8, 8},
@@ -193,6 +195,8 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         return group_rate_is_sound(key, value);
     case TREE_DEFERRED:
         return deferred_is_sound(key, value);
+    case TREE_BUNDLE:
+        return bundle_is_sound(key, value);
     case TREE_HISTORY:
         return history_is_sound(key, value);
     case TREE_AGE:

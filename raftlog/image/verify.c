@@ -25,6 +25,7 @@
 #include "raftlog/machine/routing/publisher.h"
 #include "raftlog/machine/owner.h"
 #include "raftlog/machine/history/history_check.h"
+#include "raftlog/machine/bundle/bundle_check.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -229,6 +230,10 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     if (seen->places++ != 0) {
         return wrong(v, "message %llu is in two places", (unsigned long long)id);
     }
+    if (!bundle_check_part(v->m, id, &slot)) {
+        return wrong(v, "the bundle of message %llu does not count it as its slot says",
+                     (unsigned long long)id);
+    }
     if (((slot.flags & SLOT_COPY) != 0) != seen->copy) {
         return wrong(v, "slot and record of message %llu differ in SLOT_COPY",
                      (unsigned long long)id);
@@ -263,7 +268,8 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     }
     must_be_moved = slot.arrival != 0 || slot.version != 0 ||
                     (state == MESSAGE_SCHEDULED && slot.position_ms != at_ms) ||
-                    (state == MESSAGE_LEASED && ((slot.flags & SLOT_KEYED) != 0 || queue_is_holding(q)));
+                    (state == MESSAGE_LEASED && ((slot.flags & SLOT_KEYED) != 0 || queue_is_holding(q) ||
+                                                 slot.part != PART_NONE));
     if (((slot.flags & SLOT_MOVED) != 0) != must_be_moved &&
         (must_be_moved || state != MESSAGE_LEASED)) {
         return wrong(v, "message %llu in state %d %s a record of its place",
@@ -1060,6 +1066,10 @@ static int read_all(struct verify *v)
 
     if (fault != NULL) {
         return wrong(v, "the history of queue %u is damaged: %s", queue, fault);
+    }
+    fault = bundle_check(v->m, v->view);
+    if (fault != NULL) {
+        return wrong(v, "%s", fault);
     }
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         int rc = owner_each_unfrozen(v->m, v->view, steps[i].tree, steps[i].each, v);

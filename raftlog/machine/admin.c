@@ -358,6 +358,12 @@ int check_queue_delete(struct machine *m, const struct op_queue_delete *op,
             "the queue holds %llu messages: delete it with force, or empty it first",
             (unsigned long long)queue_messages(q));
     }
+    if (!op->force && q->bundles != 0) {
+        return refuse(&m->arena, error, HF_E_QUEUE_NOT_EMPTY, "queue",
+                      "the queue has %llu bundles that have not ended: delete it with "
+                      "force, or cancel them first",
+                      (unsigned long long)q->bundles);
+    }
     source = queue_find_source(&m->queues, op->queue);
     if (!op->force && source != NULL) {
         return refuse(&m->arena, error,
@@ -395,7 +401,7 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
         timers_wake(m);
     }
     /* Below level 7, the rules and dedup ids of an empty queue stayed until they were due. */
-    if (q->rate.group_due_ms != 0 || history_count(q) != 0 ||
+    if (q->rate.group_due_ms != 0 || history_count(q) != 0 || q->bundle_bytes != 0 ||
         (m->level >= 7 && (q->rules > 0 || (!queue_is_frozen(q) && once_any(m, q))))) {
         q->flags |= QUEUE_SWEEPING;
         sweep_expect(m, q);

@@ -233,4 +233,16 @@ int check_recover(struct machine *m, const struct op_recover *op,
                   struct op_error *error);
 void apply_recover(struct machine *m, const struct apply *a);
 
+int check_bundle_open(struct machine *m, const struct op_bundle_open *op,
+                      struct op_error *error);
+void apply_bundle_open(struct machine *m, const struct apply *a);
+
+int check_bundle_close(struct machine *m, const struct op_bundle_close *op,
+                       struct op_error *error);
+void apply_bundle_close(struct machine *m, const struct apply *a);
+
+int check_bundle_cancel(struct machine *m, const struct op_bundle_cancel *op,
+                        struct op_error *error);
+void apply_bundle_cancel(struct machine *m, const struct apply *a);
+
 #endif

@@ -66,6 +66,10 @@ int send_check(struct machine *m, const struct queue *q, const struct op_send_en
 void send_message(struct machine *m, struct queue *q, const struct op_send_entry *e,
                   struct op_send_result *result);
 
+/* The same for a message that has no delay and no dedup id, whatever the queue's limits say.
+ * Returns its id. */
+uint64_t send_regardless(struct machine *m, struct queue *q, const struct op_send_entry *e);
+
 /* May the queue take a copy now, and when does it become ready? */
 int send_check_copy(struct machine *m, struct queue *q,
                     const struct op_send_entry *e, int64_t *due_ms,

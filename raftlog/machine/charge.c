@@ -23,7 +23,7 @@ uint64_t queue_purgeable_bytes(const struct queue *q)
 uint64_t queue_charged_bytes(const struct queue *q)
 {
     return CHARGE_QUEUE_BYTES + q->config.labels.len + queue_purgeable_bytes(q) +
-           q->record_bytes + q->definition_bytes + q->history.bytes +
+           q->record_bytes + q->definition_bytes + q->history.bytes + q->bundle_bytes +
            (q->push_version != 0 ? CHARGE_PUSH_TARGET_BYTES : 0);
 }
 
@@ -79,7 +79,8 @@ uint32_t charge_of_fields(const struct op_send_entry *e)
     return charge_of_keys(e->keys) + charge_of_field(e->tag) +
            charge_of_field(e->group) + charge_of_field(e->dedup_id) +
            charge_of_field(e->retry) + charge_of_field(e->publisher) +
-           charge_of_field(e->checker) + (e->ttl.set ? CHARGE_FIELD_BYTES : 0);
+           charge_of_field(e->checker) +
+           (e->bundle.data != NULL ? 2 * CHARGE_FIELD_BYTES : 0) + (e->ttl.set ? CHARGE_FIELD_BYTES : 0);
 }
 
 uint64_t charge_of_entry(const struct op_send_entry *e)

@@ -1,6 +1,7 @@
 /* delivery.c: from slot and record to an answer. */
 #include "raftlog/machine/delivery.h"
 
+#include "raftlog/machine/bundle/part.h"
 #include "proto/error_text.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/partition.h"
@@ -60,6 +61,17 @@ static void describe_letters(struct machine *m, uint64_t id, struct arena *arena
     out->dead_letter_count = count;
 }
 
+static void describe_bundle(struct machine *m, uint64_t id, struct arena *arena,
+                            struct op_message *out, int *rc)
+{
+    struct bundle b;
+
+    if (part_bundle(m, id, &b)) {
+        out->bundle = copy_bytes(arena, b.name, b.name_len, rc);
+        out->bundle_queue = copy_bytes(arena, b.queue->name, b.queue->name_len, rc);
+    }
+}
+
 int delivery_describe(struct machine *m, const struct queue *q, uint64_t id,
                       const struct slot *slot, struct place place, struct arena *arena,
                       struct op_message *out)
@@ -106,6 +118,9 @@ int delivery_describe(struct machine *m, const struct queue *q, uint64_t id,
     out->leased_since = place.state == MESSAGE_LEASED ? slot->since_ms : 0;
     out->consumer = copy_bytes(arena, slot->consumer, slot->consumer_len, &rc);
     out->last_error = copy_bytes(arena, slot->error, slot->error_len, &rc);
+    if (slot->part != PART_NONE) {
+        describe_bundle(m, id, arena, out, &rc);
+    }
     if (slot->arrival != 0) {
         describe_letters(m, id, arena, out, &rc);
     }

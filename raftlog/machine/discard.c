@@ -2,6 +2,7 @@
 #include "raftlog/machine/discard.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/bundle/part.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/owner.h"
 #include "raftlog/machine/sweep.h"
@@ -92,6 +93,16 @@ static bool discard_indexes(struct machine *m, const struct queue *q, uint32_t *
 
 /* ---- the messages ---- */
 
+/* Otherwise its bundle would wait for ever. A part is never a copy of a publish. */
+static void release_part(struct machine *m, uint64_t id, struct slice record)
+{
+    struct message message;
+
+    if (message_decode_header(record, &message) && message.original == 0) {
+        part_discard(m, id);
+    }
+}
+
 /* Delete the record under the cursor if it is to go. Returns whether it did. */
 static bool visit(struct machine *m, const struct queue *q, enum store_tree tree,
                   uint64_t id, struct slice value)
@@ -102,6 +113,7 @@ static bool visit(struct machine *m, const struct queue *q, enum store_tree tree
         if (owner_of_message(m->store, id, value) != q->number) {
             return false;
         }
+        release_part(m, id, value);
         message_discard(m->store, id);
         return true;
     }

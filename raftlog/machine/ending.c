@@ -1,6 +1,7 @@
 /* ending.c: see ending.h. */
 #include "raftlog/machine/ending.h"
 
+#include "raftlog/machine/bundle/part.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/place.h"
 
@@ -38,8 +39,8 @@ static void announce_interruption(struct machine *m, const struct queue *q, uint
     }
 }
 
-void ending_note(struct machine *m, struct queue *q, uint64_t id,
-                 const struct slot *slot, const struct ending *ending)
+enum part_state ending_note(struct machine *m, struct queue *q, uint64_t id,
+                            const struct slot *slot, const struct ending *ending)
 {
     history_record(m, q, id, slot, ending);
     if (ending->kind == ENDING_CANCELLED && ending->was_running) {
@@ -47,6 +48,7 @@ void ending_note(struct machine *m, struct queue *q, uint64_t id,
     } else {
         ending_announce(m, q, id);
     }
+    return slot->part != PART_NONE ? part_leaves(m, id, slot, ending->kind) : PART_NONE;
 }
 
 static enum gone_reason tombstone_of(enum ending_kind kind)
@@ -65,7 +67,7 @@ static enum gone_reason tombstone_of(enum ending_kind kind)
 uint32_t ending_remove(struct machine *m, struct queue *q, uint64_t id,
                        const struct slot *slot, const struct ending *ending)
 {
-    ending_note(m, q, id, slot, ending);
+    (void)ending_note(m, q, id, slot, ending);
     gone_put(m, id, tombstone_of(ending->kind));
     return place_forget(m, q, id, slot);
 }

@@ -2,9 +2,9 @@
  *
  * A message can leave in many ways: by an ack, a cancel, its ttl, a purge, a full queue, or a move
  * to another queue. Several features must see all of them. So each of those paths calls
- * ending_note, which records the job in the queue's history (history.h) and tells the leader, where
- * callers may wait for it. A path that forgets the call leaves a job without a status, which the
- * model finds.
+ * ending_note, which records the job in the queue's history (history.h), counts it in its bundle
+ * (bundle/part.h), and tells the leader, where callers may wait for it. A path that forgets the call
+ * leaves a job without a status, which the model finds.
  *
  * A purge of a whole queue only raises its floor. Its messages end here later, one by one, when the
  * sweep removes them. A replacement under a dedup id is no ending, because the job keeps its id. */
@@ -33,16 +33,18 @@ struct ending {
     struct slice result;    /* For ENDING_DONE; it may be absent. */
 };
 
-/* The message has left its place in `q`, and still has its record. */
-void ending_note(struct machine *m, struct queue *q, uint64_t id,
-                 const struct slot *slot, const struct ending *ending);
+/* The message has left its place in `q`, and still has its record. If the caller stores the slot
+ * again, it must set its `part` to the result. */
+enum part_state ending_note(struct machine *m, struct queue *q, uint64_t id,
+                            const struct slot *slot, const struct ending *ending);
 
 /* The same for a message that is deleted without an ack. This also leaves its tombstone and
  * removes its records. Returns how many there were. */
 uint32_t ending_remove(struct machine *m, struct queue *q, uint64_t id,
                        const struct slot *slot, const struct ending *ending);
 
-/* Tell only the leader that a message is parked, or with id 0 that the whole queue was purged. */
+/* Tell only the leader that a message is parked, that the bundle with this number has ended, or with
+ * id 0 that the whole queue was purged. */
 void ending_announce(struct machine *m, const struct queue *q, uint64_t id);
 
 #endif

@@ -12,6 +12,7 @@
 #include "proto/planted.h"
 #include "raftlog/level.h"
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/bundle/final_job.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/cancel_attempt.h"
 #include "raftlog/machine/prefetch.h"
@@ -221,6 +222,10 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
     m->activity =
         (struct activity){.in_entry = true, .in_command = true, .type = command.type};
     has_begun = apply_command(m, &command, &request, &reply, outcome != NULL, &worst);
+    if (m->complete_count > 0) {
+        cost_add(&worst, &(struct cost){.reads = 1}, m->complete_count);
+        final_job_after_command(m);
+    }
     m->activity = (struct activity){.in_entry = true};
     budget_book(m);
     if (!has_begun) {

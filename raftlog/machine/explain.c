@@ -1,6 +1,8 @@
 /* explain.c: see explain.h. The tests for a ready message follow those of receive.c. */
 #include "raftlog/machine/explain.h"
 
+#include "raftlog/machine/bundle/show.h"
+#include "raftlog/machine/history/history.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/keys.h"
@@ -375,6 +377,26 @@ static enum explain_reason reason_of_tombstone(struct explaining *x, uint64_t id
     }
 }
 
+static void explain_recorded(struct explaining *x, const struct history_job *job)
+{
+    static const enum explain_reason reasons[] = {
+        [ENDING_DONE] = EXPLAIN_ACKED,       [ENDING_CANCELLED] = EXPLAIN_CANCELLED,
+        [ENDING_EXPIRED] = EXPLAIN_EXPIRED,  [ENDING_PURGED] = EXPLAIN_PURGED,
+        [ENDING_DISPLACED] = EXPLAIN_PURGED, [ENDING_DELETED] = EXPLAIN_CANCELLED,
+        [ENDING_MOVED] = EXPLAIN_MOVED,      [ENDING_DEAD] = EXPLAIN_DEAD_LETTERED};
+    struct explanation *out = x->out;
+
+    out->reason = reasons[job->kind];
+    out->message.id = machine_message_id(x->m, job->sent_ms, job->id);
+    out->message.failures =
+        job->dead_reason == DEAD_DELIVERIES ? job->deliveries : job->failures;
+    out->message.error = keep(x, job->error.data, job->error.len);
+    out->moved_to = keep(x, job->moved_to.data, job->moved_to.len);
+    out->dead_reason = dead_reason_name((enum dead_reason)job->dead_reason);
+    out->gone_ms = job->ended_ms;
+    out->gone_is_exact = true;
+}
+
 static void explain_gone(struct explaining *x, struct message_id id)
 {
     struct explanation *out = x->out;
@@ -382,6 +404,7 @@ static void explain_gone(struct explaining *x, struct message_id id)
     struct message message;
     struct slot slot;
     struct place place;
+    struct history_job job;
     bool stored = id.low != 0 && message_peek(x->m->store, id.low, &message);
 
     if (id.low == 0 ||
@@ -393,6 +416,11 @@ static void explain_gone(struct explaining *x, struct message_id id)
         (place_find(x->m, holder, id.low, &slot, &place) ||
          place.state == MESSAGE_LEASED)) {
         explain_elsewhere(x, holder, id.low, &message);
+        return;
+    }
+    if ((!stored || holder != x->q) && history_find(x->m, x->q, id.low, &job) &&
+        (id.high == 0 || id.high == machine_message_id(x->m, job.sent_ms, id.low).high)) {
+        explain_recorded(x, &job);
         return;
     }
     if (stored && holder == x->q && acked_when(x->m, x->q, id.low, &out->gone_ms)) {
@@ -408,13 +436,31 @@ static void explain_gone(struct explaining *x, struct message_id id)
 
 /* ---- the three questions ---- */
 
+static void explain_bundle(struct explaining *x, const struct bundle *b)
+{
+    struct op_bundle_reply shown = {.parts = &x->out->part};
+
+    x->out->reason = EXPLAIN_BUNDLE;
+    if (!bundle_describe(x->m, b, x->arena, &x->out->bundle) ||
+        !bundle_show_parts(x->m, b, 1, x->arena, &shown)) {
+        x->out_of_memory = true;
+    }
+}
+
 static void explain_key(struct explaining *x, struct slice key)
 {
+    uint64_t number = x->q->history.next;
     uint64_t first = 0;
     uint64_t id = 0;
+    struct history_job job;
+    struct bundle b;
     struct slot slot;
     struct place place;
 
+    if (bundle_find(x->m, x->q, key, &b) && b.final_id == 0) {
+        explain_bundle(x, &b);
+        return;
+    }
     for (uint32_t n = 0;
          !STEP_REACHED(EXPLAIN_PEERS, n) && keys_next(x->m, x->q->number, key, &id);
          n++) {
@@ -426,6 +472,9 @@ static void explain_key(struct explaining *x, struct slice key)
         (void)explain_live(x, (struct message_id){0, first}); /* it was just found */
     } else if (failed_find_key(x->m, x->q, key, &id) != NULL) {
         explain_gone(x, (struct message_id){0, id});
+    } else if (history_previous_with_key(x->m, x->q, key, &number) &&
+               history_get(x->m, x->q, number, &job)) {
+        explain_recorded(x, &job);
     }
 }
 
@@ -495,6 +544,8 @@ int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_
     *out = (struct explanation){.queue = x.q->number,
                                 .leased = x.q->leased,
                                 .period_ms = x.q->config.value[QUEUE_rate_period],
+                                .keeps_history = history_keep_ms(m, x.q) != 0,
+                                .bundles = x.q->bundles,
                                 .dead = x.q->parked + x.q->dead_away};
     if (op->has_id) {
         if (!explain_live(&x, op->id)) {

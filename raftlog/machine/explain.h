@@ -27,6 +27,7 @@
     X(PUSH_HELD, push_held)                                                            \
     X(PUSH_STOPPED, push_stopped)                                                      \
     X(PUSH_NO_GATEWAY, push_no_gateway)                                                \
+    X(BUNDLE, bundle)                                                                  \
     X(DEAD_LETTERED, dead_lettered)                                                    \
     X(MOVED, moved)                                                                    \
     X(ACKED, acked)                                                                    \
@@ -86,6 +87,12 @@ struct explanation {
      * message back. */
     bool is_retriable;
     const char *dead_reason; /* as in a message's `dead_letters` */
+    bool keeps_history;
+    /* With EXPLAIN_BUNDLE: the bundle whose final job was not sent, and its first part that has
+     * not ended, if there is one. */
+    struct op_bundle_info bundle;
+    struct op_bundle_part part;
+    uint64_t bundles; /* The bundles of the queue that have not ended. */
 };
 
 /* Slices of `out` live in the arena. HF_E_QUEUE_NOT_FOUND, HF_E_MEMORY_LOW: `error` is set. */

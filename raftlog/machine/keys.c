@@ -82,6 +82,51 @@ uint32_t keys_distinct(struct slice keys, struct slice out[LIMIT_KEYS])
     return count;
 }
 
+bool keys_include(struct slice keys, struct slice key, uint32_t *count)
+{
+    struct pack_reader r;
+    struct slice one;
+    bool found = false;
+
+    *count = 0;
+    if (keys.data == NULL) {
+        return false;
+    }
+    pack_reader_init(&r, keys);
+    if (pack_read_array(&r, count) != HF_OK) {
+        return false;
+    }
+    for (uint32_t i = 0; i < *count && pack_read_bytes(&r, &one) == HF_OK; i++) {
+        found = found || slice_equal(one, key);
+    }
+    return found;
+}
+
+struct slice keys_with(struct slice keys, struct slice key, struct arena *arena)
+{
+    struct op_buffer list = {0};
+    struct pack_reader r;
+    struct slice merged = {NULL, 0};
+    struct slice one;
+    uint32_t count;
+
+    if (keys_include(keys, key, &count)) {
+        return keys;
+    }
+    pack_array(&list, count + 1);
+    pack_text(&list, key);
+    if (open_keys(&r, keys)) {
+        while (pack_read_bytes(&r, &one) == HF_OK) {
+            pack_text(&list, one);
+        }
+    }
+    if (!list.failed) {
+        merged = slice_of(arena_copy(arena, list.data, list.len), list.len);
+    }
+    op_buffer_done(&list);
+    return merged;
+}
+
 struct slice keys_of(struct machine *m, uint64_t id, uint8_t copy[MESSAGE_KEYS_MAX])
 {
     struct slice keys = {NULL, 0};

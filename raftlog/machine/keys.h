@@ -17,6 +17,10 @@ bool keys_any(struct slice keys);
 
 /* The different keys of such an array, which they borrow from. Returns how many there are. */
 uint32_t keys_distinct(struct slice keys, struct slice out[LIMIT_KEYS]);
+/* Whether the array has this key. *count becomes its length. */
+bool keys_include(struct slice keys, struct slice key, uint32_t *count);
+/* The array with this key at its front, unless it has it. Absent if the arena has no memory. */
+struct slice keys_with(struct slice keys, struct slice key, struct arena *arena);
 /* The array in the record of a message, copied out of the store's pages. */
 struct slice keys_of(struct machine *m, uint64_t id, uint8_t copy[MESSAGE_KEYS_MAX]);
 

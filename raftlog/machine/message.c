@@ -23,6 +23,7 @@
 #define MARK_SUSPICION 3u
 #define MARK_EXCUSED   4u
 #define MARK_CHARGED   8u
+#define MARK_PART_SHIFT 4u
 
 static bool slot_is_fresh(const struct slot *slot)
 {
@@ -38,7 +39,8 @@ static size_t encode_form(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
     uint8_t *p;
 
     at[0] = fresh ? 1 : slot->arrival == 0 ? 2 : slot->redriven_ms == 0 ? 3 : 4;
-    at[1] = (uint8_t)(slot->suspicion | (slot->excused ? MARK_EXCUSED : 0));
+    at[1] = (uint8_t)(slot->suspicion | (slot->excused ? MARK_EXCUSED : 0) |
+                      slot->part << MARK_PART_SHIFT);
     bytes_put_u16(at + 2, slot->flags);
     bytes_put_u32(at + 4, slot->priority);
     bytes_put_u32(at + 8, slot->bytes);
@@ -100,6 +102,7 @@ int slot_decode(struct slice value, struct slot *slot)
     }
     slot->suspicion = at[1] & MARK_SUSPICION;
     slot->excused = (at[1] & MARK_EXCUSED) != 0;
+    slot->part = (at[1] >> MARK_PART_SHIFT) & PART_DEAD_LETTER;
     slot->flags = bytes_get_u16(at + 2);
     slot->priority = bytes_get_u32(at + 4);
     slot->bytes = bytes_get_u32(at + 8);
@@ -193,6 +196,7 @@ static void entry_fields(const struct op_send_entry *e, uint8_t ttl[8],
     out[FIELD_RETRY] = e->retry;
     out[FIELD_PUBLISHER] = e->publisher;
     out[FIELD_CHECKER] = e->checker;
+    out[FIELD_PART_OF] = e->part_of;
     out[FIELD_TTL] = (struct slice){NULL, 0};
     if (e->ttl.set) {
         bytes_put_i64(ttl, e->ttl.value);

@@ -32,7 +32,7 @@
  *     0  u8 form: 1 = never delivered, 2 = full, 3 = full, and it has moved,
  *        4 = as 3, and it was redriven (from level 4 on)
  *     1  u8 from level 5 on: bits 0 and 1 the suspicion, bit 2 excused (lease/suspect.h);
- *        from level 7 on: bit 3, the slot ends with its side bytes
+ *        from level 7 on: bit 3, the slot ends with its side bytes; bits 4 and 5 its part_state
  *     2  u16 flags (SLOT_...)
  *     4  u32 priority    8  u32 bytes of body and attributes
  *    12  i64 position    [form 1 ends here, at 20]
@@ -63,8 +63,12 @@ enum message_field {
     FIELD_TTL = 7, /* i64 */
     FIELD_PUBLISHER = 8, /* from level 5 on: routing/publisher.h */
     FIELD_CHECKER = 9,   /* from level 6 on: the same */
-    FIELDS = 10
+    FIELD_PART_OF = 10,   /* from level 7 on: bundle/part.h */
+    FIELDS = 11
 };
+
+/* How the bundle of a message counts it: bundle/part.h. */
+enum part_state { PART_NONE, PART_PENDING, PART_PARKED, PART_DEAD_LETTER };
 
 #define SLOT_CUT   1u /* the payload is in parts */
 #define SLOT_GROUPED 128u /* it has a group: see group.h */
@@ -96,6 +100,7 @@ struct slot {
     uint16_t flags;
     uint8_t suspicion; /* enum suspicion */
     bool excused;
+    uint8_t part; /* enum part_state */
     uint16_t side_bytes; /* The charge for its fields and its dead-letter moves: charge.h. */
     uint32_t priority;
     uint32_t bytes;

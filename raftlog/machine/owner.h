@@ -11,7 +11,8 @@
 
 #include "raftlog/machine/state.h"
 
-/* Recurring rules, subscriptions, pauses and push targets are settings, and are in neither group. */
+/* Recurring rules, subscriptions, pauses, push targets and bundles are settings, and are in neither
+ * group. */
 enum owner_key { OWNER_NONE, OWNER_BY_QUEUE, OWNER_BY_MESSAGE };
 
 enum owner_key owner_key_of(enum store_tree tree);

@@ -1,6 +1,7 @@
 /* place.c: index entries, and the counters that follow them. */
 #include "raftlog/machine/place.h"
 
+#include "raftlog/machine/bundle/part.h"
 #include "proto/check.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/charge.h"
@@ -103,7 +104,8 @@ static void note_moved(struct machine *m, const struct queue *q, uint64_t id,
                        struct slot *slot, struct place place)
 {
     bool away = slot->arrival != 0;
-    bool keyed = (slot->flags & SLOT_KEYED) != 0;
+    /* A key or a bundle leads to the message, which must then be found without a receipt. */
+    bool keyed = (slot->flags & SLOT_KEYED) != 0 || slot->part != PART_NONE;
     /* The receipt of an earlier delivery does not know the deadline of this one. */
     bool again = m->level >= 4 && slot->epoch > 1;
     bool needed =
@@ -140,6 +142,9 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
 
     if (place.state != MESSAGE_PARKED) {
         slot->flags &= (uint16_t)~SLOT_STRANDED;
+    }
+    if (slot->part != PART_NONE) {
+        part_enters(m, id, slot, place.state);
     }
     note_moved(m, q, id, slot, place);
     charge_slot_stored(m, q, slot);
@@ -330,7 +335,7 @@ void place_forget_but_parts(struct machine *m, struct queue *q, uint64_t id,
 uint32_t place_sweep(struct machine *m, struct queue *q, uint64_t id,
                      const struct slot *slot)
 {
-    ending_note(m, q, id, slot, &(struct ending){.kind = ENDING_PURGED});
+    (void)ending_note(m, q, id, slot, &(struct ending){.kind = ENDING_PURGED});
     return place_sweep_acked(m, q, id, slot);
 }
 
@@ -696,6 +701,7 @@ void place_settle_retention(struct machine *m, struct queue *q)
         oldest == INT64_MAX ? INT64_MAX : place_retention_end(q, oldest);
     once_expect(m, q);
     history_expect(m, q);
+    bundle_expect(m, q);
     queue_changed(&m->queues, q);
     queue_touch(&m->queues, q);
 }

@@ -15,7 +15,7 @@
  * extended lease, a retry delay, every place in another queue and of a message that was
  * modified (its version is not 0); and the lease of a message with keys, which is found
  * without a receipt. From level 4 on, also the lease of every delivery but the first,
- * and every lease in a holding queue.
+ * and every lease in a holding queue. From level 7 on, also the lease of a part of a bundle.
  *
  * I4: each live message has exactly one entry, counted in its queue's hot record.
  * I5: a slot carries SLOT_MOVED exactly when there is a `moved` record. */

@@ -135,8 +135,10 @@ static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX]
     bytes_put_u64(at + 352, q->side_bytes);
     bytes_put_u64(at + 360, q->record_bytes);
     bytes_put_u64(at + 368, q->unswept_bytes);
+    bytes_put_u64(at + 376, q->bundles);
+    bytes_put_u64(at + 384, q->bundle_bytes);
     if (q->history.next != 0 || q->history.notes != 0 || q->side_bytes != 0 ||
-        q->record_bytes != 0 || q->unswept_bytes != 0) {
+        q->record_bytes != 0 || q->unswept_bytes != 0 || q->bundle_bytes != 0) {
         return QUEUE_HOT_BYTES_MAX;
     }
     return q->retrying != 0 ? QUEUE_HOT_RETRY_BYTES : len;
@@ -155,6 +157,8 @@ static void tail_decode(struct queue *q, struct slice hot)
         q->side_bytes = bytes_get_u64(hot.data + 352);
         q->record_bytes = bytes_get_u64(hot.data + 360);
         q->unswept_bytes = bytes_get_u64(hot.data + 368);
+        q->bundles = bytes_get_u64(hot.data + 376);
+        q->bundle_bytes = bytes_get_u64(hot.data + 384);
     }
 }
 

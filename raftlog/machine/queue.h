@@ -6,7 +6,7 @@
  * once per commit.
  *
  * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4), or 320 while
- * messages wait for a retry (level 5), or 376 while a later member is not 0 (level 7):
+ * messages wait for a retry (level 5), or 392 while a later member is not 0 (level 7):
  *     0  u64 ready   8 leased   16 scheduled   24 parked   32 acked   40 bytes
  *    48  u64 sent   56 received   64 acked_total   72 failed   80 dead_lettered
  *    88  u64 expired   96 purged
@@ -26,6 +26,7 @@
  *   312  u64 scheduled messages that wait for a retry (lease/retrying.h)
  *   320  u64 first and 328 next number of its history   336  u64 notes   344  u64 bytes of both
  *   352  u64 side bytes   360  u64 record bytes   368  u64 unswept bytes (charge.h)
+ *   376  u64 bundles that have not ended   384  u64 the charge of all its bundles
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -71,7 +72,7 @@ enum lane {
 #define QUEUE_HOT_BYTES      256u
 #define QUEUE_HOT_RATE_BYTES 312u
 #define QUEUE_HOT_RETRY_BYTES 320u
-#define QUEUE_HOT_BYTES_MAX  376u
+#define QUEUE_HOT_BYTES_MAX  392u
 
 static inline bool queue_is_hot_length(size_t len)
 {
@@ -157,6 +158,8 @@ struct queue {
     uint64_t unpark_id;
     struct queue_rate rate;
     struct queue_history_counts history;
+    uint64_t bundles;      /* Those that have not ended: bundle/bundle.h. */
+    uint64_t bundle_bytes; /* The charge of all; 0 exactly if it has no record of one. */
     int64_t earliest_ms[LANES]; /* by lane; INT64_MAX = none. LANE_CHORE: retention */
     uint64_t salt;
     struct queue_config config;

@@ -2,6 +2,7 @@
  * get. Nothing here changes a record. */
 #include "raftlog/machine/read.h"
 
+#include "raftlog/machine/bundle/show.h"
 #include "raftlog/machine/lease/attempt.h"
 #include "proto/bytes.h"
 #include "proto/slice_ops.h"
@@ -303,6 +304,7 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->acked_bytes = q->acked_bytes;
     info->finished = history_count(q);
     info->history_bytes = q->history.bytes;
+    info->active_bundles = q->bundles;
     info->paused = (enum pause_mode)(pause_holds(m, q, PAUSE_BOTH) ? q->paused : 0);
 }
 
@@ -989,6 +991,8 @@ static void answer_read(struct machine *m, const struct op_request *request, int
         ROW(JOB_STATUS, status_read, &request->job_status);
         ROW(JOB_WAIT, status_read_for_wait, &request->job_wait);
         ROW(JOB_LIST, status_list, &request->job_list);
+        ROW(BUNDLE_SHOW, bundle_show, &request->bundle_show);
+        ROW(BUNDLE_LIST, bundle_list, &request->bundle_list);
         ROW(FAILED_LIST, machine_failed_list, &request->failed_list);
         ROW(RETRYING_LIST, machine_retrying_list, &request->retrying_list);
         ROW(SCHEDULE_COUNT, machine_schedule_count, &request->schedule_count);

@@ -1,5 +1,6 @@
 /* send.c: the send command: check each entry, number it, write it, place it. */
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/bundle/part.h"
 #include "raftlog/machine/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/displace.h"
@@ -201,8 +202,12 @@ static void make_room(struct machine *m, struct queue *q, struct once *once,
                       struct slot *slot)
 {
     place_drop(m, q, once->place.state);
+    if (once->slot.part != PART_NONE) {
+        part_discard(m, once->id);
+    }
     (void)place_forget(m, q, once->id, &once->slot);
     *slot = once->slot;
+    slot->part = PART_NONE;
     slot->flags = 0;
     slot->side_bytes = 0;
     slot->expires_ms = 0;
@@ -367,6 +372,9 @@ static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
     } else if (e->park) {
         place.state = MESSAGE_PARKED;
     }
+    if (e->part_of.data != NULL) {
+        part_join(m, id, slot, e->part_of);
+    }
     q->bytes += slot->bytes;
     place_put(m, q, id, slot, place);
     return place.state;
@@ -504,11 +512,45 @@ uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send
     return (uint32_t)(q->displaced - displaced);
 }
 
+uint64_t send_regardless(struct machine *m, struct queue *q, const struct op_send_entry *e)
+{
+    const uint64_t id = m->next_id++;
+    struct op_error none = {0};
+    int64_t due_ms = m->now_ms;
+    struct slot slot;
+
+    slot_init(&slot);
+    slot.priority = priority_of(q, e);
+    (void)send_decide_due(m, q, e, &due_ms, &none); /* It has no delay of its own. */
+    if (message_put(m->store, id, q->number, m->now_ms, due_ms, slot.priority, e)) {
+        slot.flags = SLOT_CUT;
+    }
+    (void)enter(m, q, id, e, due_ms, &slot);
+    q->sent++;
+    return id;
+}
+
+static void send_part(struct machine *m, struct queue *q, const struct op_send_entry *e,
+                      struct op_send_result *result)
+{
+    struct op_send_entry part = *e;
+    uint8_t field[PART_FIELD_BYTES];
+
+    if (part_admit(m, q, e, field, &result->error) == HF_OK) {
+        part.part_of = slice_of(field, sizeof field);
+        send_message(m, q, &part, result);
+    }
+}
+
 void send_entry(struct machine *m, struct queue *q, const struct op_send_entry *e,
                 struct op_send_result *result)
 {
     BLAME(m, q->number);
-    send_message(m, q, e, result);
+    if (e->bundle.data != NULL) {
+        send_part(m, q, e, result);
+    } else {
+        send_message(m, q, e, result);
+    }
     m->chain = machine_mix(m->chain, result->id.low ^
                                          ((uint64_t)(-result->error.status) << 56) ^
                                          ((uint64_t)result->duplicate << 55));

@@ -52,6 +52,12 @@
 #define STATE_VERSION       2u
 #define STATE_VERSION_FIRST 2u /* of the first release */
 
+/* A bundle whose last part has ended in the running command: bundle/final_job.h. */
+struct complete_bundle {
+    uint32_t queue;
+    uint64_t number;
+};
+
 struct machine {
     struct store *store;
     struct queue_table queues;
@@ -62,6 +68,8 @@ struct machine {
     struct plan_cache plan;
     struct where_cache wheres; /* of subscriptions */
     struct match_ahead match_ahead;
+    struct complete_bundle complete[BUNDLES_NOTED]; /* It is empty between commands. */
+    uint32_t complete_count;
     struct lookup_revokes *revokes; /* of the running transaction, or NULL */
     struct arena arena; /* of the command being applied, or the request being checked */
     struct arena

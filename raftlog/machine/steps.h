@@ -68,6 +68,8 @@
       "results that a producer session keeps")                                         \
     X(ACKED_DROPS, 4, 1,                                                               \
       "kept messages that an ack drops for space; a chore drops the rest")             \
+    X(BUNDLES_NOTED, 256, 0,                                                           \
+      "bundles that a command finishes itself; a chore finishes the rest")             \
     X(RECUR_MAKE_UP_MAX, 1000, 1, "missed firings that a rule makes up for in a row")  \
     X(RECUR_COUNTED, 1000, 1,                                                          \
       "missed firings of a calendar that are counted one by one")                      \

@@ -46,7 +46,7 @@ static bool is_empty(struct machine *m, const struct queue *q)
     uint8_t rule[LIMIT_KEY];
     uint8_t len;
 
-    return queue_messages(q) == 0 && q->acked == 0 &&
+    return queue_messages(q) == 0 && q->acked == 0 && q->bundles == 0 &&
            !recur_after(m, q, slice_text(""), rule, &len);
 }
 

@@ -33,13 +33,14 @@ static const struct cost one_deletion = {.reads = 2, .writes = 1};
 
 /* Move or remove one message. It has 8 keys, a tag, a ttl, a group with a rate limit, an error of
  * 2 KiB, and the history of 8 moves to a dead-letter queue. Its body is not touched. Its queue
- * keeps a history, which notes its attempts, and then records it under each key. */
+ * keeps a history, which notes its attempts, and then records it under each key. It is a part of
+ * a bundle, which counts it anew. */
 static const struct cost message_change = {
-    .reads = 112, .writes = 68, .written_bytes = 18 * KIB, .memory_bytes = 512};
+    .reads = 144, .writes = 78, .written_bytes = 19 * KIB, .memory_bytes = 512};
 
 /* Enter a new message or copy into its indexes, without its body. */
 static const struct cost message_entry = {
-    .reads = 32, .writes = 24, .written_bytes = 3 * KIB, .memory_bytes = 0};
+    .reads = 40, .writes = 28, .written_bytes = 4 * KIB, .memory_bytes = 0};
 
 /* The place of a batch entry in the request and in the response, with an error text. */
 static const struct cost batch_entry = {.memory_bytes = 2 * KIB};
@@ -71,7 +72,7 @@ static const struct cost subscription_load = {
 /* What a transaction adds to the change of a message: notes of the old records, which include the
  * history and a short body, and writing them back after a refusal. */
 static const struct cost message_undo = {
-    .reads = 112, .writes = 68, .written_bytes = 33 * KIB, .memory_bytes = 37 * KIB};
+    .reads = 144, .writes = 78, .written_bytes = 34 * KIB, .memory_bytes = 39 * KIB};
 
 static struct cost times(const struct cost *each, uint64_t count)
 {
@@ -534,6 +535,22 @@ static struct cost worst_redrive_start(const struct op_redrive_start *op)
     return times(&one_read, 3 * (uint64_t)STEP(MOST_REDRIVES));
 }
 
+/* ---- bundles ---- */
+
+/* No part is left, so the largest final job is checked, stored and sent. */
+static struct cost worst_bundle_close(const struct op_bundle_close *op)
+{
+    struct cost cost = message_change;
+
+    if (op->final_job != NULL) {
+        add(&cost, new_messages(op->final_job, 1));
+        add(&cost, new_messages(op->final_job, 1));
+        add(&cost, message_entry);
+        cost.memory_bytes += 2 * (uint64_t)op->final_job->attributes.len + KIB;
+    }
+    return cost;
+}
+
 /* ---- topics ---- */
 
 /* The topic has the most subscriptions. An entry that is too large for one of them is routed a
@@ -708,6 +725,8 @@ FEW_RECORDS(thaw, 0)
 FEW_RECORDS(session_open, 0)
 FEW_RECORDS(topic_create, 0)
 FEW_RECORDS(topic_skip, 0)
+FEW_RECORDS(bundle_open, 0)
+FEW_RECORDS(bundle_cancel, 0) /* A FIRE cancels its parts. */
 FEW_RECORDS(redrive_control, 0)
 FEW_RECORDS(recur_set, 64 * KIB) /* The rule is stored as it was logged. */
 FEW_RECORDS(recur_remove, 0)

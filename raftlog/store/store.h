@@ -102,6 +102,7 @@
     X(HISTORY, history, 13, true)                                                      \
     X(SKIPPING, skipping, 1, false)                                                    \
     X(SESSION_SHARE, session_share, 8, false)                                          \
+    X(BUNDLE, bundle, 6, true)                                                         \
     STORE_TREE_MAP_MORE(X)
 
 enum store_tree {

@@ -27,7 +27,7 @@ bool undo_note(struct undo *u, enum store_tree tree, struct slice key,
     bytes_put_u32(head, HEAD_BYTES + key.len + value.len);
     op_buffer_append(&u->notes, head, 4);
     if (tree != TREE_GONE && tree != TREE_PLAN && tree != TREE_DEFERRED &&
-        tree != TREE_HISTORY) {
+        tree != TREE_HISTORY && tree != TREE_BUNDLE) {
         u->bytes += value.len;
     }
     return !u->notes.failed;

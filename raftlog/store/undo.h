@@ -22,7 +22,8 @@ void undo_begin(struct store *s);
 void undo_end(struct store *s, bool keep);
 /* Bytes of former values noted so far, without those of TREE_GONE and TREE_PLAN: these
  * depend on what a node happens to have in memory. Nor do those of TREE_DEFERRED count, which
- * are no data of a user, or those of TREE_HISTORY, so that a history makes no transaction fail. */
+ * are no data of a user, or those of TREE_HISTORY and TREE_BUNDLE, so that these make no transaction
+ * fail. */
 uint64_t undo_bytes(struct store *s);
 
 /* For the store. value.data NULL: nothing was there. False: out of memory. */

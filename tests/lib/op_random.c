@@ -393,13 +393,33 @@ static void make_modify(struct dice *r, struct op_modify *modify)
     modify->include_returned = modify->include_returned && modify->kind == MODIFY_CANCEL;
 }
 
-static void make_send_entry(struct dice *r, struct op_send_entry *entry)
+/* An entry of a SEND or a TX, which may be a part of a bundle. */
+static void make_part(struct dice *r, struct op_send_entry *entry)
 {
     if (entry->delay.set && entry->deliver_at.set) {
         bool first = dice_below(r, 2) == 0;
 
         entry->delay.set = first;
         entry->deliver_at.set = !first;
+    }
+    if (entry->bundle.data == NULL) {
+        entry->bundle_queue = (struct slice){0};
+    }
+}
+
+static void make_send_entry(struct dice *r, struct op_send_entry *entry)
+{
+    entry->bundle = (struct slice){0};
+    make_part(r, entry);
+}
+
+static void make_final_job(struct dice *r, struct op_send_entry *job)
+{
+    if (job != NULL) {
+        job->delay.set = false;
+        job->deliver_at.set = false;
+        job->dedup_id = (struct slice){0};
+        make_send_entry(r, job);
     }
 }
 
@@ -453,7 +473,7 @@ static void make_tx_item(struct dice *r, struct arena *arena, struct op_tx_item 
         item->settle->receipt = slice_text("receipt");
     }
     if (item->kind == TX_SEND) {
-        make_send_entry(r, item->send);
+        make_part(r, item->send);
     } else {
         item->send = NULL;
     }
@@ -473,6 +493,8 @@ static void make_recur(struct op_recur_set *recur)
 {
     recur->template->delay.set = false;
     recur->template->dedup_id = (struct slice){0};
+    recur->template->bundle = (struct slice){0};
+    recur->template->bundle_queue = (struct slice){0};
     if (recur->cron.data == NULL || recur->zone.data == NULL) {
         recur->zone_data = (struct slice){0};
     }
@@ -563,7 +585,7 @@ static void make_consistent(struct dice *r, struct arena *arena,
         break;
     case OP_SEND:
         for (uint32_t i = 0; i < send->count; i++) {
-            make_send_entry(r, &send->entries[i]);
+            make_part(r, &send->entries[i]);
         }
         make_numbering(&send->session, &send->epoch, &send->sequence);
         break;
@@ -629,6 +651,9 @@ static void make_consistent(struct dice *r, struct arena *arena,
         break;
     case OP_SUBSCRIBE:
         request->subscribe.report_cancels |= request->subscribe.credit == 0;
+        break;
+    case OP_BUNDLE_CLOSE:
+        make_final_job(r, request->bundle_close.final_job);
         break;
     case OP_JOB_STATUS:
         make_named(r, &request->job_status.has_id, &request->job_status.id,

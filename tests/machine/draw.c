@@ -3,6 +3,7 @@
 #include "proto/check.h"
 #include "proto/pack.h"
 #include "tests/machine/episode_inside.h"
+#include "tests/machine/model_bundle.h"
 #include "tests/machine/model_job.h"
 #include "tests/machine/model_simple.h"
 #include "tests/machine/model_frozen.h"
@@ -566,7 +567,7 @@ static void draw_old_retention(const struct episode *e, struct slice name,
     }
 }
 
-void draw_request(struct episode *e, struct op_request *q, struct model_config *config)
+static void draw_any(struct episode *e, struct op_request *q, struct model_config *config)
 {
     uint64_t dice = below(e, 1000);
 
@@ -662,4 +663,10 @@ void draw_request(struct episode *e, struct op_request *q, struct model_config *
     } else if (!simple_draw(e, 999 - dice, q)) {
         draw_kick(e, q);
     }
+}
+
+void draw_request(struct episode *e, struct op_request *q, struct model_config *config)
+{
+    draw_any(e, q, config);
+    draw_bundles(e, q);
 }

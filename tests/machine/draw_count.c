@@ -193,6 +193,17 @@ void draw_counts_print(const struct draw_counts *c)
     }
 }
 
+/* Only a SEND and a TX take parts of bundles. A final job is stored by the code of any send, so its
+ * body stands for its other fields. */
+static bool is_exempt(enum op_code op, const struct record *record, const struct field *f)
+{
+    if (record == record_of_request(op) || op == OP_SEND || op == OP_TX) {
+        return false;
+    }
+    return f->number == FIELD_BUNDLE || f->number == FIELD_BUNDLE_QUEUE ||
+           (op == OP_BUNDLE_CLOSE && f->number != FIELD_BODY);
+}
+
 static uint32_t missing_fields(enum op_code op, const uint64_t *at,
                                const struct record *record)
 {
@@ -202,7 +213,7 @@ static uint32_t missing_fields(enum op_code op, const uint64_t *at,
     for (uint32_t i = 0; i < record->count; i++) {
         const struct field *f = &record->fields[i];
 
-        if (at[i] == 0) {
+        if (at[i] == 0 && !is_exempt(op, record, f)) {
             printf("  never drawn: %s, field %s of %s\n", op_name(op),
                    field_name(f->number), record->name);
             missing++;

@@ -84,7 +84,7 @@ static bool do_one(struct episode *e, struct op_request q,
         keep_receipts(e, &reply->receive);
     }
     *out = reply;
-    return true;
+    return follow_bundles(e);
 }
 
 /* What an item of a transaction is by itself; the status it ends with. */
@@ -176,7 +176,7 @@ static bool do_request(struct episode *e)
            do_refused(e, &q.tx, &reply->error);
 }
 
-static void fire_all(struct episode *e)
+static bool fire_all(struct episode *e)
 {
     if (e->verbose) {
         printf("      FIRE at %lld\n", (long long)e->rig.now_ms);
@@ -191,6 +191,9 @@ static void fire_all(struct episode *e)
     model_consumer_fire(&e->model);
     model_recur_fire(&e->model);
     model_redrive_fire(&e->model);
+    if (!follow_bundles(e)) {
+        return false;
+    }
     for (int i = 0; i < MODEL_TOPICS; i++) {
         for (int k = 0; k < 2; k++) {
             uint32_t holder = e->model.topics[i].holder[k];
@@ -201,6 +204,9 @@ static void fire_all(struct episode *e)
             }
         }
         model_held_fire(&e->model, i);
+        if (!follow_bundles(e)) {
+            return false;
+        }
     }
     /* In one order for both: where a dead-letter queue has little room it counts who
      * comes first. */
@@ -210,9 +216,14 @@ static void fire_all(struct episode *e)
             }
             model_fire(&e->model, e->model.queues[i].number);
         }
+        if (!follow_bundles(e)) {
+            return false;
+        }
     }
     (void)rig_fire_due(&e->rig);
     model_fire(&e->model, 0);
+    model_bundle_swept(&e->model);
+    return follow_bundles(e);
 }
 
 /* Right before, at, or right after the moment at which something is due; or now. */
@@ -371,8 +382,7 @@ static bool step(struct episode *e, uint64_t seed)
     advance(e);
     dice = below(e, 1000);
     if (dice < 120) {
-        fire_all(e);
-        return true;
+        return fire_all(e);
     }
     if (dice < 125) {
         int64_t until = e->model.now_ms + (int64_t)below(e, 5000);

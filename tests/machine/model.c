@@ -158,6 +158,7 @@ void model_remember(struct model *m, uint64_t id, enum gone_reason reason,
 
     if (msg != NULL) {
         model_job_ends(m, msg, reason);
+        model_bundle_leave(m, msg, reason);
         msg->progress_len = 0;
     }
     if (m->gone_count == m->gone_capacity) {
@@ -312,6 +313,10 @@ bool model_apply(struct model *m, const struct op_request *request,
         return model_user(m, request, reply);
     case OP_RECUR_RUN:
         return model_recur_run(m, &request->recur_run, reply);
+    case OP_BUNDLE_OPEN:
+    case OP_BUNDLE_CLOSE:
+    case OP_BUNDLE_CANCEL:
+        return model_bundle_apply(m, request, reply);
     case OP_RECUR_REMOVE:
         return model_recur_remove(m, &request->recur_remove, reply);
     case OP_PUSH_SET:

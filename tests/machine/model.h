@@ -137,6 +137,8 @@ struct model_message {
     uint8_t fill;
     char dedup_id[8]; /* empty = it has none */
     char error[40];
+    uint64_t bundle; /* the number of the bundle that it is a part of; 0 = none */
+    bool is_dead_letter;
     uint32_t progress_epoch, progress_len; /* of the last progress that it reported */
 };
 
@@ -159,6 +161,19 @@ struct model_job {
     uint32_t deliveries, failures, keys;
     int64_t result_len; /* -1 = it has none */
     uint8_t result_fill;
+};
+
+#define MODEL_BUNDLES 64
+
+struct model_bundle {
+    uint64_t number; /* 0 = unused */
+    uint32_t queue;  /* number */
+    enum bundle_state state;
+    bool waits_for_dead, has_final_job, is_cancelling;
+    bool may_wait; /* Its queue has been frozen since the last FIRE. */
+    int64_t deadline_ms, ended_ms;
+    uint64_t total, succeeded, removed, final_id;
+    uint64_t unswept; /* At most this many of `removed` are not swept yet. */
 };
 
 /* A place in the line of a queue. */
@@ -386,6 +401,7 @@ struct model {
     uint32_t gone_count, gone_capacity;
     struct model_job jobs[MODEL_JOBS];
     uint64_t job_count;
+    struct model_bundle bundles[MODEL_BUNDLES];
     struct model_session sessions[MODEL_SESSIONS];
     uint32_t highest_epoch; /* of all producer sessions, also of those that are gone */
     struct model_attempt attempts[MODEL_ATTEMPTS];

@@ -26,6 +26,7 @@ void model_dead_letter(struct model *m, struct model_message *msg, int to, bool 
                                             msg->failures, m->now_ms, used_up, ""};
     memcpy(msg->letters[0].error, msg->error, sizeof msg->error);
     model_arrive(m, msg, to);
+    msg->is_dead_letter = true;
 }
 
 bool model_give_up(struct model *m, struct model_message *msg, enum model_cause cause)
@@ -160,6 +161,7 @@ void model_fire(struct model *m, uint32_t queue_number)
             model_pause_fire(m, i);
             model_acked_fire(m, i);
             model_job_fire(m, i);
+            model_bundle_fire(m, i);
         }
     }
 }

@@ -166,6 +166,9 @@ bool model_frozen_rejects(struct model *m, const struct op_request *q)
         BY_NAME(PUSH_CONTROL, push_control, queue);
         BY_NAME(RECUR_RUN, recur_run, queue);
         BY_NAME(RETRYING_CHANGE, retrying_change, queue);
+        BY_NAME(BUNDLE_OPEN, bundle_open, queue);
+        BY_NAME(BUNDLE_CLOSE, bundle_close, queue);
+        BY_NAME(BUNDLE_CANCEL, bundle_cancel, queue);
         BY_NAME(FAILED_RETRY, failed_retry, queue);
         BY_NAME(FAILED_DELETE, failed_delete, queue);
         BY_NAME(TOPIC_UNSUBSCRIBE, topic_unsubscribe, topic);

@@ -20,6 +20,7 @@
  *   model_frozen.c  frozen queues, topics and features
  *   model_acked.c   messages that are kept after their ack
  *   model_job.c     the status of jobs
+ *   model_bundle.c  bundles and their final jobs
  *   model_expire.c  what is over its time, what is purged
  *   model_once.c    dedup ids
  *   model_tx.c      transactions
@@ -31,6 +32,7 @@
 #define HF_TESTS_MACHINE_MODEL_INSIDE_H
 
 #include "tests/machine/model.h"
+#include "tests/machine/model_bundle.h"
 #include "tests/machine/model_frozen.h"
 #include "tests/machine/model_job.h"
 
@@ -152,6 +154,10 @@ int model_send_verdict(const struct model *m, int queue, const struct op_send_en
                        int64_t *due_ms);
 void model_add_message(struct model *m, int queue, const struct op_send_entry *e,
                        int64_t due_ms);
+
+/* The same, but it displaces nothing. */
+void model_store_message(struct model *m, int queue, const struct op_send_entry *e,
+                         int64_t due_ms);
 
 /* The nearest priority to its rank. */
 uint32_t model_priority(const struct model_message *msg);

@@ -19,7 +19,9 @@ uint32_t model_keys(struct slice keys)
         return 0;
     }
     while (count-- > 0 && pack_read_bytes(&r, &key) == HF_OK) {
-        mask |= 1u << (key.data[1] - '0');
+        if (key.data[0] == 'k') { /* A final job also has the name of its bundle. */
+            mask |= 1u << (key.data[1] - '0');
+        }
     }
     return mask;
 }

@@ -172,6 +172,7 @@ static void replace(struct model *m, const struct op_send_entry *e, int64_t due_
     msg->keys = model_keys(e->keys);
     msg->tag = model_tag_of(e->tag);
     msg->retry_policy = model_retry_of(e->retry);
+    model_bundle_join(m, msg, e);
     msg->epoch += msg->epoch != 0;
     msg->version++;
     msg->retry = false;

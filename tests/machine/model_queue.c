@@ -270,6 +270,7 @@ static uint64_t empty(struct model *m, int queue)
 
     for (uint32_t i = m->count; i > 0; i--) {
         if (m->messages[i - 1].queue == queue) {
+            model_bundle_leave(m, &m->messages[i - 1], GONE_UNKNOWN);
             model_take_away(m, &m->messages[i - 1]);
             n++;
         }
@@ -317,6 +318,7 @@ static bool may_go_unused(const struct model *m, int queue)
     bool temporary = q->config.temporary != 0 &&
                      (q->config.dead_letter[0] == '\0' || q->dead_lettered == 0);
 
+    held += model_has_bundles(m, queue);
     for (uint32_t i = 0; i < m->recur_count; i++) {
         held += m->recurs[i].queue == queue;
     }
@@ -347,7 +349,8 @@ bool model_queue_delete(struct model *m, const struct op_queue_delete *op,
         return model_same_status(m, reply->error.status, HF_E_IN_USE);
     }
     if (!op->force &&
-        (model_count_all(m, i) != 0 || model_count_acked(m, i, &bytes) != 0)) {
+        (model_count_all(m, i) != 0 || model_count_acked(m, i, &bytes) != 0 ||
+         model_has_bundles(m, i))) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_EMPTY);
     }
     for (int k = 0; k < MODEL_QUEUES && !op->force; k++) {

@@ -92,10 +92,15 @@ int model_send_verdict(const struct model *m, int queue, const struct op_send_en
 void model_add_message(struct model *m, int queue, const struct op_send_entry *e,
                        int64_t due_ms)
 {
-    struct model_message *msg;
-
     model_displace(m, queue, (uint64_t)e->body.len + e->attributes.len);
-    msg = model_make_message(m);
+    model_store_message(m, queue, e, due_ms);
+}
+
+void model_store_message(struct model *m, int queue, const struct op_send_entry *e,
+                         int64_t due_ms)
+{
+    struct model_message *msg = model_make_message(m);
+
     msg->id = m->next_id++;
     msg->sent_ms = m->now_ms;
     msg->queue = queue;
@@ -113,6 +118,7 @@ void model_add_message(struct model *m, int queue, const struct op_send_entry *e
     msg->partition = e->partition;
     msg->tag = model_tag_of(e->tag);
     msg->retry_policy = model_retry_of(e->retry);
+    model_bundle_join(m, msg, e);
     model_enter(m, msg, due_ms > m->now_ms ? MESSAGE_SCHEDULED
                         : e->park          ? MESSAGE_PARKED
                                            : MESSAGE_READY);
@@ -126,6 +132,9 @@ bool model_send_one(struct model *m, int queue, const struct op_send_entry *e,
     int wanted = model_send_verdict(m, queue, e, &due_ms);
     const struct model_message *msg;
 
+    if (model_bundle_verdict(m, queue, e) != HF_OK) {
+        return model_same_status(m, got->error.status, model_bundle_verdict(m, queue, e));
+    }
     if (e->dedup_id.data != NULL) {
         return model_once_send(m, queue, e, got, accepted);
     }

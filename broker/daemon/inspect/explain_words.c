@@ -488,6 +488,11 @@ static void say_unknown(struct words *w)
 {
     if (is_of_queue(w)) {
         say(w, "The queue is still removing purged messages. Ask again in a moment.");
+    } else if (w->e->keeps_history) {
+        say(w,
+            "The queue and its history have no message with this %s. It was never sent "
+            "here, or it ended before the history begins.",
+            w->op->has_id ? "id" : "key");
     } else if (w->op->has_id) {
         say(w,
             "The queue has no message with this id. It belongs to another queue, or it "
@@ -498,13 +503,65 @@ static void say_unknown(struct words *w)
         say_text(w, "No message with the key \"", w->op->key,
                  "\" is in the queue or among its dead letters. It was never sent "
                  "here, or it "
-                 "has been acked or removed.");
+                 "has been acked or removed. A queue with keep_finished remembers that.");
     }
+}
+
+static void say_parts(struct words *w)
+{
+    const struct op_bundle_info *b = &w->e->bundle;
+    const struct op_bundle_part *part = &w->e->part;
+
+    say(w,
+        " It has %" PRIu64 " part%s: %" PRIu64 " succeeded, %" PRIu64 " pending, %" PRIu64
+        " dead and %" PRIu64 " removed.",
+        b->total, plural(b->total), b->succeeded, b->pending, b->dead, b->removed);
+    if (b->state >= BUNDLE_FINISHED || part->queue.len == 0) {
+        return;
+    }
+    say_id(w, part->is_dead ? " The first dead part is " : " The first pending part is ",
+           part->id);
+    say_text(w, " in ", part->queue, ".");
+    if (part->is_dead && b->on_dead == ON_DEAD_WAIT) {
+        say(w, " A dead part holds the final job back until it is retried or deleted.");
+    }
+}
+
+static void say_bundle(struct words *w)
+{
+    const struct op_bundle_info *b = &w->e->bundle;
+
+    say_text(w, "The bundle \"", b->bundle, "\" ");
+    switch (b->state) {
+    case BUNDLE_OPEN:
+        say_time(w, "has no final job yet, because it is still open. It is abandoned at ",
+                 b->expires_at);
+        say(w, " unless it is closed.");
+        break;
+    case BUNDLE_CLOSED:
+        say(w, "is closed, and its final job waits for its parts.");
+        break;
+    case BUNDLE_FINISHED:
+        say(w, "has finished. It was closed without a final job.");
+        break;
+    case BUNDLE_CANCELLED:
+        say(w, "was cancelled, so its final job is never sent.");
+        break;
+    case BUNDLE_ABANDONED:
+        say(w, "was abandoned, because it was not closed in time.");
+        break;
+    }
+    say_parts(w);
 }
 
 static void say_empty(struct words *w)
 {
     say(w, "The queue is empty.");
+    if (w->e->bundles > 0) {
+        say(w, " Final jobs are still to come from %" PRIu64 " bundle%s", w->e->bundles,
+            plural(w->e->bundles));
+        say_command(w, ": see ", "bundle list", (struct message_id){0});
+    }
     if (w->e->dead > 0) {
         say(w, " It has %" PRIu64 " dead letter%s", w->e->dead, plural(w->e->dead));
         say_command(w, ": see ", "failed list", (struct message_id){0});
@@ -600,6 +657,9 @@ static void say_all(struct words *w)
         break;
     case EXPLAIN_SINGLE_ACTIVE_CONSUMER:
         say_single(w);
+        break;
+    case EXPLAIN_BUNDLE:
+        say_bundle(w);
         break;
     case EXPLAIN_DEAD_LETTERED:
         say_dead_lettered(w);

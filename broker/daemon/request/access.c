@@ -147,6 +147,28 @@ static int needs_cluster(const struct asking *q)
                                         : deny(q, RIGHT_CLUSTER, slice_text(""), true);
 }
 
+/* A part can hold a bundle back, so joining one needs the same permission as closing it. */
+static int part_needs(const struct asking *q, const struct op_send_entry *entry)
+{
+    return entry != NULL && entry->bundle_queue.data != NULL
+               ? needs(q, RIGHT_SEND, entry->bundle_queue)
+               : HF_OK;
+}
+
+static int send_needs(const struct asking *q, const struct op_send *send)
+{
+    int rc = send->park ? needs(q, RIGHT_MANAGE, send->queue) : HF_OK;
+
+    for (uint32_t i = 0; rc == HF_OK && i < send->count; i++) {
+        /* The parts of one request usually join the same bundle. */
+        if (i == 0 || !slice_equal(send->entries[i].bundle_queue,
+                                   send->entries[i - 1].bundle_queue)) {
+            rc = part_needs(q, &send->entries[i]);
+        }
+    }
+    return rc;
+}
+
 static int tx_needs(const struct asking *q, const struct op_tx *tx)
 {
     for (uint32_t i = 0; i < tx->count; i++) {
@@ -156,6 +178,9 @@ static int tx_needs(const struct asking *q, const struct op_tx *tx)
                                                 : RIGHT_RECEIVE;
         int rc = needs(q, right, item->queue);
 
+        if (rc == HF_OK) {
+            rc = part_needs(q, item->send);
+        }
         if (rc != HF_OK) {
             q->error->has_item = true;
             q->error->item = i;
@@ -362,7 +387,7 @@ static int content_needs(const struct asking *q, const struct op_request *r)
                    ? needs_cluster(q)
                    : HF_OK;
     case OP_SEND:
-        return r->send.park ? needs(q, RIGHT_MANAGE, r->send.queue) : HF_OK;
+        return send_needs(q, &r->send);
     case OP_RECEIVE:
         return queues_need(q, r->receive.queues, r->receive.queue_count);
     case OP_HEARTBEAT:

@@ -107,6 +107,11 @@
     [OP_JOB_STATUS] = {.needs = RIGHT_RECEIVE, .name = OF(job_status.queue)}, \
     [OP_JOB_WAIT] = {.needs = RIGHT_RECEIVE, .name = OF(job_wait.queue)}, \
     [OP_JOB_LIST] = {.needs = RIGHT_RECEIVE, .name = OF(job_list.queue)}, \
+    [OP_BUNDLE_OPEN] = {.needs = RIGHT_SEND, .name = OF(bundle_open.queue)}, \
+    [OP_BUNDLE_CLOSE] = {.needs = RIGHT_SEND, .name = OF(bundle_close.queue)}, \
+    [OP_BUNDLE_CANCEL] = {.needs = RIGHT_SCHEDULE, .name = OF(bundle_cancel.queue)}, \
+    [OP_BUNDLE_SHOW] = {.needs = RIGHT_RECEIVE | RIGHT_SEND, .name = OF(bundle_show.queue)}, \
+    [OP_BUNDLE_LIST] = {.needs = RIGHT_RECEIVE | RIGHT_SEND, .name = OF(bundle_list.queue)}, \
     [OP_RECEIVE_WITHDRAW] = {.needs = ANYBODY},
 
 #endif

@@ -153,6 +153,7 @@
     {OP_RECOVER, 2, "entries={}", ""}, \
     {OP_RECOVER, 642, "park", ""}, \
     {OP_RECOVER, 450, "route_when_due", ""}, \
-    {OP_RECOVER, 170, "done", ""},
+    {OP_RECOVER, 170, "done", ""}, \
+    {OP_BUNDLE_CANCEL, 356, "bundle={}", ""},
 
 #endif

@@ -57,6 +57,29 @@ static struct awaited_job *add_job(struct job_watches *all, uint64_t message)
     return job;
 }
 
+static void leave_job(struct job_watches *all, struct job_wait *w)
+{
+    DL_DELETE(w->job->waits, w);
+    if (w->job->waits == NULL) {
+        HASH_DEL(all->jobs, w->job);
+        free(w->job);
+    }
+}
+
+/* The final job of a bundle gets its real id when it is sent. Returns false without memory. */
+static bool follow_id(struct job_watches *all, struct job_wait *w, struct message_id id)
+{
+    struct awaited_job *job = add_job(all, id.low);
+
+    if (job != NULL && job != w->job) {
+        leave_job(all, w);
+        w->job = job;
+        w->id = id;
+        DL_APPEND(job->waits, w);
+    }
+    return job != NULL;
+}
+
 /* Take the wait out of the tables. Its request remains. */
 static void leave(struct job_wait *w)
 {
@@ -65,11 +88,7 @@ static void leave(struct job_wait *w)
 
     wheel_disarm(&all->timeouts, &w->timeout);
     turn_cancel(&d->turn, &w->request.turn);
-    DL_DELETE(w->job->waits, w);
-    if (w->job->waits == NULL) {
-        HASH_DEL(all->jobs, w->job);
-        free(w->job);
-    }
+    leave_job(all, w);
     w->request.session->job_waits--;
 }
 
@@ -114,7 +133,7 @@ static void on_turn(struct turn_waiter *turn)
         reply.job.job->state = JOB_REMOVED;
     }
     if (reply.error.status != HF_OK || reply.job.job->state >= JOB_DEAD ||
-        !wheel_armed(&w->timeout)) {
+        !wheel_armed(&w->timeout) || !follow_id(&d->job_watches, w, reply.job.job->id)) {
         leave(w);
         (void)request_answer(&w->request, &reply);
     }

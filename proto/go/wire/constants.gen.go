@@ -212,6 +212,16 @@ const (
 	OpJobWait Op = 112
 	// OpJobList: JOB_LIST.
 	OpJobList Op = 113
+	// OpBundleOpen: BUNDLE_OPEN.
+	OpBundleOpen Op = 114
+	// OpBundleClose: BUNDLE_CLOSE.
+	OpBundleClose Op = 115
+	// OpBundleCancel: BUNDLE_CANCEL.
+	OpBundleCancel Op = 116
+	// OpBundleShow: BUNDLE_SHOW.
+	OpBundleShow Op = 117
+	// OpBundleList: BUNDLE_LIST.
+	OpBundleList Op = 118
 	// OpReceiveWithdraw: RECEIVE_WITHDRAW.
 	OpReceiveWithdraw Op = 127
 )
@@ -422,6 +432,16 @@ func (v Op) String() string {
 		return "JOB_WAIT"
 	case OpJobList:
 		return "JOB_LIST"
+	case OpBundleOpen:
+		return "BUNDLE_OPEN"
+	case OpBundleClose:
+		return "BUNDLE_CLOSE"
+	case OpBundleCancel:
+		return "BUNDLE_CANCEL"
+	case OpBundleShow:
+		return "BUNDLE_SHOW"
+	case OpBundleList:
+		return "BUNDLE_LIST"
 	case OpReceiveWithdraw:
 		return "RECEIVE_WITHDRAW"
 	}
@@ -512,6 +532,8 @@ const (
 	StatusFrozen Status = 38
 	// StatusAlreadyDecided: the prepared message was decided the other way.
 	StatusAlreadyDecided Status = 39
+	// StatusBundleEnded: the bundle has finished, or was cancelled or abandoned.
+	StatusBundleEnded Status = 48
 )
 
 func (v Status) String() string {
@@ -596,6 +618,8 @@ func (v Status) String() string {
 		return "Frozen"
 	case StatusAlreadyDecided:
 		return "AlreadyDecided"
+	case StatusBundleEnded:
+		return "BundleEnded"
 	}
 	return fmt.Sprintf("Status(%d)", uint32(v))
 }
@@ -682,6 +706,8 @@ func (v Status) Class() Class {
 	case StatusFrozen:
 		return ClassRetriable
 	case StatusAlreadyDecided:
+		return ClassClient
+	case StatusBundleEnded:
 		return ClassClient
 	}
 	return ClassFatal
@@ -1481,6 +1507,58 @@ func (v AttemptOutcome) String() string {
 		return "interrupted"
 	}
 	return fmt.Sprintf("AttemptOutcome(%d)", uint32(v))
+}
+
+// BundleState: The state of a bundle. From BUNDLE_FINISHED on, it has ended.
+type BundleState uint32
+
+const (
+	// BundleOpen: open.
+	BundleOpen BundleState = 1
+	// BundleClosed: its final job waits for its parts.
+	BundleClosed BundleState = 2
+	// BundleFinished: finished.
+	BundleFinished BundleState = 3
+	// BundleCancelled: cancelled.
+	BundleCancelled BundleState = 4
+	// BundleAbandoned: it was not closed in time.
+	BundleAbandoned BundleState = 5
+)
+
+func (v BundleState) String() string {
+	switch v {
+	case BundleOpen:
+		return "open"
+	case BundleClosed:
+		return "closed"
+	case BundleFinished:
+		return "finished"
+	case BundleCancelled:
+		return "cancelled"
+	case BundleAbandoned:
+		return "abandoned"
+	}
+	return fmt.Sprintf("BundleState(%d)", uint32(v))
+}
+
+// BundleOnDead: Whether a dead part holds the final job of its bundle back.
+type BundleOnDead uint32
+
+const (
+	// OnDeadWait: wait.
+	OnDeadWait BundleOnDead = 1
+	// OnDeadContinue: continue.
+	OnDeadContinue BundleOnDead = 2
+)
+
+func (v BundleOnDead) String() string {
+	switch v {
+	case OnDeadWait:
+		return "wait"
+	case OnDeadContinue:
+		return "continue"
+	}
+	return fmt.Sprintf("BundleOnDead(%d)", uint32(v))
 }
 
 // LimitFrameBytes is LIMIT_FRAME_BYTES of limits.h.

@@ -903,6 +903,10 @@ type SendEntry struct {
 	// Partition: for gateways: its partition in a receive with partitioned; absent = 0. Ignored for recurring
 	// messages, and by topics below cluster level 6.
 	Partition uint32
+	// Bundle: the message becomes a part of this bundle, which must be open or closed. Only in SEND and TX.
+	Bundle string
+	// BundleQueue: the queue of that bundle, on which the sender needs send; absent = the message's own queue.
+	BundleQueue string
 }
 
 func (r *SendEntry) encode(e *encoder) {
@@ -961,6 +965,14 @@ func (r *SendEntry) encode(e *encoder) {
 		e.field(&m, 560)
 		e.uint(uint64(r.Partition))
 	}
+	if r.Bundle != "" {
+		e.field(&m, 356)
+		e.text(r.Bundle)
+	}
+	if r.BundleQueue != "" {
+		e.field(&m, 357)
+		e.text(r.BundleQueue)
+	}
 	e.endRecord(m)
 }
 
@@ -995,6 +1007,10 @@ func (r *SendEntry) decode(d *decoder) {
 			r.CountedBytes = uint32(d.uint())
 		case 560:
 			r.Partition = uint32(d.uint())
+		case 356:
+			r.Bundle = d.text()
+		case 357:
+			r.BundleQueue = d.text()
 		default:
 			d.skip()
 		}
@@ -5425,6 +5441,201 @@ func (r *JobListRequest) decode(d *decoder) {
 	}
 }
 
+// BundleOpenRequest is the protocol's record bundle_open.
+type BundleOpenRequest struct {
+	// Queue: the queue that gets the final job.
+	Queue string
+	// Bundle: name of the bundle.
+	Bundle string
+	// OnDead: 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not. Default 1.
+	// Default: 1.
+	OnDead BundleOnDead
+	// CloseWithin: the bundle is abandoned unless it is closed within this many ms; default one day. Default:
+	// 86400000.
+	CloseWithin time.Duration
+}
+
+func (r *BundleOpenRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 356)
+	e.text(r.Bundle)
+	if r.OnDead != 0 {
+		e.field(&m, 358)
+		e.uint(uint64(r.OnDead))
+	}
+	if r.CloseWithin != 0 {
+		e.field(&m, 359)
+		e.duration(r.CloseWithin)
+	}
+	e.endRecord(m)
+}
+
+func (r *BundleOpenRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 356:
+			r.Bundle = d.text()
+		case 358:
+			r.OnDead = BundleOnDead(d.uint())
+		case 359:
+			r.CloseWithin = d.duration()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// BundleCloseRequest is the protocol's record bundle_close.
+type BundleCloseRequest struct {
+	// Queue: the queue of the bundle.
+	Queue string
+	// Bundle: name of the bundle.
+	Bundle string
+	// FinalJob: the message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have delay,
+	// deliver_at, dedup_id or bundle. Absent = the bundle only finishes.
+	FinalJob *SendEntry
+}
+
+func (r *BundleCloseRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 356)
+	e.text(r.Bundle)
+	if r.FinalJob != nil {
+		e.field(&m, 361)
+		r.FinalJob.encode(e)
+	}
+	e.endRecord(m)
+}
+
+func (r *BundleCloseRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 356:
+			r.Bundle = d.text()
+		case 361:
+			r.FinalJob = decodeOne[SendEntry](d)
+		default:
+			d.skip()
+		}
+	}
+}
+
+// BundleCancelRequest is the protocol's record bundle_cancel.
+type BundleCancelRequest struct {
+	// Queue: the queue of the bundle.
+	Queue string
+	// Bundle: name of the bundle.
+	Bundle string
+}
+
+func (r *BundleCancelRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 356)
+	e.text(r.Bundle)
+	e.endRecord(m)
+}
+
+func (r *BundleCancelRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 356:
+			r.Bundle = d.text()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// BundleShowRequest is the protocol's record bundle_show.
+type BundleShowRequest struct {
+	// Queue: the queue of the bundle.
+	Queue string
+	// Bundle: name of the bundle.
+	Bundle string
+	// Limit: maximum number of parts; default 10. Default: 10.
+	Limit uint32
+}
+
+func (r *BundleShowRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 356)
+	e.text(r.Bundle)
+	if r.Limit != 0 {
+		e.field(&m, 31)
+		e.uint(uint64(r.Limit))
+	}
+	e.endRecord(m)
+}
+
+func (r *BundleShowRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 356:
+			r.Bundle = d.text()
+		case 31:
+			r.Limit = uint32(d.uint())
+		default:
+			d.skip()
+		}
+	}
+}
+
+// BundleListRequest is the protocol's record bundle_list.
+type BundleListRequest struct {
+	// Queue: name of the queue.
+	Queue string
+	// After: start after this name: the last one of the previous page.
+	After string
+	// Limit: maximum number of results. Default: 100.
+	Limit uint32
+}
+
+func (r *BundleListRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	if r.After != "" {
+		e.field(&m, 33)
+		e.text(r.After)
+	}
+	if r.Limit != 0 {
+		e.field(&m, 31)
+		e.uint(uint64(r.Limit))
+	}
+	e.endRecord(m)
+}
+
+func (r *BundleListRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 33:
+			r.After = d.text()
+		case 31:
+			r.Limit = uint32(d.uint())
+		default:
+			d.skip()
+		}
+	}
+}
+
 // ReceiveWithdrawRequest is the protocol's record receive_withdraw.
 type ReceiveWithdrawRequest struct {
 	// RequestID: id of the request that waits.
@@ -6479,6 +6690,8 @@ type QueueInfo struct {
 	Finished uint64
 	// HistoryBytes: bytes of that history, and of the attempts and the progress of its live jobs.
 	HistoryBytes uint64
+	// ActiveBundles: number of its bundles that are open or closed.
+	ActiveBundles uint64
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -6631,6 +6844,10 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 352)
 		e.uint(r.HistoryBytes)
 	}
+	if r.ActiveBundles != 0 {
+		e.field(&m, 372)
+		e.uint(r.ActiveBundles)
+	}
 	e.endRecord(m)
 }
 
@@ -6711,6 +6928,8 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.Finished = d.uint()
 		case 352:
 			r.HistoryBytes = d.uint()
+		case 372:
+			r.ActiveBundles = d.uint()
 		default:
 			d.skip()
 		}
@@ -7413,6 +7632,10 @@ type Message struct {
 	// Suspect: only in a receive with isolate: 1 if its last lease expired, 2 if that happened at least twice in a
 	// row.
 	Suspect Suspicion
+	// Bundle: the bundle that it is a part of.
+	Bundle string
+	// BundleQueue: the queue of that bundle.
+	BundleQueue string
 }
 
 func (r *Message) encode(e *encoder) {
@@ -7537,6 +7760,14 @@ func (r *Message) encode(e *encoder) {
 		e.field(&m, 553)
 		e.uint(uint64(r.Suspect))
 	}
+	if r.Bundle != "" {
+		e.field(&m, 356)
+		e.text(r.Bundle)
+	}
+	if r.BundleQueue != "" {
+		e.field(&m, 357)
+		e.text(r.BundleQueue)
+	}
 	e.endRecord(m)
 }
 
@@ -7603,6 +7834,10 @@ func (r *Message) decode(d *decoder) {
 			r.RedrivenAt = d.time()
 		case 553:
 			r.Suspect = Suspicion(d.uint())
+		case 356:
+			r.Bundle = d.text()
+		case 357:
+			r.BundleQueue = d.text()
 		default:
 			d.skip()
 		}
@@ -10849,7 +11084,8 @@ type Job struct {
 	// State: the job's state.
 	State JobState
 	// Reason: of a dead job: max_failures, max_deliveries, rejected, expired, displaced or parked. Of a removed one:
-	// purged, displaced, deleted (as a dead letter) or moved. It may be absent if the queue keeps no history.
+	// purged, displaced, deleted (as a dead letter) or moved. bundle if it is a final job that was not sent. It may
+	// be absent if the queue keeps no history.
 	Reason string
 	// MovedTo: the queue that a dead or moved job went to.
 	MovedTo string
@@ -11051,6 +11287,247 @@ func (r *JobListReply) decode(d *decoder) {
 			r.Jobs = decodeList[Job](d)
 		case 30:
 			r.Cursor = d.bytes()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// BundleInfo is the protocol's record bundle_info.
+type BundleInfo struct {
+	// Bundle: its name.
+	Bundle string
+	// State: 1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned.
+	State BundleState
+	// OnDead: as in BUNDLE_OPEN.
+	OnDead BundleOnDead
+	// Total: number of parts that have joined.
+	Total uint64
+	// Pending: parts that wait or run. Purged ones count here until they are swept, which takes moments.
+	Pending uint64
+	// Succeeded: parts that were acked.
+	Succeeded uint64
+	// Dead: parts that are parked or in a dead-letter queue.
+	Dead uint64
+	// Removed: parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters.
+	Removed uint64
+	// CreatedAt: Unix ms when it was opened.
+	CreatedAt time.Time
+	// ExpiresAt: Unix ms when an open bundle is abandoned; otherwise 0 or absent.
+	ExpiresAt time.Time
+	// ClosedAt: Unix ms when it was closed; 0 or absent = it was not.
+	ClosedAt time.Time
+	// EndedAt: Unix ms when it finished, or was cancelled or abandoned; 0 or absent = it has not ended.
+	EndedAt time.Time
+	// FinalID: id of the final job, once that was sent.
+	FinalID ID
+}
+
+func (r *BundleInfo) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.Bundle != "" {
+		e.field(&m, 356)
+		e.text(r.Bundle)
+	}
+	if r.State != 0 {
+		e.field(&m, 29)
+		e.uint(uint64(r.State))
+	}
+	if r.OnDead != 0 {
+		e.field(&m, 358)
+		e.uint(uint64(r.OnDead))
+	}
+	if r.Total != 0 {
+		e.field(&m, 132)
+		e.uint(r.Total)
+	}
+	if r.Pending != 0 {
+		e.field(&m, 365)
+		e.uint(r.Pending)
+	}
+	if r.Succeeded != 0 {
+		e.field(&m, 366)
+		e.uint(r.Succeeded)
+	}
+	if r.Dead != 0 {
+		e.field(&m, 499)
+		e.uint(r.Dead)
+	}
+	if r.Removed != 0 {
+		e.field(&m, 367)
+		e.uint(r.Removed)
+	}
+	if !r.CreatedAt.IsZero() {
+		e.field(&m, 144)
+		e.time(r.CreatedAt)
+	}
+	if !r.ExpiresAt.IsZero() {
+		e.field(&m, 61)
+		e.time(r.ExpiresAt)
+	}
+	if !r.ClosedAt.IsZero() {
+		e.field(&m, 368)
+		e.time(r.ClosedAt)
+	}
+	if !r.EndedAt.IsZero() {
+		e.field(&m, 154)
+		e.time(r.EndedAt)
+	}
+	if r.FinalID != (ID{}) {
+		e.field(&m, 369)
+		e.id(r.FinalID)
+	}
+	e.endRecord(m)
+}
+
+func (r *BundleInfo) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 356:
+			r.Bundle = d.text()
+		case 29:
+			r.State = BundleState(d.uint())
+		case 358:
+			r.OnDead = BundleOnDead(d.uint())
+		case 132:
+			r.Total = d.uint()
+		case 365:
+			r.Pending = d.uint()
+		case 366:
+			r.Succeeded = d.uint()
+		case 499:
+			r.Dead = d.uint()
+		case 367:
+			r.Removed = d.uint()
+		case 144:
+			r.CreatedAt = d.time()
+		case 61:
+			r.ExpiresAt = d.time()
+		case 368:
+			r.ClosedAt = d.time()
+		case 154:
+			r.EndedAt = d.time()
+		case 369:
+			r.FinalID = d.id()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// BundlePart is the protocol's record bundle_part.
+type BundlePart struct {
+	// ID: id of the message.
+	ID ID
+	// Queue: the queue that it is in now; absent if that is frozen or deleted.
+	Queue string
+	// IsDead: it is parked or in a dead-letter queue.
+	IsDead bool
+}
+
+func (r *BundlePart) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.ID != (ID{}) {
+		e.field(&m, 27)
+		e.id(r.ID)
+	}
+	if r.Queue != "" {
+		e.field(&m, 1)
+		e.text(r.Queue)
+	}
+	if r.IsDead {
+		e.field(&m, 371)
+		e.bool(r.IsDead)
+	}
+	e.endRecord(m)
+}
+
+func (r *BundlePart) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 27:
+			r.ID = d.id()
+		case 1:
+			r.Queue = d.text()
+		case 371:
+			r.IsDead = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// BundleReply is the protocol's record bundle_reply.
+type BundleReply struct {
+	// BundleInfo: the bundle.
+	BundleInfo *BundleInfo
+	// Existed: BUNDLE_OPEN: the queue had a bundle of this name already.
+	Existed bool
+	// Parts: BUNDLE_SHOW: the dead and the pending parts, each in the order in which they were sent. The dead ones
+	// come first if they hold the final job back.
+	Parts []BundlePart
+}
+
+func (r *BundleReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if r.BundleInfo != nil {
+		e.field(&m, 362)
+		r.BundleInfo.encode(e)
+	}
+	if r.Existed {
+		e.field(&m, 68)
+		e.bool(r.Existed)
+	}
+	if len(r.Parts) > 0 {
+		e.field(&m, 364)
+		encodeList(e, r.Parts)
+	}
+	e.endRecord(m)
+}
+
+func (r *BundleReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 362:
+			r.BundleInfo = decodeOne[BundleInfo](d)
+		case 68:
+			r.Existed = d.bool()
+		case 364:
+			r.Parts = decodeList[BundlePart](d)
+		default:
+			d.skip()
+		}
+	}
+}
+
+// BundleListReply is the protocol's record bundle_list_reply.
+type BundleListReply struct {
+	// Bundles: the bundles.
+	Bundles []BundleInfo
+	// More: there are further bundles.
+	More bool
+}
+
+func (r *BundleListReply) encode(e *encoder) {
+	m := e.beginRecord()
+	if len(r.Bundles) > 0 {
+		e.field(&m, 363)
+		encodeList(e, r.Bundles)
+	}
+	if r.More {
+		e.field(&m, 84)
+		e.bool(r.More)
+	}
+	e.endRecord(m)
+}
+
+func (r *BundleListReply) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 363:
+			r.Bundles = decodeList[BundleInfo](d)
+		case 84:
+			r.More = d.bool()
 		default:
 			d.skip()
 		}

@@ -209,6 +209,16 @@ func Records(op Op) (Request, Record) {
 		return &JobWaitRequest{}, &JobReply{}
 	case OpJobList:
 		return &JobListRequest{}, &JobListReply{}
+	case OpBundleOpen:
+		return &BundleOpenRequest{}, &BundleReply{}
+	case OpBundleClose:
+		return &BundleCloseRequest{}, &BundleReply{}
+	case OpBundleCancel:
+		return &BundleCancelRequest{}, &BundleReply{}
+	case OpBundleShow:
+		return &BundleShowRequest{}, &BundleReply{}
+	case OpBundleList:
+		return &BundleListRequest{}, &BundleListReply{}
 	case OpReceiveWithdraw:
 		return &ReceiveWithdrawRequest{}, &Empty{}
 	}
@@ -1748,6 +1758,81 @@ func (r *JobListRequest) Repeatable() bool {
 
 // ReadOnly implements [Request].
 func (r *JobListRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpBundleOpen.
+func (r *BundleOpenRequest) Op() Op {
+	return OpBundleOpen
+}
+
+// Repeatable implements [Request].
+func (r *BundleOpenRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *BundleOpenRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpBundleClose.
+func (r *BundleCloseRequest) Op() Op {
+	return OpBundleClose
+}
+
+// Repeatable implements [Request].
+func (r *BundleCloseRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *BundleCloseRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpBundleCancel.
+func (r *BundleCancelRequest) Op() Op {
+	return OpBundleCancel
+}
+
+// Repeatable implements [Request].
+func (r *BundleCancelRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *BundleCancelRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpBundleShow.
+func (r *BundleShowRequest) Op() Op {
+	return OpBundleShow
+}
+
+// Repeatable implements [Request].
+func (r *BundleShowRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *BundleShowRequest) ReadOnly() bool {
+	return true
+}
+
+// Op returns OpBundleList.
+func (r *BundleListRequest) Op() Op {
+	return OpBundleList
+}
+
+// Repeatable implements [Request].
+func (r *BundleListRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *BundleListRequest) ReadOnly() bool {
 	return true
 }
 

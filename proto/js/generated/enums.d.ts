@@ -234,3 +234,20 @@ export const AttemptOutcome: {
   /** the job was cancelled while it ran */
   readonly INTERRUPTED: 5;
 };
+
+/** The state of a bundle. From BUNDLE_FINISHED on, it has ended. */
+export const BundleState: {
+  readonly OPEN: 1;
+  /** its final job waits for its parts */
+  readonly CLOSED: 2;
+  readonly FINISHED: 3;
+  readonly CANCELLED: 4;
+  /** it was not closed in time */
+  readonly ABANDONED: 5;
+};
+
+/** Whether a dead part holds the final job of its bundle back. */
+export const BundleOnDead: {
+  readonly WAIT: 1;
+  readonly CONTINUE: 2;
+};

@@ -201,6 +201,19 @@ const AttemptOutcome = Object.freeze({
   INTERRUPTED: 5,
 });
 
+const BundleState = Object.freeze({
+  OPEN: 1,
+  CLOSED: 2,
+  FINISHED: 3,
+  CANCELLED: 4,
+  ABANDONED: 5,
+});
+
+const BundleOnDead = Object.freeze({
+  WAIT: 1,
+  CONTINUE: 2,
+});
+
 module.exports = {
   MessageState,
   GoneReason,
@@ -227,4 +240,6 @@ module.exports = {
   RetryingAction,
   JobState,
   AttemptOutcome,
+  BundleState,
+  BundleOnDead,
 };

@@ -196,3 +196,8 @@ export class Frozen extends HoldfastError {
 export class AlreadyDecided extends HoldfastError {
   readonly status: "AlreadyDecided";
 }
+
+/** The bundle has finished, or was cancelled or abandoned. */
+export class BundleEnded extends HoldfastError {
+  readonly status: "BundleEnded";
+}

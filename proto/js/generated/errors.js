@@ -238,6 +238,12 @@ class AlreadyDecided extends HoldfastError {
   static category = "client";
 }
 
+class BundleEnded extends HoldfastError {
+  static code = 48;
+  static status = "BundleEnded";
+  static category = "client";
+}
+
 module.exports = {
   QueueNotFound,
   QueueExists,
@@ -278,4 +284,5 @@ module.exports = {
   PushTargetChanged,
   Frozen,
   AlreadyDecided,
+  BundleEnded,
 };

@@ -280,6 +280,10 @@ export interface SendEntryInput {
    * by topics below cluster level 6
    */
   partition?: number | bigint;
+  /** the message becomes a part of this bundle, which must be open or closed. Only in SEND and TX */
+  bundle?: string;
+  /** the queue of that bundle, on which the sender needs `send`; absent = the message's own queue */
+  bundleQueue?: string;
 }
 
 export interface SendInput {
@@ -1342,6 +1346,57 @@ export interface JobListInput {
   limit?: number | bigint;
 }
 
+export interface BundleOpenInput {
+  /** the queue that gets the final job */
+  queue: string;
+  /** name of the bundle */
+  bundle: string;
+  /**
+   * 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not. Default 1 (see
+   * `BundleOnDead`)
+   */
+  onDead?: number | bigint;
+  /** the bundle is abandoned unless it is closed within this many ms; default one day */
+  closeWithin?: Duration;
+}
+
+export interface BundleCloseInput {
+  /** the queue of the bundle */
+  queue: string;
+  /** name of the bundle */
+  bundle: string;
+  /**
+   * the message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have `delay`,
+   * `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle only finishes
+   */
+  finalJob?: SendEntryInput;
+}
+
+export interface BundleCancelInput {
+  /** the queue of the bundle */
+  queue: string;
+  /** name of the bundle */
+  bundle: string;
+}
+
+export interface BundleShowInput {
+  /** the queue of the bundle */
+  queue: string;
+  /** name of the bundle */
+  bundle: string;
+  /** maximum number of `parts`; default 10 */
+  limit?: number | bigint;
+}
+
+export interface BundleListInput {
+  /** name of the queue */
+  queue: string;
+  /** start after this name: the last one of the previous page */
+  after?: string;
+  /** maximum number of results */
+  limit?: number | bigint;
+}
+
 export interface ReceiveWithdrawInput {
   /** id of the request that waits */
   requestId: number | bigint;
@@ -1658,6 +1713,8 @@ export interface QueueInfo {
   finished: number;
   /** bytes of that history, and of the attempts and the progress of its live jobs */
   historyBytes: number;
+  /** number of its bundles that are open or closed */
+  activeBundles: number;
 }
 
 export interface QueueListReply {
@@ -1875,6 +1932,10 @@ export interface Message {
    * `Suspicion`)
    */
   suspect: number;
+  /** the bundle that it is a part of */
+  bundle: string;
+  /** the queue of that bundle */
+  bundleQueue: string;
 }
 
 export interface ReceiveReply {
@@ -2271,6 +2332,10 @@ export interface SendEntry {
    * by topics below cluster level 6
    */
   partition: number;
+  /** the message becomes a part of this bundle, which must be open or closed. Only in SEND and TX */
+  bundle: string;
+  /** the queue of that bundle, on which the sender needs `send`; absent = the message's own queue */
+  bundleQueue: string;
 }
 
 export interface RecurInfo {
@@ -2650,8 +2715,8 @@ export interface Job {
   state: number;
   /**
    * of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed
-   * one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. It may be absent if the queue keeps no
-   * history
+   * one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. `bundle` if it is a final job that was
+   * not sent. It may be absent if the queue keeps no history
    */
   reason: string;
   /** the queue that a dead or moved job went to */
@@ -2694,6 +2759,63 @@ export interface JobListReply {
   jobs: Job[];
   /** repeat the request with it; absent on the last page */
   cursor: Buffer;
+}
+
+export interface BundleInfo {
+  /** its name */
+  bundle: string;
+  /** 1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned (see `BundleState`) */
+  state: number;
+  /** as in BUNDLE_OPEN (see `BundleOnDead`) */
+  onDead: number;
+  /** number of parts that have joined */
+  total: number;
+  /** parts that wait or run. Purged ones count here until they are swept, which takes moments */
+  pending: number;
+  /** parts that were acked */
+  succeeded: number;
+  /** parts that are parked or in a dead-letter queue */
+  dead: number;
+  /** parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters */
+  removed: number;
+  /** Unix ms when it was opened */
+  createdAt?: Date;
+  /** Unix ms when an open bundle is abandoned; otherwise 0 or absent */
+  expiresAt?: Date;
+  /** Unix ms when it was closed; 0 or absent = it was not */
+  closedAt?: Date;
+  /** Unix ms when it finished, or was cancelled or abandoned; 0 or absent = it has not ended */
+  endedAt?: Date;
+  /** id of the final job, once that was sent */
+  finalId: string;
+}
+
+export interface BundlePart {
+  /** id of the message */
+  id: string;
+  /** the queue that it is in now; absent if that is frozen or deleted */
+  queue: string;
+  /** it is parked or in a dead-letter queue */
+  isDead: boolean;
+}
+
+export interface BundleReply {
+  /** the bundle */
+  bundleInfo?: BundleInfo;
+  /** BUNDLE_OPEN: the queue had a bundle of this name already */
+  existed: boolean;
+  /**
+   * BUNDLE_SHOW: the dead and the pending parts, each in the order in which they were sent. The dead ones come
+   * first if they hold the final job back
+   */
+  parts: BundlePart[];
+}
+
+export interface BundleListReply {
+  /** the bundles */
+  bundles: BundleInfo[];
+  /** there are further bundles */
+  more: boolean;
 }
 
 export interface Ops {
@@ -3164,7 +3286,8 @@ export interface Ops {
    * Get the status of a job in any state, by id or key. If several jobs have the key, it is the oldest one that
    * has not ended, or else the one that ended last. A job that has ended is known for as long as the queue's
    * `keep_finished` or `retain_acked` says. Without such a history, only its state is known, by its id and for
-   * about five minutes. A job that is not known has the state `unknown`, which is not an error.
+   * about five minutes. A job that is not known has the state `unknown`, which is not an error. A key that is the
+   * name of one of the queue's bundles selects its final job, which has a provisional id until it is sent.
    */
   jobStatus(request: JobStatusInput): Promise<JobReply>;
   /**
@@ -3182,6 +3305,33 @@ export interface Ops {
    * One request visits at most 16384 jobs, so a page may be empty although it has a `cursor`.
    */
   jobList(request: JobListInput): Promise<JobListReply>;
+  /**
+   * Open a bundle of jobs. A bundle belongs to the queue that gets its final job. Sends to any queue join it with
+   * `bundle` and `bundle_queue`. If the queue has a bundle of this name, in any state, nothing changes and the
+   * response describes that bundle.
+   */
+  bundleOpen(request: BundleOpenInput): Promise<BundleReply>;
+  /**
+   * Close a bundle, and give it its final job. That job is sent exactly once, in the same step in which the last
+   * part ends, or now if none is left. It gets the bundle's name as a further key, and the attributes `bundle`,
+   * `bundle_succeeded`, `bundle_dead` and `bundle_removed`. The queue takes it even if it is full or paused. Parts
+   * can still join until then. Closing a bundle again changes nothing. Fails with BundleEnded if it was cancelled
+   * or abandoned.
+   */
+  bundleClose(request: BundleCloseInput): Promise<BundleReply>;
+  /**
+   * Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts that wait
+   * or run are cancelled in steps after the response. Dead parts stay where they are. Fails with BundleEnded if
+   * the bundle has finished.
+   */
+  bundleCancel(request: BundleCancelInput): Promise<BundleReply>;
+  /** Get the state and the counts of a bundle. The response also names the first of the parts that have not ended. */
+  bundleShow(request: BundleShowInput): Promise<BundleReply>;
+  /**
+   * List the bundles of a queue. They are ordered by name, and returned in pages. A bundle that has ended is kept
+   * for a day, or for as long as the queue keeps finished jobs if that is longer.
+   */
+  bundleList(request: BundleListInput): Promise<BundleListReply>;
   /**
    * End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its `wait`
    * were over, so it may still return messages that were being leased. Nothing is logged, and an unknown request

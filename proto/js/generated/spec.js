@@ -170,6 +170,8 @@ const sendEntryRecord = {
   rank: { number: 127, type: "int", staysAbsent: true },
   countedBytes: { number: 250, type: "uint" },
   partition: { number: 560, type: "uint" },
+  bundle: { number: 356, type: "text" },
+  bundleQueue: { number: 357, type: "text" },
 };
 
 /** @type {Table} */
@@ -900,6 +902,41 @@ const jobListRecord = {
 };
 
 /** @type {Table} */
+const bundleOpenRecord = {
+  queue: { number: 1, type: "text" },
+  bundle: { number: 356, type: "text" },
+  onDead: { number: 358, type: "uint" },
+  closeWithin: { number: 359, type: "duration" },
+};
+
+/** @type {Table} */
+const bundleCloseRecord = {
+  queue: { number: 1, type: "text" },
+  bundle: { number: 356, type: "text" },
+  finalJob: { number: 361, type: "fields", staysAbsent: true, record: sendEntryRecord },
+};
+
+/** @type {Table} */
+const bundleCancelRecord = {
+  queue: { number: 1, type: "text" },
+  bundle: { number: 356, type: "text" },
+};
+
+/** @type {Table} */
+const bundleShowRecord = {
+  queue: { number: 1, type: "text" },
+  bundle: { number: 356, type: "text" },
+  limit: { number: 31, type: "uint" },
+};
+
+/** @type {Table} */
+const bundleListRecord = {
+  queue: { number: 1, type: "text" },
+  after: { number: 33, type: "text" },
+  limit: { number: 31, type: "uint" },
+};
+
+/** @type {Table} */
 const receiveWithdrawRecord = {
   requestId: { number: 600, type: "uint" },
 };
@@ -1077,6 +1114,7 @@ const queueInfoRecord = {
   frozenReason: { number: 646, type: "text" },
   finished: { number: 351, type: "uint" },
   historyBytes: { number: 352, type: "uint" },
+  activeBundles: { number: 372, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1210,6 +1248,8 @@ const messageRecord = {
   notice: { number: 300, type: "map" },
   redrivenAt: { number: 249, type: "time", staysAbsent: true },
   suspect: { number: 553, type: "uint" },
+  bundle: { number: 356, type: "text" },
+  bundleQueue: { number: 357, type: "text" },
 };
 
 /** @type {Table} */
@@ -1747,6 +1787,43 @@ const jobReplyRecord = {
 const jobListReplyRecord = {
   jobs: { number: 346, type: "maps", record: jobRecord },
   cursor: { number: 30, type: "bytes" },
+};
+
+/** @type {Table} */
+const bundleInfoRecord = {
+  bundle: { number: 356, type: "text" },
+  state: { number: 29, type: "uint" },
+  onDead: { number: 358, type: "uint" },
+  total: { number: 132, type: "uint" },
+  pending: { number: 365, type: "uint" },
+  succeeded: { number: 366, type: "uint" },
+  dead: { number: 499, type: "uint" },
+  removed: { number: 367, type: "uint" },
+  createdAt: { number: 144, type: "time", staysAbsent: true },
+  expiresAt: { number: 61, type: "time", staysAbsent: true },
+  closedAt: { number: 368, type: "time", staysAbsent: true },
+  endedAt: { number: 154, type: "time", staysAbsent: true },
+  finalId: { number: 369, type: "hex" },
+};
+
+/** @type {Table} */
+const bundlePartRecord = {
+  id: { number: 27, type: "hex" },
+  queue: { number: 1, type: "text" },
+  isDead: { number: 371, type: "bool" },
+};
+
+/** @type {Table} */
+const bundleReplyRecord = {
+  bundleInfo: { number: 362, type: "fields", staysAbsent: true, record: bundleInfoRecord },
+  existed: { number: 68, type: "bool" },
+  parts: { number: 364, type: "maps", record: bundlePartRecord },
+};
+
+/** @type {Table} */
+const bundleListReplyRecord = {
+  bundles: { number: 363, type: "maps", record: bundleInfoRecord },
+  more: { number: 84, type: "bool" },
 };
 
 const Op = {
@@ -2464,6 +2541,41 @@ const Op = {
     reply: jobListReplyRecord,
     mayRepeat: () => true,
   },
+  BUNDLE_OPEN: {
+    number: 114,
+    readOnly: false,
+    request: bundleOpenRecord,
+    reply: bundleReplyRecord,
+    mayRepeat: () => true,
+  },
+  BUNDLE_CLOSE: {
+    number: 115,
+    readOnly: false,
+    request: bundleCloseRecord,
+    reply: bundleReplyRecord,
+    mayRepeat: () => true,
+  },
+  BUNDLE_CANCEL: {
+    number: 116,
+    readOnly: false,
+    request: bundleCancelRecord,
+    reply: bundleReplyRecord,
+    mayRepeat: () => true,
+  },
+  BUNDLE_SHOW: {
+    number: 117,
+    readOnly: true,
+    request: bundleShowRecord,
+    reply: bundleReplyRecord,
+    mayRepeat: () => true,
+  },
+  BUNDLE_LIST: {
+    number: 118,
+    readOnly: true,
+    request: bundleListRecord,
+    reply: bundleListReplyRecord,
+    mayRepeat: () => true,
+  },
   RECEIVE_WITHDRAW: {
     number: 127,
     readOnly: false,
@@ -2569,6 +2681,11 @@ const publicOperations = {
   jobStatus: Op.JOB_STATUS,
   jobWait: Op.JOB_WAIT,
   jobList: Op.JOB_LIST,
+  bundleOpen: Op.BUNDLE_OPEN,
+  bundleClose: Op.BUNDLE_CLOSE,
+  bundleCancel: Op.BUNDLE_CANCEL,
+  bundleShow: Op.BUNDLE_SHOW,
+  bundleList: Op.BUNDLE_LIST,
   receiveWithdraw: Op.RECEIVE_WITHDRAW,
 };
 
@@ -2781,6 +2898,11 @@ module.exports = {
   jobStatusRecord,
   jobWaitRecord,
   jobListRecord,
+  bundleOpenRecord,
+  bundleCloseRecord,
+  bundleCancelRecord,
+  bundleShowRecord,
+  bundleListRecord,
   receiveWithdrawRecord,
   helloReplyRecord,
   memberRecord,
@@ -2861,6 +2983,10 @@ module.exports = {
   jobRecord,
   jobReplyRecord,
   jobListReplyRecord,
+  bundleInfoRecord,
+  bundlePartRecord,
+  bundleReplyRecord,
+  bundleListReplyRecord,
   Op,
   publicOperations,
   Limit,

@@ -57,6 +57,7 @@ from .errors import (
     PushTargetChanged,
     Frozen,
     AlreadyDecided,
+    BundleEnded,
 )
 
 # END imported errors
@@ -131,5 +132,6 @@ __all__ = [
     "PushTargetChanged",
     "Frozen",
     "AlreadyDecided",
+    "BundleEnded",
     # END exported errors
 ]

@@ -2093,7 +2093,8 @@ def job_status(
     """Get the status of a job in any state, by id or key. If several jobs have the key, it is the oldest one that has
     not ended, or else the one that ended last. A job that has ended is known for as long as the queue's `keep_finished`
     or `retain_acked` says. Without such a history, only its state is known, by its id and for about five minutes. A job
-    that is not known has the state `unknown`, which is not an error."""
+    that is not known has the state `unknown`, which is not an error. A key that is the name of one of the queue's
+    bundles selects its final job, which has a provisional id until it is sent."""
     fields: Fields = {}
     fields[1] = queue
     if id is not None:
@@ -2155,6 +2156,101 @@ def job_list(
     if limit is not None:
         fields[31] = limit
     return records.JobListReply.decode((yield Request(Op.JOB_LIST, fields)).fields)
+
+
+def bundle_open(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    bundle: str,
+    on_dead: records.BundleOnDead | None = None,
+    close_within: timedelta | None = None,
+) -> Plan[records.BundleReply]:
+    """Open a bundle of jobs. A bundle belongs to the queue that gets its final job. Sends to any queue join it with
+    `bundle` and `bundle_queue`. If the queue has a bundle of this name, in any state, nothing changes and the response
+    describes that bundle."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[356] = bundle
+    if on_dead is not None:
+        fields[358] = on_dead
+    if close_within is not None:
+        fields[359] = milliseconds(close_within)
+    return records.BundleReply.decode((yield Request(Op.BUNDLE_OPEN, fields)).fields)
+
+
+def bundle_close(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    bundle: str,
+    final_job: records.SendEntry | None = None,
+) -> Plan[records.BundleReply]:
+    """Close a bundle, and give it its final job. That job is sent exactly once, in the same step in which the last part
+    ends, or now if none is left. It gets the bundle's name as a further key, and the attributes `bundle`,
+    `bundle_succeeded`, `bundle_dead` and `bundle_removed`. The queue takes it even if it is full or paused. Parts can
+    still join until then. Closing a bundle again changes nothing. Fails with BundleEnded if it was cancelled or
+    abandoned."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[356] = bundle
+    if final_job is not None:
+        fields[361] = final_job.encode()
+    return records.BundleReply.decode((yield Request(Op.BUNDLE_CLOSE, fields)).fields)
+
+
+def bundle_cancel(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    bundle: str,
+) -> Plan[records.BundleReply]:
+    """Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts that wait or
+    run are cancelled in steps after the response. Dead parts stay where they are. Fails with BundleEnded if the bundle
+    has finished."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[356] = bundle
+    return records.BundleReply.decode((yield Request(Op.BUNDLE_CANCEL, fields)).fields)
+
+
+def bundle_show(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    bundle: str,
+    limit: int | None = None,
+) -> Plan[records.BundleReply]:
+    """Get the state and the counts of a bundle. The response also names the first of the parts that have not ended."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[356] = bundle
+    if limit is not None:
+        fields[31] = limit
+    return records.BundleReply.decode((yield Request(Op.BUNDLE_SHOW, fields)).fields)
+
+
+def bundle_list(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    after: str | None = None,
+    limit: int | None = None,
+) -> Plan[records.BundleListReply]:
+    """List the bundles of a queue. They are ordered by name, and returned in pages. A bundle that has ended is kept for
+    a day, or for as long as the queue keeps finished jobs if that is longer."""
+    fields: Fields = {}
+    fields[1] = queue
+    if after is not None:
+        fields[33] = after
+    if limit is not None:
+        fields[31] = limit
+    return records.BundleListReply.decode((yield Request(Op.BUNDLE_LIST, fields)).fields)
 
 
 def receive_withdraw(
@@ -2268,6 +2364,11 @@ class Ops(SyncCaller):
     job_status = blocking(job_status)
     job_wait = blocking(job_wait)
     job_list = blocking(job_list)
+    bundle_open = blocking(bundle_open)
+    bundle_close = blocking(bundle_close)
+    bundle_cancel = blocking(bundle_cancel)
+    bundle_show = blocking(bundle_show)
+    bundle_list = blocking(bundle_list)
     receive_withdraw = blocking(receive_withdraw)
 
 
@@ -2368,4 +2469,9 @@ class AsyncOps(AsyncCaller):
     job_status = awaitable(job_status)
     job_wait = awaitable(job_wait)
     job_list = awaitable(job_list)
+    bundle_open = awaitable(bundle_open)
+    bundle_close = awaitable(bundle_close)
+    bundle_cancel = awaitable(bundle_cancel)
+    bundle_show = awaitable(bundle_show)
+    bundle_list = awaitable(bundle_list)
     receive_withdraw = awaitable(receive_withdraw)

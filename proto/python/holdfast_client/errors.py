@@ -159,3 +159,7 @@ class Frozen(HoldfastError, code=38, category="retriable"):
 
 class AlreadyDecided(HoldfastError, code=39, category="client"):
     """The prepared message was decided the other way."""
+
+
+class BundleEnded(HoldfastError, code=48, category="client"):
+    """The bundle has finished, or was cancelled or abandoned."""

@@ -245,6 +245,23 @@ class AttemptOutcome(OpenEnum):
     """the job was cancelled while it ran"""
 
 
+class BundleState(OpenEnum):
+    """The state of a bundle. From BUNDLE_FINISHED on, it has ended."""
+    OPEN = 1
+    CLOSED = 2
+    """its final job waits for its parts"""
+    FINISHED = 3
+    CANCELLED = 4
+    ABANDONED = 5
+    """it was not closed in time"""
+
+
+class BundleOnDead(OpenEnum):
+    """Whether a dead part holds the final job of its bundle back."""
+    WAIT = 1
+    CONTINUE = 2
+
+
 class QueueAttributes(TypedDict, total=False):
     """The settings of a queue."""
     lease: Duration
@@ -420,6 +437,10 @@ class SendEntry:
     partition: int | None = None
     """for gateways: its partition in a receive with `partitioned`; absent = 0. Ignored for recurring messages, and by
     topics below cluster level 6"""
+    bundle: str | None = None
+    """the message becomes a part of this bundle, which must be open or closed. Only in SEND and TX"""
+    bundle_queue: str | None = None
+    """the queue of that bundle, on which the sender needs `send`; absent = the message's own queue"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -438,6 +459,8 @@ class SendEntry:
             rank=fields.get(127),
             counted_bytes=fields.get(250),
             partition=fields.get(560),
+            bundle=fields.get(356),
+            bundle_queue=fields.get(357),
         )
 
     def encode(self) -> Fields:
@@ -469,6 +492,10 @@ class SendEntry:
             fields[250] = self.counted_bytes
         if self.partition is not None:
             fields[560] = self.partition
+        if self.bundle is not None:
+            fields[356] = self.bundle
+        if self.bundle_queue is not None:
+            fields[357] = self.bundle_queue
         return fields
 
 
@@ -1103,6 +1130,8 @@ class QueueInfo:
     """number of jobs in its history"""
     history_bytes: int
     """bytes of that history, and of the attempts and the progress of its live jobs"""
+    active_bundles: int
+    """number of its bundles that are open or closed"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1144,6 +1173,7 @@ class QueueInfo:
             frozen_reason=fields.get(646, ""),
             finished=fields.get(351, 0),
             history_bytes=fields.get(352, 0),
+            active_bundles=fields.get(372, 0),
         )
 
 
@@ -1477,6 +1507,10 @@ class Message:
     """Unix ms of its last redrive; 0 = never, or before cluster level 4"""
     suspect: Suspicion
     """only in a receive with `isolate`: 1 if its last lease expired, 2 if that happened at least twice in a row"""
+    bundle: str
+    """the bundle that it is a part of"""
+    bundle_queue: str
+    """the queue of that bundle"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1511,6 +1545,8 @@ class Message:
             notice=fields.get(300, {}),
             redriven_at=to_datetime(fields[249]) if fields.get(249) else None,
             suspect=Suspicion(fields.get(553, 0)),
+            bundle=fields.get(356, ""),
+            bundle_queue=fields.get(357, ""),
         )
 
 
@@ -2875,8 +2911,8 @@ class Job:
     """the job's state"""
     reason: str
     """of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed
-    one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. It may be absent if the queue keeps no
-    history"""
+    one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. `bundle` if it is a final job that was not
+    sent. It may be absent if the queue keeps no history"""
     moved_to: str
     """the queue that a dead or moved job went to"""
     keys: list[str]
@@ -2953,4 +2989,104 @@ class JobListReply:
         return cls(
             jobs=[Job.decode(item) for item in fields.get(346, [])],
             cursor=fields.get(30, b""),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class BundleInfo:
+    bundle: str
+    """its name"""
+    state: BundleState
+    """1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned"""
+    on_dead: BundleOnDead
+    """as in BUNDLE_OPEN"""
+    total: int
+    """number of parts that have joined"""
+    pending: int
+    """parts that wait or run. Purged ones count here until they are swept, which takes moments"""
+    succeeded: int
+    """parts that were acked"""
+    dead: int
+    """parts that are parked or in a dead-letter queue"""
+    removed: int
+    """parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters"""
+    created_at: datetime | None
+    """Unix ms when it was opened"""
+    expires_at: datetime | None
+    """Unix ms when an open bundle is abandoned; otherwise 0 or absent"""
+    closed_at: datetime | None
+    """Unix ms when it was closed; 0 or absent = it was not"""
+    ended_at: datetime | None
+    """Unix ms when it finished, or was cancelled or abandoned; 0 or absent = it has not ended"""
+    final_id: str
+    """id of the final job, once that was sent"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            bundle=fields.get(356, ""),
+            state=BundleState(fields.get(29, 0)),
+            on_dead=BundleOnDead(fields.get(358, 0)),
+            total=fields.get(132, 0),
+            pending=fields.get(365, 0),
+            succeeded=fields.get(366, 0),
+            dead=fields.get(499, 0),
+            removed=fields.get(367, 0),
+            created_at=to_datetime(fields[144]) if fields.get(144) else None,
+            expires_at=to_datetime(fields[61]) if fields.get(61) else None,
+            closed_at=to_datetime(fields[368]) if fields.get(368) else None,
+            ended_at=to_datetime(fields[154]) if fields.get(154) else None,
+            final_id=fields.get(369, b"").hex(),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class BundlePart:
+    id: str
+    """id of the message"""
+    queue: str
+    """the queue that it is in now; absent if that is frozen or deleted"""
+    is_dead: bool
+    """it is parked or in a dead-letter queue"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            id=fields.get(27, b"").hex(),
+            queue=fields.get(1, ""),
+            is_dead=fields.get(371, False),
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class BundleReply:
+    bundle_info: BundleInfo | None
+    """the bundle"""
+    existed: bool
+    """BUNDLE_OPEN: the queue had a bundle of this name already"""
+    parts: list[BundlePart]
+    """BUNDLE_SHOW: the dead and the pending parts, each in the order in which they were sent. The dead ones come first
+    if they hold the final job back"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            bundle_info=BundleInfo.decode(fields[362]) if fields.get(362) else None,
+            existed=fields.get(68, False),
+            parts=[BundlePart.decode(item) for item in fields.get(364, [])],
+        )
+
+
+@dataclass(slots=True, kw_only=True)
+class BundleListReply:
+    bundles: list[BundleInfo]
+    """the bundles"""
+    more: bool
+    """there are further bundles"""
+
+    @classmethod
+    def decode(cls, fields: Fields) -> Self:
+        return cls(
+            bundles=[BundleInfo.decode(item) for item in fields.get(363, [])],
+            more=fields.get(84, False),
         )

@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "proto/planted.h"
+#include "raftlog/machine/budget.h"
 #include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/steps.h"
@@ -43,6 +44,12 @@ uint64_t history_charge(const struct history_job *job)
     return bytes;
 }
 
+/* When the queue's chore should forget a job that ended at this time. */
+static int64_t forget_at(struct machine *m, const struct queue *q, int64_t ended_ms)
+{
+    return budget_is_overdrawn(m, q) ? ended_ms : ended_ms + history_keep_ms(m, q);
+}
+
 static void put_job(struct machine *m, struct queue *q, const struct history_job *job)
 {
     const uint64_t number = q->history.next++;
@@ -58,7 +65,7 @@ static void put_job(struct machine *m, struct queue *q, const struct history_job
     put_indexes(m, q, job, number);
     q->history.bytes += history_charge(job);
     queue_changed(&m->queues, q);
-    queue_expect(&m->queues, q, LANE_CHORE, m->now_ms + history_keep_ms(m, q));
+    queue_expect(&m->queues, q, LANE_CHORE, forget_at(m, q, m->now_ms));
 }
 
 /* Write the record, with what the message and its notes say. */
@@ -230,6 +237,11 @@ static bool find_oldest(struct machine *m, const struct queue *q,
     return history_count(q) > 0 && history_get(m, q, q->history.first, job);
 }
 
+static void spend(uint32_t *budget, uint32_t cost)
+{
+    *budget -= cost < *budget ? cost : *budget;
+}
+
 uint64_t history_forget(struct machine *m, struct queue *q, int64_t before_ms,
                         uint32_t *budget)
 {
@@ -237,16 +249,19 @@ uint64_t history_forget(struct machine *m, struct queue *q, int64_t before_ms,
     uint64_t count = 0;
 
     for (; *budget > 0 && find_oldest(m, q, &job) && job.ended_ms < before_ms; count++) {
-        const uint32_t cost = forget_oldest(m, q, &job);
-
-        *budget -= cost < *budget ? cost : *budget;
+        spend(budget, forget_oldest(m, q, &job));
     }
     return count;
 }
 
 void history_sweep(struct machine *m, struct queue *q, uint32_t *budget)
 {
-    (void)history_forget(m, q, m->now_ms - history_keep_ms(m, q) + 1, budget);
+    struct history_job job;
+
+    while (*budget > 0 && find_oldest(m, q, &job) &&
+           forget_at(m, q, job.ended_ms) <= m->now_ms) {
+        spend(budget, forget_oldest(m, q, &job));
+    }
 }
 
 void history_expect(struct machine *m, struct queue *q)
@@ -254,7 +269,7 @@ void history_expect(struct machine *m, struct queue *q)
     struct history_job job;
 
     if (find_oldest(m, q, &job)) {
-        queue_expect(&m->queues, q, LANE_CHORE, job.ended_ms + history_keep_ms(m, q));
+        queue_expect(&m->queues, q, LANE_CHORE, forget_at(m, q, job.ended_ms));
     }
 }
 

@@ -7,7 +7,7 @@
  *
  * Recording a job never fails and never removes anything, so that an ack has a fixed cost. The
  * chore of the queue forgets the oldest records: when their time has passed, and earlier while the
- * queue's team is over its budget. When the disk is nearly full, the leader purges them.
+ * queue's team has overdrawn its budget. When the disk is nearly full, the leader purges them.
  *
  * I32: the records of a queue have the numbers from history.first to history.next - 1. Each is
  *      found by its keys, and the latest of a message by its id. `history.notes` and

@@ -1,6 +1,7 @@
 /* notes.c: see notes.h. */
 #include "raftlog/machine/history/notes.h"
 
+#include "raftlog/machine/budget.h"
 #include "raftlog/machine/history/history.h"
 
 static bool get_stored(struct machine *m, const struct queue *q, uint64_t id,
@@ -65,6 +66,9 @@ static void store_notes(struct machine *m, struct queue *q, uint64_t id,
     uint8_t room[HISTORY_NOTES_BYTES];
     const struct slice value = history_notes_encode(&notes->content, room);
 
+    if (value.len > notes->stored_bytes && budget_is_overdrawn(m, q)) {
+        return;
+    }
     store_put(m->store, TREE_HISTORY, history_key(key, q->number, HISTORY_NOTES, id),
               value);
     if (notes->stored_bytes == 0) {

@@ -5,7 +5,8 @@
  * jobs succeed at once, and never get one. When the job leaves its queue, its attempts move into the
  * history and the notes are removed.
  *
- * Attempts are noted only in a queue that keeps a history. Progress is stored in any queue. */
+ * Attempts are noted only in a queue that keeps a history. Progress is stored in any queue. A
+ * settle is never rejected, so notes stop growing while the team has overdrawn its budget. */
 #ifndef HF_RAFTLOG_HISTORY_NOTES_H
 #define HF_RAFTLOG_HISTORY_NOTES_H
 

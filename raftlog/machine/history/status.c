@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/acked.h"
+#include "raftlog/machine/bundle/bundle.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/keys.h"
@@ -233,7 +234,7 @@ static bool is_same_id(const struct reading *r, struct message_id id, int64_t se
     return id.high == 0 || id.high == machine_message_id(r->m, sent_ms, id.low).high;
 }
 
-static void show_by_id(struct reading *r, struct message_id id, struct op_job *out)
+static void show_message_by_id(struct reading *r, struct message_id id, struct op_job *out)
 {
     struct history_job recorded;
     struct message message;
@@ -261,6 +262,38 @@ static void show_by_id(struct reading *r, struct message_id id, struct op_job *o
     }
     if (is_stored && out->state != JOB_UNKNOWN) {
         show_message(r, id.low, &message, out);
+    }
+}
+
+/* ---- the final job of a bundle ---- */
+
+/* Until the job is sent, the bundle's number serves as its id, so that a caller can wait for it. */
+static void show_final_job(struct reading *r, const struct bundle *b, struct op_job *out)
+{
+    static const enum job_state states[] = {[BUNDLE_OPEN] = JOB_WAITING,
+                                            [BUNDLE_CLOSED] = JOB_WAITING,
+                                            [BUNDLE_FINISHED] = JOB_DONE,
+                                            [BUNDLE_CANCELLED] = JOB_CANCELLED,
+                                            [BUNDLE_ABANDONED] = JOB_EXPIRED};
+
+    if (b->final_id != 0) {
+        show_message_by_id(r, machine_message_id(r->m, b->ended_ms, b->final_id), out);
+        return;
+    }
+    out->id = machine_message_id(r->m, b->opened_ms, b->number);
+    out->state = states[b->state];
+    out->reason = slice_text("bundle");
+    out->ended_at = b->ended_ms;
+}
+
+static void show_by_id(struct reading *r, struct message_id id, struct op_job *out)
+{
+    struct bundle b;
+
+    if (bundle_load(r->m, r->q, id.low, &b) && is_same_id(r, id, b.opened_ms)) {
+        show_final_job(r, &b, out);
+    } else {
+        show_message_by_id(r, id, out);
     }
 }
 
@@ -292,7 +325,12 @@ static void show_by_key(struct reading *r, struct slice key, struct op_job *out)
     struct history_job recorded;
     uint64_t ended;
     uint64_t id;
+    struct bundle b;
 
+    if (bundle_find(r->m, r->q, key, &b)) {
+        show_final_job(r, &b, out);
+        return;
+    }
     if (find_unfinished(r, key, &id, &ended)) {
         show_by_id(r, (struct message_id){.low = id}, out);
         return;

@@ -299,14 +299,14 @@ static void begin_anew(struct machine *m, struct slot *slot, int64_t position_ms
 
 /* Out of the counts and indexes of q. `reason` is DEAD_NOT unless it becomes a dead letter. */
 static void leave(struct machine *m, struct queue *q, const struct queue *to, uint64_t id,
-                  const struct slot *slot, enum dead_reason reason)
+                  struct slot *slot, enum dead_reason reason)
 {
     const struct ending ending = {.kind = reason != DEAD_NOT ? ENDING_DEAD : ENDING_MOVED,
                                   .dead_reason = (uint8_t)reason,
                                   .to = to};
     struct slice value;
 
-    ending_note(m, q, id, slot, &ending);
+    slot->part = (uint8_t)ending_note(m, q, id, slot, &ending);
     store_expect(m->store, q->bytes >= slot->bytes);
     if (slot->expires_ms != 0 &&
         due_find(m, q->number, LANE_EXPIRE, slot->expires_ms, id, &value)) {

@@ -161,7 +161,7 @@ static void ack(struct settling *s, uint64_t id, struct hold *h,
     place_drop(s->m, s->q, h->place.state);
     consumer_settled(s->m, id, &h->slot);
     run_time_add(s->m, s->q, &h->slot, h->place.state);
-    ending_note(s->m, s->q, id, &h->slot, &done);
+    h->slot.part = (uint8_t)ending_note(s->m, s->q, id, &h->slot, &done);
     acked_keep(s->m, s->q, id, &h->slot);
     gone_acked(s->m, id, h->slot.epoch);
     s->q->acked_total++;

@@ -6,6 +6,7 @@
  * finished stays due and is touched, so that the leader fires it again after letting
  * other commands in. */
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/bundle/chore.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/deferred.h"
 #include "raftlog/machine/discard.h"
@@ -176,6 +177,9 @@ static void fire_ttl(struct machine *m, struct queue *q, uint32_t *budget)
 /* Returns true when the deleted queue has no records left. */
 static bool sweep_deleted(struct machine *m, struct queue *q, uint32_t *budget)
 {
+    if (!bundle_drop_all(m, q, budget)) {
+        return false;
+    }
     if (queue_is_frozen(q)) {
         return recur_sweep(m, q, budget) && discard_step(m, q, budget);
     }
@@ -227,6 +231,7 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
         once_sweep(m, q, budget);
         stranded_step(m, q, budget);
         sweep_retention(m, q, budget);
+        bundle_chores(m, q, budget);
         sweep_expect(m, q);
     }
     spend(budget, unspent);

@@ -1,6 +1,7 @@
 /* recur.c: recurring messages: setting rules, firing them, looking at them. */
 #include "raftlog/machine/schedule/recur.h"
 
+#include "raftlog/machine/keys.h"
 #include "proto/pack.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/charge.h"
@@ -283,26 +284,6 @@ static uint64_t pace_skip(const struct pace *p, int64_t to_ms, int64_t *due_ms)
 
 /* ---- setting and removing ---- */
 
-static bool has_key(struct slice keys, struct slice key, uint32_t *count)
-{
-    struct pack_reader r;
-    struct slice one;
-    bool found = false;
-
-    *count = 0;
-    if (keys.data == NULL) {
-        return false;
-    }
-    pack_reader_init(&r, keys);
-    if (pack_read_array(&r, count) != HF_OK) {
-        return false;
-    }
-    for (uint32_t i = 0; i < *count && pack_read_bytes(&r, &one) == HF_OK; i++) {
-        found = found || slice_equal(one, key);
-    }
-    return found;
-}
-
 /* The message as it is sent, without the time of the first one. */
 static struct op_send_entry message_of(const struct op_recur_set *op)
 {
@@ -350,7 +331,7 @@ int check_recur_set(struct machine *m, const struct op_recur_set *op,
         return refuse_bounds(&m->arena, error, HF_E_TOO_LARGE, "template", 0,
                              LIMIT_TEMPLATE_BYTES);
     }
-    if (!has_key(op->template->keys, op->key, &keys) && keys >= LIMIT_KEYS) {
+    if (!keys_include(op->template->keys, op->key, &keys) && keys >= LIMIT_KEYS) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "keys",
                       "the rule's key counts as one of the %u keys of its messages: "
                       "specify at most %u others",
@@ -510,30 +491,10 @@ void apply_recur_remove(struct machine *m, const struct apply *a)
 /* ---- firing ---- */
 
 /* The keys of a message: those of the template, and that of its rule. */
-static struct slice keys_with(struct machine *m, struct slice keys, struct slice key)
+static struct slice keys_with_rule(struct machine *m, struct slice keys, struct slice key)
 {
-    struct op_buffer list = {0};
-    struct pack_reader r;
-    struct slice merged = {NULL, 0};
-    struct slice one;
-    uint32_t count;
+    const struct slice merged = keys_with(keys, key, &m->arena);
 
-    if (has_key(keys, key, &count)) {
-        return keys;
-    }
-    pack_array(&list, count + 1);
-    pack_text(&list, key);
-    if (count > 0) {
-        pack_reader_init(&r, keys);
-        (void)pack_read_array(&r, &count); /* it was counted before */
-        while (pack_read_bytes(&r, &one) == HF_OK) {
-            pack_text(&list, one);
-        }
-    }
-    if (!list.failed) {
-        merged = slice_of(arena_copy(&m->arena, list.data, list.len), list.len);
-    }
-    op_buffer_done(&list);
     if (merged.data == NULL) {
         store_fail(m->store, HF_E_MEMORY_LOW);
     }
@@ -564,7 +525,7 @@ static void fire_one(struct machine *m, struct queue *q, struct recur *r,
         r->skipped++;
         return;
     }
-    entry.keys = keys_with(m, entry.keys, slice_of(r->key, r->key_len));
+    entry.keys = keys_with_rule(m, entry.keys, slice_of(r->key, r->key_len));
     send_message(m, q, &entry, &result);
     if (result.error.status != HF_OK) {
         r->skipped++; /* the queue is full, or does not take it any more */
@@ -601,7 +562,7 @@ void apply_recur_run(struct machine *m, const struct apply *a)
         return;
     }
     entry = message_of(&rule);
-    entry.keys = keys_with(m, entry.keys, op->key);
+    entry.keys = keys_with_rule(m, entry.keys, op->key);
     send_entry(m, q, &entry, &result);
     *error = result.error;
     if (result.error.status == HF_OK) {

@@ -45,12 +45,16 @@ static const struct {
 } rejected[] = {
     {"op_send_entry",
      ONE_OF("body",
-            "body_base64") ", tag tag_base64, group group_base64, delay deliver_at"},
+            "body_base64") ", tag tag_base64, group group_base64, delay deliver_at, "
+                           "bundle_queue !bundle"},
     {"op_noop", "body body_base64"},
     {"op_send", NUMBERED},
-    {"op_publish", NUMBERED},
+    {"op_publish", NUMBERED ", entries.bundle"},
+    {"op_recover", "entries.bundle"},
+    {"op_bundle_close",
+     "final_job.delay, final_job.deliver_at, final_job.dedup_id, final_job.bundle"},
     {"op_tx", NUMBERED},
-    {"op_topic_prepare", NUMBERED ", send.delay, send.deliver_at"},
+    {"op_topic_prepare", NUMBERED ", send.delay, send.deliver_at, send.bundle"},
     {"op_topic_peek", "id key, id cursor, id from, id to, key from, key to, "
                       "prepared=true from, prepared=true to"},
     {"op_topic_modify",
@@ -93,7 +97,8 @@ static const struct {
     {"op_reclaim", ONE_OF("id", "consumer") ", id cursor"},
     {"op_redrive_start", "whole=true !target"},
     {"op_recur_set", ONE_OF("every", "cron") ", zone !cron, zone_data !zone, "
-                                             "template.delay, template.dedup_id"},
+                                             "template.delay, template.dedup_id, "
+                                             "template.bundle"},
     {"op_user_set", "salt !iterations, iterations !stored_key, stored_key !server_key, "
                     "server_key !salt"},
 };

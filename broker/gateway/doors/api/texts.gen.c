@@ -922,7 +922,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "If several jobs have the key, it is the oldest one that has not\n"
         "ended, or else the one that ended last. A job that has ended is known for as long as the queue's `keep_finished` or\n"
         "`retain_acked` says. Without such a history, only its state is known, by its id and for about five minutes. A job that\n"
-        "is not known has the state `unknown`, which is not an error.\n"
+        "is not known has the state `unknown`, which is not an error. A key that is the name of one of the queue's\n"
+        "[bundles](bundles.md) selects its final job, which has a provisional id until it is sent.\n"
         "\n"
         "Permission: `receive` on `queue`.\n",
     },
@@ -943,6 +944,49 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "so a page may be empty although it has a `cursor`.\n"
         "\n"
         "Permission: `receive` on `queue`.\n",
+    },
+    [OP_BUNDLE_OPEN] = {
+        "Bundles",
+        "Open a bundle of jobs",
+        "A [bundle](bundles.md) belongs to the queue that gets its final job. Sends to any queue join it\n"
+        "with `bundle` and `bundle_queue`. If the queue has a bundle of this name, in any state, nothing changes and the response\n"
+        "describes that bundle.\n"
+        "\n"
+        "Permission: `send` on `queue`.\n",
+    },
+    [OP_BUNDLE_CLOSE] = {
+        "Bundles",
+        "Close a bundle, and give it its final job",
+        "That job is sent exactly once, in the same step in which the last part ends,\n"
+        "or now if none is left. It gets the bundle's name as a further key, and the attributes `bundle`, `bundle_succeeded`,\n"
+        "`bundle_dead` and `bundle_removed`. The queue takes it even if it is full or paused. Parts can still join until then.\n"
+        "Closing a bundle again changes nothing. Fails with BundleEnded if it was cancelled or abandoned.\n"
+        "\n"
+        "Permission: `send` on `queue`.\n",
+    },
+    [OP_BUNDLE_CANCEL] = {
+        "Bundles",
+        "Cancel a bundle and its parts",
+        "The final job is never sent, and no further part can join. The parts that wait or run are\n"
+        "cancelled in steps after the response. Dead parts stay where they are. Fails with BundleEnded if the bundle has\n"
+        "finished.\n"
+        "\n"
+        "Permission: `schedule` on `queue`.\n",
+    },
+    [OP_BUNDLE_SHOW] = {
+        "Bundles",
+        "Get the state and the counts of a bundle",
+        "The response also names the first of the parts that have not ended.\n"
+        "\n"
+        "Permission: `receive` or `send` on `queue`.\n",
+    },
+    [OP_BUNDLE_LIST] = {
+        "Bundles",
+        "List the bundles of a queue",
+        "They are ordered by name, and returned in pages. A bundle that has ended is kept for a day,\n"
+        "or for as long as the queue keeps finished jobs if that is longer.\n"
+        "\n"
+        "Permission: `receive` or `send` on `queue`.\n",
     },
     [OP_RECEIVE_WITHDRAW] = {
         "Consuming",

@@ -66,6 +66,7 @@ public class HoldfastException extends RuntimeException {
             case PUSH_TARGET_CHANGED -> new PushTargetChanged(detail);
             case FROZEN -> new Frozen(detail);
             case ALREADY_DECIDED -> new AlreadyDecided(detail);
+            case BUNDLE_ENDED -> new BundleEnded(detail);
             default -> new HoldfastException(status, detail);
         };
     }
@@ -302,5 +303,11 @@ public class HoldfastException extends RuntimeException {
     public static final class AlreadyDecided extends HoldfastException {
         private static final long serialVersionUID = 1;
         AlreadyDecided(Wire.ErrorDetail detail) { super(Wire.Status.ALREADY_DECIDED, detail); }
+    }
+
+    /** The bundle has finished, or was cancelled or abandoned. */
+    public static final class BundleEnded extends HoldfastException {
+        private static final long serialVersionUID = 1;
+        BundleEnded(Wire.ErrorDetail detail) { super(Wire.Status.BUNDLE_ENDED, detail); }
     }
 }

@@ -177,6 +177,8 @@ public final class Wire {
         FROZEN(38, "Frozen"),
         /** The prepared message was decided the other way. */
         ALREADY_DECIDED(39, "AlreadyDecided"),
+        /** The bundle has finished, or was cancelled or abandoned. */
+        BUNDLE_ENDED(48, "BundleEnded"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -230,6 +232,7 @@ public final class Wire {
                 case 37 -> PUSH_TARGET_CHANGED;
                 case 38 -> FROZEN;
                 case 39 -> ALREADY_DECIDED;
+                case 48 -> BUNDLE_ENDED;
                 default -> UNRECOGNIZED;
             };
         }
@@ -1136,6 +1139,67 @@ public final class Wire {
                 case 3 -> TIMED_OUT;
                 case 4 -> RELEASED;
                 case 5 -> INTERRUPTED;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** The state of a bundle. From BUNDLE_FINISHED on, it has ended. */
+    public enum BundleState {
+        /** Open. */
+        OPEN(1, "open"),
+        /** Its final job waits for its parts. */
+        CLOSED(2, "closed"),
+        /** Finished. */
+        FINISHED(3, "finished"),
+        /** Cancelled. */
+        CANCELLED(4, "cancelled"),
+        /** It was not closed in time. */
+        ABANDONED(5, "abandoned"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        BundleState(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static BundleState of(long number) {
+            return switch ((int) number) {
+                case 1 -> OPEN;
+                case 2 -> CLOSED;
+                case 3 -> FINISHED;
+                case 4 -> CANCELLED;
+                case 5 -> ABANDONED;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** Whether a dead part holds the final job of its bundle back. */
+    public enum BundleOnDead {
+        /** Wait. */
+        WAIT(1, "wait"),
+        /** Continue. */
+        CONTINUE(2, "continue"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        BundleOnDead(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static BundleOnDead of(long number) {
+            return switch ((int) number) {
+                case 1 -> WAIT;
+                case 2 -> CONTINUE;
                 default -> UNRECOGNIZED;
             };
         }
@@ -2103,9 +2167,19 @@ public final class Wire {
         public long partition() { return partition == null ? 0 : partition; }
         public SendEntry partition(long value) { partition = value; return this; }
 
+        String bundle;
+        /** The message becomes a part of this bundle, which must be open or closed. Only in SEND and TX. */
+        public String bundle() { return bundle == null ? "" : bundle; }
+        public SendEntry bundle(String value) { bundle = value; return this; }
+
+        String bundleQueue;
+        /** The queue of that bundle, on which the sender needs send; absent = the message's own queue. */
+        public String bundleQueue() { return bundleQueue == null ? "" : bundleQueue; }
+        public SendEntry bundleQueue(String value) { bundleQueue = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {body, attributes, tag, keys, group, dedupId, retryPolicy, priority, delay,
-                deliverAt, ttl, rank, countedBytes, partition});
+                deliverAt, ttl, rank, countedBytes, partition, bundle, bundleQueue});
             out.bytes(3, body);
             out.values(4, attributes);
             out.text(5, tag);
@@ -2120,6 +2194,8 @@ public final class Wire {
             out.signed(127, rank);
             out.unsigned(250, countedBytes);
             out.unsigned(560, partition);
+            out.text(356, bundle);
+            out.text(357, bundleQueue);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2138,6 +2214,8 @@ public final class Wire {
                 case 127 -> rank = in.signed();
                 case 250 -> countedBytes = in.unsigned();
                 case 560 -> partition = in.unsigned();
+                case 356 -> bundle = in.text();
+                case 357 -> bundleQueue = in.text();
                 default -> in.skip();
             }
         }
@@ -6626,6 +6704,214 @@ public final class Wire {
         }
     }
 
+    /** The protocol's record bundle_open. */
+    public static final class BundleOpenRequest extends Request<BundleReply> {
+        String queue;
+        /** The queue that gets the final job. */
+        public String queue() { return queue == null ? "" : queue; }
+        public BundleOpenRequest queue(String value) { queue = value; return this; }
+
+        String bundle;
+        /** Name of the bundle. */
+        public String bundle() { return bundle == null ? "" : bundle; }
+        public BundleOpenRequest bundle(String value) { bundle = value; return this; }
+
+        Long onDead;
+        /** 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not. Default 1. */
+        public BundleOnDead onDead() { return BundleOnDead.of(onDead == null ? 1L : onDead); }
+        public BundleOpenRequest onDead(BundleOnDead value) { onDead = value.number(); return this; }
+
+        Duration closeWithin;
+        /** The bundle is abandoned unless it is closed within this many ms; default one day. Null if absent. */
+        public Duration closeWithin() { return closeWithin; }
+        public BundleOpenRequest closeWithin(Duration value) { closeWithin = value; return this; }
+
+        @Override public int operation() { return 114; }
+        @Override public BundleReply newReply() { return new BundleReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, bundle, onDead, closeWithin});
+            out.text(1, queue);
+            out.text(356, bundle);
+            out.unsigned(358, onDead);
+            out.duration(359, closeWithin);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 356 -> bundle = in.text();
+                case 358 -> onDead = in.unsigned();
+                case 359 -> closeWithin = in.duration();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record bundle_close. */
+    public static final class BundleCloseRequest extends Request<BundleReply> {
+        String queue;
+        /** The queue of the bundle. */
+        public String queue() { return queue == null ? "" : queue; }
+        public BundleCloseRequest queue(String value) { queue = value; return this; }
+
+        String bundle;
+        /** Name of the bundle. */
+        public String bundle() { return bundle == null ? "" : bundle; }
+        public BundleCloseRequest bundle(String value) { bundle = value; return this; }
+
+        SendEntry finalJob;
+        /**
+         * The message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have delay,
+         * deliver_at, dedup_id or bundle. Absent = the bundle only finishes. Null if absent.
+         */
+        public SendEntry finalJob() { return finalJob; }
+        public BundleCloseRequest finalJob(SendEntry value) { finalJob = value; return this; }
+
+        @Override public int operation() { return 115; }
+        @Override public BundleReply newReply() { return new BundleReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, bundle, finalJob});
+            out.text(1, queue);
+            out.text(356, bundle);
+            out.record(361, finalJob);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 356 -> bundle = in.text();
+                case 361 -> finalJob = in.record(SendEntry::new);
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record bundle_cancel. */
+    public static final class BundleCancelRequest extends Request<BundleReply> {
+        String queue;
+        /** The queue of the bundle. */
+        public String queue() { return queue == null ? "" : queue; }
+        public BundleCancelRequest queue(String value) { queue = value; return this; }
+
+        String bundle;
+        /** Name of the bundle. */
+        public String bundle() { return bundle == null ? "" : bundle; }
+        public BundleCancelRequest bundle(String value) { bundle = value; return this; }
+
+        @Override public int operation() { return 116; }
+        @Override public BundleReply newReply() { return new BundleReply(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, bundle});
+            out.text(1, queue);
+            out.text(356, bundle);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 356 -> bundle = in.text();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record bundle_show. */
+    public static final class BundleShowRequest extends Request<BundleReply> {
+        String queue;
+        /** The queue of the bundle. */
+        public String queue() { return queue == null ? "" : queue; }
+        public BundleShowRequest queue(String value) { queue = value; return this; }
+
+        String bundle;
+        /** Name of the bundle. */
+        public String bundle() { return bundle == null ? "" : bundle; }
+        public BundleShowRequest bundle(String value) { bundle = value; return this; }
+
+        Long limit;
+        /** Maximum number of parts; default 10. */
+        public long limit() { return limit == null ? 10L : limit; }
+        public BundleShowRequest limit(long value) { limit = value; return this; }
+
+        @Override public int operation() { return 117; }
+        @Override public BundleReply newReply() { return new BundleReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, bundle, limit});
+            out.text(1, queue);
+            out.text(356, bundle);
+            out.unsigned(31, limit);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 356 -> bundle = in.text();
+                case 31 -> limit = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record bundle_list. */
+    public static final class BundleListRequest extends Request<BundleListReply> {
+        String queue;
+        /** Name of the queue. */
+        public String queue() { return queue == null ? "" : queue; }
+        public BundleListRequest queue(String value) { queue = value; return this; }
+
+        String after;
+        /** Start after this name: the last one of the previous page. */
+        public String after() { return after == null ? "" : after; }
+        public BundleListRequest after(String value) { after = value; return this; }
+
+        Long limit;
+        /** Maximum number of results. */
+        public long limit() { return limit == null ? 100L : limit; }
+        public BundleListRequest limit(long value) { limit = value; return this; }
+
+        @Override public int operation() { return 118; }
+        @Override public BundleListReply newReply() { return new BundleListReply(); }
+        @Override public boolean isReadOnly() { return true; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, after, limit});
+            out.text(1, queue);
+            out.text(33, after);
+            out.unsigned(31, limit);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 33 -> after = in.text();
+                case 31 -> limit = in.unsigned();
+                default -> in.skip();
+            }
+        }
+    }
+
     /** The protocol's record receive_withdraw. */
     public static final class ReceiveWithdrawRequest extends Request<Empty> {
         Long requestId;
@@ -7671,12 +7957,17 @@ public final class Wire {
         public long historyBytes() { return historyBytes == null ? 0 : historyBytes; }
         public QueueInfo historyBytes(long value) { historyBytes = value; return this; }
 
+        Long activeBundles;
+        /** Number of its bundles that are open or closed. */
+        public long activeBundles() { return activeBundles == null ? 0 : activeBundles; }
+        public QueueInfo activeBundles(long value) { activeBundles = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
                 rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying, frozenAt,
-                frozenReason, finished, historyBytes});
+                frozenReason, finished, historyBytes, activeBundles});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -7714,6 +8005,7 @@ public final class Wire {
             out.text(646, frozenReason);
             out.unsigned(351, finished);
             out.unsigned(352, historyBytes);
+            out.unsigned(372, activeBundles);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7755,6 +8047,7 @@ public final class Wire {
                 case 646 -> frozenReason = in.text();
                 case 351 -> finished = in.unsigned();
                 case 352 -> historyBytes = in.unsigned();
+                case 372 -> activeBundles = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -8406,11 +8699,21 @@ public final class Wire {
         public Suspicion suspect() { return Suspicion.of(suspect == null ? 0 : suspect); }
         public Message suspect(Suspicion value) { suspect = value.number(); return this; }
 
+        String bundle;
+        /** The bundle that it is a part of. */
+        public String bundle() { return bundle == null ? "" : bundle; }
+        public Message bundle(String value) { bundle = value; return this; }
+
+        String bundleQueue;
+        /** The queue of that bundle. */
+        public String bundleQueue() { return bundleQueue == null ? "" : bundleQueue; }
+        public Message bundleQueue(String value) { bundleQueue = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {queue, body, attributes, tag, keys, group, priority, receipt, id, state,
                 deliveries, failures, retry, lastTry, sentAt, firstReceivedAt, nextVisibleAt, leasedSince, consumer,
                 lastError, version, topicMessageId, expiresAt, ackedAt, follows, deadLetters, rank, notice,
-                redrivenAt, suspect});
+                redrivenAt, suspect, bundle, bundleQueue});
             out.text(1, queue);
             out.bytes(3, body);
             out.values(4, attributes);
@@ -8441,6 +8744,8 @@ public final class Wire {
             out.values(300, notice);
             out.time(249, redrivenAt);
             out.unsigned(553, suspect);
+            out.text(356, bundle);
+            out.text(357, bundleQueue);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8475,6 +8780,8 @@ public final class Wire {
                 case 300 -> notice = in.values();
                 case 249 -> redrivenAt = in.time();
                 case 553 -> suspect = in.unsigned();
+                case 356 -> bundle = in.text();
+                case 357 -> bundleQueue = in.text();
                 default -> in.skip();
             }
         }
@@ -11119,7 +11426,8 @@ public final class Wire {
         String reason;
         /**
          * Of a dead job: max_failures, max_deliveries, rejected, expired, displaced or parked. Of a removed one:
-         * purged, displaced, deleted (as a dead letter) or moved. It may be absent if the queue keeps no history.
+         * purged, displaced, deleted (as a dead letter) or moved. bundle if it is a final job that was not sent.
+         * It may be absent if the queue keeps no history.
          */
         public String reason() { return reason == null ? "" : reason; }
         public Job reason(String value) { reason = value; return this; }
@@ -11285,6 +11593,209 @@ public final class Wire {
             switch (field) {
                 case 346 -> jobs = in.records(Job::new);
                 case 30 -> cursor = in.bytes();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record bundle_info. */
+    public static final class BundleInfo extends Fields {
+        String bundle;
+        /** Its name. */
+        public String bundle() { return bundle == null ? "" : bundle; }
+        public BundleInfo bundle(String value) { bundle = value; return this; }
+
+        Long state;
+        /** 1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned. */
+        public BundleState state() { return BundleState.of(state == null ? 0 : state); }
+        public BundleInfo state(BundleState value) { state = value.number(); return this; }
+
+        Long onDead;
+        /** As in BUNDLE_OPEN. */
+        public BundleOnDead onDead() { return BundleOnDead.of(onDead == null ? 0 : onDead); }
+        public BundleInfo onDead(BundleOnDead value) { onDead = value.number(); return this; }
+
+        Long total;
+        /** Number of parts that have joined. */
+        public long total() { return total == null ? 0 : total; }
+        public BundleInfo total(long value) { total = value; return this; }
+
+        Long pending;
+        /** Parts that wait or run. Purged ones count here until they are swept, which takes moments. */
+        public long pending() { return pending == null ? 0 : pending; }
+        public BundleInfo pending(long value) { pending = value; return this; }
+
+        Long succeeded;
+        /** Parts that were acked. */
+        public long succeeded() { return succeeded == null ? 0 : succeeded; }
+        public BundleInfo succeeded(long value) { succeeded = value; return this; }
+
+        Long dead;
+        /** Parts that are parked or in a dead-letter queue. */
+        public long dead() { return dead == null ? 0 : dead; }
+        public BundleInfo dead(long value) { dead = value; return this; }
+
+        Long removed;
+        /** Parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters. */
+        public long removed() { return removed == null ? 0 : removed; }
+        public BundleInfo removed(long value) { removed = value; return this; }
+
+        Instant createdAt;
+        /** Unix ms when it was opened. Null if absent. */
+        public Instant createdAt() { return createdAt; }
+        public BundleInfo createdAt(Instant value) { createdAt = value; return this; }
+
+        Instant expiresAt;
+        /** Unix ms when an open bundle is abandoned; otherwise 0 or absent. Null if absent. */
+        public Instant expiresAt() { return expiresAt; }
+        public BundleInfo expiresAt(Instant value) { expiresAt = value; return this; }
+
+        Instant closedAt;
+        /** Unix ms when it was closed; 0 or absent = it was not. Null if absent. */
+        public Instant closedAt() { return closedAt; }
+        public BundleInfo closedAt(Instant value) { closedAt = value; return this; }
+
+        Instant endedAt;
+        /** Unix ms when it finished, or was cancelled or abandoned; 0 or absent = it has not ended. Null if absent. */
+        public Instant endedAt() { return endedAt; }
+        public BundleInfo endedAt(Instant value) { endedAt = value; return this; }
+
+        String finalId;
+        /** Id of the final job, once that was sent. */
+        public String finalId() { return finalId == null ? "" : finalId; }
+        public BundleInfo finalId(String value) { finalId = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {bundle, state, onDead, total, pending, succeeded, dead, removed, createdAt,
+                expiresAt, closedAt, endedAt, finalId});
+            out.text(356, bundle);
+            out.unsigned(29, state);
+            out.unsigned(358, onDead);
+            out.unsigned(132, total);
+            out.unsigned(365, pending);
+            out.unsigned(366, succeeded);
+            out.unsigned(499, dead);
+            out.unsigned(367, removed);
+            out.time(144, createdAt);
+            out.time(61, expiresAt);
+            out.time(368, closedAt);
+            out.time(154, endedAt);
+            out.id(369, finalId);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 356 -> bundle = in.text();
+                case 29 -> state = in.unsigned();
+                case 358 -> onDead = in.unsigned();
+                case 132 -> total = in.unsigned();
+                case 365 -> pending = in.unsigned();
+                case 366 -> succeeded = in.unsigned();
+                case 499 -> dead = in.unsigned();
+                case 367 -> removed = in.unsigned();
+                case 144 -> createdAt = in.time();
+                case 61 -> expiresAt = in.time();
+                case 368 -> closedAt = in.time();
+                case 154 -> endedAt = in.time();
+                case 369 -> finalId = in.id();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record bundle_part. */
+    public static final class BundlePart extends Fields {
+        String id;
+        /** Id of the message. */
+        public String id() { return id == null ? "" : id; }
+        public BundlePart id(String value) { id = value; return this; }
+
+        String queue;
+        /** The queue that it is in now; absent if that is frozen or deleted. */
+        public String queue() { return queue == null ? "" : queue; }
+        public BundlePart queue(String value) { queue = value; return this; }
+
+        Boolean isDead;
+        /** It is parked or in a dead-letter queue. */
+        public boolean isDead() { return isDead == null ? false : isDead; }
+        public BundlePart isDead(boolean value) { isDead = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {id, queue, isDead});
+            out.id(27, id);
+            out.text(1, queue);
+            out.bool(371, isDead);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 27 -> id = in.id();
+                case 1 -> queue = in.text();
+                case 371 -> isDead = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record bundle_reply. */
+    public static final class BundleReply extends Fields {
+        BundleInfo bundleInfo;
+        /** The bundle. Null if absent. */
+        public BundleInfo bundleInfo() { return bundleInfo; }
+        public BundleReply bundleInfo(BundleInfo value) { bundleInfo = value; return this; }
+
+        Boolean existed;
+        /** BUNDLE_OPEN: the queue had a bundle of this name already. */
+        public boolean existed() { return existed == null ? false : existed; }
+        public BundleReply existed(boolean value) { existed = value; return this; }
+
+        List<BundlePart> parts;
+        /**
+         * BUNDLE_SHOW: the dead and the pending parts, each in the order in which they were sent. The dead ones
+         * come first if they hold the final job back.
+         */
+        public List<BundlePart> parts() { return parts == null ? List.of() : parts; }
+        public BundleReply parts(List<BundlePart> value) { parts = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {bundleInfo, existed, parts});
+            out.record(362, bundleInfo);
+            out.bool(68, existed);
+            out.records(364, parts);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 362 -> bundleInfo = in.record(BundleInfo::new);
+                case 68 -> existed = in.bool();
+                case 364 -> parts = in.records(BundlePart::new);
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record bundle_list_reply. */
+    public static final class BundleListReply extends Fields {
+        List<BundleInfo> bundles;
+        /** The bundles. */
+        public List<BundleInfo> bundles() { return bundles == null ? List.of() : bundles; }
+        public BundleListReply bundles(List<BundleInfo> value) { bundles = value; return this; }
+
+        Boolean more;
+        /** There are further bundles. */
+        public boolean more() { return more == null ? false : more; }
+        public BundleListReply more(boolean value) { more = value; return this; }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {bundles, more});
+            out.records(363, bundles);
+            out.bool(84, more);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 363 -> bundles = in.records(BundleInfo::new);
+                case 84 -> more = in.bool();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,122 @@
+/* chore.c: see chore.h. */
+#include "raftlog/machine/bundle/chore.h"
+
+#include "proto/bytes.h"
+#include "raftlog/machine/bundle/final_job.h"
+#include "raftlog/machine/modify.h"
+#include "raftlog/machine/place.h"
+
+/* Cancelling a part is this many units of the budget, because it may have many keys. */
+#define CANCEL_COST 4U
+
+static void spend(uint32_t *budget, uint32_t cost)
+{
+    *budget -= cost < *budget ? cost : *budget;
+}
+
+/* A part that is purged or in a frozen queue stays as it is. */
+static void cancel_part(struct machine *m, uint64_t id)
+{
+    struct queue *q = place_queue(m, id);
+    struct op_error ignored = {0};
+    struct op_modify_reply reply;
+    struct op_modify op = {.kind = MODIFY_CANCEL,
+                           .has_id = true,
+                           .id.low = id,
+                           .include_ready = true,
+                           .revoke = true};
+
+    if (q != NULL) {
+        op.queue = slice_of(q->name, q->name_len);
+        (void)modify_do(m, q, &op, (struct slice){0}, &reply, &ignored);
+    }
+}
+
+static void cancel_parts(struct machine *m, struct bundle *b, uint32_t *budget)
+{
+    uint64_t id = b->next_to_cancel;
+    bool has_more = bundle_next_part(m, b, false, &id);
+
+    while (has_more && *budget > 0) {
+        cancel_part(m, id++);
+        spend(budget, CANCEL_COST);
+        has_more = bundle_next_part(m, b, false, &id);
+    }
+    /* The cancels have changed the stored counts. */
+    if (bundle_load(m, b->queue, b->number, b)) {
+        b->is_cancelling = has_more;
+        b->next_to_cancel = id;
+        bundle_store(m, b);
+    }
+}
+
+/* Parts that are left become ordinary messages. They are no longer counted, to keep I36. */
+static void forget(struct machine *m, struct bundle *b, uint32_t *budget)
+{
+    while (*budget > 0 && b->dead + b->pending > 0) {
+        const bool is_dead = b->dead > 0;
+        uint64_t id = 0;
+
+        if (!bundle_next_part(m, b, is_dead, &id)) {
+            store_fail(m->store, HF_E_CORRUPT);
+            return;
+        }
+        store_drop(m->store, TREE_BUNDLE);
+        --*(is_dead ? &b->dead : &b->pending);
+        spend(budget, 1);
+    }
+    if (b->dead + b->pending > 0) {
+        bundle_store(m, b);
+    } else {
+        bundle_remove(m, b);
+    }
+}
+
+void bundle_chores(struct machine *m, struct queue *q, uint32_t *budget)
+{
+    struct bundle b;
+    int64_t due_ms;
+    uint64_t number;
+
+    while (*budget > 0 && bundle_first_due(m, q, &due_ms, &number) && due_ms <= m->now_ms) {
+        if (!bundle_load(m, q, number, &b) || b.filed_ms != due_ms) {
+            store_fail(m->store, HF_E_CORRUPT);
+            return;
+        }
+        if (b.state == BUNDLE_OPEN) {
+            bundle_end(m, &b, BUNDLE_ABANDONED);
+        } else if (b.state == BUNDLE_CLOSED) {
+            spend(budget, final_job_cost(&b));
+            final_job_send(m, &b);
+        } else if (b.is_cancelling) {
+            cancel_parts(m, &b, budget);
+        } else {
+            forget(m, &b, budget);
+        }
+        spend(budget, 1);
+    }
+}
+
+bool bundle_drop_all(struct machine *m, struct queue *q, uint32_t *budget)
+{
+    uint8_t prefix[4];
+    struct slice key;
+    struct slice value;
+
+    bytes_put_u32(prefix, q->number);
+    while (q->bundle_bytes != 0 &&
+           store_seek(m->store, TREE_BUNDLE, slice_of(prefix, sizeof prefix), &key, &value) &&
+           bytes_get_u32(key.data) == q->number) {
+        if (*budget == 0) {
+            return false;
+        }
+        store_drop(m->store, TREE_BUNDLE);
+        spend(budget, 1);
+    }
+    if (q->bundle_bytes != 0) {
+        q->bundles = 0;
+        q->bundle_bytes = 0;
+        queue_changed(&m->queues, q);
+    }
+    return true;
+}

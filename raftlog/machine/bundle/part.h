@@ -1,0 +1,43 @@
+/* part.h: the one rule that keeps the counts of a bundle, whatever happens to its parts.
+ *
+ * A part counts as pending, dead, succeeded or removed. Its slot says how it is counted now (enum
+ * part_state), and two events can change that. Each has one caller, through which every path goes:
+ * it enters a place (place_put), or it leaves its queue (ending.h).
+ *
+ *   the part is       parked    placed     dead-lettered  moved     acked      deleted otherwise
+ *                               otherwise
+ *   pending           dead      pending    dead           pending   succeeded  removed
+ *   parked            dead      pending    dead           pending   succeeded  removed
+ *   a dead letter     dead      dead       dead           pending   removed    removed
+ *
+ * A consumer of the dead-letter queue does not do the part's work, so its ack is no success. A part
+ * whose content is replaced is removed. A message that is replayed after its ack is no part. */
+#ifndef HF_RAFTLOG_BUNDLE_PART_H
+#define HF_RAFTLOG_BUNDLE_PART_H
+
+#include "raftlog/machine/bundle/bundle.h"
+#include "raftlog/machine/ending.h"
+
+/* The value of FIELD_PART_OF: the bundle's queue, u32, and its number, u64. */
+#define PART_FIELD_BYTES 12U
+
+/* May this message, which is sent to `q`, join the bundle that it names? If so, `field` is filled. */
+int part_admit(struct machine *m, struct queue *q, const struct op_send_entry *e,
+               uint8_t field[PART_FIELD_BYTES], struct op_error *error);
+/* Count an admitted message, whose record is written, before it enters its first place. */
+void part_join(struct machine *m, uint64_t id, struct slot *slot, struct slice field);
+
+/* For place_put. */
+void part_enters(struct machine *m, uint64_t id, struct slot *slot,
+                 enum message_state state);
+/* For ending.h. Returns what a part that moves is in its next queue. */
+enum part_state part_leaves(struct machine *m, uint64_t id, const struct slot *slot,
+                            enum ending_kind kind);
+/* Count the message as removed if it is a part. Its slot is not needed, and its record may be
+ * damaged. This is for a replacement, and for the messages of a frozen queue that was deleted. */
+void part_discard(struct machine *m, uint64_t id);
+
+/* The bundle of a part. Returns false if that is gone, or if the message names none. */
+bool part_bundle(struct machine *m, uint64_t id, struct bundle *b);
+
+#endif

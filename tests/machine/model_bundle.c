@@ -1,0 +1,493 @@
+/* model_bundle.c: see model_bundle.h. */
+#include "tests/machine/model_bundle.h"
+
+#include "proto/check.h"
+#include "proto/pack.h"
+#include "tests/machine/episode_inside.h"
+#include "tests/machine/model_inside.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define DAY_MS 86400000
+/* The draws turn to the next name after this many entries of the log. */
+#define ENTRIES_PER_NAME 150U
+
+/* The bundle "bN" has the place N, and belongs to the queue q0 or q1. */
+static int queue_of_place(int place)
+{
+    return place % 2;
+}
+
+static int place_of_name(struct slice name)
+{
+    return (name.data[1] - '0') * 10 + name.data[2] - '0';
+}
+
+static bool is_there(const struct model *m, int place)
+{
+    const struct model_queue *q = &m->queues[queue_of_place(place)];
+
+    return m->bundles[place].number != 0 && q->exists && q->number == m->bundles[place].queue;
+}
+
+static struct model_bundle *find(struct model *m, int queue, struct slice name)
+{
+    const int place = place_of_name(name);
+
+    return queue == queue_of_place(place) && is_there(m, place) ? &m->bundles[place] : NULL;
+}
+
+static struct model_bundle *bundle_of(struct model *m, const struct model_message *msg)
+{
+    for (int i = 0; msg->bundle != 0 && i < MODEL_BUNDLES; i++) {
+        if (m->bundles[i].number == msg->bundle) {
+            return &m->bundles[i];
+        }
+    }
+    return NULL;
+}
+
+static bool is_dead(const struct model_message *msg)
+{
+    return msg->is_dead_letter || msg->state == MESSAGE_PARKED;
+}
+
+static uint64_t count_parts(const struct model *m, const struct model_bundle *b, bool dead)
+{
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        if (m->messages[i].bundle == b->number && is_dead(&m->messages[i]) == dead) {
+            count++;
+        }
+    }
+    return count;
+}
+
+static void end(struct model *m, struct model_bundle *b, enum bundle_state state)
+{
+    const struct model_config *c = &m->queues[queue_of_place((int)(b - m->bundles))].config;
+    int64_t kept_ms = c->keep_finished > c->retain_acked ? c->keep_finished : c->retain_acked;
+
+    b->state = state;
+    b->deadline_ms = m->now_ms + (kept_ms > DAY_MS ? kept_ms : DAY_MS);
+}
+
+/* ---- drawing ---- */
+
+static struct slice draw_name(struct episode *e, struct slice *queue)
+{
+    const int place = (int)((e->rig.index / ENTRIES_PER_NAME + below(e, 2)) % MODEL_BUNDLES);
+    char *name = arena_get(&e->rig.arena, 16);
+
+    CHECK(name != NULL);
+    (void)snprintf(name, 16, "b%02d", place);
+    *queue = slice_text(e->model.queues[queue_of_place(place)].name);
+    return slice_text(name);
+}
+
+static void draw_part(struct episode *e, struct slice queue, struct op_send_entry *entry)
+{
+    if (one_in(e, 3)) {
+        entry->bundle = draw_name(e, &entry->bundle_queue);
+        if (slice_equal(queue, entry->bundle_queue) && one_in(e, 2)) {
+            entry->bundle_queue = (struct slice){0};
+        }
+    }
+}
+
+static void draw_close(struct episode *e, struct op_request *q)
+{
+    struct op_bundle_close *op = &q->bundle_close;
+
+    *q = (struct op_request){.op = OP_BUNDLE_CLOSE};
+    op->bundle = draw_name(e, &op->queue);
+    if (!one_in(e, 5)) {
+        op->final_job = arena_get(&e->rig.arena, sizeof *op->final_job);
+        CHECK(op->final_job != NULL);
+        op->final_job->body = slice_text("ffff");
+    }
+}
+
+void draw_bundles(struct episode *e, struct op_request *q)
+{
+    const uint64_t dice = below(e, 1000);
+
+    if (e->model.level < 7) {
+        return;
+    }
+    if (dice < 30) {
+        *q = (struct op_request){.op = OP_BUNDLE_OPEN};
+        q->bundle_open.bundle = draw_name(e, &q->bundle_open.queue);
+        q->bundle_open.on_dead = one_in(e, 2) ? ON_DEAD_WAIT : ON_DEAD_CONTINUE;
+        q->bundle_open.close_within_ms = one_in(e, 6) ? 60000 : DAY_MS;
+    } else if (dice < 42) {
+        draw_close(e, q);
+    } else if (dice < 44) {
+        *q = (struct op_request){.op = OP_BUNDLE_CANCEL};
+        q->bundle_cancel.bundle = draw_name(e, &q->bundle_cancel.queue);
+    }
+    for (uint32_t i = 0; q->op == OP_SEND && i < q->send.count; i++) {
+        draw_part(e, q->send.queue, &q->send.entries[i]);
+    }
+    for (uint32_t i = 0; q->op == OP_TX && i < q->tx.count; i++) {
+        if (q->tx.items[i].send != NULL) {
+            draw_part(e, q->tx.items[i].queue, q->tx.items[i].send);
+        }
+    }
+}
+
+/* ---- commands ---- */
+
+static int open_bundle(struct model *m, int queue, const struct op_bundle_open *op)
+{
+    if (find(m, queue, op->bundle) == NULL) {
+        m->bundles[place_of_name(op->bundle)] =
+            (struct model_bundle){.number = m->next_id++,
+                                  .queue = m->queues[queue].number,
+                                  .state = BUNDLE_OPEN,
+                                  .waits_for_dead = op->on_dead == ON_DEAD_WAIT,
+                                  .deadline_ms = m->now_ms + op->close_within_ms};
+    }
+    return HF_OK;
+}
+
+static int close_bundle(struct model *m, int queue, const struct op_bundle_close *op)
+{
+    struct model_bundle *b = find(m, queue, op->bundle);
+
+    if (b == NULL) {
+        return HF_E_NOT_FOUND;
+    }
+    if (b->state != BUNDLE_OPEN) {
+        return b->state > BUNDLE_FINISHED ? HF_E_BUNDLE_ENDED : HF_OK;
+    }
+    /* The body has 4 bytes, and the four attributes have at most 84. */
+    if (op->final_job != NULL && model_is_too_large(m, queue, 4 + 84)) {
+        return HF_E_TOO_LARGE;
+    }
+    b->state = BUNDLE_CLOSED;
+    b->has_final_job = op->final_job != NULL;
+    return HF_OK;
+}
+
+static int cancel_bundle(struct model *m, int queue, const struct op_bundle_cancel *op)
+{
+    struct model_bundle *b = find(m, queue, op->bundle);
+
+    if (b == NULL) {
+        return HF_E_NOT_FOUND;
+    }
+    if (b->state == BUNDLE_FINISHED) {
+        return HF_E_BUNDLE_ENDED;
+    }
+    if (b->state < BUNDLE_FINISHED) {
+        end(m, b, BUNDLE_CANCELLED);
+        b->ended_ms = m->now_ms;
+    }
+    b->state = BUNDLE_CANCELLED;
+    b->is_cancelling = count_parts(m, b, false) > 0 || b->unswept > 0;
+    return HF_OK;
+}
+
+bool model_bundle_apply(struct model *m, const struct op_request *q,
+                        const struct op_reply *reply)
+{
+    const int queue = model_queue_of(m, q->op == OP_BUNDLE_OPEN    ? q->bundle_open.queue
+                                        : q->op == OP_BUNDLE_CLOSE ? q->bundle_close.queue
+                                                                   : q->bundle_cancel.queue);
+    int wanted = HF_E_QUEUE_NOT_FOUND;
+
+    if (queue >= 0 && q->op == OP_BUNDLE_OPEN) {
+        wanted = open_bundle(m, queue, &q->bundle_open);
+    } else if (queue >= 0 && q->op == OP_BUNDLE_CLOSE) {
+        wanted = close_bundle(m, queue, &q->bundle_close);
+    } else if (queue >= 0) {
+        wanted = cancel_bundle(m, queue, &q->bundle_cancel);
+    }
+    return model_same_status(m, reply->error.status, wanted);
+}
+
+/* ---- parts ---- */
+
+static struct model_bundle *named_by(struct model *m, int queue,
+                                     const struct op_send_entry *e)
+{
+    return find(m, e->bundle_queue.data != NULL ? model_queue_of(m, e->bundle_queue) : queue,
+                e->bundle);
+}
+
+int model_bundle_verdict(struct model *m, int queue, const struct op_send_entry *e)
+{
+    const struct model_bundle *b = e->bundle.data != NULL ? named_by(m, queue, e) : NULL;
+
+    if (b == NULL) {
+        return e->bundle.data != NULL ? HF_E_NOT_FOUND : HF_OK;
+    }
+    return b->state >= BUNDLE_FINISHED ? HF_E_BUNDLE_ENDED : HF_OK;
+}
+
+void model_bundle_join(struct model *m, struct model_message *msg,
+                       const struct op_send_entry *e)
+{
+    struct model_bundle *b = e->bundle.data != NULL ? named_by(m, msg->queue, e) : NULL;
+
+    model_bundle_leave(m, msg, GONE_PURGED); /* What is replaced counts as removed. */
+    if (b != NULL) {
+        msg->bundle = b->number;
+        b->total++;
+    }
+}
+
+void model_bundle_leave(struct model *m, struct model_message *msg,
+                        enum gone_reason reason)
+{
+    struct model_bundle *b = bundle_of(m, msg);
+
+    if (b != NULL && reason == GONE_ACKED && !msg->is_dead_letter) {
+        b->succeeded++;
+    } else if (b != NULL && reason != GONE_DEAD_LETTERED) {
+        b->removed++;
+        b->unswept += reason == GONE_UNKNOWN ? 1 : 0;
+    }
+    msg->bundle = reason == GONE_DEAD_LETTERED ? msg->bundle : 0;
+    msg->is_dead_letter = false;
+}
+
+bool model_has_bundles(const struct model *m, int queue)
+{
+    for (int i = 0; i < MODEL_BUNDLES; i++) {
+        if (queue_of_place(i) == queue && is_there(m, i) &&
+            m->bundles[i].state < BUNDLE_FINISHED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- time ---- */
+
+static struct model_message *next_to_cancel(struct model *m, const struct model_bundle *b)
+{
+    struct model_message *first = NULL;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        struct model_message *msg = &m->messages[i];
+
+        if (msg->bundle == b->number && !is_dead(msg) && !m->queues[msg->queue].frozen &&
+            (first == NULL || msg->id < first->id)) {
+            first = msg;
+        }
+    }
+    return first;
+}
+
+/* The bundle that is being cancelled and has ended first. */
+static struct model_bundle *next_cancelling(struct model *m, int queue)
+{
+    struct model_bundle *first = NULL;
+
+    for (int i = queue; i < MODEL_BUNDLES; i += 2) {
+        struct model_bundle *b = &m->bundles[i];
+
+        if (is_there(m, i) && b->is_cancelling &&
+            (first == NULL || b->ended_ms < first->ended_ms ||
+             (b->ended_ms == first->ended_ms && b->number < first->number))) {
+            first = b;
+        }
+    }
+    return first;
+}
+
+void model_bundle_fire(struct model *m, int queue)
+{
+    struct model_message *msg;
+    struct model_bundle *b;
+
+    while (queue < 2 && (b = next_cancelling(m, queue)) != NULL) {
+        while ((msg = next_to_cancel(m, b)) != NULL) {
+            model_remember(m, msg->id, GONE_CANCELLED, 0);
+            model_take_away(m, msg);
+        }
+        b->is_cancelling = false;
+    }
+    for (int i = queue; queue < 2 && i < MODEL_BUNDLES; i += 2) {
+        b = &m->bundles[i];
+        if (!is_there(m, i) || b->state == BUNDLE_CLOSED || b->deadline_ms > m->now_ms) {
+            continue;
+        }
+        if (b->state == BUNDLE_OPEN) {
+            end(m, b, BUNDLE_ABANDONED);
+            b->ended_ms = m->now_ms;
+        } else {
+            b->number = 0;
+        }
+    }
+}
+
+void model_bundle_swept(struct model *m)
+{
+    for (int i = 0; i < MODEL_QUEUES; i++) {
+        if (m->queues[i].frozen) {
+            return;
+        }
+    }
+    for (int i = 0; i < MODEL_FEATURES; i++) {
+        if (m->frozen_features[i]) {
+            return;
+        }
+    }
+    for (int i = 0; i < MODEL_BUNDLES; i++) {
+        m->bundles[i].unswept = 0;
+        m->bundles[i].may_wait = false;
+    }
+}
+
+/* ---- comparing ---- */
+
+static const struct op_reply *ask(struct episode *e, const struct op_request *request)
+{
+    struct op_reply *reply = arena_get(&e->rig.arena, sizeof *reply);
+
+    CHECK(reply != NULL);
+    reply->op = request->op;
+    machine_read(e->rig.machine, request, e->rig.now_ms, &e->rig.arena, reply);
+    return reply;
+}
+
+static bool has_counts(const struct op_message *job, const struct op_bundle_info *info)
+{
+    struct op_buffer expected = {0};
+    bool is_same;
+
+    pack_map(&expected, 4);
+    pack_text(&expected, slice_text("bundle"));
+    pack_text(&expected, info->bundle);
+    pack_text(&expected, slice_text("bundle_succeeded"));
+    pack_uint(&expected, info->succeeded);
+    pack_text(&expected, slice_text("bundle_dead"));
+    pack_uint(&expected, info->dead);
+    pack_text(&expected, slice_text("bundle_removed"));
+    pack_uint(&expected, info->removed);
+    is_same = slice_equal(job->attributes, slice_of(expected.data, expected.len));
+    op_buffer_done(&expected);
+    return is_same;
+}
+
+/* The machine has sent a message that the model does not have yet. */
+static bool add_final_job(struct episode *e, int place, const struct op_bundle_info *info)
+{
+    struct model *m = &e->model;
+    const int queue = queue_of_place(place);
+    const struct op_request get = {
+        .op = OP_GET,
+        .get = {.queue = slice_text(m->queues[queue].name), .has_id = true, .id = info->final_id}};
+    const struct op_reply *reply = ask(e, &get);
+    struct op_send_entry entry = {.body = slice_text("ffff")};
+    int64_t due_ms = 0;
+
+    if (reply->error.status != HF_OK || info->final_id.low != m->next_id ||
+        !has_counts(reply->receive.messages, info)) {
+        return model_differ(m, "the final job of b%02d is missing or wrong", place);
+    }
+    entry.attributes = reply->receive.messages->attributes;
+    (void)model_when(m, queue, &entry, &due_ms);
+    model_store_message(m, queue, &entry, due_ms);
+    return true;
+}
+
+static bool has_right_counts(const struct model *m, const struct model_bundle *b,
+                             const struct op_bundle_info *info)
+{
+    const uint64_t unswept = b->removed - info->removed;
+
+    return info->total == b->total && info->succeeded == b->succeeded &&
+           info->removed <= b->removed && unswept <= b->unswept &&
+           info->pending >= count_parts(m, b, false) && info->dead >= count_parts(m, b, true);
+}
+
+static bool follow(struct episode *e, int place, const struct op_bundle_info *info)
+{
+    struct model *m = &e->model;
+    struct model_bundle *b = &m->bundles[place];
+    const bool is_complete = b->state == BUNDLE_CLOSED && count_parts(m, b, false) == 0 &&
+                             (!b->waits_for_dead || count_parts(m, b, true) == 0);
+
+    if (!has_right_counts(m, b, info)) {
+        return model_differ(
+            m, "b%02d counts %llu pending, %llu dead, %llu succeeded and %llu removed", place,
+            (unsigned long long)info->pending, (unsigned long long)info->dead,
+            (unsigned long long)info->succeeded, (unsigned long long)info->removed);
+    }
+    if (is_complete && info->state == BUNDLE_FINISHED) {
+        end(m, b, BUNDLE_FINISHED);
+        b->final_id = info->final_id.low;
+        return b->has_final_job ? add_final_job(e, place, info) : b->final_id == 0;
+    }
+    if (info->state != b->state || info->final_id.low != b->final_id) {
+        return model_differ(m, "b%02d is in state %d, should be %d", place, (int)info->state,
+                            (int)b->state);
+    }
+    return !is_complete || b->unswept > 0 || b->may_wait ||
+           model_differ(m, "the final job of b%02d is overdue", place);
+}
+
+struct shown {
+    int place;
+    const struct op_bundle_info *info;
+};
+
+static int by_final_id(const void *a, const void *b)
+{
+    const uint64_t x = ((const struct shown *)a)->info->final_id.low;
+    const uint64_t y = ((const struct shown *)b)->info->final_id.low;
+
+    return (x > y) - (x < y);
+}
+
+static const struct op_bundle_list_reply *list(struct episode *e, int queue)
+{
+    const struct op_request request = {
+        .op = OP_BUNDLE_LIST,
+        .bundle_list = {.queue = slice_text(e->model.queues[queue].name),
+                        .limit = MODEL_BUNDLES}};
+
+    return &ask(e, &request)->bundle_list;
+}
+
+bool follow_bundles(struct episode *e)
+{
+    struct model *m = &e->model;
+    struct shown shown[MODEL_BUNDLES];
+    size_t expected = 0;
+    size_t count = 0;
+
+    for (int i = 0; i < MODEL_BUNDLES; i++) {
+        const bool is_frozen = m->queues[queue_of_place(i)].frozen;
+
+        m->bundles[i].may_wait =
+            m->bundles[i].may_wait || is_frozen || model_timer_is_frozen(m, "timers");
+        expected += is_there(m, i) && !is_frozen ? 1 : 0;
+    }
+    for (int queue = 0; queue < 2 && m->level >= 7; queue++) {
+        const struct op_bundle_list_reply *page =
+            m->queues[queue].exists && !m->queues[queue].frozen ? list(e, queue) : NULL;
+
+        for (uint32_t i = 0; page != NULL && i < page->count; i++) {
+            shown[count++] =
+                (struct shown){place_of_name(page->bundles[i].bundle), &page->bundles[i]};
+        }
+    }
+    if (count != expected) {
+        (void)model_differ(m, "%zu are listed, should be %zu", count, expected);
+        return episode_fail(e, "bundles");
+    }
+    qsort(shown, count, sizeof *shown, by_final_id);
+    for (size_t i = 0; i < count; i++) {
+        if (!follow(e, shown[i].place, shown[i].info)) {
+            return episode_fail(e, "bundles");
+        }
+    }
+    return true;
+}

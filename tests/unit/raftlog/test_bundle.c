@@ -1,0 +1,296 @@
+/* test_bundle.c: bundles at their edges. The model mixes them with all other operations. */
+#include "tests/lib/rig.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define DAY_MS 86400000LL
+
+/* The parts go to the queue "parts", and the final jobs to "last". */
+static int setup(void **state)
+{
+    (void)rig_setup(state);
+    rig_level(*state, 7);
+    assert_int_equal(rig_create(*state, "parts"), HF_OK);
+    assert_int_equal(rig_create(*state, "last"), HF_OK);
+    return 0;
+}
+
+static const struct op_reply *read_state(struct rig *r, const struct op_request *request)
+{
+    static struct op_reply reply;
+
+    reply = (struct op_reply){.op = request->op};
+    machine_read(r->machine, request, r->now_ms, &r->arena, &reply);
+    (void)rig_answer(&reply);
+    return &reply;
+}
+
+static const struct op_reply *show(struct rig *r)
+{
+    const struct op_request request = {
+        .op = OP_BUNDLE_SHOW,
+        .bundle_show = {.queue = slice_text("last"), .bundle = slice_text("b"), .limit = 10}};
+
+    return read_state(r, &request);
+}
+
+static const struct op_bundle_info *info(struct rig *r)
+{
+    assert_int_equal(show(r)->error.status, HF_OK);
+    return show(r)->bundle.bundle_info;
+}
+
+static const struct op_job *final_job(struct rig *r)
+{
+    const struct op_request request = {
+        .op = OP_JOB_STATUS,
+        .job_status = {.queue = slice_text("last"), .key = slice_text("b")}};
+
+    return read_state(r, &request)->job.job;
+}
+
+static void open_bundle(struct rig *r, const char *name)
+{
+    const struct op_request request = {.op = OP_BUNDLE_OPEN,
+                                       .bundle_open = {.queue = slice_text("last"),
+                                                       .bundle = slice_text(name),
+                                                       .on_dead = ON_DEAD_WAIT,
+                                                       .close_within_ms = DAY_MS}};
+
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
+}
+
+static int close_bundle(struct rig *r, const char *name, struct slice body)
+{
+    struct op_send_entry job = {.body = body};
+    const struct op_request request = {
+        .op = OP_BUNDLE_CLOSE,
+        .bundle_close = {
+            .queue = slice_text("last"), .bundle = slice_text(name), .final_job = &job}};
+
+    return rig_apply(r, &request)->error.status;
+}
+
+static struct op_send_entry part_of(const char *name)
+{
+    return (struct op_send_entry){.body = slice_text("part"),
+                                  .bundle = slice_text(name),
+                                  .bundle_queue = slice_text("last")};
+}
+
+static int add_part(struct rig *r, const char *name)
+{
+    struct op_send_entry entry = part_of(name);
+    const struct op_request request = {
+        .op = OP_SEND, .send = {.queue = slice_text("parts"), .entries = &entry, .count = 1}};
+
+    return rig_apply(r, &request)->send.results[0].error.status;
+}
+
+static void closed_with_parts(struct rig *r, int count)
+{
+    open_bundle(r, "b");
+    for (int i = 0; i < count; i++) {
+        assert_int_equal(add_part(r, "b"), HF_OK);
+    }
+    assert_int_equal(close_bundle(r, "b", slice_text("final")), HF_OK);
+}
+
+static void settle_next(struct rig *r, const char *queue, enum settle_kind kind)
+{
+    const struct op_receive_reply *got = rig_receive(r, queue, 1);
+
+    assert_int_equal(got->count, 1);
+    assert_int_equal(rig_settle(r, queue, kind, got->messages->receipt, -1)->error.status,
+                     HF_OK);
+}
+
+static uint64_t sent_finals(struct rig *r)
+{
+    return rig_stats(r, "last")->sent;
+}
+
+static void the_last_ack_sends_the_final_job(void **state)
+{
+    struct rig *r = *state;
+
+    closed_with_parts(r, 2);
+    settle_next(r, "parts", SETTLE_ACK);
+    assert_int_equal(rig_fire_due(r), 0);
+    assert_int_equal(sent_finals(r), 0);
+    assert_int_equal(final_job(r)->state, JOB_WAITING);
+    assert_int_equal(show(r)->bundle.count, 1);
+    settle_next(r, "parts", SETTLE_ACK);
+    assert_int_equal(sent_finals(r), 1);
+    assert_int_equal(final_job(r)->id.low, info(r)->final_id.low);
+    assert_int_equal(close_bundle(r, "b", slice_text("again")), HF_OK);
+    assert_int_equal(add_part(r, "b"), HF_E_BUNDLE_ENDED);
+    r->now_ms += DAY_MS;
+    (void)rig_fire_due(r);
+    assert_int_equal(sent_finals(r), 1);
+    assert_int_equal(show(r)->error.status, HF_E_NOT_FOUND);
+}
+
+static void a_part_adds_another_with_its_ack(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry next = part_of("b");
+    struct op_settle_entry ack = {0};
+    struct op_tx_item items[] = {
+        {.kind = TX_ACK, .queue = slice_text("parts"), .settle = &ack},
+        {.kind = TX_SEND, .queue = slice_text("parts"), .send = &next}};
+    const struct op_request tx = {.op = OP_TX, .tx = {.items = items, .count = 2}};
+    const struct op_message *part;
+
+    closed_with_parts(r, 1);
+    part = rig_receive(r, "parts", 1)->messages;
+    assert_true(slice_equal(part->bundle, next.bundle));
+    assert_true(slice_equal(part->bundle_queue, next.bundle_queue));
+    ack.receipt = part->receipt;
+    next.bundle = slice_text("unknown");
+    assert_int_equal(rig_apply(r, &tx)->error.status, HF_E_NOT_FOUND);
+    assert_int_equal(info(r)->pending, 1);
+    next.bundle = part->bundle;
+    assert_int_equal(rig_apply(r, &tx)->error.status, HF_OK);
+    assert_int_equal(sent_finals(r), 0);
+    settle_next(r, "parts", SETTLE_ACK);
+    assert_int_equal(info(r)->succeeded, 2);
+    assert_int_equal(sent_finals(r), 1);
+}
+
+static void a_dead_part_holds_it_back_until_it_is_retried(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request retry = {
+        .op = OP_FAILED_RETRY, .failed_retry = {.queue = slice_text("parts"), .all = true}};
+
+    assert_int_equal(rig_create(r, "dead"), HF_OK);
+    assert_int_equal(rig_set_text(r, "parts", "dead_letter", "dead"), HF_OK);
+    closed_with_parts(r, 2);
+    settle_next(r, "parts", SETTLE_REJECT);
+    settle_next(r, "parts", SETTLE_REJECT);
+    assert_true(show(r)->bundle.parts[0].is_dead);
+    assert_true(slice_equal(show(r)->bundle.parts[0].queue, slice_text("dead")));
+    settle_next(r, "dead", SETTLE_ACK);
+    assert_int_equal(info(r)->removed, 1);
+    assert_int_equal(sent_finals(r), 0);
+    assert_int_equal(rig_apply(r, &retry)->error.status, HF_OK);
+    settle_next(r, "parts", SETTLE_ACK);
+    assert_int_equal(info(r)->succeeded, 1);
+    assert_int_equal(sent_finals(r), 1);
+}
+
+static void a_full_queue_takes_the_final_job(void **state)
+{
+    struct rig *r = *state;
+
+    assert_int_equal(rig_set(r, "last", "max_messages", 1), HF_OK);
+    (void)rig_send(r, "last", "other");
+    closed_with_parts(r, 0);
+    assert_int_equal(rig_stats(r, "last")->ready, 2);
+}
+
+static void a_cancel_removes_waiting_and_running_parts(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request cancel = {
+        .op = OP_BUNDLE_CANCEL,
+        .bundle_cancel = {.queue = slice_text("last"), .bundle = slice_text("b")}};
+
+    closed_with_parts(r, 600);
+    (void)rig_send(r, "parts", "stays");
+    assert_int_equal(rig_receive(r, "parts", 5)->count, 5);
+    assert_int_equal(rig_apply(r, &cancel)->error.status, HF_OK);
+    (void)rig_fire_due(r);
+    assert_int_equal(info(r)->removed, 600);
+    assert_int_equal(rig_stats(r, "parts")->ready + rig_stats(r, "parts")->leased, 1);
+    assert_int_equal(sent_finals(r), 0);
+    assert_int_equal(final_job(r)->state, JOB_CANCELLED);
+}
+
+static void one_that_is_never_closed_is_abandoned(void **state)
+{
+    struct rig *r = *state;
+
+    open_bundle(r, "b");
+    assert_int_equal(add_part(r, "b"), HF_OK);
+    r->now_ms = info(r)->expires_at;
+    (void)rig_fire_due(r);
+    assert_int_equal(info(r)->state, BUNDLE_ABANDONED);
+    assert_int_equal(final_job(r)->state, JOB_EXPIRED);
+    assert_int_equal(close_bundle(r, "b", slice_text("late")), HF_E_BUNDLE_ENDED);
+    r->now_ms += DAY_MS;
+    (void)rig_fire_due(r);
+    settle_next(r, "parts", SETTLE_ACK);
+    assert_int_equal(sent_finals(r), 0);
+}
+
+static void the_parts_of_a_discarded_queue_are_removed(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request freeze = {.op = OP_FREEZE, .freeze.queue = slice_text("parts")};
+    const struct op_request delete = {
+        .op = OP_QUEUE_DELETE, .queue_delete = {.queue = slice_text("parts"), .force = true}};
+
+    closed_with_parts(r, 3);
+    assert_int_equal(rig_apply(r, &freeze)->error.status, HF_OK);
+    assert_int_equal(rig_apply(r, &delete)->error.status, HF_OK);
+    (void)rig_fire_due(r);
+    assert_int_equal(info(r)->removed, 3);
+    assert_int_equal(sent_finals(r), 1);
+}
+
+/* One ack of a batch completes more bundles, with larger final jobs, than an entry may send. */
+static void a_fire_sends_what_the_allowance_leaves(void **state)
+{
+    static uint8_t body[LIMIT_TEMPLATE_BYTES];
+    struct rig *r = *state;
+    struct op_settle_entry acks[LIMIT_BATCH] = {0};
+    const struct op_request settle = {.op = OP_SETTLE,
+                                      .settle = {.queue = slice_text("parts"),
+                                                 .kind = SETTLE_ACK,
+                                                 .entries = acks,
+                                                 .count = LIMIT_BATCH}};
+    const struct op_receive_reply *got;
+    char name[16];
+
+    for (unsigned i = 0; i < LIMIT_BATCH; i++) {
+        (void)snprintf(name, sizeof name, "b%u", i);
+        open_bundle(r, name);
+        assert_int_equal(add_part(r, name), HF_OK);
+        assert_int_equal(close_bundle(r, name, slice_of(body, sizeof body)), HF_OK);
+        rig_fresh(r);
+    }
+    got = rig_receive(r, "parts", LIMIT_BATCH);
+    for (unsigned i = 0; i < LIMIT_BATCH; i++) {
+        acks[i].receipt = got->messages[i].receipt;
+    }
+    (void)rig_apply(r, &settle);
+    assert_in_range(sent_finals(r), 1, LIMIT_BATCH - 1);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    (void)rig_fire_due(r);
+    assert_int_equal(sent_finals(r), LIMIT_BATCH);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
+    const struct CMUnitTest tests[] = {
+        TEST(the_last_ack_sends_the_final_job),
+        TEST(a_part_adds_another_with_its_ack),
+        TEST(a_dead_part_holds_it_back_until_it_is_retried),
+        TEST(a_full_queue_takes_the_final_job),
+        TEST(a_cancel_removes_waiting_and_running_parts),
+        TEST(one_that_is_never_closed_is_abandoned),
+        TEST(the_parts_of_a_discarded_queue_are_removed),
+        TEST(a_fire_sends_what_the_allowance_leaves),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
