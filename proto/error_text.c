@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define MARK_BYTES ((uint32_t)sizeof ERROR_TEXT_MARK - 1u)
+#define MARK_BYTES       ((uint32_t)sizeof ERROR_TEXT_MARK - 1u)
 #define ERROR_CODE_BYTES 16u
 
 static bool continues(uint8_t byte)
@@ -197,7 +197,7 @@ static bool is_error_code(struct slice word, struct slice after)
 /* As in "550 mailbox full", "send failed: 550 mailbox full", "HTTP 503" or "exit status 2". */
 static bool is_status_code(struct slice word, struct slice before, struct slice after)
 {
-    static const char *const labels[] = {"status", "code",     "error",   "errno",
+    static const char *const labels[] = {"status", "code",     "error",    "errno",
                                          "signal", "returned", "answered", "http"};
     bool begins_clause = before.len == 0;
 
@@ -215,8 +215,8 @@ static bool is_status_code(struct slice word, struct slice before, struct slice 
             return true;
         }
     }
-    return begins_clause && word.len == 3 && word.data[0] >= '3' && word.data[0] <= '5' &&
-           begins_with(after, " ");
+    return begins_clause && word.len == 3 && word.data[0] >= '3' &&
+           word.data[0] <= '5' && begins_with(after, " ");
 }
 
 struct slice error_text_mask(struct slice line, uint8_t *room)

@@ -10,8 +10,8 @@
 /* The longest run of a bucket. The last one has no limit. */
 static inline int64_t run_bucket_limit_ms(unsigned bucket)
 {
-    static const int64_t limits[RUN_BUCKETS] = {10,    50,    250,    1000,    5000,
-                                                15000, 60000, 300000, 1800000, INT64_MAX};
+    static const int64_t limits[RUN_BUCKETS] = {
+        10, 50, 250, 1000, 5000, 15000, 60000, 300000, 1800000, INT64_MAX};
 
     return limits[bucket];
 }

@@ -68,11 +68,12 @@ static json_t *canonical_subscription(json_t *given)
     json_t *where = json_object_get(given, "where");
     bool open = filter_is_open(slice_text(definitions_text(given, "filter")));
 
-    return json_pack(
-        "{s:s, s:O*, s:O*, s:o*, s:o*}", "queue", definitions_text(given, "queue"),
-        "filter", open ? NULL : filter, "where", json_is_string(where) ? where : NULL, "fallback",
-        json_is_true(json_object_get(given, "fallback")) ? json_true() : NULL, "skippable",
-        is_skippable(given) ? json_true() : NULL);
+    return json_pack("{s:s, s:O*, s:O*, s:o*, s:o*}", "queue",
+                     definitions_text(given, "queue"), "filter", open ? NULL : filter,
+                     "where", json_is_string(where) ? where : NULL, "fallback",
+                     json_is_true(json_object_get(given, "fallback")) ? json_true()
+                                                                      : NULL,
+                     "skippable", is_skippable(given) ? json_true() : NULL);
 }
 
 static bool add_topic(struct definitions *d, json_t *item, void *ctx)
@@ -343,8 +344,8 @@ static void plan_subscription(struct definitions *d, struct change *c)
     plan_labels(d, c, o->parent, queue);
     if (is_skippable(c->before) != is_skippable(c->after)) {
         change_add(d, c, OP_TOPIC_SKIP,
-                   json_pack("{s:s, s:s, s:b}", "topic", o->parent, "queue", queue, "off",
-                             !is_skippable(c->after)));
+                   json_pack("{s:s, s:s, s:b}", "topic", o->parent, "queue", queue,
+                             "off", !is_skippable(c->after)));
     }
 }
 

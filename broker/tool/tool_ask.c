@@ -34,7 +34,8 @@ int tool_report_skipped(struct tool *t, uint64_t skipped)
     }
     (void)fflush(stdout); /* a failed write shows in ferror at the end */
     format_print(stderr,
-                 "holdfast: %s: %" PRIu64 " skipped because another message in the queue has "
+                 "holdfast: %s: %" PRIu64
+                 " skipped because another message in the queue has "
                  "the same dedup id\n",
                  t->command->name, skipped);
     return TOOL_REFUSED;

@@ -19,7 +19,8 @@
 /* What the command line selects, and how far the requests have come. */
 struct selection {
     struct tool *t;
-    bool retrying; /* The messages that wait for a retry, instead of the dead letters. */
+    bool
+        retrying; /* The messages that wait for a retry, instead of the dead letters. */
     bool all;
     bool partial; /* `error` may be a part of a message's error. */
     const char *task;
@@ -75,9 +76,9 @@ static struct op_request list_request(const struct selection *s, bool by_error,
                                       int64_t limit)
 {
 #define FIELDS                                                                         \
-    .queue = slice_text(s->t->words[0]), .by_error = by_error, .error_id = s->error_id, \
-    .last_error = s->error, .partial = s->partial, .cursor = s->cursor,                \
-    .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
+    .queue = slice_text(s->t->words[0]), .by_error = by_error,                         \
+    .error_id = s->error_id, .last_error = s->error, .partial = s->partial,            \
+    .cursor = s->cursor, .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
     return s->retrying
                ? (struct op_request){.op = OP_RETRYING_LIST, .retrying_list = {FIELDS}}
                : (struct op_request){.op = OP_FAILED_LIST, .failed_list = {FIELDS}};
@@ -333,7 +334,8 @@ static int change_page(struct selection *s, enum retrying_action action,
     } else if (action == RETRYING_RETRY) {
         request = (struct op_request){.op = OP_FAILED_RETRY, .failed_retry = {FIELDS}};
     } else {
-        request = (struct op_request){.op = OP_FAILED_DELETE, .failed_delete = {FIELDS}};
+        request =
+            (struct op_request){.op = OP_FAILED_DELETE, .failed_delete = {FIELDS}};
     }
 #undef FIELDS
     rc = tool_ask(s->t, &request, NULL, &answer);
@@ -352,7 +354,8 @@ static int change_page(struct selection *s, enum retrying_action action,
     return TOOL_DONE;
 }
 
-static int change_listed(struct selection *s, enum retrying_action action, struct totals *sum)
+static int change_listed(struct selection *s, enum retrying_action action,
+                         struct totals *sum)
 {
     struct op_failed_entry entries[LIMIT_BATCH];
     uint32_t count = 0;
@@ -399,7 +402,8 @@ static int find_tasks(struct selection *s, FILE *found)
 }
 
 /* All are found first, so that a task that fails again is not retried twice. */
-static int change_tasks(struct selection *s, enum retrying_action action, struct totals *sum)
+static int change_tasks(struct selection *s, enum retrying_action action,
+                        struct totals *sum)
 {
     struct selection by_id = {.t = s->t, .retrying = s->retrying};
     char *bytes = NULL;
@@ -453,7 +457,8 @@ static int change(struct tool *t, enum retrying_action action, const char *done)
     read_selection(t, &s);
     s.retrying = s.retrying || action == RETRYING_PARK;
     /* Scripts of earlier releases delete by a whole error, and must not begin to delete more. */
-    s.partial = s.partial && (action != RETRYING_DELETE || tool_flag(t, "partial") != NULL);
+    s.partial =
+        s.partial && (action != RETRYING_DELETE || tool_flag(t, "partial") != NULL);
     if ((t->word_count > 1) + (tool_flag(t, "error") != NULL || s.task != NULL) +
             s.all !=
         1) {

@@ -11,17 +11,18 @@
 #define PREVIEW_WIDTH 60
 
 static const char *const states[] = {
-    [HF_JOB_UNKNOWN] = "unknown",     [HF_JOB_WAITING] = "waiting", [HF_JOB_RUNNING] = "running",
-    [HF_JOB_RETRYING] = "retrying",   [HF_JOB_DEAD] = "dead",       [HF_JOB_DONE] = "done",
-    [HF_JOB_CANCELLED] = "cancelled", [HF_JOB_EXPIRED] = "expired", [HF_JOB_REMOVED] = "removed"};
+    [HF_JOB_UNKNOWN] = "unknown",     [HF_JOB_WAITING] = "waiting",
+    [HF_JOB_RUNNING] = "running",     [HF_JOB_RETRYING] = "retrying",
+    [HF_JOB_DEAD] = "dead",           [HF_JOB_DONE] = "done",
+    [HF_JOB_CANCELLED] = "cancelled", [HF_JOB_EXPIRED] = "expired",
+    [HF_JOB_REMOVED] = "removed"};
 
-static const char *const outcomes[] = {
-    [0] = "unknown",
-    [HF_ATTEMPT_DONE] = "done",
-    [HF_ATTEMPT_FAILED] = "failed",
-    [HF_ATTEMPT_TIMED_OUT] = "timed_out",
-    [HF_ATTEMPT_RELEASED] = "released",
-    [HF_ATTEMPT_INTERRUPTED] = "interrupted"};
+static const char *const outcomes[] = {[0] = "unknown",
+                                       [HF_ATTEMPT_DONE] = "done",
+                                       [HF_ATTEMPT_FAILED] = "failed",
+                                       [HF_ATTEMPT_TIMED_OUT] = "timed_out",
+                                       [HF_ATTEMPT_RELEASED] = "released",
+                                       [HF_ATTEMPT_INTERRUPTED] = "interrupted"};
 
 static const char *state_name(int state)
 {
@@ -152,7 +153,8 @@ static void print_details(const struct hf_job *job)
     print_time("kept until", job->kept_until);
     print_text("worker", job->consumer);
     if (job->deliveries > 0) {
-        printf("%-11s %u, of which %u failed\n", "deliveries", job->deliveries, job->failures);
+        printf("%-11s %u, of which %u failed\n", "deliveries", job->deliveries,
+               job->failures);
     }
     for (size_t i = 0; i < job->attempt_count; i++) {
         print_attempt(&job->attempts[i]);
@@ -213,9 +215,10 @@ static int show(const struct tool *t, struct hf_jobs *answer)
     }
     hf_jobs_free(answer);
     if (state == HF_JOB_UNKNOWN) {
-        (void)tool_failed(t, "the queue knows no such job",
-                          "it was never sent, or it ended earlier than the queue's keep_finished "
-                          "reaches back");
+        (void)tool_failed(
+            t, "the queue knows no such job",
+            "it was never sent, or it ended earlier than the queue's keep_finished "
+            "reaches back");
     }
     return state;
 }
@@ -230,8 +233,8 @@ int tool_job_status(struct tool *t)
     if (read_target(t, &id, &key) != TOOL_DONE) {
         return TOOL_USAGE;
     }
-    if (hf_job_status(t->client, t->words[0], key == NULL ? &id : NULL, key, &answer, &error) !=
-        HF_OK) {
+    if (hf_job_status(t->client, t->words[0], key == NULL ? &id : NULL, key, &answer,
+                      &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     return show(t, answer) == HF_JOB_UNKNOWN ? TOOL_REFUSED : TOOL_DONE;
@@ -251,8 +254,8 @@ int tool_job_wait(struct tool *t)
         !tool_flag_duration(t, "wait", &has_wait, &wait_ms)) {
         return TOOL_USAGE;
     }
-    if (hf_job_wait(t->client, t->words[0], key == NULL ? &id : NULL, key, has_wait ? wait_ms : -1,
-                    &answer, &error) != HF_OK) {
+    if (hf_job_wait(t->client, t->words[0], key == NULL ? &id : NULL, key,
+                    has_wait ? wait_ms : -1, &answer, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     state = show(t, answer);
@@ -260,8 +263,8 @@ int tool_job_wait(struct tool *t)
         return state == HF_JOB_DONE ? TOOL_DONE : TOOL_REFUSED;
     }
     (void)fflush(stdout); /* A failed write shows in ferror at the end. */
-    fprintf(stderr, "holdfast: job wait: the job is %s%s\n", state < HF_JOB_DEAD ? "still " : "",
-            state_name(state));
+    fprintf(stderr, "holdfast: job wait: the job is %s%s\n",
+            state < HF_JOB_DEAD ? "still " : "", state_name(state));
     return state < HF_JOB_DEAD ? TOOL_UNREACHABLE : TOOL_REFUSED;
 }
 
@@ -279,7 +282,8 @@ static int read_filter(struct tool *t, struct hf_job_filter *filter)
         filter->state = strcmp(state, states[each]) == 0 ? each : filter->state;
     }
     if (state != NULL && filter->state == 0) {
-        return tool_usage(t, "--state %s is not dead, done, cancelled, expired or removed", state);
+        return tool_usage(
+            t, "--state %s is not dead, done, cancelled, expired or removed", state);
     }
     return TOOL_DONE;
 }

@@ -194,11 +194,10 @@ static void print_use(const struct hf_policies *policies, size_t which)
 static json_t *json_of(const struct hf_policies *policies, size_t which)
 {
     const struct hf_policy *p = &policies->items[which];
-    json_t *json =
-        json_pack("{s:s, s:o, s:i, s:i, s:b}", "pattern", p->pattern, "attributes",
-                  format_json_attributes(p->attributes, p->attribute_count), "limit",
-                  (int)p->queues_max, "priority", (int)p->priority, "override",
-                  p->override);
+    json_t *json = json_pack(
+        "{s:s, s:o, s:i, s:i, s:b}", "pattern", p->pattern, "attributes",
+        format_json_attributes(p->attributes, p->attribute_count), "limit",
+        (int)p->queues_max, "priority", (int)p->priority, "override", p->override);
 
     if (hf_policy_max_total_bytes(policies, which) > 0) {
         json_object_update_new(

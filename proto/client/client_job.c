@@ -7,15 +7,18 @@
 
 #define LONG_POLL_MS 30000
 
-_Static_assert((int)HF_JOB_REMOVED == (int)JOB_REMOVED, "holdfast.h has the protocol's states");
-_Static_assert((int)HF_ATTEMPT_INTERRUPTED == (int)JOB_ATTEMPT_INTERRUPTED, "and its outcomes");
+_Static_assert((int)HF_JOB_REMOVED == (int)JOB_REMOVED,
+               "holdfast.h has the protocol's states");
+_Static_assert((int)HF_ATTEMPT_INTERRUPTED == (int)JOB_ATTEMPT_INTERRUPTED,
+               "and its outcomes");
 
 void hf_jobs_free(struct hf_jobs *jobs)
 {
     client_answer_free((struct client_answer *)jobs);
 }
 
-static int convert_job(const struct op_job *from, struct arena *arena, struct hf_job *to)
+static int convert_job(const struct op_job *from, struct arena *arena,
+                       struct hf_job *to)
 {
     struct hf_job_attempt *attempts =
         arena_get(arena, (from->attempt_count + 1) * sizeof *attempts);
@@ -26,11 +29,12 @@ static int convert_job(const struct op_job *from, struct arena *arena, struct hf
     for (uint32_t i = 0; i < from->attempt_count; i++) {
         const struct op_job_attempt *a = &from->attempts[i];
 
-        attempts[i] = (struct hf_job_attempt){.outcome = (int)a->outcome,
-                                              .started_at = a->started_at,
-                                              .ended_at = a->ended_at,
-                                              .consumer = client_bytes(a->consumer),
-                                              .last_error = client_bytes(a->last_error)};
+        attempts[i] =
+            (struct hf_job_attempt){.outcome = (int)a->outcome,
+                                    .started_at = a->started_at,
+                                    .ended_at = a->ended_at,
+                                    .consumer = client_bytes(a->consumer),
+                                    .last_error = client_bytes(a->last_error)};
     }
     *to = (struct hf_job){.id = {from->id.high, from->id.low},
                           .state = (int)from->state,
@@ -52,7 +56,8 @@ static int convert_job(const struct op_job *from, struct arena *arena, struct hf
     return client_read_texts(from->keys, arena, &to->keys, &to->key_count);
 }
 
-static int convert_jobs(struct client_answer *kept, const struct op_job *jobs, uint32_t count)
+static int convert_jobs(struct client_answer *kept, const struct op_job *jobs,
+                        uint32_t count)
 {
     struct hf_job *items = arena_get(&kept->arena, (count + 1) * sizeof *items);
     int rc = items != NULL ? HF_OK : HF_E_MEMORY_LOW;
@@ -143,8 +148,9 @@ static bool is_unfinished(const struct hf_job *job)
     return job->state != HF_JOB_UNKNOWN && job->state < HF_JOB_DEAD;
 }
 
-int hf_job_wait(struct hf_client *c, const char *queue, const struct hf_id *id, const char *key,
-                int64_t timeout_ms, struct hf_jobs **out, struct hf_error *error)
+int hf_job_wait(struct hf_client *c, const char *queue, const struct hf_id *id,
+                const char *key, int64_t timeout_ms, struct hf_jobs **out,
+                struct hf_error *error)
 {
     const int64_t began_ms = client_now_ms();
     const int64_t until_ms = timeout_ms < 0 || timeout_ms > INT64_MAX - began_ms
@@ -176,8 +182,9 @@ int hf_job_wait(struct hf_client *c, const char *queue, const struct hf_id *id, 
     return rc;
 }
 
-int hf_job_list(struct hf_client *c, const char *queue, const struct hf_job_filter *filter,
-                struct hf_jobs **out, struct hf_error *error)
+int hf_job_list(struct hf_client *c, const char *queue,
+                const struct hf_job_filter *filter, struct hf_jobs **out,
+                struct hf_error *error)
 {
     const struct hf_job_filter f = filter != NULL ? *filter : (struct hf_job_filter){0};
     struct client_call *call;

@@ -2,8 +2,9 @@
 #include "proto/client/client.h"
 
 /* One step, behind the answer in *last, which it replaces. */
-static int step(struct hf_client *c, const struct hf_policy *p, uint64_t max_total_bytes,
-                bool existing, struct client_answer **last, struct hf_error *error)
+static int step(struct hf_client *c, const struct hf_policy *p,
+                uint64_t max_total_bytes, bool existing, struct client_answer **last,
+                struct hf_error *error)
 {
     struct client_call *call = client_call_new(OP_POLICY_SET);
     struct client_answer *before = *last;

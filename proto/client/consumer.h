@@ -39,11 +39,12 @@ struct held {
     bool untouched; /* it was begun, and is released as if it had not been */
     bool backoff;
     enum hf_outcome outcome; /* HF_OUTCOME_LATER until it is being settled. */
-    uint8_t *result; /* A copy; NULL until the owner gives one. */
+    uint8_t *result;         /* A copy; NULL until the owner gives one. */
     size_t result_len;
     char *progress; /* A copy; NULL until the owner reports any. */
     bool progress_unsent;
-    int64_t next_progress_ms; /* A renewal is not sent early for progress before this. */
+    int64_t
+        next_progress_ms; /* A renewal is not sent early for progress before this. */
     struct hf_id id;
     uint8_t receipt_len;
     uint8_t receipt[LIMIT_RECEIPT];

@@ -94,7 +94,8 @@ void client_consumer_on_cancelled(void *ctx, struct hf_id id)
     struct held *h = c->first;
     struct hf_error why;
 
-    while (h != NULL && !(h->lease.kept && h->id.high == id.high && h->id.low == id.low)) {
+    while (h != NULL &&
+           !(h->lease.kept && h->id.high == id.high && h->id.low == id.low)) {
         h = h->next;
     }
     if (h == NULL) {
@@ -113,7 +114,8 @@ void client_consumer_on_subscribed(void *ctx)
     }
 }
 
-int hf_consumer_set_progress(struct hf_consumer *c, struct hf_bytes receipt, const char *text)
+int hf_consumer_set_progress(struct hf_consumer *c, struct hf_bytes receipt,
+                             const char *text)
 {
     struct held *h = client_consumer_find(c, receipt);
     char *copy;
@@ -137,7 +139,8 @@ static struct hf_settle_entry renewal_entry(const struct held *h)
 {
     return (struct hf_settle_entry){.receipt = hf_data(h->receipt, h->receipt_len),
                                     .has_delay = 1,
-                                    .delay_ms = h->consumer->keeper.options.visibility_ms};
+                                    .delay_ms =
+                                        h->consumer->keeper.options.visibility_ms};
 }
 
 /* Absent if there is nothing new. */
@@ -167,9 +170,9 @@ void client_consumer_flush_progress(struct held *h)
 
     if (h->progress_unsent && h->lease.kept) {
         progress = take_progress(h, client_now_ms());
-        (void)client_settle_begin(h->consumer->client, h->consumer->queue, HF_EXTEND, &entry, 1,
-                                  (struct client_settle_flags){.outputs = &progress}, on_flushed,
-                                  NULL, NULL);
+        (void)client_settle_begin(
+            h->consumer->client, h->consumer->queue, HF_EXTEND, &entry, 1,
+            (struct client_settle_flags){.outputs = &progress}, on_flushed, NULL, NULL);
     }
 }
 
@@ -223,8 +226,8 @@ void client_consumer_mark(struct held *h, enum isolation isolation)
     r->leases[r->count++] = &h->lease;
     c->renewal = r;
     c->calls++;
-    if (client_settle_begin(c->client, c->queue, HF_EXTEND, &entry, 1, flags, on_renewed, r,
-                            &error) != HF_OK) {
+    if (client_settle_begin(c->client, c->queue, HF_EXTEND, &entry, 1, flags,
+                            on_renewed, r, &error) != HF_OK) {
         on_renewed(r, &error, NULL, 0);
     }
 }

@@ -71,7 +71,8 @@ static void free_held(struct held *h)
     free(h);
 }
 
-int hf_consumer_set_result(struct hf_consumer *c, struct hf_bytes receipt, struct hf_bytes result)
+int hf_consumer_set_result(struct hf_consumer *c, struct hf_bytes receipt,
+                           struct hf_bytes result)
 {
     struct held *h = client_consumer_find(c, receipt);
     uint8_t *copy = NULL;
@@ -157,7 +158,8 @@ static bool release_plainly(struct held *h, const struct hf_settle_result *resul
     return begin_settling(h, &entry, NULL) == HF_OK;
 }
 
-static void report_dropped_result(struct hf_consumer *c, const struct hf_settle_result *result)
+static void report_dropped_result(struct hf_consumer *c,
+                                  const struct hf_settle_result *result)
 {
     struct hf_error error = result->error;
 
@@ -177,7 +179,8 @@ static void on_settled(void *ctx, const struct hf_error *error,
     if (release_plainly(h, result)) {
         return;
     }
-    if (result != NULL && client_result_was_dropped(result) && !c->reported_dropped_result) {
+    if (result != NULL && client_result_was_dropped(result) &&
+        !c->reported_dropped_result) {
         report_dropped_result(c, result);
     }
     if (!h->overdue) {

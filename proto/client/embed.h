@@ -166,9 +166,10 @@ struct client_subscription {
     /* ---- */
     struct client_subscription *next; /* of the client */
     enum subscription_state state;
-    bool wanted;       /* it is off and should not be */
-    bool watched;      /* the node that accepted it last reports the end of leases */
-    bool needs_credit; /* The leader is of release 0.5.0 or earlier, and reports no cancels. */
+    bool wanted;  /* it is off and should not be */
+    bool watched; /* the node that accepted it last reports the end of leases */
+    bool
+        needs_credit; /* The leader is of release 0.5.0 or earlier, and reports no cancels. */
     bool may_prefetch; /* The latest reply has shown that there is no rate limit. */
     bool probe;        /* of the reply that on_messages gets */
     uint32_t listed;   /* receipts in its SUBSCRIBE */

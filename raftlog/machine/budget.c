@@ -66,7 +66,8 @@ static struct budget *next_of(const struct machine *m, const struct queue *q,
 
 /* ---- keeping the sums ---- */
 
-static void replace_charge(struct charge *sum, struct charge before, struct charge after)
+static void replace_charge(struct charge *sum, struct charge before,
+                           struct charge after)
 {
     sum->bytes += after.bytes - before.bytes;
     sum->unswept_bytes += after.unswept_bytes - before.unswept_bytes;

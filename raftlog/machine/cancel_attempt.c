@@ -15,7 +15,8 @@ static const uint8_t *name_of(uint8_t name[GONE_CANCEL_NAME_BYTES],
     uint8_t head[10] = {queue_is_holding(q), q->name_len};
     uint32_t hash;
 
-    bytes_put_u64(head + 2, op->cursor.len > 0 ? modify_cursor_id(op->cursor) : op->id.low);
+    bytes_put_u64(head + 2,
+                  op->cursor.len > 0 ? modify_cursor_id(op->cursor) : op->id.low);
     hash = crc32c(crc32c(0, head, sizeof head), q->name, q->name_len);
     memcpy(name, op->attempt.data, ATTEMPT_BYTES);
     bytes_put_u32(name + ATTEMPT_BYTES,

@@ -16,8 +16,7 @@
 bool cancel_attempt_find(struct machine *m, const struct queue *q,
                          const struct op_modify *op, struct modify_result *result);
 void cancel_attempt_put(struct machine *m, const struct queue *q,
-                        const struct op_modify *op,
-                        const struct modify_result *result);
+                        const struct op_modify *op, const struct modify_result *result);
 /* How far back a missing record proves that a cancel has not succeeded. */
 int64_t cancel_attempt_window_ms(const struct machine *m);
 /* Call this before the cluster rises to `level`. It notes from when on cancels are recorded. */

@@ -80,7 +80,8 @@ uint32_t charge_of_fields(const struct op_send_entry *e)
            charge_of_field(e->group) + charge_of_field(e->dedup_id) +
            charge_of_field(e->retry) + charge_of_field(e->publisher) +
            charge_of_field(e->checker) +
-           (e->bundle.data != NULL ? 2 * CHARGE_FIELD_BYTES : 0) + (e->ttl.set ? CHARGE_FIELD_BYTES : 0);
+           (e->bundle.data != NULL ? 2 * CHARGE_FIELD_BYTES : 0) +
+           (e->ttl.set ? CHARGE_FIELD_BYTES : 0);
 }
 
 uint64_t charge_of_entry(const struct op_send_entry *e)
@@ -107,7 +108,8 @@ void charge_slot_stored(struct machine *m, struct queue *q, struct slot *slot)
 {
     budget_shorten_error(m, q, slot);
     if (slot->error_len > 0 && slot->side_bytes == 0) {
-        charge_change_slot(m, slot, CHARGE_FIELD_BYTES); /* Only then does the error count. */
+        charge_change_slot(m, slot,
+                           CHARGE_FIELD_BYTES); /* Only then does the error count. */
     }
     q->side_bytes += charge_of_slot(slot);
 }
@@ -136,9 +138,9 @@ static struct tally tally_of_record(struct machine *m, enum store_tree tree,
         return (struct tally){.definition_bytes = recur_charge_of_record(m, value),
                               .rules = 1};
     case TREE_QUEUESUB:
-        return (struct tally){.definition_bytes = topic_subscription_charge(
-                                  m, bytes_get_u32(key.data),
-                                  slice_of(key.data + 4, key.len - 4))};
+        return (struct tally){
+            .definition_bytes = topic_subscription_charge(
+                m, bytes_get_u32(key.data), slice_of(key.data + 4, key.len - 4))};
     case TREE_ONCE:
         return (struct tally){.record_bytes = once_charge_of_record(value)};
     default:

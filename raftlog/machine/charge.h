@@ -20,15 +20,16 @@
 #include "raftlog/machine/state.h"
 
 /* Each of these is charged in addition to the texts that a user gives it. */
-#define CHARGE_MESSAGE_BYTES     256U
-#define CHARGE_FIELD_BYTES       64U  /* A tag, key, group, ttl or other field of a message. */
-#define CHARGE_RECORD_BYTES      128U /* A dedup id, a group's bucket, or a dead-letter move. */
-#define CHARGE_RULE_BYTES        512U
+#define CHARGE_MESSAGE_BYTES 256U
+#define CHARGE_FIELD_BYTES   64U /* A tag, key, group, ttl or other field of a message. */
+#define CHARGE_RECORD_BYTES                                                            \
+    128U /* A dedup id, a group's bucket, or a dead-letter move. */
+#define CHARGE_RULE_BYTES         512U
 #define CHARGE_SUBSCRIPTION_BYTES 512U
-#define CHARGE_TOPIC_BYTES       512U
-#define CHARGE_BUNDLE_BYTES      512U
-#define CHARGE_QUEUE_BYTES       2048U
-#define CHARGE_PUSH_TARGET_BYTES 4096U
+#define CHARGE_TOPIC_BYTES        512U
+#define CHARGE_BUNDLE_BYTES       512U
+#define CHARGE_QUEUE_BYTES        2048U
+#define CHARGE_PUSH_TARGET_BYTES  4096U
 
 /* The part of queue_charged_bytes that a purge of the whole queue removes. */
 uint64_t queue_purgeable_bytes(const struct queue *q);

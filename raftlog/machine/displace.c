@@ -229,7 +229,8 @@ static bool has_destination(struct machine *m, const struct queue *q,
     }
     most = (uint64_t)to->config.value[QUEUE_max_messages];
     return !queue_is_full(to, c->bytes) &&
-           budget_admits_move(m, q, to, c->bytes + (uint64_t)c->count * CHARGE_MESSAGE_BYTES) &&
+           budget_admits_move(m, q, to,
+                              c->bytes + (uint64_t)c->count * CHARGE_MESSAGE_BYTES) &&
            (most == 0 || queue_messages(to) + c->count <= most);
 }
 

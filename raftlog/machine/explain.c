@@ -419,7 +419,8 @@ static void explain_gone(struct explaining *x, struct message_id id)
         return;
     }
     if ((!stored || holder != x->q) && history_find(x->m, x->q, id.low, &job) &&
-        (id.high == 0 || id.high == machine_message_id(x->m, job.sent_ms, id.low).high)) {
+        (id.high == 0 ||
+         id.high == machine_message_id(x->m, job.sent_ms, id.low).high)) {
         explain_recorded(x, &job);
         return;
     }

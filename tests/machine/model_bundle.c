@@ -28,14 +28,16 @@ static bool is_there(const struct model *m, int place)
 {
     const struct model_queue *q = &m->queues[queue_of_place(place)];
 
-    return m->bundles[place].number != 0 && q->exists && q->number == m->bundles[place].queue;
+    return m->bundles[place].number != 0 && q->exists &&
+           q->number == m->bundles[place].queue;
 }
 
 static struct model_bundle *find(struct model *m, int queue, struct slice name)
 {
     const int place = place_of_name(name);
 
-    return queue == queue_of_place(place) && is_there(m, place) ? &m->bundles[place] : NULL;
+    return queue == queue_of_place(place) && is_there(m, place) ? &m->bundles[place]
+                                                                : NULL;
 }
 
 static struct model_bundle *bundle_of(struct model *m, const struct model_message *msg)
@@ -53,7 +55,8 @@ static bool is_dead(const struct model_message *msg)
     return msg->is_dead_letter || msg->state == MESSAGE_PARKED;
 }
 
-static uint64_t count_parts(const struct model *m, const struct model_bundle *b, bool dead)
+static uint64_t count_parts(const struct model *m, const struct model_bundle *b,
+                            bool dead)
 {
     uint64_t count = 0;
 
@@ -67,8 +70,10 @@ static uint64_t count_parts(const struct model *m, const struct model_bundle *b,
 
 static void end(struct model *m, struct model_bundle *b, enum bundle_state state)
 {
-    const struct model_config *c = &m->queues[queue_of_place((int)(b - m->bundles))].config;
-    int64_t kept_ms = c->keep_finished > c->retain_acked ? c->keep_finished : c->retain_acked;
+    const struct model_config *c =
+        &m->queues[queue_of_place((int)(b - m->bundles))].config;
+    int64_t kept_ms =
+        c->keep_finished > c->retain_acked ? c->keep_finished : c->retain_acked;
 
     b->state = state;
     b->deadline_ms = m->now_ms + (kept_ms > DAY_MS ? kept_ms : DAY_MS);
@@ -78,7 +83,8 @@ static void end(struct model *m, struct model_bundle *b, enum bundle_state state
 
 static struct slice draw_name(struct episode *e, struct slice *queue)
 {
-    const int place = (int)((e->rig.index / ENTRIES_PER_NAME + below(e, 2)) % MODEL_BUNDLES);
+    const int place =
+        (int)((e->rig.index / ENTRIES_PER_NAME + below(e, 2)) % MODEL_BUNDLES);
     char *name = arena_get(&e->rig.arena, 16);
 
     CHECK(name != NULL);
@@ -87,7 +93,8 @@ static struct slice draw_name(struct episode *e, struct slice *queue)
     return slice_text(name);
 }
 
-static void draw_part(struct episode *e, struct slice queue, struct op_send_entry *entry)
+static void draw_part(struct episode *e, struct slice queue,
+                      struct op_send_entry *entry)
 {
     if (one_in(e, 3)) {
         entry->bundle = draw_name(e, &entry->bundle_queue);
@@ -194,9 +201,10 @@ static int cancel_bundle(struct model *m, int queue, const struct op_bundle_canc
 bool model_bundle_apply(struct model *m, const struct op_request *q,
                         const struct op_reply *reply)
 {
-    const int queue = model_queue_of(m, q->op == OP_BUNDLE_OPEN    ? q->bundle_open.queue
-                                        : q->op == OP_BUNDLE_CLOSE ? q->bundle_close.queue
-                                                                   : q->bundle_cancel.queue);
+    const int queue =
+        model_queue_of(m, q->op == OP_BUNDLE_OPEN    ? q->bundle_open.queue
+                          : q->op == OP_BUNDLE_CLOSE ? q->bundle_close.queue
+                                                     : q->bundle_cancel.queue);
     int wanted = HF_E_QUEUE_NOT_FOUND;
 
     if (queue >= 0 && q->op == OP_BUNDLE_OPEN) {
@@ -214,13 +222,15 @@ bool model_bundle_apply(struct model *m, const struct op_request *q,
 static struct model_bundle *named_by(struct model *m, int queue,
                                      const struct op_send_entry *e)
 {
-    return find(m, e->bundle_queue.data != NULL ? model_queue_of(m, e->bundle_queue) : queue,
-                e->bundle);
+    return find(
+        m, e->bundle_queue.data != NULL ? model_queue_of(m, e->bundle_queue) : queue,
+        e->bundle);
 }
 
 int model_bundle_verdict(struct model *m, int queue, const struct op_send_entry *e)
 {
-    const struct model_bundle *b = e->bundle.data != NULL ? named_by(m, queue, e) : NULL;
+    const struct model_bundle *b =
+        e->bundle.data != NULL ? named_by(m, queue, e) : NULL;
 
     if (b == NULL) {
         return e->bundle.data != NULL ? HF_E_NOT_FOUND : HF_OK;
@@ -268,15 +278,16 @@ bool model_has_bundles(const struct model *m, int queue)
 
 /* ---- time ---- */
 
-static struct model_message *next_to_cancel(struct model *m, const struct model_bundle *b)
+static struct model_message *next_to_cancel(struct model *m,
+                                            const struct model_bundle *b)
 {
     struct model_message *first = NULL;
 
     for (uint32_t i = 0; i < m->count; i++) {
         struct model_message *msg = &m->messages[i];
 
-        if (msg->bundle == b->number && !is_dead(msg) && !m->queues[msg->queue].frozen &&
-            (first == NULL || msg->id < first->id)) {
+        if (msg->bundle == b->number && !is_dead(msg) &&
+            !m->queues[msg->queue].frozen && (first == NULL || msg->id < first->id)) {
             first = msg;
         }
     }
@@ -314,7 +325,8 @@ void model_bundle_fire(struct model *m, int queue)
     }
     for (int i = queue; queue < 2 && i < MODEL_BUNDLES; i += 2) {
         b = &m->bundles[i];
-        if (!is_there(m, i) || b->state == BUNDLE_CLOSED || b->deadline_ms > m->now_ms) {
+        if (!is_there(m, i) || b->state == BUNDLE_CLOSED ||
+            b->deadline_ms > m->now_ms) {
             continue;
         }
         if (b->state == BUNDLE_OPEN) {
@@ -376,13 +388,15 @@ static bool has_counts(const struct op_message *job, const struct op_bundle_info
 }
 
 /* The machine has sent a message that the model does not have yet. */
-static bool add_final_job(struct episode *e, int place, const struct op_bundle_info *info)
+static bool add_final_job(struct episode *e, int place,
+                          const struct op_bundle_info *info)
 {
     struct model *m = &e->model;
     const int queue = queue_of_place(place);
-    const struct op_request get = {
-        .op = OP_GET,
-        .get = {.queue = slice_text(m->queues[queue].name), .has_id = true, .id = info->final_id}};
+    const struct op_request get = {.op = OP_GET,
+                                   .get = {.queue = slice_text(m->queues[queue].name),
+                                           .has_id = true,
+                                           .id = info->final_id}};
     const struct op_reply *reply = ask(e, &get);
     struct op_send_entry entry = {.body = slice_text("ffff")};
     int64_t due_ms = 0;
@@ -404,20 +418,22 @@ static bool has_right_counts(const struct model *m, const struct model_bundle *b
 
     return info->total == b->total && info->succeeded == b->succeeded &&
            info->removed <= b->removed && unswept <= b->unswept &&
-           info->pending >= count_parts(m, b, false) && info->dead >= count_parts(m, b, true);
+           info->pending >= count_parts(m, b, false) &&
+           info->dead >= count_parts(m, b, true);
 }
 
 static bool follow(struct episode *e, int place, const struct op_bundle_info *info)
 {
     struct model *m = &e->model;
     struct model_bundle *b = &m->bundles[place];
-    const bool is_complete = b->state == BUNDLE_CLOSED && count_parts(m, b, false) == 0 &&
+    const bool is_complete = b->state == BUNDLE_CLOSED &&
+                             count_parts(m, b, false) == 0 &&
                              (!b->waits_for_dead || count_parts(m, b, true) == 0);
 
     if (!has_right_counts(m, b, info)) {
         return model_differ(
-            m, "b%02d counts %llu pending, %llu dead, %llu succeeded and %llu removed", place,
-            (unsigned long long)info->pending, (unsigned long long)info->dead,
+            m, "b%02d counts %llu pending, %llu dead, %llu succeeded and %llu removed",
+            place, (unsigned long long)info->pending, (unsigned long long)info->dead,
             (unsigned long long)info->succeeded, (unsigned long long)info->removed);
     }
     if (is_complete && info->state == BUNDLE_FINISHED) {
@@ -426,8 +442,8 @@ static bool follow(struct episode *e, int place, const struct op_bundle_info *in
         return b->has_final_job ? add_final_job(e, place, info) : b->final_id == 0;
     }
     if (info->state != b->state || info->final_id.low != b->final_id) {
-        return model_differ(m, "b%02d is in state %d, should be %d", place, (int)info->state,
-                            (int)b->state);
+        return model_differ(m, "b%02d is in state %d, should be %d", place,
+                            (int)info->state, (int)b->state);
     }
     return !is_complete || b->unswept > 0 || b->may_wait ||
            model_differ(m, "the final job of b%02d is overdue", place);
@@ -475,8 +491,8 @@ bool follow_bundles(struct episode *e)
             m->queues[queue].exists && !m->queues[queue].frozen ? list(e, queue) : NULL;
 
         for (uint32_t i = 0; page != NULL && i < page->count; i++) {
-            shown[count++] =
-                (struct shown){place_of_name(page->bundles[i].bundle), &page->bundles[i]};
+            shown[count++] = (struct shown){place_of_name(page->bundles[i].bundle),
+                                            &page->bundles[i]};
         }
     }
     if (count != expected) {

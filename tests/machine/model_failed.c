@@ -40,8 +40,8 @@ static const char *error_of(const struct model *m, int queue,
 
 /* The same among the messages that this operation changes. A walk finds only the retries that
  * are in their index. */
-static const char *error_for(const struct model *m, enum op_code op, bool by_id, int queue,
-                             const struct model_message *msg)
+static const char *error_for(const struct model *m, enum op_code op, bool by_id,
+                             int queue, const struct model_message *msg)
 {
     if (op != OP_RETRYING_CHANGE) {
         return error_of(m, queue, msg);
@@ -102,7 +102,8 @@ static void draw_entries(struct episode *e, enum op_code code, int queue,
     for (uint32_t i = 0; i < op->count; i++) {
         op->entries[i] = (struct op_failed_entry){true, {0, below(e, m->next_id + 1)}};
         for (uint32_t j = 0; queue >= 0 && j < m->count; j++) {
-            if (error_for(m, code, true, queue, &m->messages[j]) != NULL && one_in(e, 2)) {
+            if (error_for(m, code, true, queue, &m->messages[j]) != NULL &&
+                one_in(e, 2)) {
                 op->entries[i].id.low = m->messages[j].id;
             }
         }
@@ -111,8 +112,9 @@ static void draw_entries(struct episode *e, enum op_code code, int queue,
 
 void draw_failed(struct episode *e, struct op_request *q)
 {
-    static const char *const errors[] = {"no", "broken pipe", "", "lease_expired",
-                                         "expired", "no order 17", "no order *", "order"};
+    static const char *const errors[] = {
+        "no",      "broken pipe", "",           "lease_expired",
+        "expired", "no order 17", "no order *", "order"};
     const struct model *m = &e->model;
     struct op_failed_retry op = {.queue = draw_queue_name(e)};
     struct slice error = slice_text(errors[below(e, 8)]);
@@ -158,7 +160,8 @@ void draw_failed(struct episode *e, struct op_request *q)
 
 /* ---- applying ---- */
 
-static bool change_dead(struct model *m, int queue, struct model_message *msg, bool retries)
+static bool change_dead(struct model *m, int queue, struct model_message *msg,
+                        bool retries)
 {
     const struct model_config *c = &m->queues[queue].config;
     const bool ordered = m->level >= 5 && msg->group != 0;
@@ -213,7 +216,8 @@ static bool change(struct model *m, int queue, struct model_message *msg,
         model_enter(m, msg, MESSAGE_PARKED);
         return true;
     }
-    op.kind = q->retrying_change.kind == RETRYING_RETRY ? MODIFY_FIRE_NOW : MODIFY_CANCEL;
+    op.kind =
+        q->retrying_change.kind == RETRYING_RETRY ? MODIFY_FIRE_NOW : MODIFY_CANCEL;
     return model_change(m, &op, msg, m->now_ms);
 }
 
@@ -251,7 +255,8 @@ static bool is_named(const struct op_failed_retry *op, const char *error)
         return bytes_get_u64(op->error_id.data) == error_text_hash(slice_text(error));
     }
     return op->partial && op->last_error.len > 0
-               ? memmem(error, strlen(error), op->last_error.data, op->last_error.len) != NULL
+               ? memmem(error, strlen(error), op->last_error.data,
+                        op->last_error.len) != NULL
                : slice_equal(op->last_error, slice_text(error));
 }
 
@@ -264,8 +269,8 @@ static bool is_selected(const struct model *m, const struct op_failed_retry *op,
                               is_named(op, "no order *")));
 }
 
-static struct model_message *next_selected(struct model *m, enum op_code code, int queue,
-                                           const struct op_failed_retry *op,
+static struct model_message *next_selected(struct model *m, enum op_code code,
+                                           int queue, const struct op_failed_retry *op,
                                            uint64_t floor_id, struct spot *at)
 {
     struct model_message *next = NULL;

@@ -101,7 +101,8 @@ static int hold(struct model *m, struct model_topic *t, bool prepared,
     int status = HF_OK;
 
     copy.delay.set = copy.deliver_at.set = false;
-    if (h == NULL && model_targets(m, t, &copy, targets, due, &status, &(uint32_t){0}) < 0) {
+    if (h == NULL &&
+        model_targets(m, t, &copy, targets, due, &status, &(uint32_t){0}) < 0) {
         return status;
     }
     if (!model_retry_fits(&none, model_retry_of(e->retry))) {

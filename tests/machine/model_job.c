@@ -43,7 +43,8 @@ void model_job_ends(struct model *m, const struct model_message *msg,
         .keys = msg->keys,
         .result_len = -1};
     if (reason == GONE_UNKNOWN && latest(m)->memory == MODEL_JOB_NOT_KEPT) {
-        latest(m)->memory = MODEL_JOB_UNCERTAIN; /* The sweep may come at a later level. */
+        latest(m)->memory =
+            MODEL_JOB_UNCERTAIN; /* The sweep may come at a later level. */
     }
 }
 
@@ -187,7 +188,8 @@ static bool has_result(const struct op_job *got, const struct model_job *job)
         return got->result.data == NULL;
     }
     return got->result.data != NULL && got->result.len == job->result_len &&
-           (got->result.len == 0 || got->result.data[got->result.len - 1] == job->result_fill);
+           (got->result.len == 0 ||
+            got->result.data[got->result.len - 1] == job->result_fill);
 }
 
 static bool is_as_recorded(const struct op_job *got, const struct model_job *job)
@@ -246,8 +248,8 @@ static bool check_ended(struct episode *e, const struct model_job *job)
     bool is_right = true;
     int queue = 0;
 
-    while (queue < MODEL_QUEUES &&
-           !(e->model.queues[queue].exists && e->model.queues[queue].number == job->queue)) {
+    while (queue < MODEL_QUEUES && !(e->model.queues[queue].exists &&
+                                     e->model.queues[queue].number == job->queue)) {
         queue++;
     }
     if (job->id == 0 || queue == MODEL_QUEUES || e->model.queues[queue].frozen ||
@@ -265,7 +267,8 @@ static bool check_ended(struct episode *e, const struct model_job *job)
         is_right = got->kept_until == 0;
     }
     return (is_right && (got->state == JOB_UNKNOWN || got->state >= JOB_DEAD)) ||
-           model_differ(&e->model, "job %llu ended for reason %d (memory %d), but is in state %d",
+           model_differ(&e->model,
+                        "job %llu ended for reason %d (memory %d), but is in state %d",
                         (unsigned long long)job->id, (int)job->reason, (int)job->memory,
                         (int)got->state);
 }
@@ -285,11 +288,11 @@ static bool check_key(struct episode *e, int queue)
             oldest = msg->id;
         }
     }
-    return got != NULL &&
-           ((oldest != UINT64_MAX ? got->id.low == oldest
-                                  : got->state == JOB_UNKNOWN || got->state >= JOB_DEAD) ||
-            model_differ(&e->model, "the key leads to job %llu",
-                         (unsigned long long)got->id.low));
+    return got != NULL && ((oldest != UINT64_MAX ? got->id.low == oldest
+                                                 : got->state == JOB_UNKNOWN ||
+                                                       got->state >= JOB_DEAD) ||
+                           model_differ(&e->model, "the key leads to job %llu",
+                                        (unsigned long long)got->id.low));
 }
 
 bool compare_jobs(struct episode *e)

@@ -198,8 +198,8 @@ static int add_pace(struct dispatch *d, struct survey *v)
         rc = sampling_run_pace(d, v->op->queue, v->now_ms, &v->found.pace);
     }
     if (is_backlog) {
-        v->found.backlog_ms =
-            run_pace_backlog_ms(&v->found.pace, of_queue ? e->peers : e->ahead, e->leased);
+        v->found.backlog_ms = run_pace_backlog_ms(
+            &v->found.pace, of_queue ? e->peers : e->ahead, e->leased);
     }
     return rc;
 }

@@ -500,10 +500,11 @@ static void say_unknown(struct words *w)
             "acked or removed more than %d minutes ago.",
             LIMIT_ACK_MEMORY_MS / 60000);
     } else {
-        say_text(w, "No message with the key \"", w->op->key,
-                 "\" is in the queue or among its dead letters. It was never sent "
-                 "here, or it "
-                 "has been acked or removed. A queue with keep_finished remembers that.");
+        say_text(
+            w, "No message with the key \"", w->op->key,
+            "\" is in the queue or among its dead letters. It was never sent "
+            "here, or it "
+            "has been acked or removed. A queue with keep_finished remembers that.");
     }
 }
 
@@ -513,13 +514,14 @@ static void say_parts(struct words *w)
     const struct op_bundle_part *part = &w->e->part;
 
     say(w,
-        " It has %" PRIu64 " part%s: %" PRIu64 " succeeded, %" PRIu64 " pending, %" PRIu64
-        " dead and %" PRIu64 " removed.",
+        " It has %" PRIu64 " part%s: %" PRIu64 " succeeded, %" PRIu64
+        " pending, %" PRIu64 " dead and %" PRIu64 " removed.",
         b->total, plural(b->total), b->succeeded, b->pending, b->dead, b->removed);
     if (b->state >= BUNDLE_FINISHED || part->queue.len == 0) {
         return;
     }
-    say_id(w, part->is_dead ? " The first dead part is " : " The first pending part is ",
+    say_id(w,
+           part->is_dead ? " The first dead part is " : " The first pending part is ",
            part->id);
     say_text(w, " in ", part->queue, ".");
     if (part->is_dead && b->on_dead == ON_DEAD_WAIT) {
@@ -534,7 +536,8 @@ static void say_bundle(struct words *w)
     say_text(w, "The bundle \"", b->bundle, "\" ");
     switch (b->state) {
     case BUNDLE_OPEN:
-        say_time(w, "has no final job yet, because it is still open. It is abandoned at ",
+        say_time(w,
+                 "has no final job yet, because it is still open. It is abandoned at ",
                  b->expires_at);
         say(w, " unless it is closed.");
         break;
@@ -590,9 +593,8 @@ static void say_pace(struct words *w)
     }
     say_run_time(w, " A job takes ", pace->run_ms);
     say(w, " on average");
-    if (pace->earlier_at_ms != 0 &&
-        (pace->run_ms > 1.5 * pace->earlier_run_ms + 1 ||
-         pace->earlier_run_ms > 1.5 * pace->run_ms + 1)) {
+    if (pace->earlier_at_ms != 0 && (pace->run_ms > 1.5 * pace->earlier_run_ms + 1 ||
+                                     pace->earlier_run_ms > 1.5 * pace->run_ms + 1)) {
         say_run_time(w, ", but took ", pace->earlier_run_ms);
         say(w, " about ");
         say_span(w, w->now_ms - pace->earlier_at_ms);

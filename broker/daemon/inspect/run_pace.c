@@ -64,8 +64,9 @@ struct run_pace run_pace_of(const struct op_queue_info *queue,
 int64_t run_pace_backlog_ms(const struct run_pace *pace, uint64_t messages,
                             uint64_t running)
 {
-    const double ms =
-        pace->known && running > 0 ? (double)messages * pace->run_ms / (double)running : 0;
+    const double ms = pace->known && running > 0
+                          ? (double)messages * pace->run_ms / (double)running
+                          : 0;
 
     return ms < (double)LIMIT_TIME_MAX_MS ? (int64_t)ms : LIMIT_TIME_MAX_MS;
 }

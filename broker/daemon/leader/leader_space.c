@@ -30,13 +30,15 @@ static void on_purged(void *ctx, int status, const struct op_reply *reply)
 static void warn(struct leader *l, const struct machine_expendable *found,
                  int64_t clock_ms)
 {
-    int64_t *logged_ms = found->is_history ? &l->space.history_logged_ms : &l->space.logged_ms;
+    int64_t *logged_ms =
+        found->is_history ? &l->space.history_logged_ms : &l->space.logged_ms;
 
     if (*logged_ms != 0 && clock_ms - *logged_ms < LOG_MS) {
         return;
     }
     *logged_ms = clock_ms;
-    log_line(LOG_WARN, "queue", "disk space is low: deleting the oldest %s of %.*s early%s",
+    log_line(LOG_WARN, "queue",
+             "disk space is low: deleting the oldest %s of %.*s early%s",
              found->is_history ? "finished jobs from the history" : "acked messages",
              (int)found->queue.len, (const char *)found->queue.data,
              found->is_history ? "" : " (retain_acked_low_disk)");
@@ -54,10 +56,11 @@ static bool purge(struct leader *l, int64_t clock_ms)
         return false;
     }
     warn(l, &found, clock_ms);
-    request.queue_purge = (struct op_queue_purge){.queue = found.queue,
-                                                  .states = found.is_history ? 0 : 1u << MESSAGE_ACKED,
-                                                  .history = found.is_history,
-                                                  .before = {true, found.before_ms}};
+    request.queue_purge =
+        (struct op_queue_purge){.queue = found.queue,
+                                .states = found.is_history ? 0 : 1u << MESSAGE_ACKED,
+                                .history = found.is_history,
+                                .before = {true, found.before_ms}};
     l->space.left_bytes -= found.bytes < left ? found.bytes : left;
     return leader_propose_request(l, &request, on_purged, l) == HF_OK;
 }

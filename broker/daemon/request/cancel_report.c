@@ -85,7 +85,8 @@ static void on_turn(struct turn_waiter *turn)
     for (uint32_t n = 0; n < LIMIT_BATCH && a->pending.len > 0; n++) {
         a->pending.len -= sizeof jobs->id;
         memcpy(&jobs[count].id, a->pending.data + a->pending.len, sizeof jobs->id);
-        if (machine_was_cancelled(raftlog_machine(a->dispatch->log), jobs[count].id.low)) {
+        if (machine_was_cancelled(raftlog_machine(a->dispatch->log),
+                                  jobs[count].id.low)) {
             count++;
         }
     }

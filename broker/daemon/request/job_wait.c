@@ -102,11 +102,13 @@ static void read_status(struct job_wait *w, struct op_reply *reply)
     struct machine *m = raftlog_machine(d->log);
     const struct op_request request = {
         .op = OP_JOB_WAIT,
-        .job_wait = {.queue = slice_of(w->queue, w->queue_len), .has_id = true, .id = w->id}};
+        .job_wait = {
+            .queue = slice_of(w->queue, w->queue_len), .has_id = true, .id = w->id}};
 
     arena_reset(&d->arena);
     if (dispatch_requires_login(d) && s->auth.known) {
-        reply->error.status = access_check(&s->auth, m, &request, &d->arena, &reply->error);
+        reply->error.status =
+            access_check(&s->auth, m, &request, &d->arena, &reply->error);
     }
     if (reply->error.status == HF_OK) {
         read_state(d, s, &request, reply);
@@ -133,7 +135,8 @@ static void on_turn(struct turn_waiter *turn)
         reply.job.job->state = JOB_REMOVED;
     }
     if (reply.error.status != HF_OK || reply.job.job->state >= JOB_DEAD ||
-        !wheel_armed(&w->timeout) || !follow_id(&d->job_watches, w, reply.job.job->id)) {
+        !wheel_armed(&w->timeout) ||
+        !follow_id(&d->job_watches, w, reply.job.job->id)) {
         leave(w);
         (void)request_answer(&w->request, &reply);
     }
@@ -255,8 +258,9 @@ bool job_wait_begin(struct dispatch *d, struct dispatch_session *s,
     if (s->job_waits < LIMIT_JOB_WAITS) {
         rc = add_wait(d, s, request, reply->job.job->id, start_ns);
     } else {
-        reply->error.message = slice_text("this connection waits for too many jobs: wait "
-                                          "for fewer at a time, or use another connection");
+        reply->error.message =
+            slice_text("this connection waits for too many jobs: wait "
+                       "for fewer at a time, or use another connection");
     }
     if (rc != HF_OK) {
         reply_refuse(d, reply, rc);

@@ -23,8 +23,8 @@ struct request;
 
 /* The waits and listeners of a node. Zero-initialise. */
 struct job_watches {
-    struct awaited_job *jobs;    /* A hash table by message id. */
-    struct wheel timeouts;       /* It is initialised when the first wait begins. */
+    struct awaited_job *jobs; /* A hash table by message id. */
+    struct wheel timeouts;    /* It is initialised when the first wait begins. */
     struct cancel_audience *audiences; /* A hash table by queue and consumer name. */
 };
 

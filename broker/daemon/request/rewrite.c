@@ -148,8 +148,8 @@ int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
     }
     /* A consumer's name is logged as the actor of its command, which works at every level. So the
      * name is removed from `fields`, but stays in the request. */
-    if (request->op == OP_RECEIVE &&
-        (request->receive.consumer.data != NULL || request->receive.user.data != NULL)) {
+    if (request->op == OP_RECEIVE && (request->receive.consumer.data != NULL ||
+                                      request->receive.user.data != NULL)) {
         own = *request;
         own.receive.consumer = (struct slice){0};
         return encode_again(d, &own, fields);

@@ -171,13 +171,15 @@ bool bundle_load(struct machine *m, struct queue *q, uint64_t number, struct bun
     return true;
 }
 
-bool bundle_find(struct machine *m, struct queue *q, struct slice name, struct bundle *b)
+bool bundle_find(struct machine *m, struct queue *q, struct slice name,
+                 struct bundle *b)
 {
     uint8_t key[BUNDLE_NAME_KEY_BYTES];
     struct slice value;
 
     if (q->bundle_bytes == 0 || name.len == 0 || name.len > LIMIT_KEY ||
-        !store_get(m->store, TREE_BUNDLE, bundle_name_key(key, q->number, name), &value)) {
+        !store_get(m->store, TREE_BUNDLE, bundle_name_key(key, q->number, name),
+                   &value)) {
         return false;
     }
     if (value.len != 8 || !bundle_load(m, q, bytes_get_u64(value.data), b)) {
@@ -200,9 +202,10 @@ int bundle_require(struct machine *m, struct queue *q, struct slice name,
         (void)refuse(arena, error, HF_E_NOT_FOUND, "bundle_queue",
                      "the queue of the bundle %s does not exist", shown);
     } else {
-        (void)refuse(arena, error, HF_E_NOT_FOUND, "bundle",
-                     "the queue %.*s has no bundle %s: open it first, or name its queue",
-                     (int)q->name_len, (const char *)q->name, shown);
+        (void)refuse(
+            arena, error, HF_E_NOT_FOUND, "bundle",
+            "the queue %.*s has no bundle %s: open it first, or name its queue",
+            (int)q->name_len, (const char *)q->name, shown);
     }
     return HF_E_NOT_FOUND;
 }
@@ -306,7 +309,8 @@ void bundle_create(struct machine *m, struct bundle *b)
     uint8_t number[8];
 
     bytes_put_u64(number, b->number);
-    store_put(m->store, TREE_BUNDLE, bundle_name_key(key, b->queue->number, bundle_name(b)),
+    store_put(m->store, TREE_BUNDLE,
+              bundle_name_key(key, b->queue->number, bundle_name(b)),
               slice_of(number, sizeof number));
     bundle_store(m, b);
     b->queue->bundles++;

@@ -94,7 +94,8 @@ struct slice bundle_due_key(uint8_t at[BUNDLE_DUE_KEY_BYTES], uint32_t queue,
                             int64_t due_ms, uint64_t number);
 
 bool bundle_load(struct machine *m, struct queue *q, uint64_t number, struct bundle *b);
-bool bundle_find(struct machine *m, struct queue *q, struct slice name, struct bundle *b);
+bool bundle_find(struct machine *m, struct queue *q, struct slice name,
+                 struct bundle *b);
 /* The same with an error: HF_E_NOT_FOUND, also if `q` is NULL. */
 int bundle_require(struct machine *m, struct queue *q, struct slice name,
                    struct arena *arena, struct bundle *b, struct op_error *error);

@@ -100,7 +100,8 @@ static int visit(void *ctx, struct slice key, struct slice value)
     } else if (key.data[4] != BUNDLE_KEY_RECORD) {
         w->unmatched--;
         w->fault = key.data[4] == BUNDLE_KEY_PART ? see_part(w->m, key) : NULL;
-    } else if (bundle_load(w->m, q, bytes_get_u64(key.data + BUNDLE_PREFIX_BYTES), &b)) {
+    } else if (bundle_load(w->m, q, bytes_get_u64(key.data + BUNDLE_PREFIX_BYTES),
+                           &b)) {
         w->fault = see_bundle(w, &b);
     } else {
         w->fault = "a queue does not count its bundles";
@@ -114,7 +115,8 @@ static const char *compare(const struct walk *w)
         const struct queue *q = w->m->queues.all[i];
 
         if ((q->flags & QUEUE_DELETED) == 0 &&
-            (q->bundles != w->tallies[i].active || q->bundle_bytes != w->tallies[i].bytes)) {
+            (q->bundles != w->tallies[i].active ||
+             q->bundle_bytes != w->tallies[i].bytes)) {
             return "a queue miscounts its bundles";
         }
     }

@@ -78,7 +78,8 @@ void bundle_chores(struct machine *m, struct queue *q, uint32_t *budget)
     int64_t due_ms;
     uint64_t number;
 
-    while (*budget > 0 && bundle_first_due(m, q, &due_ms, &number) && due_ms <= m->now_ms) {
+    while (*budget > 0 && bundle_first_due(m, q, &due_ms, &number) &&
+           due_ms <= m->now_ms) {
         if (!bundle_load(m, q, number, &b) || b.filed_ms != due_ms) {
             store_fail(m->store, HF_E_CORRUPT);
             return;
@@ -105,7 +106,8 @@ bool bundle_drop_all(struct machine *m, struct queue *q, uint32_t *budget)
 
     bytes_put_u32(prefix, q->number);
     while (q->bundle_bytes != 0 &&
-           store_seek(m->store, TREE_BUNDLE, slice_of(prefix, sizeof prefix), &key, &value) &&
+           store_seek(m->store, TREE_BUNDLE, slice_of(prefix, sizeof prefix), &key,
+                      &value) &&
            bytes_get_u32(key.data) == q->number) {
         if (*budget == 0) {
             return false;

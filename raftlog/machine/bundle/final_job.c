@@ -65,7 +65,8 @@ static uint32_t add_attributes(const struct bundle *b, struct op_send_entry *e,
     const uint64_t counts[] = {b->succeeded, b->dead, b->removed};
     struct op_buffer pairs = {0};
     struct op_buffer map = {0};
-    const uint32_t count = copy_own_attributes(e->attributes, &pairs) + ADDED_ATTRIBUTES;
+    const uint32_t count =
+        copy_own_attributes(e->attributes, &pairs) + ADDED_ATTRIBUTES;
 
     pack_text(&pairs, slice_text(added_names[0]));
     pack_text(&pairs, bundle_name(b));
@@ -112,10 +113,11 @@ int final_job_check(struct machine *m, const struct bundle *b,
         return error->status;
     }
     if (attributes > LIMIT_ATTRIBUTES) {
-        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "final_job.attributes",
-                      "a final job can have at most %u attributes, because it also gets "
-                      "the name and the counts of its bundle",
-                      LIMIT_ATTRIBUTES - ADDED_ATTRIBUTES);
+        return refuse(
+            &m->arena, error, HF_E_INVALID_ARGUMENT, "final_job.attributes",
+            "a final job can have at most %u attributes, because it also gets "
+            "the name and the counts of its bundle",
+            LIMIT_ATTRIBUTES - ADDED_ATTRIBUTES);
     }
     return send_check(m, b->queue, &e, error);
 }
@@ -142,9 +144,9 @@ static int send_template(struct machine *m, struct bundle *b, struct arena *aren
         return HF_E_CORRUPT;
     }
     fields.data = arena_copy(arena, fields.data, fields.len);
-    rc = fields.data == NULL
-             ? HF_E_MEMORY_LOW
-             : op_decode_logged(fields, OP_BUNDLE_CLOSE, m->level, arena, &request, &error);
+    rc = fields.data == NULL ? HF_E_MEMORY_LOW
+                             : op_decode_logged(fields, OP_BUNDLE_CLOSE, m->level,
+                                                arena, &request, &error);
     if (rc != HF_OK || request.bundle_close.final_job == NULL) {
         return rc == HF_E_MEMORY_LOW ? rc : HF_E_CORRUPT;
     }

@@ -37,7 +37,8 @@ bool part_bundle(struct machine *m, uint64_t id, struct bundle *b)
     uint8_t copy[PART_FIELD_BYTES];
     struct slice field = {0};
 
-    return message_field(m->store, id, FIELD_PART_OF, copy, sizeof copy, &field) == HF_OK &&
+    return message_field(m->store, id, FIELD_PART_OF, copy, sizeof copy, &field) ==
+               HF_OK &&
            load_by_field(m, field, b);
 }
 
@@ -49,7 +50,8 @@ static void add(struct machine *m, struct bundle *b, uint64_t id, enum count cou
     uint8_t key[BUNDLE_PART_KEY_BYTES];
 
     if (count == COUNT_PENDING || count == COUNT_DEAD) {
-        store_put(m->store, TREE_BUNDLE, bundle_part_key(key, b, count == COUNT_DEAD, id),
+        store_put(m->store, TREE_BUNDLE,
+                  bundle_part_key(key, b, count == COUNT_DEAD, id),
                   slice_of(nothing, sizeof nothing));
     }
     ++*counter_of(b, count);
@@ -145,7 +147,8 @@ enum part_state part_leaves(struct machine *m, uint64_t id, const struct slot *s
     enum part_state next = PART_NONE;
     enum count count = COUNT_REMOVED;
 
-    if (is_miscounted(kind) || (kind == ENDING_DONE && slot->part != PART_DEAD_LETTER)) {
+    if (is_miscounted(kind) ||
+        (kind == ENDING_DONE && slot->part != PART_DEAD_LETTER)) {
         count = COUNT_SUCCEEDED;
     } else if (kind == ENDING_DEAD || kind == ENDING_MOVED) {
         next = kind == ENDING_DEAD ? PART_DEAD_LETTER : PART_PENDING;

@@ -36,7 +36,8 @@ bool bundle_show_reply(struct machine *m, const struct bundle *b, struct arena *
                        struct op_bundle_reply *reply)
 {
     reply->bundle_info = arena_get(arena, sizeof *reply->bundle_info);
-    return reply->bundle_info != NULL && bundle_describe(m, b, arena, reply->bundle_info);
+    return reply->bundle_info != NULL &&
+           bundle_describe(m, b, arena, reply->bundle_info);
 }
 
 /* ---- BUNDLE_SHOW ---- */
@@ -57,7 +58,8 @@ static bool describe_part(struct machine *m, uint64_t id, struct arena *arena,
 }
 
 static bool add_parts(struct machine *m, const struct bundle *b, bool is_dead,
-                      uint32_t limit, struct arena *arena, struct op_bundle_reply *reply)
+                      uint32_t limit, struct arena *arena,
+                      struct op_bundle_reply *reply)
 {
     for (uint64_t id = 0; reply->count < limit && bundle_next_part(m, b, is_dead, &id);
          id++) {
@@ -81,8 +83,8 @@ bool bundle_show_parts(struct machine *m, const struct bundle *b, uint32_t limit
            add_parts(m, b, !dead_first, limit, arena, reply);
 }
 
-void bundle_show(struct machine *m, const struct op_bundle_show *op, struct arena *arena,
-                 struct op_reply *reply)
+void bundle_show(struct machine *m, const struct op_bundle_show *op,
+                 struct arena *arena, struct op_reply *reply)
 {
     struct queue *q = queue_find(&m->queues, op->queue);
     struct op_bundle_reply *out = &reply->bundle;
@@ -119,8 +121,8 @@ static bool load_next(struct machine *m, struct queue *q, struct slice after,
            bundle_load(m, q, bytes_get_u64(value.data), b);
 }
 
-void bundle_list(struct machine *m, const struct op_bundle_list *op, struct arena *arena,
-                 struct op_reply *reply)
+void bundle_list(struct machine *m, const struct op_bundle_list *op,
+                 struct arena *arena, struct op_reply *reply)
 {
     struct queue *q = queue_find(&m->queues, op->queue);
     struct op_bundle_list_reply *page = &reply->bundle_list;

@@ -13,9 +13,9 @@ bool bundle_show_reply(struct machine *m, const struct bundle *b, struct arena *
 bool bundle_show_parts(struct machine *m, const struct bundle *b, uint32_t limit,
                        struct arena *arena, struct op_bundle_reply *reply);
 
-void bundle_show(struct machine *m, const struct op_bundle_show *op, struct arena *arena,
-                 struct op_reply *reply);
-void bundle_list(struct machine *m, const struct op_bundle_list *op, struct arena *arena,
-                 struct op_reply *reply);
+void bundle_show(struct machine *m, const struct op_bundle_show *op,
+                 struct arena *arena, struct op_reply *reply);
+void bundle_list(struct machine *m, const struct op_bundle_list *op,
+                 struct arena *arena, struct op_reply *reply);
 
 #endif

@@ -248,7 +248,8 @@ uint64_t history_forget(struct machine *m, struct queue *q, int64_t before_ms,
     struct history_job job;
     uint64_t count = 0;
 
-    for (; *budget > 0 && find_oldest(m, q, &job) && job.ended_ms < before_ms; count++) {
+    for (; *budget > 0 && find_oldest(m, q, &job) && job.ended_ms < before_ms;
+         count++) {
         spend(budget, forget_oldest(m, q, &job));
     }
     return count;

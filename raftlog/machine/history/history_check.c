@@ -65,13 +65,14 @@ static const char *see_notes(struct machine *m, const struct queue *q, struct sl
     t->notes++;
     t->bytes += history_record_bytes(key.len, value.len);
     return store_get(m->store, TREE_MSG, id, &record) &&
-                   owner_of_message(m->store, bytes_get_u64(id.data), record) == q->number
+                   owner_of_message(m->store, bytes_get_u64(id.data), record) ==
+                       q->number
                ? NULL
                : "it has notes of a message that is not in the queue";
 }
 
-static const char *see_record(struct machine *m, const struct queue *q, struct slice key,
-                              struct slice value, struct tally *t)
+static const char *see_record(struct machine *m, const struct queue *q,
+                              struct slice key, struct slice value, struct tally *t)
 {
     switch (key.data[4]) {
     case HISTORY_JOB:

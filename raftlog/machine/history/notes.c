@@ -17,11 +17,12 @@ static bool get_stored(struct machine *m, const struct queue *q, uint64_t id,
 struct slice notes_attempts_of(const struct history_job *job,
                                uint8_t room[HISTORY_ATTEMPTS_BYTES])
 {
-    const struct op_job_attempt last = {
-        .outcome = job->kind == ENDING_DONE ? JOB_ATTEMPT_DONE : JOB_ATTEMPT_INTERRUPTED,
-        .started_at = job->started_ms,
-        .ended_at = job->ended_ms,
-        .consumer = job->consumer};
+    const struct op_job_attempt last = {.outcome = job->kind == ENDING_DONE
+                                                       ? JOB_ATTEMPT_DONE
+                                                       : JOB_ATTEMPT_INTERRUPTED,
+                                        .started_at = job->started_ms,
+                                        .ended_at = job->ended_ms,
+                                        .consumer = job->consumer};
 
     if (job->was_running) {
         return history_attempts_add(job->attempts, &last, room);
@@ -97,7 +98,8 @@ void notes_add_attempt(struct machine *m, struct queue *q, uint64_t id,
         return;
     }
     notes_load(m, q, id, slot, &notes);
-    notes.content.attempts = history_attempts_add(notes.content.attempts, &attempt, room);
+    notes.content.attempts =
+        history_attempts_add(notes.content.attempts, &attempt, room);
     store_notes(m, q, id, &notes);
 }
 

@@ -141,9 +141,9 @@ struct slice history_attempts_add(struct slice attempts,
 
 size_t history_job_bytes(const struct history_job *job)
 {
-    return (size_t)JOB_HEAD_BYTES + (size_t)JOB_TEXTS * LENGTH_BYTES + job->consumer.len +
-           job->error.len + job->keys.len + job->moved_to.len + job->attempts.len +
-           job->result.len;
+    return (size_t)JOB_HEAD_BYTES + (size_t)JOB_TEXTS * LENGTH_BYTES +
+           job->consumer.len + job->error.len + job->keys.len + job->moved_to.len +
+           job->attempts.len + job->result.len;
 }
 
 void history_job_encode(const struct history_job *job, uint8_t *at)

@@ -234,7 +234,8 @@ static bool is_same_id(const struct reading *r, struct message_id id, int64_t se
     return id.high == 0 || id.high == machine_message_id(r->m, sent_ms, id.low).high;
 }
 
-static void show_message_by_id(struct reading *r, struct message_id id, struct op_job *out)
+static void show_message_by_id(struct reading *r, struct message_id id,
+                               struct op_job *out)
 {
     struct history_job recorded;
     struct message message;
@@ -268,7 +269,8 @@ static void show_message_by_id(struct reading *r, struct message_id id, struct o
 /* ---- the final job of a bundle ---- */
 
 /* Until the job is sent, the bundle's number serves as its id, so that a caller can wait for it. */
-static void show_final_job(struct reading *r, const struct bundle *b, struct op_job *out)
+static void show_final_job(struct reading *r, const struct bundle *b,
+                           struct op_job *out)
 {
     static const enum job_state states[] = {[BUNDLE_OPEN] = JOB_WAITING,
                                             [BUNDLE_CLOSED] = JOB_WAITING,
@@ -310,8 +312,10 @@ static bool find_unfinished(struct reading *r, struct slice key, uint64_t *id,
     *id = 0;
     *ended = 0;
     for (uint32_t n = 0;
-         !STEP_REACHED(STATUS_KEYED, n) && keys_next(r->m, r->q->number, key, id); n++) {
-        if (place_find(r->m, r->q, *id, &slot, &place) && place.state != MESSAGE_PARKED) {
+         !STEP_REACHED(STATUS_KEYED, n) && keys_next(r->m, r->q->number, key, id);
+         n++) {
+        if (place_find(r->m, r->q, *id, &slot, &place) &&
+            place.state != MESSAGE_PARKED) {
             return true;
         }
         *ended = *id;
@@ -362,7 +366,8 @@ static bool begin(struct reading *r, struct machine *m, struct slice queue,
 
 static void end(const struct reading *r, struct op_reply *reply)
 {
-    reply->error.status = r->out_of_memory ? HF_E_MEMORY_LOW : store_status(r->m->store);
+    reply->error.status =
+        r->out_of_memory ? HF_E_MEMORY_LOW : store_status(r->m->store);
 }
 
 void status_read(struct machine *m, const struct op_job_status *op, struct arena *arena,

@@ -39,10 +39,10 @@ struct failed_filter failed_filter_of(const struct machine *m, struct slice erro
     if (error_id.len == ERROR_TEXT_ID_BYTES) {
         return (struct failed_filter){.error_id = bytes_get_u64(error_id.data)};
     }
-    return (struct failed_filter){
-        .any = error.data == NULL,
-        .error_id = error_text_hash(error),
-        .part = partial && m->level >= 7 ? error : (struct slice){0}};
+    return (struct failed_filter){.any = error.data == NULL,
+                                  .error_id = error_text_hash(error),
+                                  .part = partial && m->level >= 7 ? error
+                                                                   : (struct slice){0}};
 }
 
 struct slice failed_group_text(const struct machine *m, struct slice error,
@@ -50,7 +50,8 @@ struct slice failed_group_text(const struct machine *m, struct slice error,
 {
     const struct slice line = error_text_line(error);
 
-    return m->level >= 7 ? error_text_mask(error_text_head(line, LIMIT_ERROR), room) : line;
+    return m->level >= 7 ? error_text_mask(error_text_head(line, LIMIT_ERROR), room)
+                         : line;
 }
 
 static bool contains(struct slice text, struct slice part)
@@ -69,7 +70,8 @@ static bool passes(const struct failed_walk *w, struct slice error)
         return true;
     }
     shared = failed_group_text(w->m, error, room);
-    return error_text_hash(shared) == filter->error_id || contains(shared, filter->part) ||
+    return error_text_hash(shared) == filter->error_id ||
+           contains(shared, filter->part) ||
            error_text_hash(error_text_line(error)) == filter->error_id ||
            error_text_hash(error) == filter->error_id;
 }
@@ -160,12 +162,13 @@ int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
 {
     const bool dead = set == FAILED_DEAD;
 
-    *w = (struct failed_walk){.m = m,
-                              .q = q,
-                              .set = set,
-                              .dead_letter_queue = dead ? dead_letter_queue(m, q) : NULL,
-                              .filter.any = true,
-                              .began = dead ? m->next_id : (uint64_t)m->now_ms};
+    *w =
+        (struct failed_walk){.m = m,
+                             .q = q,
+                             .set = set,
+                             .dead_letter_queue = dead ? dead_letter_queue(m, q) : NULL,
+                             .filter.any = true,
+                             .began = dead ? m->next_id : (uint64_t)m->now_ms};
     begin_phase(w, dead ? 0 : PHASE_RETRYING);
     if (cursor.len > 0 && !resume(w, cursor)) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "cursor",
@@ -239,8 +242,9 @@ bool failed_walk_next(struct failed_walk *w, struct failed *out)
         out->place = (struct place){
             .state = phase->state,
             .due_ms = phase->lane != 0 ? bytes_get_i64(key.data + 5) : 0};
-        if (!place_is_purged(out->holder, out->id, &out->slot) && failed_before(w, out) &&
-            recognise(w->m, w->q, w->set, out) && passes(w, out->error)) {
+        if (!place_is_purged(out->holder, out->id, &out->slot) &&
+            failed_before(w, out) && recognise(w->m, w->q, w->set, out) &&
+            passes(w, out->error)) {
             return true;
         }
         failed_walk_pass(w);

@@ -28,7 +28,8 @@ struct failed {
 /* Selects messages by their last error. */
 struct failed_filter {
     bool any;
-    uint64_t error_id; /* the hash of an error, of its line, or of that masked (error_text.h) */
+    uint64_t
+        error_id; /* the hash of an error, of its line, or of that masked (error_text.h) */
     struct slice part; /* If it is not empty, an error that contains it passes too. */
 };
 

@@ -63,11 +63,12 @@ static bool mask_summary(const struct machine *m, struct arena *arena,
                          struct op_error_count *group)
 {
     uint8_t room[LIMIT_ERROR];
-    const struct slice shared =
-        error_text_head(failed_group_text(m, group->last_error, room), ERROR_TEXT_SUMMARY);
+    const struct slice shared = error_text_head(
+        failed_group_text(m, group->last_error, room), ERROR_TEXT_SUMMARY);
 
     if (!slice_equal(shared, group->summary)) {
-        group->summary = slice_of(arena_copy(arena, shared.data, shared.len), shared.len);
+        group->summary =
+            slice_of(arena_copy(arena, shared.data, shared.len), shared.len);
         return group->summary.data != NULL;
     }
     return true;
@@ -115,7 +116,8 @@ static int count_errors(struct failed_walk *w, uint32_t limit, struct arena *are
                 return HF_E_MEMORY_LOW;
             }
         }
-        if (!masked[at] && !slice_equal(buckets[at]->summary, error_text_summary(f.error))) {
+        if (!masked[at] &&
+            !slice_equal(buckets[at]->summary, error_text_summary(f.error))) {
             masked[at] = true;
             if (!mask_summary(w->m, arena, buckets[at])) {
                 return HF_E_MEMORY_LOW;
@@ -130,8 +132,8 @@ static int count_errors(struct failed_walk *w, uint32_t limit, struct arena *are
     return HF_OK;
 }
 
-static void list(struct machine *m, const struct op_failed_list *op, enum failed_set set,
-                 struct arena *arena, struct op_reply *reply)
+static void list(struct machine *m, const struct op_failed_list *op,
+                 enum failed_set set, struct arena *arena, struct op_reply *reply)
 {
     struct op_failed_list_reply *out = &reply->failed_list;
     struct queue *q = queue_find(&m->queues, op->queue);

@@ -183,8 +183,8 @@ static void replace(struct machine *m, struct queue *q, struct slice name,
                     const struct record *was, const struct record *r)
 {
     static const uint8_t nothing[1];
-    uint8_t at[GROUP_RATE_RECORD_BYTES] = {
-        [28] = (r->waits ? BIT_WAITS : 0) | (r->is_charged ? BIT_CHARGED : 0)};
+    uint8_t at[GROUP_RATE_RECORD_BYTES] = {[28] = (r->waits ? BIT_WAITS : 0) |
+                                                  (r->is_charged ? BIT_CHARGED : 0)};
     uint8_t key[KEY_BYTES_MAX];
 
     if (r->due_ms == 0) {

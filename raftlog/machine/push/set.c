@@ -57,7 +57,8 @@ static int prepare(struct machine *m, const struct op_push_set *op, struct chang
                       STEP(MOST_PUSH_TARGETS));
     } else if (budget_check_definition(
                    m, op->queue,
-                   (struct charge){.bytes = CHARGE_PUSH_TARGET_BYTES, .push_targets = 1},
+                   (struct charge){.bytes = CHARGE_PUSH_TARGET_BYTES,
+                                   .push_targets = 1},
                    error) != HF_OK) {
         return error->status;
     } else {

@@ -39,6 +39,7 @@ void publish_backlog(struct machine *m, const struct queue *from, struct queue *
 const struct queue *publish_frozen_subscriber(const struct audience *audience);
 /* A subscriber whose budget is overdrawn (budget.h), or NULL. An empty queue does not count: its
  * consumers could not make room, and the held messages themselves may fill the budget. */
-struct queue *publish_overdrawn_subscriber(struct machine *m, const struct audience *audience);
+struct queue *publish_overdrawn_subscriber(struct machine *m,
+                                           const struct audience *audience);
 
 #endif

@@ -24,8 +24,9 @@ void skipping_load(struct machine *m, struct slice topic,
     uint8_t wanted[TOPIC_SUB_KEY_MAX];
     struct slice key;
     struct slice value;
-    bool more = m->level >= 7 && store_seek(m->store, TREE_SKIPPING,
-                                            topic_sub_key(wanted, topic, 0), &key, &value);
+    bool more =
+        m->level >= 7 && store_seek(m->store, TREE_SKIPPING,
+                                    topic_sub_key(wanted, topic, 0), &key, &value);
 
     /* Both are in the order of their queues' numbers. */
     for (uint32_t i = 0; i < count && more; i++) {

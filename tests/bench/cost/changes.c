@@ -168,12 +168,14 @@ static void retry_unique_jobs(void)
     const struct slice queue = slice_text("q");
 
     (void)scene_queue(slice_text("dead"), "");
-    (void)scene_queue(queue, "dead_letter=dead on_group_dead=continue dedup_mode=until_done "
-                             "dedup_scope=group");
-    (void)scene_send(queue, LIMIT_FIRE,
-                     (struct shape){.indexed = true, .dedup = true, .body_bytes = 70000});
-    scene_settle(queue, SETTLE_REJECT, scene_lease(queue, LIMIT_FIRE, (struct op_receive){0}),
-                 LIMIT_FIRE);
+    (void)scene_queue(queue,
+                      "dead_letter=dead on_group_dead=continue dedup_mode=until_done "
+                      "dedup_scope=group");
+    (void)scene_send(
+        queue, LIMIT_FIRE,
+        (struct shape){.indexed = true, .dedup = true, .body_bytes = 70000});
+    scene_settle(queue, SETTLE_REJECT,
+                 scene_lease(queue, LIMIT_FIRE, (struct op_receive){0}), LIMIT_FIRE);
     scene.rig.now_ms += 600000;
     (void)rig_fire_due(&scene.rig); /* The queue forgets the ids. */
     scene_scatter_both(queue);

@@ -320,7 +320,8 @@ static void run_rules(void)
         const struct op_request set = rule(i, "@hourly", LIMIT_TEMPLATE_BYTES);
 
         (void)scene_apply(&set);
-        scene_add(REQUEST(RECUR_RUN, recur_run, .queue = queue, .key = set.recur_set.key));
+        scene_add(
+            REQUEST(RECUR_RUN, recur_run, .queue = queue, .key = set.recur_set.key));
     }
 }
 

@@ -232,8 +232,8 @@ static void a_node_keeps_its_last_hour_and_day(void **state)
 }
 
 /* Rounds in each of which `runs` jobs of `ms` end. Returns the pace after the last one. */
-static struct run_pace run_for(struct op_queue_info *queue, unsigned rounds, uint64_t runs,
-                               uint64_t ms)
+static struct run_pace run_for(struct op_queue_info *queue, unsigned rounds,
+                               uint64_t runs, uint64_t ms)
 {
     struct op_queue_history_reply samples;
 

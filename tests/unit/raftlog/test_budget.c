@@ -60,7 +60,8 @@ static void restart(struct rig *r)
     assert_int_equal(used(r), before);
 }
 
-static struct op_error send_one(struct rig *r, const char *queue, struct op_send_entry e)
+static struct op_error send_one(struct rig *r, const char *queue,
+                                struct op_send_entry e)
 {
     const struct op_reply *reply =
         APPLY(r, SEND, send, .queue = T(queue), .entries = &e, .count = 1);
@@ -83,12 +84,13 @@ static uint32_t fill(struct rig *r, const char *queue)
     return count;
 }
 
-static struct op_publish_result *publish(struct rig *r, const char *topic, uint32_t bytes,
-                                         int64_t timer_ms)
+static struct op_publish_result *publish(struct rig *r, const char *topic,
+                                         uint32_t bytes, int64_t timer_ms)
 {
     struct op_send_entry e = {.body = filler(bytes), .delay = {timer_ms > 0, timer_ms}};
-    struct op_reply *reply = APPLY(r, PUBLISH, publish, .topic = T(topic), .entries = &e,
-                                   .count = 1, .route_when_due = timer_ms > 0);
+    struct op_reply *reply =
+        APPLY(r, PUBLISH, publish, .topic = T(topic), .entries = &e, .count = 1,
+              .route_when_due = timer_ms > 0);
 
     assert_int_equal(reply->error.status, HF_OK);
     return reply->publish.results;
@@ -116,7 +118,8 @@ static void empty_messages_fill_a_budget_and_an_ack_makes_room(void **state)
     struct rig *r = begin(state);
     struct op_error error;
 
-    assert_int_equal(fill(r, "a-q"), (BUDGET - CHARGE_QUEUE_BYTES) / CHARGE_MESSAGE_BYTES);
+    assert_int_equal(fill(r, "a-q"),
+                     (BUDGET - CHARGE_QUEUE_BYTES) / CHARGE_MESSAGE_BYTES);
     error = send_one(r, "a-q", (struct op_send_entry){.body = T("")});
     assert_int_equal(error.status, HF_E_QUEUE_FULL);
     assert_non_null(memmem(error.message.data, error.message.len, "budget of a-*", 13));
@@ -142,7 +145,8 @@ static void a_full_budget_rejects_definitions_but_not_their_repeats(void **state
         set_rule(r, "a-q", "k", 101),
         STATUS(r, TOPIC_CREATE, topic_create, .topic = T("a-new")),
         STATUS(r, TOPIC_SET, topic_set, .topic = T("a-t"), .check_max = 1),
-        STATUS(r, TOPIC_SUBSCRIBE, topic_subscribe, .topic = T("b-t"), .queue = T("a-q")),
+        STATUS(r, TOPIC_SUBSCRIBE, topic_subscribe, .topic = T("b-t"),
+               .queue = T("a-q")),
         STATUS(r, TOPIC_LABEL, topic_label, .topic = T("a-t"), .labels = label),
         STATUS(r, TOPIC_LABEL, topic_label, .topic = T("a-t"), .queue = T("a-q"),
                .labels = label),
@@ -189,7 +193,8 @@ static void the_dedup_ids_of_a_deleted_queue_do_not_block_its_team(void **state)
         const char *id = arena_print(&r->arena, "%d", i);
 
         send_one(r, "a-q", (struct op_send_entry){.body = T(""), .dedup_id = T(id)});
-        rig_settle(r, "a-q", SETTLE_ACK, rig_receive(r, "a-q", 1)->messages[0].receipt, -1);
+        rig_settle(r, "a-q", SETTLE_ACK, rig_receive(r, "a-q", 1)->messages[0].receipt,
+                   -1);
     }
     MUST(r, QUEUE_DELETE, queue_delete, .queue = T("a-q"));
     set_budget(r, 4 * KIB, 0);
@@ -205,7 +210,8 @@ static void data_from_before_level_7_is_counted_and_leaves_nothing_behind(void *
     subscribe(r, "a-t", "a-q");
     assert_int_equal(set_rule(r, "a-q", "k", 1000), HF_OK);
     send_one(r, "a-q",
-             (struct op_send_entry){.body = filler(1000), .tag = T("t"), .dedup_id = T("d")});
+             (struct op_send_entry){
+                 .body = filler(1000), .tag = T("t"), .dedup_id = T("d")});
     rig_level(r, 7);
     set_budget(r, BUDGET, 0);
     assert_true(used(r) > CHARGE_QUEUE_BYTES + 2000 + 1024);
@@ -254,24 +260,28 @@ static void long_errors_cannot_multiply_what_is_stored(void **state)
     assert_int_equal(rig_set_text(r, "a-q", "dead_letter", "a-dead"), HF_OK);
     count = fill(r, "a-q");
     for (uint32_t i = 0; i < count; i++) {
-        struct op_settle_entry e = {.receipt = rig_receive(r, "a-q", 1)->messages[0].receipt,
+        struct op_settle_entry e = {.receipt =
+                                        rig_receive(r, "a-q", 1)->messages[0].receipt,
                                     .reason = filler(LIMIT_ERROR)};
 
         MUST(r, SETTLE, settle, .queue = T("a-q"), .kind = SETTLE_REJECT, .entries = &e,
              .count = 1);
     }
     assert_int_equal(rig_stats(r, "a-dead")->ready, count);
-    assert_in_range(used(r), BUDGET + BUDGET / 8, BUDGET + BUDGET / 8 + count * UINT64_C(512));
+    assert_in_range(used(r), BUDGET + BUDGET / 8,
+                    BUDGET + BUDGET / 8 + count * UINT64_C(512));
 }
 
-static void dead_letters_of_another_team_are_parked_when_the_budget_is_full(void **state)
+static void
+dead_letters_of_another_team_are_parked_when_the_budget_is_full(void **state)
 {
     struct rig *r = begin(state);
 
     assert_int_equal(rig_set_text(r, "b-q", "dead_letter", "a-q"), HF_OK);
     fill(r, "a-q");
     rig_send(r, "b-q", "x");
-    rig_settle(r, "b-q", SETTLE_REJECT, rig_receive(r, "b-q", 1)->messages[0].receipt, -1);
+    rig_settle(r, "b-q", SETTLE_REJECT, rig_receive(r, "b-q", 1)->messages[0].receipt,
+               -1);
     assert_int_equal(rig_stats(r, "b-q")->parked, 1);
     MUST(r, REDRIVE_START, redrive_start, .queue = T("b-q"), .target = T("a-q"),
          .whole = true);
@@ -356,8 +366,8 @@ static void a_marked_subscription_is_skipped_and_counted(void **state)
     MUST(r, QUEUE_PURGE, queue_purge, .queue = T("a-q"));
     assert_int_equal(publish(r, "b-t", 1, 0)->queues, 2);
     assert_int_equal(rig_stats(r, "b-q")->ready, 3);
-    machine_topic_show(r->machine, &(struct op_topic_show){.topic = T("b-t")}, &r->arena,
-                       &shown);
+    machine_topic_show(r->machine, &(struct op_topic_show){.topic = T("b-t")},
+                       &r->arena, &shown);
     assert_int_equal(shown.topic_list.topics->subscriptions[0].skipped, 2);
 }
 
@@ -375,7 +385,8 @@ static void a_team_gets_half_of_the_rules_and_redrives(void **state)
     }
     assert_int_equal(count, LIMIT_RECURRING / 2);
     assert_int_equal(set_rule(r, "b-q", "k", 0), HF_OK);
-    for (count = 0; STATUS(r, REDRIVE_START, redrive_start, .queue = T("a-q")) == HF_OK;) {
+    for (count = 0;
+         STATUS(r, REDRIVE_START, redrive_start, .queue = T("a-q")) == HF_OK;) {
         assert_true(++count <= LIMIT_REDRIVES);
     }
     assert_int_equal(count, LIMIT_REDRIVES / 2);

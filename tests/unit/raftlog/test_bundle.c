@@ -20,7 +20,8 @@ static int setup(void **state)
     return 0;
 }
 
-static const struct op_reply *read_state(struct rig *r, const struct op_request *request)
+static const struct op_reply *read_state(struct rig *r,
+                                         const struct op_request *request)
 {
     static struct op_reply reply;
 
@@ -32,9 +33,10 @@ static const struct op_reply *read_state(struct rig *r, const struct op_request 
 
 static const struct op_reply *show(struct rig *r)
 {
-    const struct op_request request = {
-        .op = OP_BUNDLE_SHOW,
-        .bundle_show = {.queue = slice_text("last"), .bundle = slice_text("b"), .limit = 10}};
+    const struct op_request request = {.op = OP_BUNDLE_SHOW,
+                                       .bundle_show = {.queue = slice_text("last"),
+                                                       .bundle = slice_text("b"),
+                                                       .limit = 10}};
 
     return read_state(r, &request);
 }
@@ -68,10 +70,10 @@ static void open_bundle(struct rig *r, const char *name)
 static int close_bundle(struct rig *r, const char *name, struct slice body)
 {
     struct op_send_entry job = {.body = body};
-    const struct op_request request = {
-        .op = OP_BUNDLE_CLOSE,
-        .bundle_close = {
-            .queue = slice_text("last"), .bundle = slice_text(name), .final_job = &job}};
+    const struct op_request request = {.op = OP_BUNDLE_CLOSE,
+                                       .bundle_close = {.queue = slice_text("last"),
+                                                        .bundle = slice_text(name),
+                                                        .final_job = &job}};
 
     return rig_apply(r, &request)->error.status;
 }
@@ -87,7 +89,8 @@ static int add_part(struct rig *r, const char *name)
 {
     struct op_send_entry entry = part_of(name);
     const struct op_request request = {
-        .op = OP_SEND, .send = {.queue = slice_text("parts"), .entries = &entry, .count = 1}};
+        .op = OP_SEND,
+        .send = {.queue = slice_text("parts"), .entries = &entry, .count = 1}};
 
     return rig_apply(r, &request)->send.results[0].error.status;
 }
@@ -106,8 +109,8 @@ static void settle_next(struct rig *r, const char *queue, enum settle_kind kind)
     const struct op_receive_reply *got = rig_receive(r, queue, 1);
 
     assert_int_equal(got->count, 1);
-    assert_int_equal(rig_settle(r, queue, kind, got->messages->receipt, -1)->error.status,
-                     HF_OK);
+    assert_int_equal(
+        rig_settle(r, queue, kind, got->messages->receipt, -1)->error.status, HF_OK);
 }
 
 static uint64_t sent_finals(struct rig *r)
@@ -167,7 +170,8 @@ static void a_dead_part_holds_it_back_until_it_is_retried(void **state)
 {
     struct rig *r = *state;
     const struct op_request retry = {
-        .op = OP_FAILED_RETRY, .failed_retry = {.queue = slice_text("parts"), .all = true}};
+        .op = OP_FAILED_RETRY,
+        .failed_retry = {.queue = slice_text("parts"), .all = true}};
 
     assert_int_equal(rig_create(r, "dead"), HF_OK);
     assert_int_equal(rig_set_text(r, "parts", "dead_letter", "dead"), HF_OK);
@@ -233,9 +237,11 @@ static void one_that_is_never_closed_is_abandoned(void **state)
 static void the_parts_of_a_discarded_queue_are_removed(void **state)
 {
     struct rig *r = *state;
-    const struct op_request freeze = {.op = OP_FREEZE, .freeze.queue = slice_text("parts")};
+    const struct op_request freeze = {.op = OP_FREEZE,
+                                      .freeze.queue = slice_text("parts")};
     const struct op_request delete = {
-        .op = OP_QUEUE_DELETE, .queue_delete = {.queue = slice_text("parts"), .force = true}};
+        .op = OP_QUEUE_DELETE,
+        .queue_delete = {.queue = slice_text("parts"), .force = true}};
 
     closed_with_parts(r, 3);
     assert_int_equal(rig_apply(r, &freeze)->error.status, HF_OK);

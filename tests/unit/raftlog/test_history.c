@@ -48,16 +48,19 @@ static const struct op_job *by_id(struct rig *r, uint64_t id)
 static const struct op_job *by_key(struct rig *r)
 {
     const struct op_request request = {
-        .op = OP_JOB_STATUS, .job_status = {.queue = slice_text("q"), .key = slice_text("k")}};
+        .op = OP_JOB_STATUS,
+        .job_status = {.queue = slice_text("q"), .key = slice_text("k")}};
 
     return read_state(r, &request)->job.job;
 }
 
 static uint64_t send_keyed(struct rig *r)
 {
-    struct op_send_entry entry = {.body = slice_text("x"), .keys = slice_text("\x91\xa1k")};
+    struct op_send_entry entry = {.body = slice_text("x"),
+                                  .keys = slice_text("\x91\xa1k")};
     const struct op_request request = {
-        .op = OP_SEND, .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
+        .op = OP_SEND,
+        .send = {.queue = slice_text("q"), .entries = &entry, .count = 1}};
 
     return rig_apply(r, &request)->send.results[0].id.low;
 }
@@ -74,12 +77,14 @@ static struct op_message *receive_one(struct rig *r)
 
 /* The text is the result, the progress or the reason, as the kind allows. */
 static struct op_settle_result *report(struct rig *r, enum settle_kind kind,
-                                       const struct op_message *message, const char *text)
+                                       const struct op_message *message,
+                                       const char *text)
 {
     struct op_settle_entry entry = {.receipt = message->receipt};
     const struct op_request request = {
         .op = OP_SETTLE,
-        .settle = {.queue = slice_text("q"), .kind = kind, .entries = &entry, .count = 1}};
+        .settle = {
+            .queue = slice_text("q"), .kind = kind, .entries = &entry, .count = 1}};
 
     if (kind == SETTLE_ACK) {
         entry.result = slice_text(text);
@@ -149,11 +154,14 @@ static void test_a_stale_attempt_changes_no_result(void **state)
     r->now_ms += 60000;
     (void)rig_fire_due(r);
     current = receive_one(r);
-    assert_int_equal(report(r, SETTLE_EXTEND, stale, "1%")->error.status, HF_E_STALE_RECEIPT);
+    assert_int_equal(report(r, SETTLE_EXTEND, stale, "1%")->error.status,
+                     HF_E_STALE_RECEIPT);
     assert_null(by_id(r, id)->progress.data);
-    assert_int_equal(report(r, SETTLE_ACK, stale, "old")->error.status, HF_E_STALE_RECEIPT);
+    assert_int_equal(report(r, SETTLE_ACK, stale, "old")->error.status,
+                     HF_E_STALE_RECEIPT);
     assert_int_equal(report(r, SETTLE_ACK, current, "new")->error.status, HF_OK);
-    assert_int_equal(report(r, SETTLE_ACK, stale, "old")->error.status, HF_E_MESSAGE_NOT_FOUND);
+    assert_int_equal(report(r, SETTLE_ACK, stale, "old")->error.status,
+                     HF_E_MESSAGE_NOT_FOUND);
     assert_true(report(r, SETTLE_ACK, current, "again")->already);
     expect_text(by_id(r, id)->result, "new");
     assert_int_equal(by_id(r, id)->attempts[0].outcome, JOB_ATTEMPT_TIMED_OUT);
@@ -203,7 +211,8 @@ static void test_a_dead_letter_comes_back_with_its_attempts(void **state)
 static void test_a_purge_removes_jobs_and_keeps_the_history(void **state)
 {
     struct rig *r = *state;
-    struct op_request purge = {.op = OP_QUEUE_PURGE, .queue_purge.queue = slice_text("q")};
+    struct op_request purge = {.op = OP_QUEUE_PURGE,
+                               .queue_purge.queue = slice_text("q")};
     const uint64_t done = send_keyed(r);
     const uint64_t purged = send_keyed(r);
 
@@ -293,7 +302,8 @@ static void test_the_history_gives_way_first(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_history, rig_teardown_sound)
+#define TEST(name)                                                                     \
+    cmocka_unit_test_setup_teardown(name, setup_history, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         TEST(test_the_life_of_a_job),
         TEST(test_a_stale_attempt_changes_no_result),
@@ -303,8 +313,9 @@ int main(void)
         TEST(test_the_list_begins_with_the_newest),
         TEST(test_a_queue_without_a_history),
         TEST(test_the_history_gives_way_first),
-        cmocka_unit_test_setup_teardown(test_retain_acked_implies_a_history_from_level_7_on,
-                                        setup_q, rig_teardown_sound),
+        cmocka_unit_test_setup_teardown(
+            test_retain_acked_implies_a_history_from_level_7_on, setup_q,
+            rig_teardown_sound),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

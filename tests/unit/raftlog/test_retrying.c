@@ -208,16 +208,17 @@ static void at_level_4_it_does(void **state)
 static void a_walk_retries_each_message_once(void **state)
 {
     struct rig *r = *state;
-    struct op_request retry = {
-        .op = OP_RETRYING_CHANGE,
-        .retrying_change = {.queue = slice_text("q"), .kind = RETRYING_RETRY, .all = true}};
+    struct op_request retry = {.op = OP_RETRYING_CHANGE,
+                               .retrying_change = {.queue = slice_text("q"),
+                                                   .kind = RETRYING_RETRY,
+                                                   .all = true}};
     const struct op_failed_reply *got;
 
     (void)send_with(r, NULL, "d", 0, HOUR_MS);
     for (uint32_t i = 0; i < LIMIT_FIRE + 2; i++) {
         put(r, NULL, "a");
-        (void)rig_settle(r, "q", SETTLE_FAIL, rig_receive(r, "q", 1)->messages[0].receipt,
-                         HOUR_MS);
+        (void)rig_settle(r, "q", SETTLE_FAIL,
+                         rig_receive(r, "q", 1)->messages[0].receipt, HOUR_MS);
     }
     got = &rig_apply(r, &retry)->failed;
     assert_int_equal(got->count, LIMIT_FIRE);
@@ -234,7 +235,8 @@ static void acks_and_failures_are_runs_and_releases_are_not(void **state)
 {
     static const enum settle_kind kinds[] = {SETTLE_RELEASE, SETTLE_FAIL, SETTLE_ACK};
     struct rig *r = *state;
-    const struct op_request show = {.op = OP_QUEUE_SHOW, .queue_show.queue = slice_text("q")};
+    const struct op_request show = {.op = OP_QUEUE_SHOW,
+                                    .queue_show.queue = slice_text("q")};
     const struct op_queue_info *info;
 
     put(r, NULL, "a");

@@ -253,8 +253,9 @@ static json_t *call(const char *name, const json_t *command,
     } else if (strcmp(name, "result") == 0 || strcmp(name, "progress") == 0) {
         error->status = worker_set_output(command);
     } else if (strcmp(name, "ack") == 0 && text_in(command, "result") != NULL) {
-        (void)hf_ack_with_result(client, queue, bytes_of_hex(text_in(command, "receipt")),
-                                 hf_text(text_in(command, "result")), NULL, NULL, error);
+        (void)hf_ack_with_result(
+            client, queue, bytes_of_hex(text_in(command, "receipt")),
+            hf_text(text_in(command, "result")), NULL, NULL, error);
     } else if (strcmp(name, "ack") == 0) {
         (void)hf_ack(client, queue, bytes_of_hex(text_in(command, "receipt")), NULL,
                      error);

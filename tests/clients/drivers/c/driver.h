@@ -34,9 +34,12 @@ void answer(int64_t id, const struct hf_error *error, json_t *result);
 
 /* ---- jobs.c ---- */
 
-json_t *jobs_status(struct hf_client *client, const json_t *command, struct hf_error *error);
-json_t *jobs_finished(struct hf_client *client, const json_t *command, struct hf_error *error);
-json_t *jobs_cancel(struct hf_client *client, const json_t *command, struct hf_error *error);
+json_t *jobs_status(struct hf_client *client, const json_t *command,
+                    struct hf_error *error);
+json_t *jobs_finished(struct hf_client *client, const json_t *command,
+                      struct hf_error *error);
+json_t *jobs_cancel(struct hf_client *client, const json_t *command,
+                    struct hf_error *error);
 
 /* ---- operation.c ---- */
 

@@ -6,8 +6,9 @@
 #include <string.h>
 
 /* By the numbers of enum hf_job_state. */
-static const char *const states[] = {"unknown", "waiting",   "running", "retrying", "dead",
-                                     "done",    "cancelled", "expired", "removed"};
+static const char *const states[] = {"unknown",   "waiting", "running",
+                                     "retrying",  "dead",    "done",
+                                     "cancelled", "expired", "removed"};
 
 static json_t *text_json(struct hf_bytes text)
 {
@@ -16,12 +17,13 @@ static json_t *text_json(struct hf_bytes text)
 
 static json_t *job_json(const struct hf_job *job)
 {
-    return json_pack("{sosssososi}", "id", id_json(job->id), "state", states[job->state], "result",
-                     text_json(job->result), "progress", text_json(job->progress), "attempts",
-                     (int)job->attempt_count);
+    return json_pack("{sosssososi}", "id", id_json(job->id), "state",
+                     states[job->state], "result", text_json(job->result), "progress",
+                     text_json(job->progress), "attempts", (int)job->attempt_count);
 }
 
-json_t *jobs_status(struct hf_client *client, const json_t *command, struct hf_error *error)
+json_t *jobs_status(struct hf_client *client, const json_t *command,
+                    struct hf_error *error)
 {
     const char *queue = text_in(command, "queue");
     const char *key = text_in(command, "key");
@@ -43,7 +45,8 @@ json_t *jobs_status(struct hf_client *client, const json_t *command, struct hf_e
     return job;
 }
 
-json_t *jobs_finished(struct hf_client *client, const json_t *command, struct hf_error *error)
+json_t *jobs_finished(struct hf_client *client, const json_t *command,
+                      struct hf_error *error)
 {
     const char *state = text_in(command, "state");
     struct hf_job_filter filter = {.key = text_in(command, "key"),
@@ -68,18 +71,20 @@ json_t *jobs_finished(struct hf_client *client, const json_t *command, struct hf
     return json_pack("{so}", "jobs", list);
 }
 
-json_t *jobs_cancel(struct hf_client *client, const json_t *command, struct hf_error *error)
+json_t *jobs_cancel(struct hf_client *client, const json_t *command,
+                    struct hf_error *error)
 {
-    const struct hf_change change = {.kind = HF_CHANGE_CANCEL,
-                                     .key = text_in(command, "key"),
-                                     .revoke = json_is_true(json_object_get(command, "revoke"))};
+    const struct hf_change change = {
+        .kind = HF_CHANGE_CANCEL,
+        .key = text_in(command, "key"),
+        .revoke = json_is_true(json_object_get(command, "revoke"))};
     struct hf_change_report report;
     struct hf_changed changed;
 
-    if (hf_change_with_report(client, text_in(command, "queue"), &change, &changed, &report,
-                              error) != HF_OK) {
+    if (hf_change_with_report(client, text_in(command, "queue"), &change, &changed,
+                              &report, error) != HF_OK) {
         return NULL;
     }
-    return json_pack("{sisiss}", "cancelled", (int)changed.count, "left", (int)report.left,
-                     "explanation", report.explanation);
+    return json_pack("{sisiss}", "cancelled", (int)changed.count, "left",
+                     (int)report.left, "explanation", report.explanation);
 }

@@ -55,8 +55,9 @@ static void on_lost(void *ctx, struct hf_id id, struct hf_bytes receipt)
     if (why != NULL) {
         (void)fprintf(stderr, "%s\n", why->sentence);
     }
-    emit(json_pack("{sssoss}", "event", "cancelled", "receipt", hex_of_bytes(receipt), "cause",
-                   why != NULL && why->gone == HF_GONE_CANCELLED ? "cancelled" : "lost"));
+    emit(json_pack(
+        "{sssoss}", "event", "cancelled", "receipt", hex_of_bytes(receipt), "cause",
+        why != NULL && why->gone == HF_GONE_CANCELLED ? "cancelled" : "lost"));
 }
 
 static void on_error(void *ctx, const struct hf_error *error)
@@ -144,7 +145,8 @@ int worker_set_output(const json_t *command)
 
     return result != NULL
                ? hf_consumer_set_result(worker.consumer, receipt, hf_text(result))
-               : hf_consumer_set_progress(worker.consumer, receipt, text_in(command, "progress"));
+               : hf_consumer_set_progress(worker.consumer, receipt,
+                                          text_in(command, "progress"));
 }
 
 void worker_stop(void)
