@@ -1209,6 +1209,103 @@ struct hf_tx_result {
 HF_API int hf_tx(struct hf_client *client, const struct hf_tx_item *items, size_t count,
                  struct hf_tx_result *results, struct hf_error *error);
 
+/* ---- bundles: a final job that runs when all its parts have ended (cluster level 7) ---- */
+
+/* From HF_BUNDLE_FINISHED on, the bundle has ended. */
+enum hf_bundle_state {
+    HF_BUNDLE_OPEN = 1,
+    HF_BUNDLE_CLOSED = 2, /* Its final job waits for its parts. */
+    HF_BUNDLE_FINISHED = 3,
+    HF_BUNDLE_CANCELLED = 4,
+    HF_BUNDLE_ABANDONED = 5 /* It was not closed in time. */
+};
+
+/* Whether a dead part holds the final job back until it is retried or deleted. */
+enum hf_on_dead { HF_ON_DEAD_WAIT = 1, HF_ON_DEAD_CONTINUE = 2 };
+
+/* All zero: dead parts hold the final job back, and the bundle must be closed within a day. */
+struct hf_bundle_options {
+    int on_dead; /* enum hf_on_dead, or 0 */
+    int64_t close_within_ms;
+};
+
+/* The four counts add up to `total`. A time is 0 if it does not apply. */
+struct hf_bundle {
+    struct hf_bytes name;
+    int state;   /* enum hf_bundle_state */
+    int on_dead; /* enum hf_on_dead */
+    uint64_t total, pending, succeeded, dead, removed;
+    int64_t created_at;
+    int64_t expires_at; /* when it is abandoned unless it has been closed */
+    int64_t closed_at;
+    int64_t ended_at;
+    struct hf_id final_id; /* 0 until the final job was sent */
+};
+
+struct hf_bundle_part {
+    struct hf_id id;
+    struct hf_bytes queue; /* where it is now; absent if that queue is frozen or deleted */
+    int is_dead;
+};
+
+struct hf_bundles {
+    const struct hf_bundle *items;
+    size_t count;
+    int more;    /* hf_bundle_list: there are further names after the last */
+    int existed; /* hf_bundle_open: the queue had a bundle of this name already */
+    const struct hf_bundle_part *parts; /* hf_bundle_show: the first dead and pending parts */
+    size_t part_count;
+};
+
+HF_API void hf_bundles_free(struct hf_bundles *bundles);
+
+/* A bundle belongs to `queue`, which gets its final job. The next three functions can be repeated.
+ * Each gives the one bundle, unless out is NULL: hf_bundles_free.
+ *
+ * If a bundle of this name exists, in any state, nothing changes. options may be NULL. */
+HF_API int hf_bundle_open(struct hf_client *client, const char *queue, const char *name,
+                          const struct hf_bundle_options *options, struct hf_bundles **out,
+                          struct hf_error *error);
+/* final_job is sent once, when no part is left; NULL = the bundle only finishes. It gets the
+ * attributes bundle, bundle_succeeded, bundle_dead and bundle_removed. HF_E_NOT_FOUND;
+ * HF_E_BUNDLE_ENDED: the bundle was cancelled or abandoned. */
+HF_API int hf_bundle_close(struct hf_client *client, const char *queue, const char *name,
+                           const struct hf_send_entry *final_job, struct hf_bundles **out,
+                           struct hf_error *error);
+/* Cancel its parts, and never send its final job. HF_E_NOT_FOUND; HF_E_BUNDLE_ENDED: it has
+ * finished. */
+HF_API int hf_bundle_cancel(struct hf_client *client, const char *queue, const char *name,
+                            struct hf_bundles **out, struct hf_error *error);
+/* Gives the bundle with up to `limit` of its parts (1..1000; 0 = 10): hf_bundles_free.
+ * HF_E_NOT_FOUND. */
+HF_API int hf_bundle_show(struct hf_client *client, const char *queue, const char *name,
+                          unsigned limit, struct hf_bundles **out, struct hf_error *error);
+/* Gives up to `limit` bundles (1..1000; 0 = 100) whose names come after `after` (NULL: from the
+ * first): hf_bundles_free. */
+HF_API int hf_bundle_list(struct hf_client *client, const char *queue, const char *after,
+                          unsigned limit, struct hf_bundles **out, struct hf_error *error);
+
+/* The bundle that a message is a part of. All zero: none. */
+struct hf_part_of {
+    struct hf_bytes bundle;
+    struct hf_bytes bundle_queue; /* in a send, absent = the message's own queue */
+};
+
+/* As hf_send_batch, but all messages join a bundle, unless part_of is NULL. A result can also be
+ * HF_E_NOT_FOUND or HF_E_BUNDLE_ENDED. */
+HF_API int hf_send_parts(struct hf_client *client, const char *queue,
+                         const struct hf_part_of *part_of,
+                         const struct hf_send_entry *entries, size_t count,
+                         struct hf_send_result *results, struct hf_error *error);
+/* As hf_tx, but if items[i] is a send, it joins the bundle part_of[i]. part_of may be NULL. */
+HF_API int hf_tx_parts(struct hf_client *client, const struct hf_tx_item *items,
+                       const struct hf_part_of *part_of, size_t count,
+                       struct hf_tx_result *results, struct hf_error *error);
+/* The bundle of messages->items[which]. Its texts live as long as the answer. */
+HF_API struct hf_part_of hf_message_part_of(const struct hf_messages *messages, size_t which);
+
+/* ---- kick and reclaim ---- */
+
 /* Parked messages become ready with their counters at 0: the one with this id, or (id
  * NULL) the oldest `limit` (1..1024). count may be NULL. Not repeated: may end as
  * HF_E_UNKNOWN_OUTCOME. */
@@ -1416,6 +1513,10 @@ typedef void (*hf_send_fn)(void *ctx, const struct hf_error *error,
 HF_API int hf_send_begin(struct hf_client *client, const char *queue,
                          const struct hf_send_entry *entries, size_t count,
                          hf_send_fn done, void *ctx, struct hf_error *error);
+HF_API int hf_send_parts_begin(struct hf_client *client, const char *queue,
+                               const struct hf_part_of *part_of,
+                               const struct hf_send_entry *entries, size_t count,
+                               hf_send_fn done, void *ctx, struct hf_error *error);
 /* From now on, numbered hf_send_begin of one message each that follow each other to one queue
  * share a request. No send waits for this, and each has its own result and callback. It is
  * off at first. */
@@ -1457,6 +1558,9 @@ typedef void (*hf_tx_fn)(void *ctx, const struct hf_error *error,
                          const struct hf_tx_result *results, size_t count);
 HF_API int hf_tx_begin(struct hf_client *client, const struct hf_tx_item *items,
                        size_t count, hf_tx_fn done, void *ctx, struct hf_error *error);
+HF_API int hf_tx_parts_begin(struct hf_client *client, const struct hf_tx_item *items,
+                             const struct hf_part_of *part_of, size_t count, hf_tx_fn done,
+                             void *ctx, struct hf_error *error);
 
 typedef void (*hf_noop_fn)(void *ctx, const struct hf_error *error);
 HF_API int hf_noop_begin(struct hf_client *client, const void *body, size_t len,
@@ -1536,6 +1640,8 @@ HF_API const struct hf_error *hf_consumer_lost(const struct hf_consumer *consume
 /* Inside on_message: whether this is the last attempt, because one more failure reaches the queue's
  * max_failures. */
 HF_API int hf_consumer_is_last_try(const struct hf_consumer *consumer);
+/* Inside on_message: the message's bundle. Its texts are borrowed like the message. */
+HF_API struct hf_part_of hf_consumer_part_of(const struct hf_consumer *consumer);
 /* Give the job with this receipt a result, inside on_message or later. It is copied, and stored with
  * the ack, and only then. HF_E_TOO_LARGE: it exceeds HF_RESULT_MAX. HF_E_MESSAGE_NOT_FOUND: the
  * delivery is not held. */

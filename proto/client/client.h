@@ -48,6 +48,7 @@ struct client_answer {
         struct hf_schedule schedule;
         struct hf_heartbeat heartbeat;
         struct hf_jobs jobs;
+        struct hf_bundles bundles;
         struct hf_topics topics;
         struct hf_redrives redrives;
         struct hf_users users;
@@ -172,6 +173,7 @@ int client_no_leader(const struct hf_client *c, struct hf_error *error);
 /* A send or publish, checked and packed, numbered as the client wants it; its `done`
  * is the caller's to set. */
 int client_make_send(struct hf_client *c, enum op_code op, const char *queue,
+                     const struct hf_part_of *part_of,
                      const struct hf_send_entry *entries, size_t count, bool copy,
                      struct client_call **out, struct hf_error *error);
 
@@ -244,6 +246,10 @@ int client_check_entries(const struct hf_send_entry *entries, size_t count,
 size_t client_entry_size(const struct hf_send_entry *e, bool copy);
 void client_fill_entry(struct client_call *call, const struct hf_send_entry *from,
                        bool copy, struct op_send_entry *to);
+/* The same two for the bundle that entries join. `from` may be NULL. */
+size_t client_part_of_size(const struct hf_part_of *from, bool copy);
+void client_fill_part_of(struct client_call *call, const struct hf_part_of *from, bool copy,
+                         struct op_send_entry *to, size_t count);
 
 /* ---- retries after a lost answer (client_repeat.c) ---- */
 

@@ -135,10 +135,8 @@ void client_consumer_begin(struct held *h)
     client_limit_start(h, now_ms);
     c->in_probe = h->probe;
     c->in_last_try = h->last_try;
-    if (c->subscription.push_version != 0) {
-        c->in_message = ((struct client_answer *)answer->messages)->reply.subscribe.messages +
-                        (h->message - answer->messages->items);
-    }
+    c->in_message = ((struct client_answer *)answer->messages)->reply.subscribe.messages +
+                    (h->message - answer->messages->items);
     outcome = call_on_message(c, h->message);
     if (outcome != HF_OUTCOME_LATER && is_held(c, h)) {
         client_consumer_finish(h, outcome, NULL);

@@ -56,6 +56,25 @@ void client_fill_entry(struct client_call *call, const struct hf_send_entry *fro
     to->ttl = client_optional(from->has_ttl, from->ttl_ms);
 }
 
+size_t client_part_of_size(const struct hf_part_of *from, bool copy)
+{
+    return from != NULL && copy ? from->bundle.len + from->bundle_queue.len : 0;
+}
+
+void client_fill_part_of(struct client_call *call, const struct hf_part_of *from, bool copy,
+                         struct op_send_entry *to, size_t count)
+{
+    if (from == NULL) {
+        return;
+    }
+    to->bundle = client_keep_bytes(call, from->bundle, copy);
+    to->bundle_queue = client_keep_bytes(call, from->bundle_queue, copy);
+    for (size_t i = 1; i < count; i++) {
+        to[i].bundle = to->bundle;
+        to[i].bundle_queue = to->bundle_queue;
+    }
+}
+
 int client_check_entries(const struct hf_send_entry *entries, size_t count,
                          struct hf_error *error)
 {
@@ -80,12 +99,13 @@ int client_check_entries(const struct hf_send_entry *entries, size_t count,
 }
 
 static struct client_call *prepare_send(enum op_code op, const char *name,
+                                        const struct hf_part_of *part_of,
                                         const struct hf_send_entry *entries,
                                         size_t count, bool copy)
 {
     struct client_call *call = client_call_new(op);
     struct op_send_entry *list;
-    size_t size = copy ? strlen(name) : 0;
+    size_t size = (copy ? strlen(name) : 0) + client_part_of_size(part_of, copy);
 
     if (call == NULL) {
         return NULL;
@@ -111,6 +131,7 @@ static struct client_call *prepare_send(enum op_code op, const char *name,
     for (size_t i = 0; i < count; i++) {
         client_fill_entry(call, &entries[i], copy, &list[i]);
     }
+    client_fill_part_of(call, part_of, copy, list, count);
     CHECK(call->bytes.len <= size);
     return call;
 }
@@ -135,6 +156,7 @@ static void on_sent(struct client_call *call, const struct hf_error *error,
 }
 
 int client_make_send(struct hf_client *c, enum op_code op, const char *queue,
+                     const struct hf_part_of *part_of,
                      const struct hf_send_entry *entries, size_t count, bool copy,
                      struct client_call **out, struct hf_error *error)
 {
@@ -147,7 +169,7 @@ int client_make_send(struct hf_client *c, enum op_code op, const char *queue,
     if (rc != HF_OK) {
         return rc;
     }
-    call = prepare_send(op, queue, entries, count, copy);
+    call = prepare_send(op, queue, part_of, entries, count, copy);
     if (call == NULL) {
         return client_out_of_memory(error);
     }
@@ -160,14 +182,25 @@ int hf_send_begin(struct hf_client *c, const char *queue,
                   const struct hf_send_entry *entries, size_t count, hf_send_fn done,
                   void *ctx, struct hf_error *error)
 {
+    return hf_send_parts_begin(c, queue, NULL, entries, count, done, ctx, error);
+}
+
+int hf_send_parts_begin(struct hf_client *c, const char *queue,
+                        const struct hf_part_of *part_of,
+                        const struct hf_send_entry *entries, size_t count,
+                        hf_send_fn done, void *ctx, struct hf_error *error)
+{
     struct client_call *call = NULL;
-    int rc = client_make_send(c, OP_SEND, queue, entries, count, true, &call, error);
+    int rc =
+        client_make_send(c, OP_SEND, queue, part_of, entries, count, true, &call, error);
 
     if (rc != HF_OK) {
         return rc;
     }
     call->done = on_sent;
-    call->gathers = c->gathers && call->numbered && count == 1;
+    /* A part goes alone: a missing permission on its bundle would reject a shared request. */
+    call->gathers = c->gathers && call->numbered && count == 1 &&
+                    call->request.send.entries->bundle.data == NULL;
     return client_begin_for(c, call, (void (*)(void))done, ctx, error);
 }
 
@@ -175,8 +208,16 @@ int hf_send_batch(struct hf_client *c, const char *queue,
                   const struct hf_send_entry *entries, size_t count,
                   struct hf_send_result *results, struct hf_error *error)
 {
+    return hf_send_parts(c, queue, NULL, entries, count, results, error);
+}
+
+int hf_send_parts(struct hf_client *c, const char *queue,
+                  const struct hf_part_of *part_of, const struct hf_send_entry *entries,
+                  size_t count, struct hf_send_result *results, struct hf_error *error)
+{
     struct client_call *call = NULL;
-    int rc = client_make_send(c, OP_SEND, queue, entries, count, false, &call, error);
+    int rc =
+        client_make_send(c, OP_SEND, queue, part_of, entries, count, false, &call, error);
 
     if (rc != HF_OK) {
         return rc;

@@ -275,7 +275,8 @@ static int publish_begin(struct hf_client *c, const char *topic, bool when_due,
                          hf_publish_fn done, void *ctx, struct hf_error *error)
 {
     struct client_call *call;
-    int rc = client_make_send(c, OP_PUBLISH, topic, entries, count, true, &call, error);
+    int rc = client_make_send(c, OP_PUBLISH, topic, NULL, entries, count, true, &call,
+                              error);
 
     if (rc != HF_OK) {
         return rc;
@@ -290,7 +291,8 @@ static int publish(struct hf_client *c, const char *topic, bool when_due,
                    struct hf_publish_result *results, struct hf_error *error)
 {
     struct client_call *call;
-    int rc = client_make_send(c, OP_PUBLISH, topic, entries, count, false, &call, error);
+    int rc = client_make_send(c, OP_PUBLISH, topic, NULL, entries, count, false, &call,
+                              error);
 
     if (rc != HF_OK) {
         return rc;

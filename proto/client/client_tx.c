@@ -115,7 +115,8 @@ static void fill_item(struct client_call *call, const struct hf_tx_item *from,
     }
 }
 
-static struct client_call *prepare(const struct hf_tx_item *items, size_t count,
+static struct client_call *prepare(const struct hf_tx_item *items,
+                                   const struct hf_part_of *part_of, size_t count,
                                    bool copy)
 {
     struct client_call *call = client_call_new(OP_TX);
@@ -129,6 +130,7 @@ static struct client_call *prepare(const struct hf_tx_item *items, size_t count,
     call->array = calloc(count, sizeof *list + sizeof *parts);
     for (size_t i = 0; i < count; i++) {
         size += item_size(&items[i], copy);
+        size += part_of != NULL ? client_part_of_size(&part_of[i], copy) : 0;
     }
     if (call->array == NULL ||
         (size > 0 && op_buffer_reserve(&call->bytes, size) == NULL)) {
@@ -139,6 +141,9 @@ static struct client_call *prepare(const struct hf_tx_item *items, size_t count,
     list = (struct op_tx_item *)(void *)(parts + count);
     for (size_t i = 0; i < count; i++) {
         fill_item(call, &items[i], copy, &list[i], &parts[i]);
+        if (part_of != NULL && items[i].kind == HF_TX_SEND) {
+            client_fill_part_of(call, &part_of[i], copy, &parts[i].send, 1);
+        }
     }
     CHECK(call->bytes.len <= size);
     call->request.tx.items = list;
@@ -206,8 +211,9 @@ static void on_done(struct client_call *call, const struct hf_error *error,
     free(results);
 }
 
-static int make(struct hf_client *c, const struct hf_tx_item *items, size_t count,
-                bool copy, struct client_call **out, struct hf_error *error)
+static int make(struct hf_client *c, const struct hf_tx_item *items,
+                const struct hf_part_of *part_of, size_t count, bool copy,
+                struct client_call **out, struct hf_error *error)
 {
     struct client_call *call;
     int rc = check_items(items, count, error);
@@ -215,7 +221,7 @@ static int make(struct hf_client *c, const struct hf_tx_item *items, size_t coun
     if (rc != HF_OK) {
         return rc;
     }
-    call = prepare(items, count, copy);
+    call = prepare(items, part_of, count, copy);
     if (call == NULL) {
         return client_out_of_memory(error);
     }
@@ -228,8 +234,15 @@ static int make(struct hf_client *c, const struct hf_tx_item *items, size_t coun
 int hf_tx_begin(struct hf_client *c, const struct hf_tx_item *items, size_t count,
                 hf_tx_fn done, void *ctx, struct hf_error *error)
 {
+    return hf_tx_parts_begin(c, items, NULL, count, done, ctx, error);
+}
+
+int hf_tx_parts_begin(struct hf_client *c, const struct hf_tx_item *items,
+                      const struct hf_part_of *part_of, size_t count, hf_tx_fn done,
+                      void *ctx, struct hf_error *error)
+{
     struct client_call *call = NULL;
-    int rc = make(c, items, count, true, &call, error);
+    int rc = make(c, items, part_of, count, true, &call, error);
 
     if (rc != HF_OK) {
         return rc;
@@ -240,8 +253,15 @@ int hf_tx_begin(struct hf_client *c, const struct hf_tx_item *items, size_t coun
 int hf_tx(struct hf_client *c, const struct hf_tx_item *items, size_t count,
           struct hf_tx_result *results, struct hf_error *error)
 {
+    return hf_tx_parts(c, items, NULL, count, results, error);
+}
+
+int hf_tx_parts(struct hf_client *c, const struct hf_tx_item *items,
+                const struct hf_part_of *part_of, size_t count,
+                struct hf_tx_result *results, struct hf_error *error)
+{
     struct client_call *call = NULL;
-    int rc = make(c, items, count, false, &call, error);
+    int rc = make(c, items, part_of, count, false, &call, error);
 
     if (rc != HF_OK) {
         return rc;

@@ -105,7 +105,7 @@ struct hf_consumer {
     void (*on_ready)(void *ctx, struct hf_consumer *consumer);
     bool in_probe; /* on_message is called for one */
     bool in_last_try;
-    const struct op_message *in_message; /* only with a push target */
+    const struct op_message *in_message;
     bool reported_dropped_result;
     bool closing;
     bool closed; /* by its owner: to be freed */
