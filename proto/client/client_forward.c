@@ -69,7 +69,7 @@ void client_withdraw(struct client_ticket ticket)
                                  .receive_withdraw.request_id = ticket.id};
     struct link *link;
 
-    CHECK(call != NULL && op_polls(call->request.op));
+    CHECK(call != NULL);
     /* If the call is written again, it does not wait. */
     if (call->wait_until_ms != 0) {
         call->wait_until_ms = client_now_ms();
@@ -77,7 +77,8 @@ void client_withdraw(struct client_ticket ticket)
         call->request.receive.wait_ms = 0;
     }
     link = call->link >= 0 ? finder_link(&c->finder, (unsigned)call->link) : NULL;
-    if (link == NULL) {
+    /* A wait for a job takes no message, so it is left to run out. */
+    if (link == NULL || !op_polls(call->request.op)) {
         return;
     }
     if (c->on_begin != NULL) {

@@ -44,7 +44,7 @@ uint32_t ending_remove(struct machine *m, struct queue *q, uint64_t id,
                        const struct slot *slot, const struct ending *ending);
 
 /* Tell only the leader that a message is parked, that the bundle with this number has ended, or with
- * id 0 that the whole queue was purged. */
+ * id 0 that the whole queue was purged or frozen. */
 void ending_announce(struct machine *m, const struct queue *q, uint64_t id);
 
 #endif

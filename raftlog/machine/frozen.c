@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/deferred.h"
+#include "raftlog/machine/ending.h"
 #include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/machine/lease/stranded.h"
 #include "raftlog/machine/routing/timers.h"
@@ -314,6 +315,7 @@ static void mark_queue(struct machine *m, struct queue *q, bool frozen)
     queue_changed(&m->queues, q);
     queue_touch(&m->queues, q);
     if (frozen) {
+        ending_announce(m, q, 0);
         return;
     }
     resume_leases(m, q);

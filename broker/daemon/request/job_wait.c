@@ -106,7 +106,10 @@ static void read_status(struct job_wait *w, struct op_reply *reply)
             .queue = slice_of(w->queue, w->queue_len), .has_id = true, .id = w->id}};
 
     arena_reset(&d->arena);
-    if (dispatch_requires_login(d) && s->auth.known) {
+    if (dispatch_requires_login(d) && !s->auth.known) {
+        reply->error.status =
+            HF_E_AUTH_FAILED; /* Another login has begun or failed meanwhile. */
+    } else if (dispatch_requires_login(d)) {
         reply->error.status =
             access_check(&s->auth, m, &request, &d->arena, &reply->error);
     }

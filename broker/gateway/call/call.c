@@ -180,8 +180,8 @@ static void on_error(const struct step *step, const struct client_call *sent,
         audit_failed_login(step);
     }
     /* A shutdown ends waiting receives. They return no messages, and the client asks
-     * another gateway next. */
-    if (step->waits && *step->call->stopping &&
+     * another gateway next. A wait for a job has no such response, so it gets the error. */
+    if (step->waits && op_polls(sent->request.op) && *step->call->stopping &&
         (error.status == HF_E_CLOSED || error.status == HF_E_UNKNOWN_OUTCOME)) {
         finish(step, NULL, &(struct op_reply){.op = sent->request.op});
     } else {

@@ -561,6 +561,23 @@ bool machine_find_checks(struct machine *m, struct slice topic, struct machine_q
     return false;
 }
 
+void machine_observe_endings(struct machine *m, machine_ending_fn on_ending, void *ctx)
+{
+    (void)m, (void)on_ending, (void)ctx;
+}
+
+bool machine_was_cancelled(struct machine *m, uint64_t id)
+{
+    (void)m, (void)id;
+    return false;
+}
+
+bool machine_knows_consumer(struct machine *m, struct slice session)
+{
+    (void)m, (void)session;
+    return false;
+}
+
 bool machine_topic_is_restricted(struct machine *m, struct slice topic)
 {
     (void)m, (void)topic;
