@@ -273,14 +273,15 @@ static int refuse_bytes(struct machine *m, const struct budget *b, int status,
 {
     const bool sweeps = b->use.unswept_bytes > b->max_bytes;
 
-    return refuse(&m->arena, error, status, "max_total_bytes",
-                  "the budget of %.*s is used up (%llu of %llu bytes): %s",
-                  (int)b->pattern.len, (const char *)b->pattern.data,
-                  (unsigned long long)(sweeps ? b->use.unswept_bytes : b->use.bytes),
-                  (unsigned long long)b->max_bytes,
-                  sweeps ? "wait until the purged messages are removed"
-                         : "consume or delete messages, or ask an administrator to "
-                           "raise max_total_bytes");
+    return refuse(
+        &m->arena, error, status, "max_total_bytes",
+        "the budget of %.*s is used up (%llu of %llu bytes): %s", (int)b->pattern.len,
+        (const char *)b->pattern.data,
+        (unsigned long long)(sweeps ? b->use.unswept_bytes : b->use.bytes),
+        (unsigned long long)b->max_bytes,
+        sweeps ? "wait until the purged messages are removed"
+               : "consume or delete messages, purge the history of jobs, or ask an "
+                 "administrator to raise max_total_bytes");
 }
 
 static int check_shares(struct machine *m, const struct budget *b, struct charge more,
@@ -393,17 +394,30 @@ bool budget_admits_move(struct machine *m, const struct queue *from,
     return true;
 }
 
-bool budget_is_overdrawn(struct machine *m, const struct queue *q)
+/* Whether a budget of the queue is used beyond the mark an eighth above or below its limit. */
+static bool is_used_beyond(struct machine *m, const struct queue *q, bool is_above)
 {
     const struct budget *b;
 
     budget_book(m);
     for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
-        if (b->use.bytes > b->max_bytes + b->max_bytes / OVERDRAFT_DIVISOR) {
+        const uint64_t part = b->max_bytes / OVERDRAFT_DIVISOR;
+
+        if (b->use.bytes > (is_above ? b->max_bytes + part : b->max_bytes - part)) {
             return true;
         }
     }
     return false;
+}
+
+bool budget_is_nearly_used(struct machine *m, const struct queue *q)
+{
+    return is_used_beyond(m, q, false);
+}
+
+bool budget_is_overdrawn(struct machine *m, const struct queue *q)
+{
+    return is_used_beyond(m, q, true);
 }
 
 void budget_shorten_error(struct machine *m, const struct queue *q, struct slot *slot)

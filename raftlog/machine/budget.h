@@ -70,6 +70,8 @@ void budget_release(struct machine *m, const struct queue *q);
 bool budget_admits_move(struct machine *m, const struct queue *from,
                         const struct queue *to, uint64_t bytes);
 
+/* Whether less than an eighth of a budget of the queue is left. */
+bool budget_is_nearly_used(struct machine *m, const struct queue *q);
 /* Whether a budget of the queue is exceeded by more than an eighth. Then commands that cannot be
  * rejected should store as little as they can. */
 bool budget_is_overdrawn(struct machine *m, const struct queue *q);

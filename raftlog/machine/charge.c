@@ -108,8 +108,8 @@ void charge_slot_stored(struct machine *m, struct queue *q, struct slot *slot)
 {
     budget_shorten_error(m, q, slot);
     if (slot->error_len > 0 && slot->side_bytes == 0) {
-        charge_change_slot(m, slot,
-                           CHARGE_FIELD_BYTES); /* Only then does the error count. */
+        /* charge_of_slot ignores the error of a slot without side bytes, as those of older levels are. */
+        charge_change_slot(m, slot, CHARGE_FIELD_BYTES);
     }
     q->side_bytes += charge_of_slot(slot);
 }

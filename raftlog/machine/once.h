@@ -45,7 +45,7 @@ struct once {
     bool known; /* there is a record, maybe of a message that counts no more */
     uint8_t key[ONCE_KEY_BYTES];
     int64_t look_ms;
-    uint32_t charged_bytes; /* of that record */
+    uint32_t charged_bytes; /* What the stored id counts towards a budget. */
     uint64_t id;
     int64_t sent_ms;
     enum message_state state;

@@ -287,7 +287,7 @@ static void place_unexpire(struct machine *m, struct queue *q, uint64_t id,
 static uint32_t remove_records(struct machine *m, struct queue *q, uint64_t id,
                                const struct slot *slot)
 {
-    /* The history has just written the keys again. */
+    /* The keys cost twice in a queue with a history, which has just written its own index of them. */
     uint32_t records =
         keys_cost(m, id, slot) * RECORDS_PER_UNIT * (history_keep_ms(m, q) != 0 ? 2 : 1);
     uint8_t key[8];

@@ -90,7 +90,7 @@ struct queue_rate {
     uint32_t group_generation;
 };
 
-/* history/history.h */
+/* Which records the history of a queue has, and their size: history/history.h. */
 struct queue_history_counts {
     uint64_t first; /* The number of its oldest job. */
     uint64_t next;  /* The number that the next job gets. */
@@ -177,7 +177,7 @@ struct queue {
     struct charge booked;                 /* What those budgets have counted for it. */
     int64_t timers_retry_ms; /* routing/timers.h; it only tells the leader when to fire */
     uint64_t empty_receives; /* answered by this node, since the state was loaded */
-    uint64_t run_ms; /* lease/run_time.h */
+    uint64_t run_ms; /* The sum of its jobs' run times, since the state was loaded. */
     uint64_t run_buckets[RUN_BUCKETS];
     int64_t warned_ms; /* when oldest.c last told that messages go by their age; 0 = never */
     uint32_t position; /* in queue_table.all */

@@ -54,7 +54,7 @@ struct session {
     uint64_t highest; /* sequence */
     uint64_t owner;
     uint64_t result_bytes; /* It is exact only if there is an owner. */
-    uint64_t forgotten;    /* sequence */
+    uint64_t forgotten;    /* The results up to this sequence number are no longer kept. */
 };
 
 /* What a numbered request carries. */

@@ -1,6 +1,7 @@
 /* model_job.c: see model_job.h. The model remembers the last MODEL_JOBS endings. */
 #include "tests/machine/model_job.h"
 
+#include "raftlog/machine/history/history.h"
 #include "tests/machine/episode_inside.h"
 #include "tests/machine/model_inside.h"
 
@@ -51,7 +52,7 @@ void model_job_ends(struct model *m, const struct model_message *msg,
 void model_job_result(struct model *m, struct slice result)
 {
     latest(m)->result_len = result.data != NULL ? (int64_t)result.len : -1;
-    latest(m)->result_fill = result.len > 0 ? result.data[0] : 0;
+    latest(m)->result_fill = result.data != NULL && result.len > 0 ? result.data[0] : 0;
 }
 
 /* Those that ended before this time are forgotten. Nobody knows when a purged one ended. */
@@ -80,7 +81,19 @@ void model_job_configure(struct model *m, int queue)
 
 void model_job_fire(struct model *m, int queue)
 {
+    const struct model_config *c = &m->queues[queue].config;
+
     forget(m, queue, m->now_ms - keep_ms(m, queue) + 1);
+    /* The model does not count the bytes of a history, so it cannot tell which of these are left. */
+    for (int i = 0;
+         c->keep_finished == 0 && c->retain_acked_bytes != 0 && i < MODEL_JOBS; i++) {
+        struct model_job *job = &m->jobs[i];
+
+        if (job->queue == m->queues[queue].number && job->memory == MODEL_JOB_KEPT &&
+            job->ended_ms + HISTORY_SHORT_MS <= m->now_ms) {
+            job->memory = MODEL_JOB_UNCERTAIN;
+        }
+    }
 }
 
 void model_job_purge(struct model *m, int queue, const struct op_queue_purge *op)

@@ -15,7 +15,8 @@
 int final_job_check(struct machine *m, const struct bundle *b,
                     const struct op_send_entry *template, struct op_error *error);
 
-/* The bundle is complete, for now. */
+/* Remember that the bundle is complete. Its final job is sent at the end of the command, unless a
+ * further part joins before that. */
 void final_job_note(struct machine *m, const struct bundle *b);
 /* Every command ends with this. */
 void final_job_after_command(struct machine *m);

@@ -44,10 +44,28 @@ uint64_t history_charge(const struct history_job *job)
     return bytes;
 }
 
+/* A queue that has asked only for retained messages has limited what it keeps by their bytes. */
+static bool exceeds_retained_bytes(const struct queue *q)
+{
+    const uint64_t limit = (uint64_t)q->config.value[QUEUE_retain_acked_bytes];
+
+    return q->config.value[QUEUE_keep_finished] == 0 && limit != 0 &&
+           q->history.bytes > limit;
+}
+
 /* When the queue's chore should forget a job that ended at this time. */
 static int64_t forget_at(struct machine *m, const struct queue *q, int64_t ended_ms)
 {
-    return budget_is_overdrawn(m, q) ? ended_ms : ended_ms + history_keep_ms(m, q);
+    const int64_t keep_ms = history_keep_ms(m, q);
+
+    if (budget_is_overdrawn(m, q)) {
+        return ended_ms;
+    }
+    if (keep_ms > HISTORY_SHORT_MS &&
+        (exceeds_retained_bytes(q) || budget_is_nearly_used(m, q))) {
+        return ended_ms + HISTORY_SHORT_MS;
+    }
+    return ended_ms + keep_ms;
 }
 
 static void put_job(struct machine *m, struct queue *q, const struct history_job *job)

@@ -6,8 +6,9 @@
  * and the times at which its jobs ended never fall.
  *
  * Recording a job never fails and never removes anything, so that an ack has a fixed cost. The
- * chore of the queue forgets the oldest records: when their time has passed, and earlier while the
- * queue's team has overdrawn its budget. When the disk is nearly full, the leader purges them.
+ * chore of the queue forgets the oldest records when their time has passed. It forgets them after
+ * HISTORY_SHORT_MS while the team's budget is nearly used, so that they do not block its sends, and
+ * at once while the budget is overdrawn. When the disk is nearly full, the leader purges them.
  *
  * I32: the records of a queue have the numbers from history.first to history.next - 1. Each is
  *      found by its keys, and the latest of a message by its id. `history.notes` and
@@ -16,6 +17,9 @@
 #define HF_RAFTLOG_HISTORY_H
 
 #include "raftlog/machine/history/record.h"
+
+/* A caller that waits for a job has this long to get its result, even if space is short. */
+#define HISTORY_SHORT_MS 60000
 
 /* How long the queue keeps a job that has ended; 0 = it keeps no history. */
 static inline int64_t history_keep_ms(const struct machine *m, const struct queue *q)

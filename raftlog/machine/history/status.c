@@ -143,7 +143,8 @@ static void show_live(struct reading *r, uint64_t id, const struct lookup *found
     struct notes notes;
 
     out->state = state_of(found);
-    if (!found->exact) { /* It is on its first lease, among very many others. */
+    if (!found->exact) {
+        /* The bounded search among the leases has not found it, so only its state is known. */
         out->deliveries = 1;
         return;
     }

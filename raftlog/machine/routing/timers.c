@@ -10,8 +10,8 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/routing/publisher.h"
 
-/* How often timers that wait for a subscriber's budget are tried again. */
-#define BUDGET_RETRY_MS 100
+/* How often timers that wait for a subscriber's budget are tried again. Each try is a log entry. */
+#define BUDGET_RETRY_MS 1000
 
 static bool first_due(struct machine *m, const struct queue *q, uint64_t *id,
                       struct slot *slot)

@@ -202,6 +202,38 @@ static void the_dedup_ids_of_a_deleted_queue_do_not_block_its_team(void **state)
     assert_int_equal(rig_create(r, "a-q"), HF_OK);
 }
 
+/* Ten jobs a minute, for much longer than their history would fit. */
+static void work_for_hours(struct rig *r, const char *queue)
+{
+    for (int i = 0; i < 1000; i++) {
+        assert_int_not_equal(rig_send(r, queue, "x"), 0);
+        rig_settle(r, queue, SETTLE_ACK, rig_receive(r, queue, 1)->messages[0].receipt,
+                   -1);
+        r->now_ms += 6000;
+        rig_fire_due(r);
+    }
+}
+
+static void the_history_gives_way_before_sends_do(void **state)
+{
+    struct rig *r = begin(state);
+
+    assert_int_equal(rig_set(r, "a-q", "keep_finished", 86400000), HF_OK);
+    work_for_hours(r, "a-q");
+    assert_in_range(used(r), BUDGET * 3 / 4, BUDGET);
+}
+
+static void
+the_limit_of_retained_messages_bounds_the_history_that_they_imply(void **state)
+{
+    struct rig *r = begin(state);
+
+    assert_int_equal(rig_set(r, "b-q", "retain_acked", 86400000), HF_OK);
+    assert_int_equal(rig_set(r, "b-q", "retain_acked_bytes", 16 * KIB), HF_OK);
+    work_for_hours(r, "b-q");
+    assert_in_range(rig_stats(r, "b-q")->history_bytes, 14 * KIB, 18 * KIB);
+}
+
 static void data_from_before_level_7_is_counted_and_leaves_nothing_behind(void **state)
 {
     struct rig *r = *state;
@@ -484,6 +516,8 @@ int main(void)
         TEST(a_full_budget_rejects_definitions_but_not_their_repeats),
         TEST(a_dedup_id_counts_until_it_is_forgotten),
         TEST(the_dedup_ids_of_a_deleted_queue_do_not_block_its_team),
+        TEST(the_history_gives_way_before_sends_do),
+        TEST(the_limit_of_retained_messages_bounds_the_history_that_they_imply),
         TEST(data_from_before_level_7_is_counted_and_leaves_nothing_behind),
         TEST(a_purge_frees_the_budget_but_cannot_outrun_its_sweep),
         TEST(a_rejected_transaction_takes_its_charge_back),
