@@ -70,3 +70,4 @@ printf '#!/bin/sh\nexec %s --timeout 100ms "$@"\n' "$(command -v holdfast)" | in
 PATH=$work/bin:$PATH
 current_nodes=3 sh -e "$scripts/members.sh" 3
 { ! current_nodes=3 sh -e "$scripts/members.sh" 1; } | grep 'would fall from 3 to 1'
+{ ! current_nodes=0 current_paused=5 sh -e "$scripts/members.sh" 3; } | grep 'would fall from 5 to 3'

@@ -35,6 +35,8 @@ release=no gives '{}' 'serviceName: "no"'
 
 rejected 'node: {replicas: 5}' "'node' not allowed"
 rejected 'nodes: {replica: 5}' "'replica' not allowed"
+rejected 'nodes: {replicas: }' replicas
+gives 'nodes: {replicas: 0}' 'paused: "0"'
 rejected 'nodes: {size: 20GB}' /nodes/size
 rejected 'bootstrap: "false"' /bootstrap
 rejected 'podLabels: {app: mine}' "'app'"

@@ -8,7 +8,13 @@ automountServiceAccountToken: false
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: {{ quote $name }}}
+{{- if int .Values.nodes.replicas }}
 data: {nodes: "{{ .Values.nodes.replicas }}"}
+{{- else }}
+{{- /* No node can say which members a paused cluster has, so the check before its resumption needs the earlier count. */}}
+{{- $before := (lookup "v1" "ConfigMap" .Release.Namespace $name).data | default dict }}
+data: {nodes: "0", paused: {{ $before.paused | default $before.nodes | default "0" | quote }}}
+{{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
