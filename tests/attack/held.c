@@ -1,6 +1,8 @@
 /* held.c: see held.h. */
 #include "tests/attack/held.h"
 #include "tests/attack/body.h"
+#include "tests/attack/queues.h"
+#include "tests/attack/status.h"
 
 #include "proto/check.h"
 #include "proto/bytes.h"
@@ -251,6 +253,8 @@ void wire_settle(struct actor *a)
     struct op_request r = {.op = OP_SETTLE,
                            .settle = {.entries = entries, .count = (uint32_t)count}};
     int64_t asked_ms = probe_mono_ms();
+    uint8_t results[64][STATUS_RESULT_BYTES];
+    bool has_results;
     int rc;
 
     if (count == 0) {
@@ -258,12 +262,17 @@ void wire_settle(struct actor *a)
     }
     r.settle.queue = slice_text(a->w->queues[a->held[first].queue]);
     r.settle.kind = a->held[first].next;
+    has_results = r.settle.kind == SETTLE_ACK && queues_keep_history(a->w, a->held[first].queue);
     for (i = 0; i < count; i++) {
         const struct held *x = &a->held[first + i];
 
         entries[i] = (struct op_settle_entry){
             .receipt = slice_of(x->receipt, RECEIPT_BYTES),
             .delay = {x->has_delay, x->has_delay ? x->delay_ms : 0}};
+        if (has_results) {
+            bytes_put_u32(results[i], x->epoch);
+            entries[i].result = slice_of(results[i], STATUS_RESULT_BYTES);
+        }
     }
     busy(a, EVENT_ACK, a->caller.timeout_ms);
     rc = wire_status(caller_call(&a->caller, &r, chance(a, 70), &a->answer));
@@ -282,6 +291,7 @@ void wire_settle(struct actor *a)
                                      .state = (int)q->state,
                                      .told_ms = q->next_visible_at};
         }
+        e.flags |= has_results ? EVENT_RESULT : 0;
         stamp_wire(&e, a, &a->answer);
         if (settled(a, x, &e, &s)) {
             held_drop(a, first + i);

@@ -56,7 +56,8 @@ enum event_flag {
     EVENT_REVOKE = 8192,    /* cancel */
     /* extend: by a heartbeat; told_ms is at least its end. Delivery: its lease may be
      * extended without a word here. */
-    EVENT_KEPT = 16384
+    EVENT_KEPT = 16384,
+    EVENT_RESULT = 32768 /* ack: it carries its epoch as a result (status.h) */
 };
 
 /* No message: whole requests, and faults. */

@@ -69,7 +69,8 @@ enum judge_rule {
     RULE_LETTERS = 64, /* what is given up moves to another queue */
     RULE_GRAVE = 128,  /* to this one */
     RULE_RISEN = 256,  /* and from there to this one */
-    RULE_AGAIN = 512   /* acked messages come again when they are replayed */
+    RULE_AGAIN = 512,  /* acked messages come again when they are replayed */
+    RULE_STATUS = 1024 /* it may keep a history of its jobs: status.h */
 };
 
 struct judge_limits {

@@ -9,6 +9,7 @@
 #include "tests/attack/history.h"
 #include "tests/attack/judge.h"
 #include "tests/attack/queues.h"
+#include "tests/attack/status.h"
 #include "tests/attack/workload.h"
 #include "tests/lib/cluster.h"
 #include "tests/lib/probe.h"
@@ -203,6 +204,7 @@ static void judge_round(struct attack *a, int64_t calm_from_ms)
     for (int i = 0; i < JUDGE_QUEUES; i++) {
         a->hidden += counts[i].hidden;
     }
+    printf("  the status of %" PRIu64 " jobs was checked\n", status_check(a->w, options.full_disks));
     workload_counters(a->w, counts);
 }
 
@@ -210,7 +212,7 @@ static void judge_round(struct attack *a, int64_t calm_from_ms)
 static bool run_round(struct attack *a, int64_t end_ms)
 {
     struct workload_options o = {
-        .seed = options.seed + a->round, .round = a->round, .rate = options.rate};
+        .seed = options.seed + a->round, .round = a->round, .rate = options.rate, .status = true};
     struct workload_figures figures;
     uint64_t before = verdict_count(a->v);
     int64_t calm_from_ms, healed_ms, well_ms, drain_ms;

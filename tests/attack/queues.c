@@ -10,12 +10,12 @@
 
 const struct workload_queue workload_queues[WORKLOAD_QUEUES] = {
     [QUEUE_PLAIN] = {"plain", RETRY_SLOW, 0},
-    [QUEUE_STRICT] = {"strict", "strict_receipts=true " RETRY_FAST, RULE_STRICT},
-    [QUEUE_PARK] = {"park", "max_failures=3 " RETRY_FAST, RULE_KICK},
+    [QUEUE_STRICT] = {"strict", "strict_receipts=true " RETRY_FAST, RULE_STRICT | RULE_STATUS},
+    [QUEUE_PARK] = {"park", "max_failures=3 " RETRY_FAST, RULE_KICK | RULE_STATUS},
     [QUEUE_CAP] = {"cap", "max_inflight=40 " RETRY_FAST, 0},
-    [QUEUE_LOOSE] = {"loose", RETRY_SLOW, RULE_LOOSE},
+    [QUEUE_LOOSE] = {"loose", RETRY_SLOW, RULE_LOOSE | RULE_STATUS},
     [QUEUE_WAKE] = {"wake", "", RULE_WAKE},
-    [QUEUE_ORDERS] = {"orders", RETRY_SLOW, 0},
+    [QUEUE_ORDERS] = {"orders", RETRY_SLOW, RULE_STATUS},
     [QUEUE_BILLS] = {"bills", RETRY_SLOW, 0},
     [QUEUE_ONCE] = {"once", "dedup_window=2500 " RETRY_SLOW, RULE_ONCE},
     [QUEUE_UNTIL] = {"until", "dedup_mode=until_done " RETRY_SLOW, RULE_UNTIL},
@@ -24,13 +24,13 @@ const struct workload_queue workload_queues[WORKLOAD_QUEUES] = {
     [QUEUE_GROUPS] = {"groups", RETRY_FAST, 0, .group_leases = 1},
     [QUEUE_PAIRS] = {"pairs",
                      "max_inflight_per_group=2 fair=group max_failures=3 " RETRY_FAST,
-                     RULE_LETTERS, .group_leases = 2},
+                     RULE_LETTERS | RULE_STATUS, .group_leases = 2},
     [QUEUE_BLOCK] = {"block", "on_group_dead=block max_failures=2 " RETRY_FAST,
                      RULE_KICK, .group_leases = 1},
     [QUEUE_NEWS] = {"news", RETRY_SLOW, 0},
-    [QUEUE_RED] = {"red", RETRY_FAST, 0},
+    [QUEUE_RED] = {"red", RETRY_FAST, RULE_STATUS},
     [QUEUE_WARM] = {"warm", RETRY_SLOW, 0},
-    [QUEUE_PLANS] = {"plans", RETRY_FAST, RULE_LOOSE},
+    [QUEUE_PLANS] = {"plans", RETRY_FAST, RULE_LOOSE | RULE_STATUS},
     [QUEUE_KEPT] = {"kept", RETRY_FAST, 0},
     [QUEUE_PUSH] = {"push", "lease=1500 " RETRY_FAST, 0},
     [QUEUE_AGAIN] = {"again", "retain_acked=3600000 " RETRY_FAST,
@@ -102,6 +102,11 @@ struct judge_limits queues_limits(const struct workload *w, int queue)
     return limits;
 }
 
+bool queues_keep_history(const struct workload *w, int queue)
+{
+    return w->o.status && w->level >= 7 && (workload_queues[queue].rules & RULE_STATUS) != 0;
+}
+
 /* Dead letters go to a queue of the same round, which is made before. */
 static int make(struct workload *w, struct caller *k, int i)
 {
@@ -122,6 +127,10 @@ static int make(struct workload *w, struct caller *k, int i)
                  " rate=%lld group_rate=%lld rate_burst=%lld lease_backoff=%s", (long long)limits.rate,
                  (long long)limits.group_rate, (long long)limits.burst,
                  limits.backoff_ms != 0 ? "true" : "false");
+    }
+    len = strlen(attributes);
+    if (queues_keep_history(w, i)) {
+        snprintf(attributes + len, sizeof attributes - len, " keep_finished=86400000");
     }
     return queue_create(k, w->queues[i], attributes);
 }

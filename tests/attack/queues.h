@@ -16,6 +16,8 @@ extern const struct workload_queue workload_queues[WORKLOAD_QUEUES];
 /* The limits of a queue in this round. They follow the pace of the senders. */
 struct judge_limits queues_limits(const struct workload *w, int queue);
 
+bool queues_keep_history(const struct workload *w, int queue);
+
 /* False (and a violation): that did not work. */
 bool queues_make(struct workload *w);
 

@@ -1,6 +1,7 @@
 /* test_judge.c: histories with one thing wrong in them, each of which the judge must
  * find, beside the same history without it, which it must let pass. */
 #include "tests/attack/judge.h"
+#include "tests/attack/status.h"
 
 #include "proto/op.h"
 #include "tests/lib/probe.h"
@@ -1783,6 +1784,47 @@ static void waiter_that_is_not_woken(void **state)
     assert_passes(c);
 }
 
+/* The first attempt's ack has an unknown outcome. That of the second is confirmed, or rejected. */
+static uint64_t found_in_status(struct court *c, int second_ack, struct status_job job)
+{
+    struct status_list list = {.jobs = &job, .count = 1, .rules = RULE_LOOSE};
+    FILE *sink = fopen("/dev/null", "w");
+    struct verdict *v = verdict_open(sink);
+    uint64_t count;
+
+    add(c, a_send(0, 0, HF_OK));
+    for (uint32_t epoch = 1; epoch <= 2; epoch++) {
+        struct event ack = a_settle(EVENT_ACK, 0, epoch * 100 + 10, epoch,
+                                    epoch == 1 ? HF_E_UNKNOWN_OUTCOME : second_ack);
+
+        ack.flags |= EVENT_RESULT;
+        add(c, a_delivery(0, epoch * 100, epoch, epoch, 50));
+        add(c, ack);
+    }
+    status_judge(c->h, &c->sent, 1, &list, v);
+    count = verdict_count(v);
+    verdict_close(v);
+    fclose(sink);
+    history_clear(c->h);
+    return count;
+}
+
+static void status_that_contradicts_the_clients(void **state)
+{
+    const int stale = HF_E_STALE_RECEIPT;
+    struct court *c = *state;
+
+    assert_int_equal(found_in_status(c, HF_OK, (struct status_job){100, JOB_DONE, 2}), 0);
+    assert_int_equal(found_in_status(c, HF_OK, (struct status_job){100, JOB_DONE, 1}), 1);
+    assert_int_equal(found_in_status(c, HF_OK, (struct status_job){100, JOB_DONE, 0}), 1);
+    assert_int_equal(found_in_status(c, HF_OK, (struct status_job){101, JOB_DONE, 2}), 1);
+    assert_int_equal(found_in_status(c, HF_OK, (struct status_job){100, JOB_EXPIRED, 0}), 1);
+    assert_int_equal(found_in_status(c, stale, (struct status_job){100, JOB_EXPIRED, 0}), 0);
+    assert_int_equal(found_in_status(c, stale, (struct status_job){100, JOB_DONE, 2}), 1);
+    assert_int_equal(found_in_status(c, stale, (struct status_job){100, JOB_CANCELLED, 0}), 1);
+    assert_int_equal(found_in_status(c, stale, (struct status_job){100, JOB_DEAD, 0}), 1);
+}
+
 #define judge_test(f) cmocka_unit_test_setup_teardown(f, court_open, court_close)
 
 int main(void)
@@ -1860,6 +1902,7 @@ int main(void)
         judge_test(stored_late_after_a_pause),
         judge_test(rule_that_fires_wrongly),
         judge_test(waiter_that_is_not_woken),
+        judge_test(status_that_contradicts_the_clients),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

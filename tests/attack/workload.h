@@ -53,6 +53,7 @@ struct workload_options {
     uint64_t seed;
     unsigned round; /* names the queues */
     int rate;       /* sends per second of all senders, about */
+    bool status;    /* The queues with RULE_STATUS keep a history, from level 7 on. */
 };
 
 struct workload;

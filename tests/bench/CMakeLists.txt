@@ -37,6 +37,10 @@ target_link_libraries(bench_large PRIVATE testlib)
 add_executable(bench_failover bench_failover.c)
 target_link_libraries(bench_failover PRIVATE testlib)
 
+# The history of jobs, and bundles.
+add_executable(bench_jobs bench_jobs.c)
+target_link_libraries(bench_jobs PRIVATE testlib)
+
 # beanstalkd's protocol, at beanstalkd or at a gateway.
 add_executable(bench_beanstalk bench_beanstalk.c)
 target_link_libraries(bench_beanstalk PRIVATE Threads::Threads)

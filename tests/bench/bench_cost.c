@@ -42,8 +42,8 @@
 #define SAMPLE_INTERVAL_US 500
 
 static const struct scenario *const subjects[] = {
-    queue_scenarios, send_scenarios,  lease_scenarios, change_scenarios,
-    topic_scenarios, timer_scenarios, access_scenarios};
+    queue_scenarios, send_scenarios,  lease_scenarios,  change_scenarios,
+    topic_scenarios, timer_scenarios, access_scenarios, job_scenarios};
 
 #define SUBJECTS (sizeof subjects / sizeof subjects[0])
 

@@ -455,6 +455,16 @@ if [ "$level" -ge 2 ]; then
         hf failed retry bounced --retrying --error 'mailbox 2'
         hf recur set bounced report body --every 1d
         hf recur run bounced report
+        # A budget, a history with a result and progress, and bundles that are closed, cancelled and finished.
+        hf policy set 'imports*' --max-total-bytes 1GiB
+        hf queue create imports keep_finished=300d
+        for bundle in waiting cancelled empty; do hf bundle open imports $bundle; done
+        for i in 1 2 3; do hf send imports "$i" --key "row-$i" --bundle waiting; done
+        hf ack imports "$(take imports)" --result 'one row'
+        hf extend imports "$(take imports)" --lease 12h --progress half
+        hf bundle close imports waiting last
+        hf bundle cancel imports cancelled
+        hf bundle close imports empty last
     fi
     end 4 -TERM
 fi
@@ -505,6 +515,11 @@ show() { echo "\$ $*"; hf "$@" --json --stale 2>/dev/null; }
         show topic show later
         show schedule list later --topic
         show topic undecided later
+    fi
+    if [ "$level" -ge 7 ]; then
+        show job list imports
+        show job status imports --key row-2
+        show bundle list imports
     fi
     show redrive list
     show user list

@@ -22,7 +22,8 @@ struct scenario {
 
 /* Each list ends with a row without a name. */
 extern const struct scenario queue_scenarios[], send_scenarios[], lease_scenarios[],
-    change_scenarios[], topic_scenarios[], timer_scenarios[], access_scenarios[];
+    change_scenarios[], topic_scenarios[], timer_scenarios[], access_scenarios[],
+    job_scenarios[];
 
 struct scene {
     struct rig rig;
