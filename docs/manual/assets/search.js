@@ -1,5 +1,6 @@
 // What people type, and the manual's words for it.
 const SYNONYMS = [
+  [/\b(fan[ -]?in|workflows?)\b/gi, "bundles"],
   [/\bcorrupt(ed|ion)?\b/gi, "damaged disks"],
   [/\bdlq\b(?!:)/gi, "dead letters"],
   [/\bdowngrade\b/gi, "upgrade roll back"],
