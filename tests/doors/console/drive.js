@@ -9,6 +9,7 @@ const BATCHES = LONG ? 4000 : 1; // of 250 messages
 // The leader dies in first.js, and its node stays away until the last file.
 const FILES = [
   "jobs",
+  "bundles",
   "first",
   ...(LONG || process.env.WALKS
     ? ["queues", "messages", "failed", "tasks", "push", "topics", "users", "people", "figures", "nodes"]

@@ -19,6 +19,7 @@ async function inFourClicks(reader, task) {
   await task();
   const clicks = await reader.page.evaluate(() => window.jobClicks);
   assert.ok(clicks > 0 && clicks <= 4, `${clicks} clicks`);
+  console.log(`console: ${clicks} clicks`);
 }
 
 /** Leave the queue's page first, because it would report the deletion as an error. */

@@ -7,6 +7,7 @@ import { bytes, count, indented, some, time, withLocalTimes } from "./format.js"
 import { block, followedStatus, statusOf } from "./job.js";
 import { badge, button, facts, link, notice, row } from "./parts.js";
 import { deleteFailed, retryFailed } from "./retry.js";
+import { address } from "./route.js";
 import { callOf } from "./tasks.js";
 
 export const STATES = ["ready", "leased", "scheduled", "parked", "acked"]; // the protocol counts them from 1
@@ -216,6 +217,9 @@ function life(message, error) {
   );
 }
 
+const bundleLink = ({ bundle, bundle_queue }) =>
+  node("a", { href: address("queue", bundle_queue, { tab: "bundles", bundle }) }, bundle);
+
 /** All that is known of a message. Without `queue` it is one that has moved on: no state and no actions. */
 export function describe(message, queue, explanation, job) {
   const content = message.body_base64
@@ -244,6 +248,7 @@ export function describe(message, queue, explanation, job) {
       Keys: message.keys?.join(", "),
       Tag: message.tag_base64 ? `base64: ${message.tag_base64}` : message.tag,
       Group: groupOf(message),
+      Bundle: message.bundle && bundleLink(message),
       Attributes: message.attributes && Object.keys(message.attributes).map(attribute),
       Encoded: message.encoded && JSON.stringify(message.encoded),
       Deliveries: [count(message.deliveries), message.failures && ` (${count(message.failures)} failed)`],

@@ -21,7 +21,7 @@ export const tabBar = (name, labels, current, kind = "tabs") =>
     "nav",
     { class: kind, "aria-label": name },
     Object.entries(labels).map(([tab, label]) =>
-      node("a", { href: varied({ tab, error: "" }), "aria-current": tab === current && "true" }, label),
+      node("a", { href: varied({ tab, error: "", bundle: "" }), "aria-current": tab === current && "true" }, label),
     ),
   );
 

@@ -1,4 +1,5 @@
 // One queue: its figures and its tabs; pause, purge and delete.
+import { bundles, hasBundles } from "./bundles.js";
 import { call, inSteps, may, queueNow, when } from "./call.js";
 import { send } from "./compose.js";
 import { clients } from "./connections.js";
@@ -25,13 +26,14 @@ import { backlogOf, deadOf, holdsResults } from "./survey.js";
 import { topicsOf } from "./topics.js";
 
 const PAUSES = { 1: "stops deliveries", 2: "rejects sends", 3: "rejects sends and stops deliveries" };
-const COUNTED = [...STATES, "retrying", "dead", "finished"];
+const COUNTED = [...STATES, "retrying", "dead", "bundles", "finished"];
 /** The tabs, and the views of each with their labels. `tab` in the URL names a view. */
 const TABS = {
   Ready: { ready: "" },
   Leased: { leased: "" },
   Scheduled: { scheduled: "All", retrying: "Retrying", recurring: "Recurring rules" },
   "Dead letters": { dead: "By error", parked: "Parked" },
+  Bundles: { bundles: "" },
   Finished: { finished: "Jobs", acked: "Kept for replay" },
   History: { history: "Charts", totals: "Totals", contents: "Contents" },
   Delivery: { push: "Push", clients: "Clients", topics: "Topics" },
@@ -148,7 +150,7 @@ function notices(one) {
 }
 
 /** The views that the user may see: name -> function of (queue, view). */
-function viewsOf({ name, parked, acked, retrying: retries, dead_held, frozen_at }, chosen) {
+function viewsOf({ name, parked, acked, retrying: retries, dead_held, frozen_at }, chosen, withBundles) {
   const reads = may("receive", name) && !frozen_at;
   const all = {
     ready: reads && messages,
@@ -157,6 +159,7 @@ function viewsOf({ name, parked, acked, retrying: retries, dead_held, frozen_at 
     scheduled: reads && messages,
     dead: reads && failed,
     parked: reads && (parked || chosen === "parked") && messages,
+    bundles: withBundles && bundles,
     finished: reads && finished,
     acked: reads && (acked || chosen === "acked") && messages,
     history: ({ history }) => plots(history, dead_held),
@@ -227,12 +230,13 @@ function figures(one, history) {
 }
 
 export async function queue(name, view) {
-  const [[one], history, target] = await Promise.all([
-    queueNow(name).then((info) => withRates("queue", [info])),
+  const [[one], history, target, withBundles] = await Promise.all([
+    queueNow(name).then((info) => withRates("queue", [{ ...info, bundles: info.active_bundles }])),
     historyOf(name).catch(when(["QueueNotFound"], { rates: [] })), // queueNow reports it
     may("receive", name) && targetOf(name),
+    (may("receive", name) || may("send", name)) && hasBundles(name),
   ]);
-  const tabs = viewsOf(one, view.tab);
+  const tabs = viewsOf(one, view.tab, withBundles);
   const tab = tabs.has(view.tab) ? view.tab : openingTab(one, tabs);
   const [moving, content] = await Promise.all([
     tabs.has("recurring") && redrives(one),
