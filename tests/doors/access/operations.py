@@ -31,6 +31,7 @@ SAMPLES = {
     "hash": lambda f: hashlib.sha256(f.new.encode()).digest(),
     "name": "n",
     "key": "k",
+    "bundle": "b",
     "gateway": "g",
     "kind": 1,
     "mode": 1,
@@ -82,6 +83,11 @@ def transaction(kind, **item):
     return lambda f: {"items": [{"queue": f.queue, "kind": kind, **item}]}
 
 
+def part(f):
+    """A message that joins a bundle of the queue `other`."""
+    return {"body": "x", "bundle": "b", "bundle_queue": f.other}
+
+
 def own_sign_in(f):
     return {"user": "walker", "credential": hashlib.sha256(f.token.encode()).digest(), "ttl": 1000}
 
@@ -94,7 +100,11 @@ def control(kind):
 FURTHER = {
     "NODE_STATUS": [(lambda f: {"want_digest": True}, {"everything": CLUSTER})],
     "QUEUE_CREATE": [(lambda f: {"queue": f.new, **dead_letter(f)}, {"new": MANAGE, "other": SEND})],
-    "SEND": [(lambda f: {"park": True}, {"queue": MANAGE})],
+    "SEND": [
+        (lambda f: {"park": True}, {"queue": MANAGE}),
+        (lambda f: {"entries": [part(f)]}, {"queue": SEND, "other": SEND}),
+        (lambda f: {"entries": [{**part(f), "bundle_queue": f.queue}, part(f)]}, {"queue": SEND, "other": SEND}),
+    ],
     "QUEUE_SET": [(dead_letter, {"queue": MANAGE, "other": SEND})],
     "POLICY_SET": [(dead_letter, {"everything": CLUSTER, "other": SEND})],
     "QUEUE_HISTORY": [(lambda f: {"queue": None}, {"everything": ANY})],
@@ -103,6 +113,7 @@ FURTHER = {
     "TX": [
         (transaction(1, settle=RECEIPT), {"queue": RECEIVE}),
         (transaction(7, send={"body": "x"}), {"queue": SEND}),
+        (lambda f: transaction(7, send=part(f))(f), {"queue": SEND, "other": SEND}),
         (transaction(8, cancel={"key": "k"}), {"queue": SCHEDULE}),
     ],
     "TOPIC_SUBSCRIBE": [(lambda f: {}, {"topic": MANAGE, "queue": MANAGE})],

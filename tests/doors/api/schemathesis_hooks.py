@@ -29,7 +29,7 @@ UNSTATED_RULES = [
     # An error of one entry, which need not fail the request.
     r"dedup id requires route_when_due",
 ]
-QUERY_RULES = r"cannot be combined|by id or by key|reschedule requires|attribute .* is given twice"
+QUERY_RULES = r"cannot be combined|by id or by key|reschedule requires|attribute .* is given twice|it requires bundle"
 BOUND = r"must be \d+ to \d+|is longer than the maximum|must be from|must be an integer from"
 
 # These would remove the seeded objects, or stream without end. They get names with a prefix.

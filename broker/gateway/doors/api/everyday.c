@@ -25,7 +25,8 @@
     {"attribute", "attributes", false, "A string attribute of the message, as NAME=VALUE."}
 
 const struct api_route api_routes[] = {
-    {"queues", "messages", OP_SEND, NULL, PARAMETERS(MESSAGE, PLAIN("dedup_id")),
+    {"queues", "messages", OP_SEND, NULL,
+     PARAMETERS(MESSAGE, PLAIN("dedup_id"), PLAIN("bundle"), PLAIN("bundle_queue")),
      "send_message", "Send the request body as one message"},
     {"queues", "receive", OP_RECEIVE, NULL,
      PARAMETERS(PLAIN("wait"), PLAIN("lease"), PLAIN("filter"), PLAIN("consumer"),

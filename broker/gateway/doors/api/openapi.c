@@ -284,6 +284,8 @@ static json_t *tags(void)
         {"Consuming", "Receive, stream and settle batches."},
         {"Queues", "Create, configure and observe queues."},
         {"Messages", "Inspect and recover messages."},
+        {"Jobs", "The status, the result and the history of jobs."},
+        {"Bundles", "Run a final job when all its parts have ended."},
         {"Schedules", "Scheduled and recurring messages."},
         {"Topics", "Fan messages out to several queues."},
         {"Held", "Timers and prepared messages: messages that a topic routes later."},
