@@ -27,6 +27,12 @@ int tool_ask(struct tool *t, const struct op_request *request,
                : tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
 }
 
+const struct op_queue_info *tool_queue_info(const struct hf_queues *queues,
+                                            size_t which)
+{
+    return &((const struct client_answer *)queues)->reply.queue_list.queues[which];
+}
+
 int tool_report_skipped(struct tool *t, uint64_t skipped)
 {
     if (skipped == 0) {

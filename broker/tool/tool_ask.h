@@ -11,6 +11,10 @@ struct tool;
 int tool_ask(struct tool *t, const struct op_request *request,
              client_convert_fn convert, struct client_answer **answer);
 
+/* The whole response about queues->items[which], with the statistics that have no function. */
+const struct op_queue_info *tool_queue_info(const struct hf_queues *queues,
+                                            size_t which);
+
 /* Say on stderr that a kick or a replay left `skipped` messages, if it did. Returns the exit code. */
 int tool_report_skipped(struct tool *t, uint64_t skipped);
 

@@ -66,6 +66,19 @@ static const struct tool_flag queue_delete_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+#define MESSAGE_FLAGS \
+    {"key", "KEY", true, "a key for looking up or cancelling the message; at most 8"}, \
+    {"tag", "TAG", false, "a tag that consumers can filter by"}, \
+    {"group", "GROUP", false, "message group; the messages of a group are delivered in " \
+                          "order"}, \
+    {"priority", "N", false, "priority, from 1 (highest) to 16 (lowest)"}, \
+    {"ttl", "DURATION", false, "expire the message this long after it becomes ready"}
+
+#define ATTR_FLAG \
+    {"attr", "NAME=VALUE", true, \
+     "a message attribute: a number, true, false or a string; a value in \"double " \
+     "quotes\" is always a string"}
+
 #define SEND_FLAGS \
     {"file", "FILE", false, "read the body from FILE (- for stdin)"}, \
     {"lines", NULL, false, "send each line of stdin as a message"}, \
@@ -74,21 +87,16 @@ static const struct tool_flag queue_delete_flags[] = {
     {"delay", "DURATION", false, "deliver after this delay; overrides the queue's delay, " \
                           "even if 0"}, \
     {"at", "TIME", false, "deliver at this time"}, \
-    {"key", "KEY", true, "a key for looking up or cancelling the message; at most 8"}, \
-    {"tag", "TAG", false, "a tag that consumers can filter by"}, \
-    {"group", "GROUP", false, "message group; the messages of a group are delivered in " \
-                          "order"}, \
-    {"priority", "N", false, "priority, from 1 (highest) to 16 (lowest)"}, \
-    {"ttl", "DURATION", false, "expire the message this long after it becomes ready"}, \
+    MESSAGE_FLAGS, \
     {"dedup-id", "ID", false, \
      "deduplication ID; the queue's dedup_* attributes decide how a duplicate is " \
      "handled. With --lines, each line's number and checksum are appended to ID"}, \
-    {"attr", "NAME=VALUE", true, \
-     "a message attribute: a number, true, false or a string; a value in \"double " \
-     "quotes\" is always a string"}
+    ATTR_FLAG
 
 static const struct tool_flag send_flags[] = {
     SEND_FLAGS,
+    {"bundle", "NAME", false, "make the message a part of this bundle; see 'bundle open'"},
+    {"bundle-queue", "QUEUE", false, "the queue of that bundle (default: the message's own queue)"},
     {NULL, NULL, false, NULL},
 };
 
@@ -210,7 +218,7 @@ static const struct tool_flag extend_flags[] = {
 
 #define JOB_FLAGS                                                                      \
     {"key", "KEY", false, "select the job that was sent with this key"},               \
-    {"result", NULL, false, "print only the job's result, as it is"}
+    {"result-only", NULL, false, "print only the job's result, as it is"}
 
 static const struct tool_flag job_status_flags[] = {
     JOB_FLAGS,
@@ -229,6 +237,28 @@ static const struct tool_flag job_list_flags[] = {
     {"state", "STATE", false, "only jobs that ended in this state: dead, done, cancelled, expired or removed"},
     {"before", "TIME", false, "only jobs that ended before this time"},
     {"limit", "N", false, "show up to N jobs (default: 20)"},
+    STALE_FLAG,
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag bundle_open_flags[] = {
+    {"on-dead", "WHAT", false,
+     "wait: a dead part holds the final job back until it is retried or deleted; continue: it "
+     "does not (default: wait)"},
+    {"close-within", "DURATION", false,
+     "abandon the bundle unless it is closed within this time (default: 1d)"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag bundle_close_flags[] = {
+    {"file", "FILE", false, "read the body of the final job from FILE (- for stdin)"},
+    MESSAGE_FLAGS,
+    ATTR_FLAG,
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag bundle_show_flags[] = {
+    {"limit", "N", false, "show up to N parts, 1 to 1000 (default: 10)"},
     STALE_FLAG,
     {NULL, NULL, false, NULL},
 };
@@ -797,6 +827,27 @@ const struct tool_command tool_commands[] = {
      "Requires the queue attribute keep_finished or retain_acked. Parked messages are still in the "
      "queue, so use 'failed list' for them.",
      job_list_flags, tool_job_list},
+    {"bundle open", "QUEUE NAME", 2, 2, "open a bundle, whose final job runs after all its parts",
+     "The bundle belongs to QUEUE, which gets its final job. Send its parts to any queues with "
+     "'send --bundle NAME --bundle-queue QUEUE', and then use 'bundle close'. If QUEUE has a "
+     "bundle of this name, in any state, nothing changes.",
+     bundle_open_flags, tool_bundle_open},
+    {"bundle close", "QUEUE NAME [BODY]", 2, 3, "close a bundle, and give it its final job",
+     "The final job is sent to QUEUE once, when no part is left. It gets NAME as a key, and the "
+     "attributes bundle, bundle_succeeded, bundle_dead and bundle_removed. Without BODY and "
+     "--file, the bundle finishes without a final job. A second close changes nothing.",
+     bundle_close_flags, tool_bundle_close},
+    {"bundle cancel", "QUEUE NAME", 2, 2, "cancel a bundle and its parts",
+     "The final job is never sent. The parts that wait or run are cancelled in steps, which go on "
+     "after the command has returned. Dead parts stay where they are.",
+     NULL, tool_bundle_cancel},
+    {"bundle show", "QUEUE NAME", 2, 2, "show a bundle's counts, and the parts that hold it up",
+     "Use 'job status' with the queue and the ID of a part to see its errors.",
+     bundle_show_flags, tool_bundle_show},
+    {"bundle list", "QUEUE", 1, 1, "list a queue's bundles, by name",
+     "A bundle that has ended is listed for a day, or for the queue's keep_finished if that is "
+     "longer.",
+     look_flags, tool_bundle_list},
     {"failed list", "QUEUE", 1, 1, "list a queue's dead letters or waiting retries, by error",
      "Dead letters are the queue's parked messages, and the messages in its dead-letter "
      "queue that came from it. Without --error, --task and --all, they are counted by error. "
@@ -829,7 +880,8 @@ const struct tool_command tool_commands[] = {
      "needs \"lease\". release and fail accept \"delay\". fail, reject and park "
      "accept \"reason\".\n"
      "send needs \"body\" and accepts attributes, delay, deliver_at (or at), ttl, "
-     "priority, tag, keys, group, dedup_id and retry_policy. cancel needs \"id\" or "
+     "priority, tag, keys, group, dedup_id, retry_policy, bundle and bundle_queue. "
+     "cancel needs \"id\" or "
      "\"key\" and accepts include_ready, revoke and if_version.\n"
      "A duration is a string such as \"10s\" or a number of milliseconds. Unknown "
      "fields are errors, except those that 'receive --json' prints. You can also "
@@ -1018,6 +1070,7 @@ const struct tool_command tool_commands[] = {
      "HOLDFAST_ID, HOLDFAST_QUEUE, HOLDFAST_RECEIPT, HOLDFAST_DELIVERIES, "
      "HOLDFAST_FAILURES, HOLDFAST_LAST_TRY (1 in the last attempt, otherwise 0), "
      "HOLDFAST_PRIORITY, HOLDFAST_TAG, HOLDFAST_GROUP, "
+     "HOLDFAST_BUNDLE and HOLDFAST_BUNDLE_QUEUE (empty unless the message is a part of a bundle), "
      "HOLDFAST_KEYS (one per line), HOLDFAST_SENT_AT and HOLDFAST_ATTR_name. The "
      "worker renews the lease while the command runs. Messages of one group are "
      "processed in order, and different groups can run in parallel.\n"

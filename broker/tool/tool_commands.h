@@ -80,6 +80,8 @@ int tool_peek(struct tool *t);
 /* One line: id, state and when it changes, counts, the body, the last error; or JSON.
  */
 struct hf_messages;
+void tool_show_message(const struct tool *t, const struct hf_messages *messages, size_t which);
+/* The same for all of them. */
 void tool_show_peeked(const struct tool *t, const struct hf_messages *messages);
 /* The same for those that --task selects, while *left lasts. True: it did not last. */
 bool tool_show_selected(struct tool *t, const struct hf_messages *messages, int64_t *left);
@@ -95,6 +97,13 @@ int tool_schedule_cancel(struct tool *t);
 int tool_schedule_reschedule(struct tool *t);
 int tool_schedule_fire(struct tool *t);
 int tool_schedule_priority(struct tool *t);
+
+/* tool_bundle.c */
+int tool_bundle_open(struct tool *t);
+int tool_bundle_close(struct tool *t);
+int tool_bundle_cancel(struct tool *t);
+int tool_bundle_show(struct tool *t);
+int tool_bundle_list(struct tool *t);
 
 /* tool_job.c */
 int tool_job_status(struct tool *t);

@@ -423,7 +423,24 @@ static json_t *format_json_letters(const struct hf_message *m)
     return list;
 }
 
-json_t *format_json_message(const struct hf_message *m)
+void format_json_time(json_t *object, const char *name, int64_t time_ms)
+{
+    if (time_ms != 0) {
+        put_i64(object, name, time_ms);
+    }
+}
+
+void format_time_line(FILE *out, const char *label, int64_t time_ms)
+{
+    char text[FORMAT_TIME];
+
+    if (time_ms != 0) {
+        format_time(time_ms, text);
+        fprintf(out, "%-11s %s\n", label, text);
+    }
+}
+
+json_t *format_json_message(const struct hf_message *m, struct hf_part_of part_of)
 {
     json_t *object = json_object();
     char text[HF_RECEIPT_TEXT];
@@ -458,9 +475,9 @@ json_t *format_json_message(const struct hf_message *m)
         hf_id_format(m->topic_id, topic_id);
         json_object_set_new(object, "topic_message_id", json_string(topic_id));
     }
-    if (m->leased_since != 0) {
-        put_i64(object, "leased_since", m->leased_since);
-    }
+    format_json_bytes(object, "bundle", part_of.bundle);
+    format_json_bytes(object, "bundle_queue", part_of.bundle_queue);
+    format_json_time(object, "leased_since", m->leased_since);
     if (m->version != 0) {
         put_u64(object, "version", m->version);
     }

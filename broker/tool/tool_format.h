@@ -39,6 +39,9 @@ void format_setting(FILE *out, const struct hf_attribute *a);
 #define FORMAT_SPAN 32
 void format_span(int64_t ms, char text[FORMAT_SPAN]);
 
+/* A line of details: the label in a column of 11, and the time. A time of 0 prints nothing. */
+void format_time_line(FILE *out, const char *label, int64_t time_ms);
+
 /* "1.2 GiB". */
 void format_bytes(uint64_t bytes, char text[FORMAT_SPAN]);
 
@@ -51,9 +54,11 @@ const char *format_role(int role);
 /* Set object[name] to the text, or object[name_base64] when it is not UTF-8. Absent
  * bytes set nothing. */
 void format_json_bytes(json_t *object, const char *name, struct hf_bytes bytes);
+/* A time of 0 sets nothing. */
+void format_json_time(json_t *object, const char *name, int64_t time_ms);
 json_t *format_json_attributes(const struct hf_attribute *attributes, size_t count);
 /* As `receive` prints it. */
-json_t *format_json_message(const struct hf_message *message);
+json_t *format_json_message(const struct hf_message *message, struct hf_part_of part_of);
 /* "receive", "send", "both". */
 const char *format_pause(int mode);
 json_t *format_json_queue(const struct hf_queue *queue, bool attributes, bool counters);

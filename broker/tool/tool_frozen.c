@@ -210,7 +210,8 @@ static int convert_page(struct client_answer *answer)
 static void print_exported(const struct hf_messages *messages)
 {
     for (size_t i = 0; i < messages->count; i++) {
-        json_t *json = format_json_message(&messages->items[i]);
+        json_t *json =
+            format_json_message(&messages->items[i], hf_message_part_of(messages, i));
 
         if (messages->items[i].state == HF_MESSAGE_DELETED) {
             (void)json_object_set_new(json, "state", json_string("unknown"));

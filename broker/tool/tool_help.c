@@ -126,6 +126,7 @@ static const struct {
     {"Queues", " queue stats "},
     {"Sending and receiving", " send receive worker ack extend release tx "},
     {"Inspecting messages and jobs", " peek explain job "},
+    {"Bundles of jobs", " bundle "},
     {"Failed messages", " fail reject park kick reclaim replay redrive failed "},
     {"Scheduled and recurring messages", " schedule recur "},
     {"Topics", " topic publish "},

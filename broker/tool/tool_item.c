@@ -31,6 +31,7 @@ const char *tool_item_kind(int kind)
 struct fields {
     struct item_reader *reader;
     json_t *object;
+    struct hf_part_of *part_of; /* gets the bundle that a send joins */
 };
 
 static bool complain(const struct fields *f, const char *name, const char *why)
@@ -61,7 +62,7 @@ static const char printed[] =
     "id queue receipt body attributes keys encoded tag group follows priority "
     "deliveries "
     "failures state retry sent_at first_received_at next_visible_at topic_message_id "
-    "leased_since version consumer last_error dead_letters ";
+    "leased_since version consumer last_error dead_letters bundle bundle_queue ";
 
 static const struct sort {
     const char *member; /* that holds the fields in the HTTP API's form */
@@ -71,7 +72,7 @@ static const struct sort {
   sending =
       {"send",
        "body body_base64 attributes delay deliver_at at ttl priority tag tag_base64 "
-       "keys group group_base64 dedup_id retry_policy "},
+       "keys group group_base64 dedup_id retry_policy bundle bundle_queue "},
   cancelling = {"cancel", "id key include_ready revoke if_version "};
 
 /* Without case, "_" and "-", and without a unit at the end: delay_ms, delaySeconds. */
@@ -369,6 +370,8 @@ static bool take(const struct fields *f, const struct op_tx_item *from,
         out->if_version = from->cancel->if_version;
         return true;
     }
+    *f->part_of = (struct hf_part_of){client_bytes(from->send->bundle),
+                                      client_bytes(from->send->bundle_queue)};
     return take_send(f, from->send, &out->send);
 }
 
@@ -428,9 +431,10 @@ static bool read_item(const struct fields *f, const struct sort *sort, json_t *q
     return true;
 }
 
-bool tool_item_read(struct item_reader *r, json_t *object, struct hf_tx_item *out)
+bool tool_item_read(struct item_reader *r, json_t *object, struct hf_tx_item *out,
+                    struct hf_part_of *part_of)
 {
-    struct fields f = {r, object};
+    struct fields f = {r, object, part_of};
     bool flat = field(&f, "do") != NULL || field(&f, "kind") == NULL;
     const struct sort *sort;
     char outer[32];

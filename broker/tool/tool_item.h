@@ -18,8 +18,10 @@ struct item_reader {
     bool told_ms;   /* that a number counts milliseconds */
 };
 
-/* `out` borrows from the object and the arena. False: the error has been printed. */
-bool tool_item_read(struct item_reader *r, json_t *object, struct hf_tx_item *out);
+/* `out` and `part_of` borrow from the object and the arena. Only a send sets `part_of`. False: the
+ * error has been printed. */
+bool tool_item_read(struct item_reader *r, json_t *object, struct hf_tx_item *out,
+                    struct hf_part_of *part_of);
 /* "ack", "send" and so on. */
 const char *tool_item_kind(int kind);
 

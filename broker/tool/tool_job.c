@@ -36,13 +36,6 @@ static const char *outcome_name(int outcome)
 
 /* ---- JSON ---- */
 
-static void put_time(json_t *object, const char *name, int64_t time_ms)
-{
-    if (time_ms != 0) {
-        (void)json_object_set_new(object, name, json_integer(time_ms));
-    }
-}
-
 static json_t *json_of_attempts(const struct hf_job *job)
 {
     json_t *list = json_array();
@@ -51,8 +44,8 @@ static json_t *json_of_attempts(const struct hf_job *job)
         const struct hf_job_attempt *a = &job->attempts[i];
         json_t *object = json_pack("{s:s}", "outcome", outcome_name(a->outcome));
 
-        put_time(object, "started_at", a->started_at);
-        put_time(object, "ended_at", a->ended_at);
+        format_json_time(object, "started_at", a->started_at);
+        format_json_time(object, "ended_at", a->ended_at);
         format_json_bytes(object, "consumer", a->consumer);
         format_json_bytes(object, "last_error", a->last_error);
         (void)json_array_append_new(list, object);
@@ -74,11 +67,11 @@ static json_t *json_of(const struct hf_job *job)
     format_json_bytes(object, "reason", job->reason);
     format_json_bytes(object, "moved_to", job->moved_to);
     tool_json_add_contents(object, &keyed);
-    put_time(object, "sent_at", job->sent_at);
-    put_time(object, "due", job->due_ms);
-    put_time(object, "started_at", job->started_at);
-    put_time(object, "ended_at", job->ended_at);
-    put_time(object, "kept_until", job->kept_until);
+    format_json_time(object, "sent_at", job->sent_at);
+    format_json_time(object, "due", job->due_ms);
+    format_json_time(object, "started_at", job->started_at);
+    format_json_time(object, "ended_at", job->ended_at);
+    format_json_time(object, "kept_until", job->kept_until);
     format_json_bytes(object, "consumer", job->consumer);
     (void)json_object_set_new(object, "deliveries", json_integer(job->deliveries));
     (void)json_object_set_new(object, "failures", json_integer(job->failures));
@@ -90,16 +83,6 @@ static json_t *json_of(const struct hf_job *job)
 }
 
 /* ---- text ---- */
-
-static void print_time(const char *label, int64_t time_ms)
-{
-    char text[FORMAT_TIME];
-
-    if (time_ms != 0) {
-        format_time(time_ms, text);
-        printf("%-11s %s\n", label, text);
-    }
-}
 
 static void print_text(const char *label, struct hf_bytes text)
 {
@@ -146,11 +129,11 @@ static void print_details(const struct hf_job *job)
     for (size_t i = 0; i < job->key_count; i++) {
         print_text("key", job->keys[i]);
     }
-    print_time("sent", job->sent_at);
-    print_time("due", job->due_ms);
-    print_time("started", job->started_at);
-    print_time("ended", job->ended_at);
-    print_time("kept until", job->kept_until);
+    format_time_line(stdout, "sent", job->sent_at);
+    format_time_line(stdout, "due", job->due_ms);
+    format_time_line(stdout, "started", job->started_at);
+    format_time_line(stdout, "ended", job->ended_at);
+    format_time_line(stdout, "kept until", job->kept_until);
     print_text("worker", job->consumer);
     if (job->deliveries > 0) {
         printf("%-11s %u, of which %u failed\n", "deliveries", job->deliveries,
@@ -194,8 +177,8 @@ static void print_line(const struct hf_job *job)
 
 static int read_target(struct tool *t, struct hf_id *id, const char **key)
 {
-    if (t->json && tool_flag(t, "result") != NULL) {
-        return tool_usage(t, "--result cannot be used with --json");
+    if (t->json && tool_flag(t, "result-only") != NULL) {
+        return tool_usage(t, "--result-only cannot be used with --json");
     }
     return tool_client(t) != NULL ? tool_read_target(t, id, key) : TOOL_USAGE;
 }
@@ -208,9 +191,9 @@ static int show(const struct tool *t, struct hf_jobs *answer)
 
     if (t->json) {
         tool_print(json_of(job));
-    } else if (tool_flag(t, "result") != NULL && job->result.len > 0) {
+    } else if (tool_flag(t, "result-only") != NULL && job->result.len > 0) {
         format_body(stdout, job->result);
-    } else if (tool_flag(t, "result") == NULL && state != HF_JOB_UNKNOWN) {
+    } else if (tool_flag(t, "result-only") == NULL && state != HF_JOB_UNKNOWN) {
         print_details(job);
     }
     hf_jobs_free(answer);

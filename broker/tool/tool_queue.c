@@ -133,6 +133,7 @@ static void print_attributes(const struct hf_queue *q)
 
 static json_t *json_of(const struct hf_queues *queues, size_t i, bool attributes)
 {
+    const struct op_queue_info *info = tool_queue_info(queues, i);
     json_t *json = format_json_queue(&queues->items[i], attributes, true);
 
     json_object_set_new(json, "displaced",
@@ -145,6 +146,9 @@ static json_t *json_of(const struct hf_queues *queues, size_t i, bool attributes
                         json_integer((json_int_t)hf_queue_rate_limited_ms(queues, i)));
     json_object_set_new(json, "rate_limited_groups",
                         json_integer((json_int_t)hf_queue_rate_limited_groups(queues, i)));
+    json_object_set_new(json, "finished", json_integer((json_int_t)info->finished));
+    json_object_set_new(json, "history_bytes", json_integer((json_int_t)info->history_bytes));
+    json_object_set_new(json, "active_bundles", json_integer((json_int_t)info->active_bundles));
     tool_add_frozen(json, hf_queue_frozen_at(queues, i), hf_queue_frozen_reason(queues, i));
     return json;
 }
@@ -160,6 +164,17 @@ static void print_rate_limits(const struct hf_queues *queues, size_t i)
     if (hf_queue_rate_limited_groups(queues, i) > 0) {
         printf("  groups at their rate limit: %" PRIu64 "\n",
                hf_queue_rate_limited_groups(queues, i));
+    }
+}
+
+static void print_jobs(const struct op_queue_info *info)
+{
+    if (info->finished > 0 || info->history_bytes > 0) {
+        printf("  history: %" PRIu64 " finished job%s, %" PRIu64 " bytes (see 'holdfast job list')\n",
+               info->finished, info->finished == 1 ? "" : "s", info->history_bytes);
+    }
+    if (info->active_bundles > 0) {
+        printf("  active bundles: %" PRIu64 " (see 'holdfast bundle list')\n", info->active_bundles);
     }
 }
 
@@ -191,6 +206,7 @@ static void print_counters(const struct hf_queues *queues, size_t i)
     if (hf_queue_dead(queues, i) > 0) {
         printf("  dead letters: %" PRIu64 " (see 'holdfast failed list')\n", hf_queue_dead(queues, i));
     }
+    print_jobs(tool_queue_info(queues, i));
     print_rate_limits(queues, i);
     tool_print_frozen(hf_queue_frozen_at(queues, i), hf_queue_frozen_reason(queues, i));
     if (q->paused != HF_PAUSE_NONE) {

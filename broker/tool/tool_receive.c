@@ -18,6 +18,14 @@ static void print_field(const char *before, struct hf_bytes text, const char *af
     fputs(after, stdout);
 }
 
+static void print_bundle(const char *before, struct hf_part_of part_of, const char *after)
+{
+    if (part_of.bundle.len > 0) {
+        print_field(before, part_of.bundle, " of ");
+        print_field("", part_of.bundle_queue, after);
+    }
+}
+
 static void print_extras(const struct hf_message *m)
 {
     char text[FORMAT_TIME];
@@ -48,7 +56,7 @@ static void print_extras(const struct hf_message *m)
     }
 }
 
-static void print_received(const struct hf_message *m)
+static void print_received(const struct hf_message *m, struct hf_part_of part_of)
 {
     char id[HF_ID_TEXT];
     char receipt[HF_RECEIPT_TEXT];
@@ -59,6 +67,7 @@ static void print_received(const struct hf_message *m)
         printf("  receipt %s\n", receipt);
     }
     print_extras(m);
+    print_bundle("  bundle ", part_of, "\n");
     if (m->next_visible_at != 0) {
         char text[FORMAT_TIME];
 
@@ -145,10 +154,12 @@ int tool_receive(struct tool *t)
         return tool_refused(t, t->words[0], &error);
     }
     for (size_t i = 0; i < messages->count; i++) {
+        const struct hf_part_of part_of = hf_message_part_of(messages, i);
+
         if (t->json) {
-            tool_print(format_json_message(&messages->items[i]));
+            tool_print(format_json_message(&messages->items[i], part_of));
         } else {
-            print_received(&messages->items[i]);
+            print_received(&messages->items[i], part_of);
         }
     }
     if (messages->count == 0 && isatty(STDERR_FILENO)) {
@@ -176,7 +187,7 @@ static void print_names(const struct hf_message *m)
     }
 }
 
-static void print_peeked(const struct hf_message *m, bool prepared)
+static void print_peeked(const struct hf_message *m, struct hf_part_of part_of, bool prepared)
 {
     bool awaits_check = prepared && m->state == HF_MESSAGE_SCHEDULED;
     char id[HF_ID_TEXT];
@@ -201,6 +212,7 @@ static void print_peeked(const struct hf_message *m, bool prepared)
     }
     printf("  deliveries %u, failures %u", m->deliveries, m->failures);
     print_names(m);
+    print_bundle(", bundle ", part_of, "");
     printf("  ");
     if (!tool_task_print(stdout, m)) {
         putchar('"');
@@ -228,16 +240,22 @@ static void print_peeked(const struct hf_message *m, bool prepared)
     }
 }
 
-void tool_show_peeked(const struct tool *t, const struct hf_messages *messages)
+void tool_show_message(const struct tool *t, const struct hf_messages *messages, size_t which)
 {
     bool prepared = t->command->run == tool_topic_undecided || t->command->run == tool_topic_check;
+    const struct hf_part_of part_of = hf_message_part_of(messages, which);
 
+    if (t->json) {
+        tool_print(format_json_message(&messages->items[which], part_of));
+    } else {
+        print_peeked(&messages->items[which], part_of, prepared);
+    }
+}
+
+void tool_show_peeked(const struct tool *t, const struct hf_messages *messages)
+{
     for (size_t i = 0; i < messages->count; i++) {
-        if (t->json) {
-            tool_print(format_json_message(&messages->items[i]));
-        } else {
-            print_peeked(&messages->items[i], prepared);
-        }
+        tool_show_message(t, messages, i);
     }
 }
 
@@ -248,7 +266,7 @@ bool tool_show_selected(struct tool *t, const struct hf_messages *messages, int6
             if (*left == 0) {
                 return true;
             }
-            tool_show_peeked(t, &(struct hf_messages){.items = &messages->items[i], .count = 1});
+            tool_show_message(t, messages, i);
             --*left;
         }
     }

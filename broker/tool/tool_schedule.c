@@ -76,11 +76,9 @@ static int walk_key(struct tool *t, const char *key, const struct hf_due *due,
             return tool_refused(t, key, &error);
         }
         for (size_t i = 0; i < messages->count && limit > 0; i++) {
-            const struct hf_messages one = {.items = &messages->items[i], .count = 1};
-
-            if (is_due(one.items, due)) {
+            if (is_due(&messages->items[i], due)) {
                 if (show) {
-                    tool_show_peeked(t, &one);
+                    tool_show_message(t, messages, i);
                 }
                 ++*count;
                 limit--;

@@ -114,7 +114,7 @@ static int send_one(struct tool *t, const struct template *m, struct hf_bytes bo
         return tool_flag(t, "prepare") != NULL ? tool_prepare(t, &entry)
  : publish_one(t, client, &entry);
     }
-    if (hf_send_batch(client, t->words[0], &entry, 1, &result, &error) != HF_OK) {
+    if (hf_send_parts(client, t->words[0], &m->part_of, &entry, 1, &result, &error) != HF_OK) {
         return tool_refused(t, t->words[0], &error);
     }
     if (result.error.status != HF_OK) {
@@ -270,8 +270,8 @@ static void send_batch(struct lines *l)
     rc = to_topic(l->t)
              ? (when_due(l->t) ? hf_publish_when_due_begin : hf_publish_begin)(l->client, l->t->words[0], l->entries, l->entry_count,
                                 on_published, b, &error)
-             : hf_send_begin(l->client, l->t->words[0], l->entries, l->entry_count,
-                             on_sent, b, &error);
+             : hf_send_parts_begin(l->client, l->t->words[0], &l->template->part_of, l->entries,
+                                   l->entry_count, on_sent, b, &error);
     if (rc != HF_OK) {
         note_batch(b, &error);
         free(b);

@@ -113,8 +113,10 @@ static void put_env_keys(struct environment *e, const struct hf_message *m)
     put_env(e, "KEYS", hf_data(text, len));
 }
 
-static bool fill_environment(struct environment *e, const struct hf_message *m, bool last_try)
+static bool fill_environment(struct environment *e, const struct hf_message *m,
+                             const struct hf_consumer *consumer)
 {
+    const struct hf_part_of part_of = hf_consumer_part_of(consumer);
     char id[HF_ID_TEXT];
     char receipt[HF_RECEIPT_TEXT] = "";
     size_t inherited = 0;
@@ -127,11 +129,13 @@ static bool fill_environment(struct environment *e, const struct hf_message *m, 
     put_env(e, "RECEIPT", hf_text(receipt));
     put_env_number(e, "DELIVERIES", m->deliveries);
     put_env_number(e, "FAILURES", m->failures);
-    put_env_number(e, "LAST_TRY", last_try);
+    put_env_number(e, "LAST_TRY", hf_consumer_is_last_try(consumer));
     put_env_number(e, "PRIORITY", m->priority);
     put_env_number(e, "SENT_AT", m->sent_at);
     put_env(e, "TAG", m->tag);
     put_env(e, "GROUP", m->group);
+    put_env(e, "BUNDLE", part_of.bundle);
+    put_env(e, "BUNDLE_QUEUE", part_of.bundle_queue);
     put_env_keys(e, m);
     for (size_t i = 0; i < m->attribute_count; i++) {
         put_env_attribute(e, &m->attributes[i]);
@@ -220,7 +224,7 @@ static int spawn(struct spawn *s, const char *path, char *const *argv, int in,
 }
 
 int spawn_start(struct spawn *s, const char *path, char *const *argv,
-                const struct hf_message *message, bool last_try)
+                const struct hf_message *message, const struct hf_consumer *consumer)
 {
     struct environment env;
     int errors[2] = {-1, -1};
@@ -236,7 +240,7 @@ int spawn_start(struct spawn *s, const char *path, char *const *argv,
     }
     /* The command's end blocks, as it expects. */
     (void)fcntl(errors[1], F_SETFL, 0);
-    rc = fill_environment(&env, message, last_try) ? spawn(s, path, argv, in, errors[1], env.all)
+    rc = fill_environment(&env, message, consumer) ? spawn(s, path, argv, in, errors[1], env.all)
                                          : ENOMEM;
     drop_environment(&env);
     if (rc != 0) {

@@ -27,9 +27,9 @@ char *spawn_find_program(const char *name);
 /* Start argv (found at path) with the message's body on stdin, whole and seekable, and
  * what is known of it in HOLDFAST_* variables. It has a session of its own: what a terminal
  * or a supervisor sends to our process group does not reach it. 0, or an errno; then `reason`
- * says so. */
+ * says so. Call it inside the consumer's on_message. */
 int spawn_start(struct spawn *s, const char *path, char *const *argv,
-                const struct hf_message *message, bool last_try);
+                const struct hf_message *message, const struct hf_consumer *consumer);
 
 /* Read what is on its stderr now, pass it on to ours, remember both its ends. False:
  * nothing more will come. */

@@ -49,6 +49,11 @@ int template_read(struct tool *t, struct template *m)
     if (delay && at) {
         return tool_usage(t, "--delay and --at cannot be used together");
     }
+    m->part_of.bundle = hf_text(tool_flag(t, "bundle"));
+    m->part_of.bundle_queue = hf_text(tool_flag(t, "bundle-queue"));
+    if (m->part_of.bundle_queue.data != NULL && m->part_of.bundle.data == NULL) {
+        return tool_usage(t, "--bundle-queue requires --bundle");
+    }
     m->entry.has_delay = delay;
     m->entry.has_deliver_at = at;
     m->entry.has_ttl = ttl;

@@ -12,6 +12,7 @@
 struct template
 {
     struct hf_send_entry entry; /* without its body */
+    struct hf_part_of part_of;
     struct hf_bytes keys[TEMPLATE_KEYS];
     struct hf_attribute attributes[TEMPLATE_ATTRIBUTES];
 };

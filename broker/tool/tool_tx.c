@@ -19,6 +19,7 @@ struct tx {
     struct item_reader reader;
     json_t *objects[HF_BATCH_MAX];
     struct hf_tx_item items[HF_BATCH_MAX];
+    struct hf_part_of part_of[HF_BATCH_MAX];
     struct hf_tx_result results[HF_BATCH_MAX];
     size_t count;
 };
@@ -29,6 +30,8 @@ struct tx {
 static int add_item(struct tx *x, const char *unit, size_t number, json_t *value,
                     const char *why)
 {
+    const size_t at = x->count;
+
     if (!json_is_object(value)) {
         why = value != NULL ? "found another JSON type" : why;
         json_decref(value);
@@ -39,9 +42,10 @@ static int add_item(struct tx *x, const char *unit, size_t number, json_t *value
         return tool_usage(x->t, "too many items (at most %d)", HF_BATCH_MAX);
     }
     (void)snprintf(x->reader.place, sizeof x->reader.place, "%s %zu", unit, number);
-    x->objects[x->count] = value;
-    return tool_item_read(&x->reader, value, &x->items[x->count++]) ? TOOL_DONE
-                                                                    : TOOL_USAGE;
+    x->count++;
+    x->objects[at] = value;
+    return tool_item_read(&x->reader, value, &x->items[at], &x->part_of[at]) ? TOOL_DONE
+                                                                             : TOOL_USAGE;
 }
 
 static int read_document(struct tx *x, json_t *document)
@@ -221,7 +225,7 @@ static int run(struct tx *x)
     if (client == NULL) {
         return TOOL_USAGE;
     }
-    if (hf_tx(client, x->items, x->count, x->results, &error) != HF_OK) {
+    if (hf_tx_parts(client, x->items, x->part_of, x->count, x->results, &error) != HF_OK) {
         if (!error.has_item || error.item >= x->count) {
             return tool_refused(t, NULL, &error);
         }

@@ -321,7 +321,7 @@ static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
     work->entry.receipt = hf_data(work->receipt, m->receipt.len);
     work->next = w->first;
     w->first = work;
-    if (spawn_start(&work->command, w->path, w->argv, m, hf_consumer_is_last_try(consumer)) != 0) {
+    if (spawn_start(&work->command, w->path, w->argv, m, consumer) != 0) {
         warn(m->id, "cannot be processed", work->command.reason);
         settle(work, HF_FAIL);
         return HF_OUTCOME_LATER;

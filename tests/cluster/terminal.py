@@ -72,6 +72,15 @@ class Examples(unittest.TestCase):
             env["MESSAGE_ID"] = tool("publish orders hello --prepare").stdout.split()[0]
         if command != "send" and "--key order-17" in line:
             tool("send mail hello --delay 10m --key order-17")
+        if command == "job wait":
+            tool("queue set mail keep_finished=1h")
+            self.settle_one("ack")
+        if command == "bundle close":
+            tool("send mail hello --delay 10m --bundle news-7")  # so that it can still be cancelled
+        if command == "failed retry":
+            self.settle_one("park", "--reason", "SMTP timeout")
+        if command == "failed park":
+            self.settle_one("fail", "--reason", "550 mailbox", "--delay", "10m")
         if command == "replay":
             tool("queue set mail retain_acked=1h")
         if command == "archive run":
@@ -84,6 +93,11 @@ class Examples(unittest.TestCase):
             line = f"holdfast {kind} freeze {name} && {line} && holdfast {kind} thaw {name}"
         done = subprocess.run(["bash", "-c", line], env=env, capture_output=True, text=True)
         self.assertIn(done.returncode, (0, 1) if re.match(self.MAY_FAIL, command) else (0,), done.stderr)
+
+    def settle_one(self, kind, *flags):
+        tool("send mail hello --key order-18 --tag example")
+        receipt = json.loads(tool("receive mail --tag example --json").stdout)["receipt"]
+        tool(f"{kind} mail {receipt}", *flags)
 
     def archive_a_purge(self, line, env):
         with subprocess.Popen(["bash", "-c", f"exec {line}"], env=env, stderr=subprocess.DEVNULL) as archiver:

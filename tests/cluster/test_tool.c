@@ -1041,7 +1041,7 @@ static void jobs_have_a_status_and_a_result(void **state)
     assert_string_equal(text(job, "state"), "done");
     assert_string_equal(text(job, "result"), "42");
     assert_int_equal(json_array_size(json_object_get(job, "attempts")), 1);
-    snprintf(line, sizeof line, "job status reports %s --result", text(job, "id"));
+    snprintf(line, sizeof line, "job status reports %s --result-only", text(job, "id"));
     json_decref(job);
     expect_output(c, 0, "42", line);
 

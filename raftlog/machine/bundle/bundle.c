@@ -221,7 +221,7 @@ int bundle_refuse_ended(const struct bundle *b, struct arena *arena,
 
     refuse_printable(bundle_name(b), shown);
     return refuse(arena, error, HF_E_BUNDLE_ENDED, "bundle",
-                  "the bundle %s %s; a new bundle needs another name", shown,
+                  "the bundle %s %s: a new bundle needs another name", shown,
                   endings[b->state]);
 }
 

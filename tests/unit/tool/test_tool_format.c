@@ -487,13 +487,13 @@ static void states_have_names(void **state)
 static void json_says_what_follows(void **state)
 {
     struct hf_message m = {.group = hf_text("g"), .follows = 1};
-    json_t *object = format_json_message(&m);
+    json_t *object = format_json_message(&m, (struct hf_part_of){0});
 
     (void)state;
     assert_true(json_is_true(json_object_get(object, "follows")));
     json_decref(object);
     m.follows = 0;
-    object = format_json_message(&m);
+    object = format_json_message(&m, (struct hf_part_of){0});
     assert_null(json_object_get(object, "follows"));
     json_decref(object);
 }

@@ -1,0 +1,204 @@
+#!/usr/bin/env python3
+"""The commands of docs/jobs.md and docs/bundles.md, and bundles through the CLI and the HTTP API, on three nodes.
+
+usage: HOLDFAST_BUILD=build tests/cluster/jobs.py [TEST...]
+"""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import unittest
+import urllib.error
+import urllib.request
+from pathlib import Path
+from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from support import OPENER, PATIENCE, ROOT, api, enter_temporary_folder, start_cluster, until
+
+COUNTS = ("succeeded", "pending", "dead", "removed")
+
+
+def setUpModule() -> None:
+    enter_temporary_folder()
+    start_cluster()
+
+
+def shell(script: str, code: int = 0) -> str:
+    """Return stdout, or stderr if the script is expected to fail."""
+    command = ["bash", "-eo", "pipefail", "-c", script]
+    done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=PATIENCE)
+    assert done.returncode == code, done
+    return done.stderr if code else done.stdout
+
+
+def rows(line: str) -> list[dict[str, Any]]:
+    return [json.loads(row) for row in shell(f"holdfast {line} --json").splitlines()]
+
+
+def blocks_of(page: str) -> list[str]:
+    return re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / page).read_text(), re.S)
+
+
+def states_in(output: str) -> list[str]:
+    return re.findall(r"^state +(\w+)$", output, re.M)
+
+
+def summary(queue: str, bundle: str) -> list[Any]:
+    """The state of a bundle, and then its COUNTS."""
+    (shown,) = rows(f"bundle show {queue} {bundle}")
+    return [shown[field] for field in ("state", *COUNTS)]
+
+
+def post(path: str, body: object) -> tuple[int, dict[str, Any]]:
+    request = urllib.request.Request(f"{os.environ['GATEWAY']}/v1/{path}", json.dumps(body).encode())
+    try:
+        with OPENER.open(request, timeout=PATIENCE) as response:
+            return response.status, json.load(response)
+    except urllib.error.HTTPError as error:
+        with error:
+            return error.code, json.load(error)
+
+
+class Pages(unittest.TestCase):
+    def test_jobs_page_gives_what_it_states(self) -> None:
+        look_up, lists, result, wait, cancel = blocks_of("jobs.md")
+        self.assertEqual(states_in(shell(look_up)), ["waiting", "done"])
+        self.assertEqual(re.findall(r" (\w+) key=(\S+)", shell(lists)), [("done", "order-4711")] * 2)
+        output = shell(result)
+        self.assertRegex(output, r"\nprogress +page 2 of 3\n")
+        self.assertEqual(output.splitlines()[-1], "3 pages")
+        self.assertEqual(states_in(shell(wait)), ["done"])
+        self.assertEqual(states_in(shell(cancel)), ["cancelled"])
+
+        (queue,) = rows("queue show reports")
+        self.assertEqual(queue["finished"], 4)
+        self.assertIn(f"history: 4 finished jobs, {queue['history_bytes']} bytes", shell("holdfast queue show reports"))
+        self.assertGreater(queue["history_bytes"], 0)
+        shell("holdfast queue purge reports --history")
+        until(lambda: rows("job list reports") == [], "the history is deleted")
+
+    def test_bundles_page_gives_what_it_states(self) -> None:
+        create, progress, repair, cancel = blocks_of("bundles.md")
+        shell(create)
+        self.assertEqual(summary("imports", "import-7"), ["closed", 0, 4, 0, 0])
+        self.assertIn("active bundles: 1", shell("holdfast queue show imports"))
+        wait = ["holdfast", "job", "wait", "imports", "--key", "import-7", "--wait", f"{PATIENCE}s"]
+        waiter = self.enterContext(subprocess.Popen(wait, stdout=subprocess.PIPE, text=True))
+        self.addCleanup(waiter.kill)
+
+        output = shell(progress)
+        self.assertEqual(summary("imports", "import-7"), ["closed", 3, 0, 1, 0])
+        (dead,) = rows("peek rows --state parked")
+        self.assertEqual(dead["body"], "three")
+        self.assertRegex(output, rf"\ndead part +{dead['id']} in rows\n")
+        self.assertIn("A dead part holds the final job back", output)
+        self.assertIn("last error", shell(f"holdfast job status rows {dead['id']}"))
+        self.assertIsNone(waiter.poll())
+
+        output = shell(repair)
+        self.assertEqual(output.splitlines()[-1], "build the index")
+        self.assertIn("  key import-7\n", output)
+        attributes = {"bundle": "import-7", "bundle_succeeded": "4", "bundle_dead": "0", "bundle_removed": "0"}
+        self.assertEqual(dict(re.findall(r"attribute (\w+) = (\S+)", output)), attributes)
+        self.assertEqual(states_in(waiter.communicate()[0]), ["done"])
+
+        self.assertRegex(shell(cancel), r"\nimport-7 +finished.*\nimport-8 +cancelled")
+        until(lambda: summary("imports", "import-8") == ["cancelled", 0, 0, 0, 100], "the parts are cancelled")
+        self.assertEqual(rows("peek rows") + rows("peek imports"), [])
+        self.assertIn("BundleEnded", shell("holdfast send imports late --bundle import-7", code=1))
+
+
+class Bundles(unittest.TestCase):
+    def setUp(self) -> None:
+        self.queue = self.id().rsplit(".", 1)[1]
+        self.parts = self.queue + "-parts"
+        shell(f"holdfast queue create {self.queue}; holdfast queue create {self.parts} max_failures=1")
+        self.join = f"--bundle b --bundle-queue {self.queue}"
+
+    def test_a_command_of_a_worker_adds_parts_to_its_bundle(self) -> None:
+        shell(f"holdfast bundle open {self.queue} b --on-dead continue")
+        shell(f"holdfast send {self.parts} first {self.join}; holdfast send {self.parts} ordinary")
+        shell(f"holdfast bundle close {self.queue} b last --attr stage=2")
+        handler = """case $(cat) in
+            first) holdfast send "$HOLDFAST_QUEUE" bad \
+                --bundle "$HOLDFAST_BUNDLE" --bundle-queue "$HOLDFAST_BUNDLE_QUEUE" ;;
+            ordinary) [ -z "$HOLDFAST_BUNDLE$HOLDFAST_BUNDLE_QUEUE" ] ;;
+            *) false ;;
+            esac"""
+        shell(f"holdfast worker {self.parts} --until-empty -- sh -c '{handler}'")
+        self.assertEqual([message["body"] for message in rows(f"peek {self.parts} --state parked")], ["bad"])
+        (final,) = rows(f"receive {self.queue}")
+        expected = {"stage": 2, "bundle": "b", "bundle_succeeded": 1, "bundle_dead": 1, "bundle_removed": 0}
+        self.assertEqual(final["attributes"], expected)
+        self.assertEqual(rows(f"bundle show {self.queue} b")[0]["final_id"], final["id"])
+
+    def test_a_transaction_adds_a_part_with_an_ack(self) -> None:
+        shell(f"holdfast bundle open {self.queue} b; holdfast send {self.parts} first {self.join}")
+        shell(f"holdfast bundle close {self.queue} b")
+        self.assertIn(f"bundle b of {self.queue}", shell(f"holdfast peek {self.parts}"))
+        (part,) = rows(f"receive {self.parts}")
+        self.assertEqual((part["bundle"], part["bundle_queue"]), ("b", self.queue))
+        items = [{**part, "do": "ack"}, {**part, "do": "send", "body": "second"}]
+        Path("items").write_text("".join(json.dumps(item) + "\n" for item in items))
+        shell("holdfast tx items")
+        self.assertEqual(summary(self.queue, "b"), ["closed", 1, 1, 0, 0])
+        self.assertIn(f"  bundle b of {self.queue}\n", shell(f"holdfast receive {self.parts} --ack"))
+        self.assertEqual(summary(self.queue, "b"), ["finished", 2, 0, 0, 0])
+        self.assertEqual(rows(f"peek {self.queue}"), [])  # It was closed without a final job.
+
+    def test_a_bundle_that_is_not_closed_is_abandoned(self) -> None:
+        self.assertFalse(rows(f"bundle open {self.queue} b --close-within 1s")[0]["existed"])
+        until(lambda: summary(self.queue, "b")[0] == "abandoned", "the bundle is abandoned")
+        self.assertIn("existed already", shell(f"holdfast bundle open {self.queue} b"))
+        self.assertIn("BundleEnded", shell(f"holdfast bundle close {self.queue} b last", code=1))
+
+    def test_a_list_has_every_page(self) -> None:
+        names = [f"b{number:03}" for number in range(103)]
+        for name in names:
+            api("bundle-open", queue=self.queue, bundle=name)
+        self.assertEqual([bundle["bundle"] for bundle in rows(f"bundle list {self.queue}")], names)
+
+    def test_mistakes_are_explained(self) -> None:
+        for line, code, words in (
+            (f"bundle open {self.queue} b --on-dead ignore", 2, "wait or continue"),
+            (f"bundle open {self.queue} b --close-within 0", 2, "at least 1s"),
+            (f"bundle close {self.queue} b --key k", 2, "requires a BODY"),
+            (f"bundle show {self.queue} b", 1, "NotFound"),
+            (f"send {self.parts} x --bundle-queue {self.queue}", 2, "requires --bundle"),
+            (f"send {self.parts} x {self.join}", 1, "NotFound"),
+        ):
+            with self.subTest(line):
+                self.assertIn(words, shell(f"holdfast {line}", code))
+        self.assertEqual(rows(f"peek {self.parts}"), [])
+
+    def test_http_runs_a_bundle_and_rejects_an_ended_one_with_409(self) -> None:
+        which = {"queue": self.queue, "bundle": "b"}
+        route = f"queues/{self.parts}/messages?bundle=b&bundle_queue={self.queue}"
+        self.assertEqual(post("bundle-show", which)[0], 404)
+        self.assertEqual(api("bundle-open", **which, on_dead="wait", close_within="1h")["bundle_info"]["total"], 0)
+        self.assertEqual(post(route, "part")[0], 201)
+        self.assertEqual(api("bundle-close", **which, final_job={"body": "last"})["bundle_info"]["pending"], 1)
+        (part,) = api("receive", queues=[self.parts])["messages"]
+        self.assertEqual((part["bundle"], part["bundle_queue"]), ("b", self.queue))
+        self.assertEqual(api("bundle-show", **which)["parts"], [{"id": part["id"], "queue": self.parts}])
+        api("settle", queue=self.parts, kind="ack", entries=[{"receipt": part["receipt"]}])
+        self.assertEqual(api("bundle-list", queue=self.queue)["bundles"][0]["state_name"], "finished")
+        self.assertEqual(api("receive", queues=[self.queue])["messages"][0]["body"], "last")
+
+        entry = {"body": "late", "bundle": "b"}
+        for path, body in (
+            (route, "late"),
+            ("send", {"queue": self.queue, "entries": [entry]}),
+            ("tx", {"items": [{"queue": self.queue, "kind": "send", "send": entry}]}),
+            ("bundle-cancel", which),
+        ):
+            with self.subTest(path):
+                code, error = post(path, body)
+                self.assertEqual((code, error["status"]), (409, "BundleEnded"))
+
+
+if __name__ == "__main__":
+    unittest.main()
