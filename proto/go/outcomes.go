@@ -123,16 +123,16 @@ func (w *worker) end(j *job, result settled) {
 		w.dispatch()
 		return
 	}
-	// The rest of a run goes back with its first message.
-	for rest := next; rest.next != nil; {
-		rest = w.detachNext(rest)
-		delete(w.jobs, rest)
+	wentBack := hasStatus(result.err, wire.StatusStaleReceipt) ||
+		result.err == nil && (result.state == wire.MessageReady || result.state == wire.MessageScheduled)
+	if !wentBack {
+		w.settle(next, notStarted) // It keeps its followers, because it may have been cancelled too.
+		return
 	}
-	if hasStatus(result.err, wire.StatusStaleReceipt) ||
-		result.err == nil && (result.state == wire.MessageReady || result.state == wire.MessageScheduled) {
+	// The rest of a run goes back with its first message.
+	for delete(w.jobs, next); next.next != nil; {
+		next = w.detachNext(next)
 		delete(w.jobs, next)
-	} else {
-		w.settle(next, notStarted)
 	}
 }
 

@@ -43,6 +43,8 @@ class Driver:
 
     def copy_log(self):
         for line in self.process.stderr:
+            if line.startswith(b"Picked up JAVA_TOOL_OPTIONS"):  # The JVM prints this, not the client.
+                continue
             self.log.append(line.decode(errors="replace"))
             sys.stderr.write(self.log[-1])
 

@@ -81,6 +81,8 @@ def _describe(error: BaseException) -> str:
 def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
     if error is None:
         return SettleKind.ACK, {} if message._result is None else {Field.RESULT: message._result}
+    if message.cancel_cause == "cancelled":  # Raising is a normal way to end after a cancel, so nothing is logged.
+        return SettleKind.RELEASE, {}
     reason = f"{type(error).__name__}, whose text cannot be produced"
     with suppress(BaseException):  # the error's own methods may raise anything
         if (request := find_verdict(error)) is not None:

@@ -5,6 +5,7 @@ import threading
 import time
 from typing import Any
 
+from cases.relay import reach_only
 from context import Context, case
 from driver import Driver, body_of, message
 from proxy import CUT, Passing
@@ -214,6 +215,27 @@ def cancel_reaches_a_full_worker_after_a_failover(t: Context) -> None:
     t.expect_stats(ready=1)
     client.finish(running["missed"])
     assert body_of(client.begun()) == "next"
+
+
+@case("direct")
+def wait_and_cancel_through_a_relay_whose_leader_dies(t: Context) -> None:
+    t.create(keep_finished=HOUR)
+    near, far = t.cluster.followers()
+    reach_only(t, near)
+    worker, client = t.driver([near]), t.driver([near])
+    worker.start("work", queue=t.queue, concurrency=1)
+    for fails_over in False, True:
+        [sent] = t.put("x")
+        received, asked = worker.begun(), t.network.once(is_waiting, None)
+        waiting = client.start("wait", queue=t.queue, job=sent.hex(), timeout_ms=HOUR)
+        assert asked.wait(PATIENCE)
+        if fails_over:
+            t.cluster.kill(t.cluster.leader())
+            t.cluster.lead(far)
+        revoke(t, sent)
+        expect_cancel(worker, received)
+        worker.finish(received)
+        assert client.result(waiting)["state"] == "cancelled"
 
 
 @case()

@@ -366,16 +366,17 @@ final class Jobs {
             dispatch();
             return;
         }
-        // The rest of a run goes back with its first message.
-        for (Job rest = next; rest.next != null;) {
-            rest = detachNext(rest);
-            held.remove(rest);
+        boolean wentBack = state == Wire.MessageState.READY || state == Wire.MessageState.SCHEDULED
+                || Errors.has(result.error(), Status.STALE_RECEIPT);
+        if (!wentBack) {
+            settle(next, Outcome.NOT_STARTED); // It keeps its followers, because it may have been cancelled too.
+            return;
         }
-        if (state == Wire.MessageState.READY || state == Wire.MessageState.SCHEDULED
-                || Errors.has(result.error(), Status.STALE_RECEIPT)) {
+        // The rest of a run goes back with its first message.
+        held.remove(next);
+        while (next.next != null) {
+            next = detachNext(next);
             held.remove(next);
-        } else {
-            settle(next, Outcome.NOT_STARTED);
         }
     }
 
