@@ -235,3 +235,30 @@ func TestErrorsNameTheOptionAndItsUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainBundleRunsAddedPartsAndTheFinalJob(t *testing.T) {
+	server, queue := start(t)
+	rows, bundle := server.Client.Queue("rows"), queue.Bundle("import")
+	check(t, rows.Create(ctx))
+	_, err := bundle.Open(ctx, holdfast.BundleOptions{})
+	check(t, err)
+	_, err = rows.Send(ctx, []byte("folder"), holdfast.PartOf(bundle))
+	check(t, err)
+	check(t, bundle.Close(ctx, []byte("final")))
+	var counts holdfast.BundleCounts
+	status := server.DrainBundleStrict(bundle, map[string]holdfast.Handler{
+		"jobs": func(_ context.Context, m *holdfast.Message) error {
+			counts, _ = m.BundleCounts()
+			return nil
+		},
+		"rows": func(ctx context.Context, m *holdfast.Message) error {
+			if string(m.Body) != "folder" {
+				return nil
+			}
+			return m.Finish(ctx, rows.TxSend([]byte("file"), holdfast.PartOf(m.PartOf())))
+		},
+	})
+	if status.State != wire.BundleFinished || counts != (holdfast.BundleCounts{Bundle: "import", Succeeded: 2}) {
+		t.Fatalf("the bundle is %v, and its final job got %+v", status.State, counts)
+	}
+}

@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -105,7 +106,9 @@ func (g *gatherer[K, E, R]) do(ctx context.Context, key K, entry E, bytes int) (
 
 // blamesOneEntry reports whether a whole request may have been rejected for a fault in one entry.
 func blamesOneEntry(err error) bool {
-	return hasStatus(err, wire.StatusInvalidArgument, wire.StatusTooLarge, wire.StatusUnsupported)
+	var rejection *Error
+	return hasStatus(err, wire.StatusInvalidArgument, wire.StatusTooLarge, wire.StatusUnsupported) ||
+		errors.As(err, &rejection) && rejection.Element == "bundle_queue"
 }
 
 func (g *gatherer[K, E, R]) join(key K, entry E, bytes int, deadline time.Time) (f *flight[E, R], index int) {

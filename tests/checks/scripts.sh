@@ -48,6 +48,9 @@ if [ ${#new[@]} -gt 0 ] && can_use_tool python-linters; then
         if [ "$folder" = docs/examples/fastapi ]; then
             can_use_tool fastapi || continue
             path=proto/python options=(--python-executable "$tools/fastapi/bin/python" --follow-imports silent)
+        elif [ "$folder" = docs/examples ]; then
+            can_use_tool python-client || continue
+            path=proto/python options=(--python-executable "$tools/python-client/bin/python" --follow-imports silent)
         fi
         MYPYPATH=$path "$linters/mypy" --strict --python-version 3.11 --scripts-are-modules --no-error-summary "${options[@]}" \
             --cache-dir "$tools/python-linters/cache" "${files[@]}" || refuse 'mypy found the mistakes above'

@@ -16,7 +16,7 @@ from context import CASES, Context
 
 # The features that a driver's language or library does not have.
 LACKS = {
-    "c": {"abort", "cancels", "environment", "exit", "forward", "serve", "throws", "trace"},
+    "c": {"abort", "cancels", "environment", "exit", "forward", "mixed batch", "serve", "throws", "trace"},
     "python": {"abort"},
     "asyncio": {"fork"},
     "go": {"fork"},

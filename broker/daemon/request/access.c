@@ -147,12 +147,18 @@ static int needs_cluster(const struct asking *q)
                                         : deny(q, RIGHT_CLUSTER, slice_text(""), true);
 }
 
-/* A part can hold a bundle back, so joining one needs the same permission as closing it. */
+/* A part can hold a bundle back, so joining one needs the same permission as closing it. The
+ * element tells a client that the other messages of a shared request may be allowed. */
 static int part_needs(const struct asking *q, const struct op_send_entry *entry)
 {
-    return entry != NULL && entry->bundle_queue.data != NULL
-               ? needs(q, RIGHT_SEND, entry->bundle_queue)
-               : HF_OK;
+    int rc = entry != NULL && entry->bundle_queue.data != NULL
+                 ? needs(q, RIGHT_SEND, entry->bundle_queue)
+                 : HF_OK;
+
+    if (rc != HF_OK) {
+        q->error->element = slice_text("bundle_queue");
+    }
+    return rc;
 }
 
 static int send_needs(const struct asking *q, const struct op_send *send)

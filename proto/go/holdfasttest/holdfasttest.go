@@ -94,6 +94,42 @@ func (s *Server) DrainStrict(queue string, handler holdfast.Handler, options ...
 	s.check(drainErr)
 }
 
+// DrainBundle drains several queues in turn until all are idle, and returns the bundle's status. It needs a handler
+// for each queue that gets parts, and one for the bundle's queue, which gets the final job. It ignores their errors.
+func (s *Server) DrainBundle(bundle *holdfast.Bundle, handlers map[string]holdfast.Handler) *wire.BundleInfo {
+	s.t.Helper()
+	return s.drainBundle(bundle, handlers, s.Drain)
+}
+
+// DrainBundleStrict is like [Server.DrainBundle], but fails the test as [Server.DrainStrict] does.
+func (s *Server) DrainBundleStrict(bundle *holdfast.Bundle, handlers map[string]holdfast.Handler) *wire.BundleInfo {
+	s.t.Helper()
+	return s.drainBundle(bundle, handlers, s.DrainStrict)
+}
+
+func (s *Server) drainBundle(
+	bundle *holdfast.Bundle, handlers map[string]holdfast.Handler,
+	drain func(string, holdfast.Handler, ...holdfast.WorkOption),
+) *wire.BundleInfo {
+	s.t.Helper()
+	ctx, stop := context.WithTimeout(context.Background(), patience)
+	defer stop()
+	for wasBusy := true; wasBusy; {
+		wasBusy = false
+		for queue, handler := range handlers {
+			stats, err := s.Client.Queue(queue).Stats(ctx)
+			s.check(err)
+			if stats.Ready+stats.Leased > 0 {
+				wasBusy = true
+				drain(queue, handler)
+			}
+		}
+	}
+	status, err := s.Client.Queue(bundle.Queue()).Bundle(bundle.Name()).Status(ctx)
+	s.check(err)
+	return status
+}
+
 func reportFailures(handler holdfast.Handler, report func(error)) holdfast.Handler {
 	return func(ctx context.Context, m *holdfast.Message) (err error) {
 		reportTimeLimit := func() {

@@ -6,7 +6,7 @@ const { AttemptOutcome, JobState } = require("../generated/enums.js");
 const { NoLeader, Timeout } = require("../generated/errors.js");
 const { Limit, Op } = require("../generated/spec.js");
 const { checkTarget } = require("./modify.js");
-const { choose, milliseconds } = require("./values.js");
+const { choose, milliseconds, wordFor } = require("./values.js");
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
@@ -14,16 +14,6 @@ const { choose, milliseconds } = require("./values.js");
 
 const LONG_POLL = 30_000; // How long one request waits.
 const UNFINISHED = ["waiting", "running", "retrying"];
-
-/**
- * The word for a value of an enum, in camel case.
- * @param {Record<string, number>} values
- * @param {number} number
- */
-function wordFor(values, number) {
-  const name = Object.keys(values).find((each) => values[each] === number) ?? "unknown";
-  return name.toLowerCase().replace(/_(.)/g, (_, letter) => letter.toUpperCase());
-}
 
 /**
  * @param {Fields} job

@@ -6,6 +6,7 @@ const { isUint8Array } = require("#platform").types;
 const { GoneReason, MessageState, SettleKind, TxKind } = require("../generated/enums.js");
 const { TooLarge } = require("../generated/errors.js");
 const { Limit, Op } = require("../generated/spec.js");
+const { Bundle, countsIn } = require("./bundle.js");
 const { rejection } = require("./core/call.js");
 const { unknownOutcome } = require("./core/repeat.js");
 const { Delivery } = require("./delivery.js");
@@ -50,6 +51,15 @@ class Message {
 
   get details() {
     return this.#details;
+  }
+
+  get bundle() {
+    const { bundle, bundleQueue } = this.#details;
+    return bundle ? new Bundle(this.#engine, bundleQueue, bundle) : undefined;
+  }
+
+  get bundleCounts() {
+    return countsIn(this.attributes);
   }
 
   get signal() {

@@ -36,7 +36,7 @@ function toEntry(message) {
   if (!isObject(message)) {
     throw invalid("a message", "an object with body or json", message);
   }
-  const { body, json, key, ...entry } = /** @type {Fields} */ (message);
+  const { body, json, key, bundle, ...entry } = /** @type {Fields} */ (message);
   if (entry.attributes && !isObject(entry.attributes)) {
     throw invalid("attributes", "a plain object", entry.attributes);
   }
@@ -55,6 +55,13 @@ function toEntry(message) {
       throw invalid("key", "a string", key);
     }
     entry.keys = [key].concat(entry.keys ?? []);
+  }
+  if (bundle !== undefined && bundle !== null) {
+    if (typeof bundle.name !== "string" || typeof bundle.queue !== "string") {
+      throw invalid("bundle", "a handle from queue.bundle(name) or message.bundle", bundle);
+    }
+    entry.bundle = bundle.name;
+    entry.bundleQueue = bundle.queue;
   }
   return entry;
 }

@@ -4,6 +4,7 @@ const { randomBytes } = require("#platform").crypto;
 const { ModifyKind, RecurCatchUp, RecurOverlap } = require("../generated/enums.js");
 const { QueueExists } = require("../generated/errors.js");
 const { durationAttributes, Op } = require("../generated/spec.js");
+const { Bundle, toBundleStatus } = require("./bundle.js");
 const { HoldfastError } = require("./error.js");
 const jobs = require("./jobs.js");
 const { Message } = require("./message.js");
@@ -114,6 +115,16 @@ class Queue {
   /** @type {api.Queue<T>["finished"]} */
   finished(options = {}) {
     return jobs.finished(this.#engine, this.name, options);
+  }
+
+  /** @type {api.Queue<T>["bundle"]} */
+  bundle(name) {
+    return new Bundle(this.#engine, this.name, name);
+  }
+
+  /** @type {api.Queue<T>["bundles"]} */
+  async bundles(options = {}) {
+    return (await this.#call(Op.BUNDLE_LIST, options)).bundles.map(toBundleStatus);
   }
 
   /** @type {api.Queue<T>["cancel"]} */

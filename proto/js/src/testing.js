@@ -146,6 +146,26 @@ async function drain(client, ...[name, handler, { timeout = "30s", strict = fals
   }
 }
 
+/**
+ * @param {Client} client
+ * @param {Parameters<api.TestServer["drainBundle"]>} args
+ */
+async function drainBundle(client, ...[bundle, handlers, { timeout = "30s", ...options } = {}]) {
+  const deadline = performance.now() + milliseconds(timeout, "timeout");
+  let wasBusy;
+  do {
+    wasBusy = false;
+    for (const [name, handler] of Object.entries(handlers)) {
+      const { ready, leased, overdue } = await client.queue(name).stats();
+      if (ready + leased + overdue > 0) {
+        wasBusy = true;
+        await drain(client, name, handler, { ...options, timeout: deadline - performance.now() });
+      }
+    }
+  } while (wasBusy);
+  return client.queue(bundle.queue).bundle(bundle.name).status();
+}
+
 /** @type {typeof api.startServer} */
 async function startServer() {
   const { address, kill } = await startNode();
@@ -156,6 +176,7 @@ async function startServer() {
     client,
     fireAll: (queue) => fireAll(client, queue),
     drain: (name, handler, options) => drain(client, name, /** @type {any} */ (handler), options),
+    drainBundle: (bundle, handlers, options) => drainBundle(client, bundle, /** @type {any} */ (handlers), options),
     close: () => client.close().finally(() => kill().finally(() => removeTestNode(address))),
   };
 }

@@ -86,4 +86,14 @@ function asBuffer(bytes) {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-module.exports = { invalid, milliseconds, rejectUnknown, choose, resultsDropped, isError, describe, asBuffer };
+/**
+ * The word for a value of an enum, in camel case.
+ * @param {Record<string, number>} values
+ * @param {number} number
+ */
+function wordFor(values, number) {
+  const name = Object.keys(values).find((each) => values[each] === number) ?? "unknown";
+  return name.toLowerCase().replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+}
+
+module.exports = { invalid, milliseconds, rejectUnknown, choose, wordFor, resultsDropped, isError, describe, asBuffer };

@@ -73,6 +73,8 @@ export interface MessageOptions {
   priority?: number;
   /** The time until the message expires, counted from when it first becomes ready. */
   ttl?: Duration;
+  /** The bundle that the message becomes a part of, from `queue.bundle(name)` or `message.bundle`. */
+  bundle?: BundleName | undefined;
 }
 
 export interface Abortable {
@@ -135,6 +137,49 @@ export interface FinishedOptions extends Abortable {
 /** Why a worker has cancelled a handler: the `cause` of `message.signal.reason`. */
 export type CancelCause = "cancelled" | "leaseLost" | "gaveUp" | "stopping";
 
+export interface BundleName {
+  /** The queue that gets the final job. */
+  readonly queue: string;
+  readonly name: string;
+}
+
+export interface BundleOptions {
+  /** With "continue", dead parts do not hold the final job back. Default: "wait". */
+  onDead?: "wait" | "continue";
+  /** The bundle is abandoned unless it is closed within this time. Default: a day. */
+  closeWithin?: Duration;
+}
+
+export interface BundleStatus extends Omit<records.BundleInfo, "state" | "onDead"> {
+  state: "open" | "closed" | "finished" | "cancelled" | "abandoned";
+  onDead: "wait" | "continue";
+}
+
+/** How the parts of a bundle had ended when its final job was sent. */
+export interface BundleCounts {
+  bundle: string;
+  succeeded: number;
+  dead: number;
+  removed: number;
+}
+
+/** A set of jobs, its parts, with a final job that runs when all of them have ended. */
+export interface Bundle<T = unknown> extends BundleName {
+  /** Lets parts join. Resolves to false, and changes nothing, if the bundle exists in any state. */
+  open(options?: BundleOptions): Promise<boolean>;
+  /**
+   * Gives the bundle its final job, which is sent once, when no part is left. Without one, the bundle only finishes.
+   * Rejects with `BundleEnded` if the bundle was cancelled or abandoned.
+   */
+  close(finalJob?: Outgoing<T>): Promise<void>;
+  /** Cancels the parts, and the final job is never sent. Rejects with `BundleEnded` if the bundle has finished. */
+  cancel(): Promise<void>;
+  /** Its state and counts. Rejects with `NotFound` if it was never opened, or has been forgotten. */
+  status(): Promise<BundleStatus>;
+  /** Up to `limit` (10) of the parts that are dead or pending. */
+  parts(options?: { limit?: number }): Promise<records.BundlePart[]>;
+}
+
 export interface Transaction {
   ack?: readonly Message[];
   cancel?: readonly (Target & CancelOptions & { queue: string })[];
@@ -183,6 +228,10 @@ export interface Queue<T = unknown> {
   wait(target: Target & WaitOptions): Promise<JobStatus>;
   /** Lists the jobs that have ended, newest first. */
   finished(options?: FinishedOptions): Promise<JobStatus[]>;
+  /** Names a bundle whose final job goes to this queue, without opening it. */
+  bundle(name: string): Bundle<T>;
+  /** Lists up to `limit` bundles (100, at most 1,000) by name. For the next page, give the last name as `after`. */
+  bundles(options?: { after?: string; limit?: number }): Promise<BundleStatus[]>;
   /**
    * Removes scheduled messages, and resolves to their number, which is too low if a reply was lost on the way.
    * Rejects with `MessageNotFound` if there is none, and with `InFlight` if a consumer holds it.
@@ -264,6 +313,10 @@ export interface Message<T = unknown> {
   readonly failures: number;
   /** Whether this is the last attempt, because one more failure reaches the queue's `maxFailures`. */
   readonly lastTry: boolean;
+  /** The bundle that the message is a part of. To add a part, give it to a send as `bundle`. */
+  readonly bundle: Bundle | undefined;
+  /** For the final job of a bundle: how its parts have ended. */
+  readonly bundleCounts: BundleCounts | undefined;
   readonly sentAt: Date;
   /** All fields, such as `priority`, `follows`, `lastError` and `deadLetters`. */
   readonly details: records.Message;

@@ -1,4 +1,4 @@
-import type { Client, Duration, Handler, WorkOptions } from "./index.js";
+import type { BundleName, BundleStatus, Client, Duration, Handler, WorkOptions } from "./index.js";
 
 /**
  * Starts a single node with an empty data directory. It runs the program or command in HOLDFASTD, or else the
@@ -23,6 +23,15 @@ export interface TestServer {
   fireAll(queue: string): Promise<number>;
   /** Runs a worker until no message is ready or leased. One that fails is scheduled. */
   drain<T = unknown>(queue: string, handler: Handler<T>, options?: DrainOptions): Promise<void>;
+  /**
+   * Drains several queues in turn until all are idle, and resolves to the bundle's status. `handlers` has a handler for
+   * each queue that gets parts, and one for the bundle's queue, which gets the final job.
+   */
+  drainBundle<Bodies extends Record<string, unknown>>(
+    bundle: BundleName,
+    handlers: { [Name in keyof Bodies]: Handler<Bodies[Name]> },
+    options?: DrainOptions,
+  ): Promise<BundleStatus>;
   /** Closes the client, kills the node and deletes its data. */
   close(): Promise<void>;
 }

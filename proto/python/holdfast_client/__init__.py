@@ -3,6 +3,7 @@
 from . import errors, records
 from ._async import AsyncClient, AsyncQueue, AsyncTopic
 from ._async_worker import AsyncConsumer
+from ._bundle import AsyncBundle, Bundle, BundleCounts
 from ._calls import CancelReport
 from ._core.job import WorkOptions
 from ._error import HandlersAbandoned
@@ -61,9 +62,10 @@ from .errors import (
 )
 
 # END imported errors
-from .records import JobState
+from .records import BundleState, JobState
 
 __all__ = [
+    "AsyncBundle",
     "AsyncClient",
     "AsyncConsumer",
     "AsyncMessage",
@@ -71,6 +73,9 @@ __all__ = [
     "AsyncTopic",
     "AttributeValue",
     "BaseMessage",
+    "Bundle",
+    "BundleCounts",
+    "BundleState",
     "CancelReport",
     "Client",
     "ClientOptions",

@@ -7,6 +7,7 @@ from . import _calls as calls
 from . import _job_calls as job_calls
 from . import _topic_calls as topic_calls
 from ._async_worker import AsyncConsumer, AsyncHandler, TaskPool, serve, stop
+from ._bundle import AsyncBundle, bundles
 from ._core.job import Policy, WorkOptions
 from ._executor import running_workers
 from ._message import AsyncMessage, tx
@@ -87,6 +88,11 @@ class AsyncQueue(calls.Named, AsyncCaller):
     remove_recurring = awaitable(calls.remove_recurring)
     set_push = awaitable(calls.set_push)
     remove_push = awaitable(calls.remove_push)
+    bundles = awaitable(bundles)
+
+    def bundle(self, name: str) -> AsyncBundle:
+        """A handle for a bundle whose final job goes to this queue. This does not open it."""
+        return AsyncBundle(self._runner, self.name, name)
 
     async def receive(
         self, *, max: int = 1, wait: Duration = 0, lease: Duration | None = None, filter: str | None = None

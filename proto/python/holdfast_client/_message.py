@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Any, Literal, TypedDict, Unpack, cast
 
 from . import records
+from ._bundle import AsyncBundle, Bundle, BundleCounts
 from ._core.call import Request
 from ._core.job import Job
 from ._core.repeat import unknown
@@ -103,6 +104,19 @@ class BaseMessage(Caller):
         """Why the worker has cancelled the handler, or None if it has not."""
         cancellation = self._job.cancellation if self._job else None
         return cast(CancelCause, cancellation.name.lower()) if cancellation else None
+
+    @property
+    def bundle_counts(self) -> BundleCounts | None:
+        """For the final job of a bundle: how its parts have ended. Otherwise None."""
+        match self.attributes:
+            case {
+                "bundle": str(name),
+                "bundle_succeeded": int(succeeded),
+                "bundle_dead": int(dead),
+                "bundle_removed": int(removed),
+            }:
+                return BundleCounts(name, succeeded, dead, removed)
+        return None
 
     @property
     def sent_at(self) -> datetime:
@@ -275,6 +289,12 @@ class Message(BaseMessage):
             self._events.append(threading.Event())
         return self._events[0]
 
+    @property
+    def bundle(self) -> Bundle | None:
+        """The bundle that the message is a part of. To add a part, give it to a send as `bundle=`."""
+        name = self._fields.get(Field.BUNDLE)
+        return Bundle(self._runner, self._fields[Field.BUNDLE_QUEUE], name) if name else None
+
     ack = blocking(ack)
     fail = blocking(fail)
     release = blocking(release)
@@ -287,6 +307,12 @@ class AsyncMessage(BaseMessage):
     """A message that an `AsyncClient` received."""
 
     __slots__ = ()
+
+    @property
+    def bundle(self) -> AsyncBundle | None:
+        """The bundle that the message is a part of. To add a part, give it to a send as `bundle=`."""
+        name = self._fields.get(Field.BUNDLE)
+        return AsyncBundle(self._runner, self._fields[Field.BUNDLE_QUEUE], name) if name else None
 
     ack = awaitable(ack)
     fail = awaitable(fail)

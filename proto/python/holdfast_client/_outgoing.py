@@ -4,13 +4,20 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
-from typing import Any, TypedDict, Unpack
+from typing import Any, Protocol, TypedDict, Unpack
 
 from ._hooks import Hooks
 from ._spec import Field
 from ._values import AttributeValue, Duration, Fields, milliseconds, unix_ms
 
 Body = bytes | bytearray | memoryview | str
+
+
+class BundleName(Protocol):
+    """What a send needs of a `Bundle` or an `AsyncBundle`."""
+
+    queue: str
+    name: str
 
 
 class SendOptions(TypedDict, total=False):
@@ -39,6 +46,8 @@ class SendOptions(TypedDict, total=False):
     """A 32-bit priority, instead of `priority`. The lowest is delivered first."""
     ttl: Duration | None
     """The time until the message expires, counted from when it first becomes ready."""
+    bundle: BundleName | None
+    """The bundle that the message becomes a part of, from `Queue.bundle` or `Message.bundle`."""
 
 
 _PLAIN = {
@@ -82,6 +91,10 @@ def entry(body: Body | None, options: SendOptions) -> Fields:
             fields[_DURATIONS[name]] = milliseconds(value, name)
         elif name == "deliver_at":
             fields[Field.DELIVER_AT] = unix_ms(value, name)
+        elif name == "bundle":
+            if isinstance(value, str):
+                raise TypeError(f"bundle is a handle, such as queue.bundle({value!r}), not a name")
+            fields[Field.BUNDLE], fields[Field.BUNDLE_QUEUE] = value.name, value.queue
         elif name == "attributes":
             fields.setdefault(Field.ATTRIBUTES, {}).update(value)
         elif name in ("key", "keys"):

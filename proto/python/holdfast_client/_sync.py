@@ -6,6 +6,7 @@ from typing import Self, Unpack
 from . import _calls as calls
 from . import _job_calls as job_calls
 from . import _topic_calls as topic_calls
+from ._bundle import Bundle, bundles
 from ._core.job import Policy, WorkOptions
 from ._executor import stop_workers
 from ._message import Message, tx
@@ -82,6 +83,11 @@ class Queue(calls.Named, SyncCaller):
     remove_recurring = blocking(calls.remove_recurring)
     set_push = blocking(calls.set_push)
     remove_push = blocking(calls.remove_push)
+    bundles = blocking(bundles)
+
+    def bundle(self, name: str) -> Bundle:
+        """A handle for a bundle whose final job goes to this queue. This does not open it."""
+        return Bundle(self._runner, self.name, name)
 
     def receive(
         self, *, max: int = 1, wait: Duration = 0, lease: Duration | None = None, filter: str | None = None

@@ -3,13 +3,14 @@
 import asyncio
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from datetime import timedelta
 from typing import Self
 
 from ._async import AsyncClient
 from ._async_worker import AsyncHandler
+from ._bundle import BaseBundle
 from ._executor import stop_workers
 from ._message import BaseMessage
 from ._settings import ClientOptions, Redirection, redirections
@@ -19,7 +20,7 @@ from ._thread_pool import Handler
 from ._values import AttributeValue, Duration, seconds
 from ._verdict import find_verdict
 from .errors import InFlight, InvalidArgument, MessageNotFound
-from .records import MessageState, ModifyKind
+from .records import BundleInfo, MessageState, ModifyKind
 
 POLL = 0.01
 VARIABLES = tuple(
@@ -142,6 +143,41 @@ class Server:
             if not worker.cancelled():
                 worker.result()
         failures.raise_first()
+
+    def drain_bundle(
+        self,
+        bundle: BaseBundle,
+        handlers: Mapping[str, Handler],
+        *,
+        strict: bool = False,
+        timeout: Duration = timedelta(seconds=30),
+    ) -> BundleInfo:
+        """Drain several queues in turn until all are idle, and return the bundle's status.
+
+        `handlers` has a handler for each queue that gets parts, and one for the bundle's queue, which gets the final
+        job. The bundle stays closed if a part is dead or scheduled.
+        """
+        deadline = time.monotonic() + seconds(timeout, "timeout")
+        while busy := [queue for queue in handlers if self._busy(queue, deadline)]:
+            for queue in busy:
+                self.drain(queue, handlers[queue], strict=strict, timeout=max(deadline - time.monotonic(), 0))
+        return self.client.queue(bundle.queue).bundle(bundle.name).status()
+
+    async def drain_bundle_async(
+        self,
+        bundle: BaseBundle,
+        handlers: Mapping[str, AsyncHandler],
+        *,
+        strict: bool = False,
+        timeout: Duration = timedelta(seconds=30),
+    ) -> BundleInfo:
+        """Like `drain_bundle`, for async handlers."""
+        deadline = time.monotonic() + seconds(timeout, "timeout")
+        while busy := [queue for queue in handlers if await asyncio.to_thread(self._busy, queue, deadline)]:
+            for queue in busy:
+                left = max(deadline - time.monotonic(), 0)
+                await self.drain_async(queue, handlers[queue], strict=strict, timeout=left)
+        return await asyncio.to_thread(self.client.queue(bundle.queue).bundle(bundle.name).status)
 
     def _busy(self, queue: str, deadline: float) -> bool:
         stats = self.client.queue(queue).stats()

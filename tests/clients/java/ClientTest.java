@@ -4,6 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import example.holdfast.Bundle;
+import example.holdfast.BundleCounts;
 import example.holdfast.Holdfast;
 import example.holdfast.HoldfastException;
 import example.holdfast.Later;
@@ -120,6 +122,24 @@ class ClientTest {
         var error = assertThrows(AssertionError.class,
                 () -> node.drainStrict("q", message -> assertEquals("bob", message.text())));
         assertTrue(error.getCause().getMessage().contains("ann"), error.getMessage());
+    }
+
+    @Test
+    void drainBundleRunsAddedPartsAndTheFinalJob(TestNode node) throws InterruptedException {
+        Bundle bundle = create(node.client()).bundle("import");
+        Holdfast.Queue rows = node.client().queue("rows");
+        rows.create();
+        bundle.open();
+        rows.send(Outgoing.text("folder").partOf(bundle));
+        bundle.close(Outgoing.text("final"));
+        List<BundleCounts> counts = new CopyOnWriteArrayList<>();
+        var status = node.drainBundleStrict(bundle, Map.of("q", job -> counts.add(job.bundleCounts()), "rows", row -> {
+            if (row.text().equals("folder")) {
+                row.finish(rows.txSend(Outgoing.text("file").partOf(row.bundle())));
+            }
+        }));
+        assertEquals(Wire.BundleState.FINISHED, status.state());
+        assertEquals(List.of(new BundleCounts("import", 2, 0, 0)), counts);
     }
 
     @RepeatedTest(2)

@@ -218,3 +218,20 @@ scenario("a strict drain reports an unexpected error, and no verdict", { retryIn
   await server.drain("q", () => Promise.reject(new Later("1h")), { strict: true });
   assert.equal((await queue.stats()).scheduled, 1);
 });
+
+scenario("a bundle drains with added parts and its final job", {}, async (queue, server) => {
+  const rows = server.client.queue("rows");
+  await rows.create();
+  const bundle = queue.bundle("import");
+  await bundle.open();
+  await rows.send("folder", { bundle });
+  await bundle.close({ body: "final" });
+  const counts = [];
+  const handlers = {
+    q: (job) => counts.push(job.bundleCounts),
+    rows: (row) => row.text() === "folder" && row.finish({ send: [{ body: "file", bundle: row.bundle }] }),
+  };
+  assert.equal((await server.drainBundle(bundle, handlers, { strict: true })).state, "finished");
+  assert.deepEqual(counts, [{ bundle: "import", succeeded: 2, dead: 0, removed: 0 }]);
+  await assert.rejects(rows.send("x", { bundle: "import" }), naming("queue.bundle"));
+});

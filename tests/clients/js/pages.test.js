@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { startServer } from "holdfast-client/testing";
 
@@ -51,6 +52,13 @@ test("long job", async (t) => {
 
 test("outbox", async (t) => {
   await run(t, ["examples/outbox.mjs"], "2 messages are ready\n");
+});
+
+test("an import as a bundle", async (t) => {
+  const client = await run(t, ["bundle-import.js"], "build the index 4 rows\n");
+  assert.equal((await client.queue("rows").stats()).failed, 1);
+  assert.equal((await client.queue("imports").stats()).ackedTotal, 1);
+  assert.ok(readFileSync("bundle-import.ts", "utf8").split("\n").length <= 30);
 });
 
 test("a web page with a job's progress, its result and a cancel button", async (t) => {

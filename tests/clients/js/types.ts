@@ -2,6 +2,7 @@
 
 import { Client, HoldfastError, type Message, QueueFull, QueueNotFound } from "holdfast-client";
 import { tracing } from "holdfast-client/otel";
+import { startServer } from "holdfast-client/testing";
 
 const client = new Client({ hooks: tracing() });
 const mail = client.queue<{ to: string }>("mail");
@@ -13,7 +14,11 @@ for (const result of await mail.sendBatch([{ json: { to: "ann" } }, { body: "tex
 export const retryAfter = (error: QueueFull | QueueNotFound) => (error instanceof QueueFull ? 0 : error.retryAfter);
 (await client.ops.peek({ queue: "mail" })).messages[0].sentAt?.getTime();
 export const timedOut = (await mail.wait({ key: "k", timeout: "1m" })).attempts[0].outcome === "timedOut";
+const server = await startServer();
+await server.drainBundle(mail.bundle("b"), { mail: (message: Message<{ to: string }>) => message.json().to, log() {} });
 
+// @ts-expect-error: a bundle is given by its handle
+await mail.send("text", { bundle: "b" });
 // @ts-expect-error: a job in this state has not ended
 await mail.finished({ state: "running" });
 // @ts-expect-error: not the queue's type

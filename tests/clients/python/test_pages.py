@@ -68,3 +68,11 @@ def test_long_job(holdfast):
 
 def test_outbox(holdfast):
     assert subprocess.check_output([sys.executable, EXAMPLES / "outbox.py"], timeout=120) == b"2 messages are ready\n"
+
+
+def test_an_import_as_a_bundle(holdfast):
+    program = ROOT / "docs/examples/bundle_import.py"
+    output = subprocess.check_output([sys.executable, program], timeout=120, text=True)
+    assert "] 1 dead" in output and output.count("build the index") == 1, output
+    assert output.endswith("succeeded=4, dead=0, removed=0)\n"), output
+    assert len(program.read_text().splitlines()) < 30

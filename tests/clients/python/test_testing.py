@@ -1,5 +1,6 @@
 """The helpers for users' tests."""
 
+import asyncio
 import os
 
 import holdfast_client as hf
@@ -71,3 +72,29 @@ def test_a_strict_drain_raises_unexpected_errors(holdfast, drain):
     jobs.send("bug")
     with pytest.raises(pytest.fail.Exception, match="a false assertion"):
         drain(handle, strict=True)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_bundle_drains_with_added_parts_and_its_final_job(holdfast, is_async):
+    imports, rows = holdfast.client.queue("imports"), holdfast.client.queue("rows")
+    imports.create()
+    rows.create()
+    bundle, counts = imports.bundle("import"), []
+    bundle.open()
+    rows.send("folder", bundle=bundle)
+    bundle.close("final")
+
+    def added(message):
+        return [hf.Outgoing("file", bundle=message.bundle)] if message.text() == "folder" else []
+
+    async def expand(message):
+        await message.finish(send=added(message))
+
+    handlers = {"imports": lambda job: counts.append(job.bundle_counts), "rows": lambda m: m.finish(send=added(m))}
+    if is_async:
+        status = asyncio.run(holdfast.drain_bundle_async(bundle, handlers | {"rows": expand}, strict=True))
+    else:
+        status = holdfast.drain_bundle(bundle, handlers, strict=True)
+    assert (status.state, counts) == (hf.BundleState.FINISHED, [hf.BundleCounts("import", 2, 0, 0)])
+    with pytest.raises(TypeError, match="not a name"):
+        rows.send("x", bundle="import")

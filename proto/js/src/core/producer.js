@@ -6,7 +6,7 @@
 "use strict";
 
 const { randomFillSync } = require("#platform").crypto;
-const { InvalidArgument, NoLeader, Timeout, TooLarge } = require("../../generated/errors.js");
+const { InvalidArgument, NoLeader, Timeout, TooLarge, Unsupported } = require("../../generated/errors.js");
 const { Limit, Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
 const { after, Call, rejection } = require("./call.js");
@@ -75,6 +75,16 @@ process.on("beforeExit", () => {
     producer.closeSession();
   }
 });
+
+/**
+ * Whether a whole request may have been rejected because of one message, or of the bundle that it joins.
+ * @param {HoldfastError} error
+ */
+function blamesOneEntry(error) {
+  return (
+    error.element === "bundle_queue" || [InvalidArgument, TooLarge, Unsupported].some((type) => error instanceof type)
+  );
+}
 
 class Producer {
   /** @type {Part[]} */
@@ -214,7 +224,7 @@ class Producer {
     }
     if (isSessionGone(error)) {
       this.#putBack(parts);
-    } else if (parts.length > 1 && (error instanceof InvalidArgument || error instanceof TooLarge)) {
+    } else if (parts.length > 1 && blamesOneEntry(error)) {
       // One invalid message rejects its whole request. Find it, so that the others do not fail with it.
       this.#putBack(parts.map((part) => ({ ...part, alone: true })));
     } else {

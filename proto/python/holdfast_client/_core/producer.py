@@ -65,6 +65,12 @@ class Session:
         return self.next - next(iter(self.unanswered), self.next) < Limit.SESSION_WINDOW - 1
 
 
+def blames_one_entry(error: HoldfastError) -> bool:
+    """Whether a whole request may have been rejected because of one message, or of the bundle that it joins."""
+    invalid = isinstance(error, errors.InvalidArgument | errors.TooLarge | errors.Unsupported)
+    return invalid or error.element == "bundle_queue"
+
+
 class Producer:
     def __init__(self, dispatcher: Dispatcher) -> None:
         self._dispatcher = dispatcher
@@ -168,7 +174,7 @@ class Producer:
             self._session = None
         if ends_session(error):
             self._put_back(parts)
-        elif len(parts) > 1 and isinstance(error, errors.InvalidArgument | errors.TooLarge):
+        elif len(parts) > 1 and blames_one_entry(error):
             # One invalid message rejects its whole request. Find it, so that the others do not fail with it.
             for part in parts:
                 part.alone = True

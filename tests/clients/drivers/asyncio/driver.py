@@ -103,6 +103,8 @@ async def run(command):
         case "finished":
             jobs = await target.finished(**common.finished_arguments(command))
             return {"jobs": list(map(common.describe_job, jobs))}
+        case "bundle":
+            return common.describe_bundle(command["action"], await common.call_bundle(target, command))
         case "tx":
             await client.tx(ack=[received[command["receipt"]]], send=[outgoing(command["message"], command["to"])])
         case "reschedule":

@@ -92,7 +92,8 @@ static json_t *batch(const char *queue, const json_t *messages, struct hf_error 
         outgoing_read(json_array_get(messages, i), &outgoing[i]);
         entries[i] = outgoing[i].entry;
     }
-    if (hf_send_batch(client, queue, entries, count, results, error) != HF_OK) {
+    if (hf_send_parts(client, queue, &outgoing[0].part_of, entries, count, results,
+                      error) != HF_OK) {
         return NULL;
     }
     list = json_array();
@@ -137,7 +138,8 @@ static json_t *receive(const char *queue, const json_t *command, struct hf_error
     }
     list = json_array();
     for (size_t i = 0; i < got->count; i++) {
-        json_array_append_new(list, message_json(&got->items[i]));
+        json_array_append_new(list, bundles_add_part_of(message_json(&got->items[i]),
+                                                        hf_message_part_of(got, i)));
     }
     hf_messages_free(got);
     return json_pack("{so}", "messages", list);
@@ -199,8 +201,9 @@ static void configure(const char *name, const json_t *command, struct hf_error *
 
 /* The commands that block. Their status is in `error`. */
 static json_t *call(const char *name, const json_t *command,
-                    const struct hf_send_entry *entry, struct hf_error *error)
+                    const struct outgoing *outgoing, struct hf_error *error)
 {
+    const struct hf_send_entry *entry = &outgoing->entry;
     const char *queue = text_in(command, "queue");
 
     if (strcmp(name, "receive") == 0) {
@@ -265,9 +268,10 @@ static json_t *call(const char *name, const json_t *command,
              .kind = HF_ACK,
              .settle.receipt = bytes_of_hex(text_in(command, "receipt"))},
             {.queue = text_in(command, "to"), .kind = HF_TX_SEND, .send = *entry}};
+        const struct hf_part_of part_of[] = {[1] = outgoing->part_of};
         struct hf_tx_result results[2];
 
-        (void)hf_tx(client, items, 2, results, error);
+        (void)hf_tx_parts(client, items, part_of, 2, results, error);
     } else if (strcmp(name, "recur") == 0) {
         const struct hf_recur rule = {.key = text_in(command, "key"),
                                       .message = *entry,
@@ -300,10 +304,13 @@ static void run(json_t *command)
         outgoing_read(json_object_get(command, "message"), &outgoing);
     }
     if (strcmp(name, "send") == 0) {
-        if (hf_send_begin(client, text_in(command, "queue"), &outgoing.entry, 1,
-                          on_sent, json_incref(command), &error) != HF_OK) {
+        if (hf_send_parts_begin(client, text_in(command, "queue"), &outgoing.part_of,
+                                &outgoing.entry, 1, on_sent, json_incref(command),
+                                &error) != HF_OK) {
             on_sent(command, &error, NULL, 0);
         }
+    } else if (strcmp(name, "bundle") == 0) {
+        answer(id, &error, bundles_run(client, command, &outgoing.entry, &error));
     } else if (strcmp(name, "flood") == 0) {
         flood(command);
     } else if (strcmp(name, "work") == 0) {
@@ -315,7 +322,7 @@ static void run(json_t *command)
         worker_stop();
         answer(id, NULL, NULL);
     } else {
-        answer(id, &error, call(name, command, &outgoing.entry, &error));
+        answer(id, &error, call(name, command, &outgoing, &error));
     }
 }
 

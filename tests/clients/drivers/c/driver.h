@@ -15,6 +15,7 @@ struct outgoing {
     struct hf_send_entry entry;
     struct hf_attribute attributes[64];
     struct hf_bytes key;
+    struct hf_part_of part_of;
 };
 
 const char *text_in(const json_t *object, const char *name); /* NULL if absent */
@@ -31,6 +32,13 @@ void emit(json_t *line);
 /* Answer a command with the error, or if there is none with `result`. Takes `result`,
  * which may be NULL. */
 void answer(int64_t id, const struct hf_error *error, json_t *result);
+
+/* ---- bundles.c ---- */
+
+json_t *bundles_run(struct hf_client *client, const json_t *command,
+                    const struct hf_send_entry *final_job, struct hf_error *error);
+/* Add the bundle of a received message to its description, which is returned. */
+json_t *bundles_add_part_of(json_t *message, struct hf_part_of of);
 
 /* ---- jobs.c ---- */
 

@@ -76,6 +76,7 @@ static struct hf_attribute attribute_read(const json_t *triple)
 
 void outgoing_read(const json_t *message, struct outgoing *out)
 {
+    const json_t *bundle = json_object_get(message, "bundle");
     const json_t *attributes = json_object_get(message, "attributes");
 
     out->key = optional_text(message, "key");
@@ -91,6 +92,9 @@ void outgoing_read(const json_t *message, struct outgoing *out)
         .priority = (unsigned)number_in(message, "priority"),
         .has_delay = json_object_get(message, "delay_ms") != NULL,
         .delay_ms = number_in(message, "delay_ms")};
+    out->part_of = (struct hf_part_of){
+        .bundle_queue = hf_text(json_string_value(json_array_get(bundle, 0))),
+        .bundle = hf_text(json_string_value(json_array_get(bundle, 1)))};
     for (size_t i = 0; i < json_array_size(attributes); i++) {
         out->attributes[i] = attribute_read(json_array_get(attributes, i));
     }

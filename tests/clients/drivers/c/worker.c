@@ -34,7 +34,8 @@ static int64_t now_ms(void)
 static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
                                   const struct hf_message *m)
 {
-    json_t *message = message_json(m);
+    json_t *message =
+        bundles_add_part_of(message_json(m), hf_consumer_part_of(consumer));
 
     (void)ctx;
     worker.has_begun = true;

@@ -45,6 +45,7 @@ func main() {
 	provider := sdk.NewTracerProvider(sdk.WithSyncer(spanPrinter{d}))
 	timeout := millis(must(strconv.Atoi(os.Args[len(os.Args)-1]))).duration()
 	d.client = must(holdfast.New(holdfast.Options{Timeout: timeout, Hooks: d.hooks(provider)}))
+	bundleClient = d.client
 	d.tracer = provider.Tracer("driver")
 	d.working, d.stop = context.WithCancel(context.Background())
 	d.terminated = terminated
@@ -159,6 +160,8 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 		return describeJob(queue.Wait(ctx, c.target(), c.Timeout.duration()))
 	case "finished":
 		return finished(ctx, queue, c)
+	case "bundle":
+		return runBundle(ctx, queue, c)
 	case "tx":
 		_, err = d.client.Tx(ctx, d.message(c.Receipt).TxAck(), d.forward(c))
 	case "reschedule":

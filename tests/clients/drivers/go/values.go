@@ -33,6 +33,10 @@ type command struct {
 	Revoke, Report               bool
 	Limit                        int
 
+	Action, Name string
+	OnDead       string `json:"on_dead"`
+	CloseWithin  millis `json:"close_within_ms"`
+
 	IncludeReady    bool  `json:"include_ready"`
 	IsolateSuspects *bool `json:"isolate_suspects"`
 
@@ -52,6 +56,7 @@ type message struct {
 	Body, Tag, Key, Group string
 	Attributes            [][3]string
 	Priority              uint32
+	Bundle                []string
 
 	DedupID string  `json:"dedup_id"`
 	Delay   *millis `json:"delay_ms"`
@@ -72,6 +77,9 @@ func (m message) options() []holdfast.SendOption {
 	}
 	if m.Key != "" {
 		options = append(options, holdfast.Key(m.Key))
+	}
+	if m.Bundle != nil {
+		options = append(options, holdfast.PartOf(bundleClient.Queue(m.Bundle[0]).Bundle(m.Bundle[1])))
 	}
 	if m.Delay != nil {
 		options = append(options, holdfast.Delay(m.Delay.duration()))
@@ -119,10 +127,17 @@ func describeMessage(m *holdfast.Message) object {
 	for name, value := range m.Attributes {
 		attributes = append(attributes, describeValue(name, value))
 	}
-	return object{
+	described := object{
 		"id": m.ID.String(), "receipt": hex.EncodeToString(m.Receipt), "body": hex.EncodeToString(m.Body),
 		"attributes": attributes, "deliveries": m.Deliveries, "failures": m.Failures,
 	}
+	if bundle := m.PartOf(); bundle != nil {
+		described["bundle"] = []string{bundle.Queue(), bundle.Name()}
+	}
+	if counts, ok := m.BundleCounts(); ok {
+		described["bundle_counts"] = []any{counts.Bundle, counts.Succeeded, counts.Dead, counts.Removed}
+	}
+	return described
 }
 
 func describeError(err error) object {

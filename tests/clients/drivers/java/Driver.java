@@ -69,6 +69,7 @@ public final class Driver {
                 }
             }
         }).build();
+        Bundles.client = client;
     }
 
     public static void main(String[] arguments) throws IOException, InterruptedException {
@@ -178,6 +179,9 @@ public final class Driver {
             }
             case "finished" -> {
                 return Map.of("jobs", queue.finished(Values.finished(c)).stream().map(Values::describe).toList());
+            }
+            case "bundle" -> {
+                return Bundles.run(queue, message, c);
             }
             case "tx" -> client.tx(received.get(receipt).txAck(), forward(c));
             case "reschedule" -> queue.reschedule(key, Values.millis(c, "delay_ms"));

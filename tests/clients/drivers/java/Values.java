@@ -11,6 +11,7 @@ import example.holdfast.wire.Wire;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -44,6 +45,10 @@ final class Values {
         out = m.has("key") ? out.key(text(m, "key")) : out;
         out = m.has("priority") ? out.priority(number(m, "priority")) : out;
         out = m.has("delay_ms") ? out.delay(millis(m, "delay_ms")) : out;
+        if (m.has("bundle")) {
+            JsonArray names = m.getAsJsonArray("bundle");
+            out = out.partOf(Bundles.client.queue(names.get(0).getAsString()).bundle(names.get(1).getAsString()));
+        }
         for (JsonElement attribute : m.has("attributes") ? m.getAsJsonArray("attributes") : new JsonArray()) {
             JsonArray parts = attribute.getAsJsonArray();
             String value = parts.get(2).getAsString();
@@ -85,8 +90,18 @@ final class Values {
 
     static Map<String, Object> describe(Message message) {
         var attributes = message.attributes().entrySet().stream().map(e -> describe(e.getKey(), e.getValue())).toList();
-        return Map.of("id", message.id(), "receipt", receipt(message), "body", HEX.formatHex(message.body()),
-                "attributes", attributes, "deliveries", message.deliveries(), "failures", message.failures());
+        Map<String, Object> described = new HashMap<>(Map.of(
+                "id", message.id(), "receipt", receipt(message), "body", HEX.formatHex(message.body()),
+                "attributes", attributes, "deliveries", message.deliveries(), "failures", message.failures()));
+        if (message.bundle() != null) {
+            described.put("bundle", List.of(message.bundle().queue(), message.bundle().name()));
+        }
+        var counts = message.bundleCounts();
+        if (counts != null) {
+            described.put("bundle_counts",
+                    List.<Object>of(counts.bundle(), counts.succeeded(), counts.dead(), counts.removed()));
+        }
+        return described;
     }
 
     private static List<String> describe(String name, Object value) {

@@ -42,9 +42,10 @@ const PARSERS = {
   bytes,
 };
 
-function outgoing({ body, attributes, tag, key, group, priority, dedup_id: dedupId, delay_ms: delay }) {
+function outgoing({ body, attributes, tag, key, group, priority, dedup_id: dedupId, delay_ms: delay, bundle: names }) {
   const values = attributes && Object.fromEntries(attributes.map(([name, type, text]) => [name, PARSERS[type](text)]));
-  return { body: bytes(body), attributes: values, tag, key, group, priority, dedupId, delay };
+  const bundle = names && plain.client.queue(names[0]).bundle(names[1]);
+  return { body: bytes(body), attributes: values, tag, key, group, priority, dedupId, delay, bundle };
 }
 
 function describeAttribute([name, value]) {
@@ -58,9 +59,40 @@ function describeAttribute([name, value]) {
   return [name, typeof value === "boolean" ? "bool" : numeric, String(value)];
 }
 
-function describe({ id, receipt, body, attributes, deliveries, failures }) {
+function describe({ id, receipt, body, attributes, deliveries, failures, bundle, bundleCounts: counts }) {
   const described = Object.entries(attributes).map(describeAttribute);
-  return { id, receipt, body: body.toString("hex"), attributes: described, deliveries, failures };
+  return {
+    id,
+    receipt,
+    body: body.toString("hex"),
+    attributes: described,
+    deliveries,
+    failures,
+    bundle: bundle && [bundle.queue, bundle.name],
+    bundle_counts: counts && [counts.bundle, counts.succeeded, counts.dead, counts.removed],
+  };
+}
+
+function describeBundle({ bundle, state, total, pending, succeeded, dead, removed }) {
+  return { name: bundle, state, counts: [total, pending, succeeded, dead, removed] };
+}
+
+async function runBundle(queue, { action, name, limit, message, on_dead: onDead, close_within_ms: closeWithin }) {
+  const bundle = queue.bundle(name);
+  switch (action) {
+    case "open":
+      return { created: await bundle.open({ onDead, closeWithin }) };
+    case "close":
+      return bundle.close(message && outgoing(message));
+    case "cancel":
+      return bundle.cancel();
+    case "parts":
+      return { parts: (await bundle.parts({ limit })).map((part) => [part.id, part.queue, part.isDead]) };
+    case "list":
+      return { bundles: (await queue.bundles({ after: name, limit })).map(describeBundle) };
+    default:
+      return describeBundle(await bundle.status());
+  }
 }
 
 function describeJob({ id, state, result, progress, attempts }) {
@@ -212,6 +244,8 @@ async function run(command) {
         jobs: (await queue.finished({ key, state, limit, before: before && new Date(before) })).map(describeJob),
       };
     }
+    case "bundle":
+      return runBundle(queue, command);
     case "tx":
       return void (await client.tx({
         ack: [received.get(command.receipt)],

@@ -8,6 +8,7 @@ import sys
 import threading
 import time
 from contextlib import suppress
+from dataclasses import astuple
 from datetime import UTC, datetime, timedelta
 
 import holdfast_client as holdfast
@@ -41,6 +42,9 @@ def message_arguments(message):
     arguments = {name: message.get(name) for name in ("tag", "key", "group", "dedup_id", "priority")}
     if "delay_ms" in message:
         arguments["delay"] = ms(message["delay_ms"])
+    if "bundle" in message:
+        queue, name = message["bundle"]
+        arguments["bundle"] = Clients.plain.queue(queue).bundle(name)
     if "attributes" in message:
         arguments["attributes"] = {name: PARSERS[kind](value) for name, kind, value in message["attributes"]}
     return arguments | {"body": bytes.fromhex(message["body"])}
@@ -59,7 +63,7 @@ def describe_attribute(name, value):
 
 
 def describe(message):
-    return {
+    described = {
         "id": message.id,
         "receipt": message.receipt.hex(),
         "body": message.body.hex(),
@@ -67,6 +71,41 @@ def describe(message):
         "deliveries": message.deliveries,
         "failures": message.failures,
     }
+    if message.bundle:
+        described["bundle"] = [message.bundle.queue, message.bundle.name]
+    if message.bundle_counts:
+        described["bundle_counts"] = astuple(message.bundle_counts)
+    return described
+
+
+def call_bundle(queue, command):
+    """Make the call of the command `bundle`. With asyncio, the caller awaits what this returns."""
+    bundle = queue.bundle(command["name"])
+    match command["action"]:
+        case "open":
+            close_within = ms(command["close_within_ms"]) if "close_within_ms" in command else None
+            return bundle.open(on_dead=command.get("on_dead", "wait"), close_within=close_within)
+        case "close" if "message" in command:
+            return bundle.close(**message_arguments(command["message"]))
+        case "parts":
+            return bundle.parts(limit=command["limit"])
+        case "list":
+            return queue.bundles(after=command["name"], limit=command["limit"])
+    return getattr(bundle, command["action"])()
+
+
+def describe_bundle(action, value):
+    match action:
+        case "open":
+            return {"created": value}
+        case "parts":
+            return {"parts": [[part.id, part.queue, part.is_dead] for part in value]}
+        case "list":
+            return {"bundles": [describe_bundle("status", each) for each in value]}
+        case "status":
+            counts = [value.total, value.pending, value.succeeded, value.dead, value.removed]
+            return {"name": value.bundle, "state": value.state.name.lower(), "counts": counts}
+    return None
 
 
 def describe_job(job):
@@ -166,7 +205,8 @@ class Clients:
 
     def __init__(self, kind):
         self.kind, self.timeout = kind, ms(int(sys.argv[-1]))
-        self.all = [kind(timeout=self.timeout)]
+        Clients.plain = kind(timeout=self.timeout)
+        self.all = [Clients.plain]
 
     def of(self, command):
         if command.get("trace") and len(self.all) == 1:

@@ -110,6 +110,8 @@ def run(command):
         case "finished":
             jobs = target.finished(**common.finished_arguments(command))
             return {"jobs": list(map(common.describe_job, jobs))}
+        case "bundle":
+            return common.describe_bundle(command["action"], common.call_bundle(target, command))
         case "tx":
             client.tx(ack=[received[command["receipt"]]], send=[outgoing(command["message"], command["to"])])
         case "reschedule":

@@ -118,6 +118,7 @@ final class Errors {
 
     /** Whether a whole request may have been rejected for a fault in one entry. */
     static boolean blamesOneEntry(Throwable error) {
-        return has(error, Status.INVALID_ARGUMENT, Status.TOO_LARGE, Status.UNSUPPORTED);
+        return has(error, Status.INVALID_ARGUMENT, Status.TOO_LARGE, Status.UNSUPPORTED)
+                || error instanceof HoldfastException e && e.detail().element().equals("bundle_queue");
     }
 }

@@ -237,6 +237,16 @@ public final class Holdfast implements AutoCloseable {
             return jobs.finished(options);
         }
 
+        /** Returns a handle for a bundle whose final job goes to this queue. This does not open the bundle. */
+        public Bundle bundle(String bundleName) {
+            return new Bundle(Holdfast.this, name, Objects.requireNonNull(bundleName));
+        }
+
+        /** Lists up to {@code limit} bundles (at most 1,000) whose names come after {@code after}, which may be null. */
+        public List<Wire.BundleInfo> bundles(String after, int limit) {
+            return ops.bundleList(new Wire.BundleListRequest().queue(name).after(after).limit(limit)).bundles();
+        }
+
         /**
          * Removes the scheduled messages with a key. Throws MessageNotFound, InFlight or InvalidArgument if the
          * message is gone, leased or ready.

@@ -78,6 +78,22 @@ public final class Message {
         return record.lastTry();
     }
 
+    /** The bundle that the message is a part of, or null. To add a part, give it to {@link Outgoing#partOf}. */
+    public Bundle bundle() {
+        return record.bundle().isEmpty() ? null : new Bundle(client, record.bundleQueue(), record.bundle());
+    }
+
+    /** For the final job of a bundle: how its parts have ended. Otherwise null. */
+    public BundleCounts bundleCounts() {
+        Map<String, Object> values = attributes();
+        if (values.get("bundle") instanceof String name && values.get("bundle_succeeded") instanceof Long succeeded
+                && values.get("bundle_dead") instanceof Long dead
+                && values.get("bundle_removed") instanceof Long removed) {
+            return new BundleCounts(name, succeeded, dead, removed);
+        }
+        return null;
+    }
+
     /** All fields of the delivery, such as its receipt and its times. */
     public Wire.Message details() {
         return record;

@@ -79,6 +79,14 @@ public final class Outgoing {
         return new Outgoing(this, entry -> entry.priority(priority));
     }
 
+    /** Makes the message a part of a bundle, which must be open or closed. With null, this has no effect. */
+    public Outgoing partOf(Bundle bundle) {
+        if (bundle == null) {
+            return this;
+        }
+        return new Outgoing(this, entry -> entry.bundle(bundle.name()).bundleQueue(bundle.queue()));
+    }
+
     /** Adds a named value: null, a boolean, a primitive number, a String or a byte array. */
     public Outgoing attribute(String name, Object value) {
         Objects.requireNonNull(name);

@@ -1,5 +1,6 @@
 package example.holdfast.testing;
 
+import example.holdfast.Bundle;
 import example.holdfast.CancelCause;
 import example.holdfast.Handler;
 import example.holdfast.Holdfast;
@@ -15,6 +16,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
@@ -115,12 +117,48 @@ public final class TestNode implements AutoCloseable {
         }
     }
 
-    private void drain(String queue, Handler handler, BooleanSupplier abort) throws InterruptedException {
-        Holdfast.Queue handle = client.queue(queue);
+    /**
+     * Drains several queues in turn until all are idle, and returns the bundle's status. It needs a handler for each
+     * queue that gets parts, and one for the bundle's queue, which gets the final job. It ignores their exceptions.
+     */
+    public Wire.BundleInfo drainBundle(Bundle bundle, Map<String, Handler> handlers) throws InterruptedException {
+        return drainBundle(bundle, handlers, false);
+    }
+
+    /** Like {@link #drainBundle(Bundle, Map)}, but fails as {@link #drainStrict} does. */
+    public Wire.BundleInfo drainBundleStrict(Bundle bundle, Map<String, Handler> handlers) throws InterruptedException {
+        return drainBundle(bundle, handlers, true);
+    }
+
+    private Wire.BundleInfo drainBundle(Bundle bundle, Map<String, Handler> handlers, boolean strict)
+            throws InterruptedException {
         long started = System.nanoTime();
-        Worker worker = handle.worker(handler).start();
+        List<String> busy;
+        while (!(busy = handlers.keySet().stream().filter(this::isBusy).toList()).isEmpty()) {
+            if (System.nanoTime() - started > PATIENCE.toNanos()) {
+                throw new AssertionError("the " + bundle + " did not drain");
+            }
+            for (String queue : busy) {
+                if (strict) {
+                    drainStrict(queue, handlers.get(queue));
+                } else {
+                    drain(queue, handlers.get(queue));
+                }
+            }
+        }
+        return client.queue(bundle.queue()).bundle(bundle.name()).status();
+    }
+
+    private boolean isBusy(String queue) {
+        Wire.QueueInfo stats = client.queue(queue).stats();
+        return stats.ready() + stats.leased() > 0;
+    }
+
+    private void drain(String queue, Handler handler, BooleanSupplier abort) throws InterruptedException {
+        long started = System.nanoTime();
+        Worker worker = client.queue(queue).worker(handler).start();
         try (worker) {
-            for (var stats = handle.stats(); stats.ready() + stats.leased() > 0; stats = handle.stats()) {
+            while (isBusy(queue)) {
                 if (abort.getAsBoolean()) {
                     break;
                 }
