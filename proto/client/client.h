@@ -59,6 +59,7 @@ struct client_answer {
         struct hf_connections connections;
     };
     struct op_reply reply; /* as it came */
+    const struct op_message *wire_messages; /* What `messages` was made of, in any kind of reply. */
     struct arena arena;
 };
 

@@ -213,8 +213,7 @@ static struct hf_part_of part_of(const struct op_message *message)
 
 struct hf_part_of hf_message_part_of(const struct hf_messages *messages, size_t which)
 {
-    return part_of(
-        &((const struct client_answer *)messages)->reply.receive.messages[which]);
+    return part_of(&((const struct client_answer *)messages)->wire_messages[which]);
 }
 
 struct hf_part_of hf_consumer_part_of(const struct hf_consumer *consumer)

@@ -13,7 +13,7 @@ void hf_messages_free(struct hf_messages *messages)
 
 int hf_message_is_last_try(const struct hf_messages *messages, size_t which)
 {
-    return ((const struct client_answer *)messages)->reply.receive.messages[which].last_try;
+    return ((const struct client_answer *)messages)->wire_messages[which].last_try;
 }
 
 static int convert_letters(const struct op_message *from, struct arena *arena,
@@ -98,6 +98,7 @@ int client_read_messages(struct client_answer *kept, const struct op_message *me
             return rc;
         }
     }
+    kept->wire_messages = messages;
     kept->messages.items = items;
     kept->messages.count = count;
     kept->messages.cursor = client_bytes((struct slice){NULL, 0});

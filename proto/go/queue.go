@@ -97,7 +97,7 @@ func (q *Queue) Cancel(ctx context.Context, key string, options ...CancelOption)
 type CancelReport struct {
 	Cancelled int
 	// Left is the number of messages with the key that are still there, and Explanation says why. Nodes of
-	// release 0.5.0 or earlier do not count them.
+	// release 0.5.0 or earlier do not count them, and below cluster level 7 the number can be too low.
 	Left        int
 	Explanation string
 }

@@ -183,7 +183,9 @@ class Worker {
       this.#slots.change(ticket, Progress.RUNNING, Progress.SUCCEEDED);
     const mayWait = succeeded && this.#queuedStarts > 0 && performance.now() - begunAt < QUICK;
     const ending = delivery.result ? { result: delivery.result } : verdict;
-    this.#thread.send({ worker: this.#id, type: "returned", receipt, ending }, mayWait ? "mayWait" : "soon");
+    // For that reason, a result must leave before another handler can block this thread.
+    const urgency = verdict.jobResult ? "now" : mayWait ? "mayWait" : "soon";
+    this.#thread.send({ worker: this.#id, type: "returned", receipt, ending }, urgency);
   };
 
   /**

@@ -100,7 +100,7 @@ export interface CancelOptions {
 
 export interface CancelReport {
   cancelled: number;
-  /** How many messages with the key are still there. Nodes of release 0.5.0 or earlier do not count them. */
+  /** How many messages with the key are still there. Below cluster level 7, the number can be too low. */
   left: number;
   /** Why they were left. */
   explanation: string;

@@ -127,7 +127,7 @@ class CancelReport:
 
     cancelled: int
     left: int
-    """How many messages with the key are still there. Nodes of release 0.5.0 or earlier do not count them."""
+    """How many messages with the key are still there. Below cluster level 7, the number can be too low."""
     explanation: str
     """Why they were left."""
 

@@ -29,6 +29,7 @@ from ._values import Fields
 from ._verdict import verdict
 from .records import SettleKind
 
+PROGRESS_DELAY = 0.1  # seconds
 CHECK_EVERY = 0.05  # how often a waiting thread looks for a cancellation
 KILL_AFTER_CANCEL = AFTER_CANCEL - 1  # early enough for a stop to release the message
 EXIT_WITHIN = 5.0  # for an idle child, when the worker ends
@@ -149,16 +150,27 @@ class ParentsJob(Job):
         super().__init__(fields, 0, 0)
         self._channel, self._sending = channel, sending
         self._settling = False
+        self._is_progress_unsent = False
 
     def report(self, settling: bool, result: Fields | None = None, outcome: Verdict | None = None) -> None:
         with self._sending:
-            self._settling = settling
+            self._settling, self._is_progress_unsent = settling, False
             self._channel.send((self.fields[Field.RECEIPT], outcome, settling, result, self.progress))
 
     def set_progress(self, text: str) -> None:
-        if text != self.progress:
-            self.progress = text
-            self.report(self._settling)
+        """A handler may call this in a loop, so a timer sends the latest text."""
+        self.progress = text
+        if not self._is_progress_unsent:
+            self._is_progress_unsent = True
+            timer = threading.Timer(PROGRESS_DELAY, self._send_progress)
+            timer.daemon = True
+            timer.start()
+
+    def _send_progress(self) -> None:
+        with self._sending:
+            if self._is_progress_unsent:  # Otherwise another report has carried it, perhaps with the outcome.
+                self._is_progress_unsent = False
+                self._channel.send((self.fields[Field.RECEIPT], None, self._settling, None, self.progress))
 
 
 def _child_main(runner: ThreadRunner, handler: Handler, channel: Connection) -> None:
