@@ -58,6 +58,11 @@ class Document(unittest.TestCase):
             self.assertIn(methods["post"]["tags"][0], tags, path)
             self.assertTrue(0 < len(methods["post"]["summary"]) <= 80, (path, methods["post"]["summary"]))
 
+    def test_a_body_is_required_if_one_of_several_fields_is(self):
+        paths = openapi()["paths"]
+        for name, required in ("freeze", True), ("frozen-export", True), ("send", True), ("queue-list", False):
+            self.assertEqual(paths[f"/v1/{name}"]["post"]["requestBody"]["required"], required, name)
+
     def test_it_refers_to_nothing_outside_itself(self):
         document = openapi()
         text = json.dumps(document)

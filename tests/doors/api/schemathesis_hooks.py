@@ -18,7 +18,8 @@ UNSTATED_RULES = [
     r"has a (name|string) of \d+ bytes",
     r"NUL byte in object key",
     # Strings with a syntax of their own.
-    r"^(filter|where|cron|zone|retry_steps|retry|pattern|cursor|url|content_type|reject_on)$",
+    r"^(filter|where|cron|zone|retry_steps|retry|pattern|cursor|url|content_type|reject_on|feature)$",
+    r"retry\.steps must be",  # A publish names the subscriber as the element.
     # Relations between values, and between query parameters.
     r"must be later than from|exceed the total|grant it with the scope \*",
     r"delete_unused_after must be at least|retention must be from|unique_label must name",
@@ -67,6 +68,13 @@ def seed():
     call("recur-set", queue="seeded-own", key="k", every="1h", template=entry | {"retry_policy": {"max": "1m"}})
     call("settle", queue="seeded", kind="reject", entries=[{"receipt": receipt(), "reason": "seeded"}])
     call("redrive-start", queue="seeded-dead")
+    call("bundle-open", queue="seeded", bundle="seeded")
+    call("send", queue="seeded", entries=[entry | {"delay": "1h", "bundle": "seeded"}])
+    call("queue-create", queue="seeded-frozen")
+    call("topic-create", topic="seeded-frozen")
+    call("send", queue="seeded-frozen", entries=[entry])
+    call("freeze", queue="seeded-frozen")
+    call("freeze", topic="seeded-frozen")
 
 
 def receipt():
@@ -93,9 +101,11 @@ def redirect(path, fields):
         fields[name] = prefix + fields[name][:50]
     elif path == "/v1/policy-set":
         fields["pattern"] = (fields["pattern"] if len(fields["pattern"]) < 150 else "x") + ",!seeded*"
+    elif path in ("/v1/freeze", "/v1/frozen-export"):  # The other operations must not find theirs frozen.
+        fields.update({name: "seeded-frozen" for name in ("queue", "topic") if fields.get(name)})
     else:
         queue = "seeded-own" if path in OWN_QUEUE else "seeded"
-        names = {"queue": queue, "queues": [queue], "topic": "seeded", "user": "seeded"}
+        names = {"queue": queue, "queues": [queue], "topic": "seeded", "user": "seeded", "bundle": "seeded"}
         fields.update({name: value for name, value in names.items() if fields.get(name)})
         if fields.get("wait"):  # let it find a message at once
             fields.pop("filter", None)

@@ -173,8 +173,9 @@ static void add_operation(json_t *paths, json_t *schemas, unsigned op)
                   "operationId", id, "tags", api_texts[op].subject, "summary",
                   api_plain_text(api_texts[op].summary), "description",
                   api_plain_text(api_texts[op].description), "requestBody", "required",
-                  requires_fields(schemas, request), "content", JSON, "schema", request,
-                  "responses", responses));
+                  requires_fields(schemas, request) ||
+                      api_schema_rejects_empty(record_of_request(op)),
+                  "content", JSON, "schema", request, "responses", responses));
 }
 
 /* ---- everyday routes ---- */

@@ -61,5 +61,7 @@ json_t *api_schema_of_map(json_t *schemas, const struct field *f, bool request);
 
 /* Add to a request record's schema the combinations of fields that are rejected. */
 void api_schema_add_rules(json_t *schema, const struct record *record);
+/* Whether one of those combinations is the request without any field. */
+bool api_schema_rejects_empty(const struct record *record);
 
 #endif

@@ -187,3 +187,30 @@ void api_schema_add_rules(json_t *schema, const struct record *record)
         }
     }
 }
+
+/* A rule matches the empty request if each of its terms is negated. */
+static bool has_rule_of_absences(const char *at)
+{
+    while (*at != '\0') {
+        while (*at == '!') {
+            at += strcspn(at, " ,");
+            at += strspn(at, " ");
+        }
+        if (*at == '\0' || *at == ',') {
+            return true;
+        }
+        at += strcspn(at, ",");
+        at += strspn(at, ", ");
+    }
+    return false;
+}
+
+bool api_schema_rejects_empty(const struct record *record)
+{
+    for (size_t i = 0; i < sizeof rejected / sizeof rejected[0]; i++) {
+        if (strcmp(rejected[i].record, record->name) == 0) {
+            return has_rule_of_absences(rejected[i].rules);
+        }
+    }
+    return false;
+}
