@@ -17,7 +17,7 @@ function rounded(number, units) {
   return `${count(number / size)}\u00a0${unit === "m" ? "min" : unit}`;
 }
 export const bytes = (number = 0) => rounded(number, SIZES);
-export const span = (ms = 0) => rounded(ms, DURATIONS);
+export const span = (ms = 0) => rounded(ms < 10 ? ms : Math.round(ms), DURATIONS);
 
 /** Not rounded, and as the API reads it: "90s". */
 export function exact(number, units) {

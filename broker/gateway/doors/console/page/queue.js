@@ -218,7 +218,7 @@ function figures(one, history) {
   const backlogMs = one.leased && !one.paused ? (backlogOf(one) * pace.now) / one.leased : 0;
   return cards(
     card("Ready", [count(backlogOf(one)), backlogMs >= 1000 && [" ", node("small", {}, `(needs ${span(backlogMs)})`)]]),
-    card("Leased", count(one.leased)),
+    card("Leased", count(one.leased), "wide-only"),
     card(holdsResults(one) ? "Results" : "Scheduled", scheduledOf(one)),
     card("Dead letters", count(dead), dead && "bad"),
     card("Oldest wait", one.oldest_ready && backlogOf(one) ? span(one.oldest_ready) : "–"),
