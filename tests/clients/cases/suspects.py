@@ -181,11 +181,17 @@ def suspect_that_loses_its_lease_is_dropped(t):
 
 @case()
 def suspect_of_a_deleted_queue_is_dropped(t):
+    """The worker learns of it when it starts the isolation, or from the renewal that follows a new subscription."""
+
+    def is_rejected_renewal(passing):
+        is_renewal = passing.is_reply("SETTLE") and passing.request.fields["kind"] == 2
+        return is_renewal and passing.frame.status == "QueueNotFound"
+
     client, [running] = suspect_behind_running_handlers(t, "a")
+    answered = t.network.once(is_rejected_renewal, None)
     t.cluster.call("QUEUE_DELETE", queue=t.queue, force=True)
-    answered = t.network.once(lambda passing: passing.frame.status and "isolation" in passing.request.fields, None)
     client.finish(running)
-    until(answered.is_set, "the reply to the start of the isolation")
+    until(answered.is_set, "the rejection of a renewal")
     t.create()
     t.put("b")
     assert body_of(client.begun()) == "b"
