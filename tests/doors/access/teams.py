@@ -353,7 +353,9 @@ class Teams(unittest.TestCase):
         line += ["--peer-listen", peers, "--http-listen", http, "--log-level", "error"]
         with subprocess.Popen(line) as node:
             try:
-                listed = until(lambda: holdfast("--cluster", clients, "policy", "list", "shop-q", "--json", token="").stdout)
+                listed = until(
+                    lambda: holdfast("--cluster", clients, "policy", "list", "shop-q", "--json", token="").stdout
+                )
             finally:
                 node.terminate()
         self.assertEqual(json.loads(listed)["total_bytes"], expected)
