@@ -1,8 +1,8 @@
 /* bench_jobs.c: what the history of jobs and bundles cost, on a running cluster of three local nodes.
  *
- * usage: bench_jobs PORT PORT PORT rates | final | lookup COUNT
+ * usage: bench_jobs PORT PORT PORT rates BATCH | final | lookup COUNT
  *
- *   rates    Each of 16 connections sends, receives and acks 16 messages of 100 bytes at a time. The
+ *   rates    Each of 64 connections sends, receives and acks BATCH messages of 100 bytes at a time. The
  *            kinds of queue take turns for 7 rounds of 2 s. It prints the median rate of each kind,
  *            and the median of its ratios to its control in the same round.
  *   final    The time from before the ack of a bundle's last part until a waiting receive has the
@@ -22,7 +22,7 @@
 #include <time.h>
 
 #define NODES       3
-#define CONNECTIONS 16
+#define CONNECTIONS 64
 #define ROUNDS      7
 #define ROUND_MS    2000
 #define SAMPLES     1001
@@ -164,7 +164,7 @@ static double run_load(struct load *load)
     return (double)atomic_load(&load->acked) * 1e6 / (now_us() - start_us);
 }
 
-static void measure_rates(struct caller *k, struct answer *a)
+static void measure_rates(struct caller *k, uint32_t batch, struct answer *a)
 {
     double rates[KINDS][ROUNDS], ratios[KINDS][ROUNDS];
 
@@ -176,7 +176,7 @@ static void measure_rates(struct caller *k, struct answer *a)
         for (size_t i = 0; i < KINDS; i++) {
             struct load load = {.kind = &kinds[i],
                                 .queue = kinds[i].name,
-                                .batch = 16,
+                                .batch = batch,
                                 .end_ms = probe_mono_ms() + ROUND_MS,
                                 .end_number = UINT64_MAX};
 
@@ -247,7 +247,7 @@ static void measure_lookups(struct caller *k, uint64_t count, struct answer *a)
     struct op_queue_info info;
     uint64_t random = 1;
 
-    CHECK(count > 0 && queue_create(k, load.queue, load.kind->attributes) == HF_OK);
+    CHECK(queue_create(k, load.queue, load.kind->attributes) == HF_OK);
     rate = run_load(&load);
     info = queue_stats(k, load.queue, NULL);
     CHECK(info.finished >= count);
@@ -273,13 +273,17 @@ static void measure_lookups(struct caller *k, uint64_t count, struct answer *a)
 int main(int argc, char **argv)
 {
     const char *what = argc > NODES + 1 ? argv[NODES + 1] : "";
-    const bool is_lookup = strcmp(what, "lookup") == 0 && argc == NODES + 3;
+    const uint64_t number = argc == NODES + 3 ? strtoull(argv[NODES + 2], NULL, 10) : 0;
+    const bool is_lookup = strcmp(what, "lookup") == 0 && number > 0;
+    const bool is_rates =
+        strcmp(what, "rates") == 0 && number > 0 && number <= LIMIT_BATCH;
     struct answer a = {0};
     struct caller k;
 
-    if (!is_lookup && strcmp(what, "rates") != 0 && strcmp(what, "final") != 0) {
+    if (!is_lookup && !is_rates && strcmp(what, "final") != 0) {
         (void)fprintf(
-            stderr, "usage: bench_jobs PORT PORT PORT rates | final | lookup COUNT\n");
+            stderr,
+            "usage: bench_jobs PORT PORT PORT rates BATCH | final | lookup COUNT\n");
         return 2;
     }
     for (int i = 0; i < NODES; i++) {
@@ -287,9 +291,9 @@ int main(int argc, char **argv)
     }
     connect_caller(&k);
     if (is_lookup) {
-        measure_lookups(&k, strtoull(argv[NODES + 2], NULL, 10), &a);
-    } else if (strcmp(what, "rates") == 0) {
-        measure_rates(&k, &a);
+        measure_lookups(&k, number, &a);
+    } else if (is_rates) {
+        measure_rates(&k, (uint32_t)number, &a);
     } else {
         measure_final_job(&k, &a);
     }

@@ -124,7 +124,8 @@ static void note_settled(struct episode *e, const struct op_settle *op,
         if (op->kind == SETTLE_ACK) {
             const uint32_t at = place_in(e, &m->acked_count, OTHERS_NOTED);
 
-            m->acked[at] = (struct model_acked){.message = *message, .acked_ms = m->now_ms};
+            m->acked[at] =
+                (struct model_acked){.message = *message, .acked_ms = m->now_ms};
             m->acked[at].message.first_due_ms = message->sent_ms;
         }
     }
