@@ -350,7 +350,7 @@ class Teams(unittest.TestCase):
         self.assertEqual(result.returncode, 0, result.stderr)
         clients, peers, http = free_address(), free_address(), free_address()
         line = ["holdfastd", "--data", str(WORK / "restored"), "--node-id", "1", "--bootstrap", "--listen", clients]
-        line += ["--peer-listen", peers, "--http-listen", http, "--log-level", "error"]
+        line += ["--peer-listen", peers, "--peers", f"1@{peers}", "--http-listen", http, "--log-level", "error"]
         with subprocess.Popen(line) as node:
             try:
                 listed = until(
