@@ -216,8 +216,8 @@ uint64_t status_check(struct workload *w, bool may_be_incomplete)
 
     workload_counts(w, counts);
     cluster_caller(w->c, &k, "attack");
-    for (uint8_t i = 0; i < WORKLOAD_QUEUES; i++) {
-        struct status_list list = {.queue = i,
+    for (int i = 0; i < WORKLOAD_QUEUES; i++) {
+        struct status_list list = {.queue = (uint8_t)i,
                                    .rules = workload_queues[i].rules,
                                    .may_be_incomplete = may_be_incomplete};
         int rc;
