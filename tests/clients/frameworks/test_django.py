@@ -188,6 +188,15 @@ for message in queue.receive(max=10, lease=600):
 assert seen == [[1], {2}, 3], seen
 assert (value.get_result(late.id).return_value, value.get_result(foreign.id).return_value) == ([1], 3)
 assert "not JSON" in value.get_result(odd.id).errors[0].traceback
+
+waiting = value.enqueue("4")
+import shop.tasks
+del shop.tasks.value
+for removed in late, waiting:
+    try:
+        raise AssertionError(backend.get_result(removed.id))
+    except Exception as error:
+        assert type(error).__name__ == "TaskResultDoesNotExist", error
 """
 
 

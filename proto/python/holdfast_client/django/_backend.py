@@ -41,7 +41,9 @@ _PACKAGE = "django.tasks" if django.VERSION >= (6,) else "django_tasks"  # the b
 tasks, signals = import_module(f"{_PACKAGE}.base"), import_module(f"{_PACKAGE}.signals")
 task_backends: Any = import_module(_PACKAGE).task_backends
 BaseTaskBackend: Any = import_module(f"{_PACKAGE}.backends.base").BaseTaskBackend
-TaskResultDoesNotExist: Any = import_module(f"{_PACKAGE}.exceptions").TaskResultDoesNotExist
+exceptions = import_module(f"{_PACKAGE}.exceptions")
+TaskResultDoesNotExist: Any = exceptions.TaskResultDoesNotExist
+InvalidTask: Any = exceptions.InvalidTask if django.VERSION >= (6,) else exceptions.InvalidTaskError
 normalize_json: Any = tasks.normalize_json
 Status: Any = tasks.TaskResultStatus
 import_module(f"{_PACKAGE}.checks")  # the backport registers them only if it is in INSTALLED_APPS
@@ -233,6 +235,12 @@ class Backend(BaseTaskBackend):
             return super().get_result(result_id)
         if not re.fullmatch(r"[0-9a-f]{32}|[0-9a-f-]{36}", result_id := str(result_id)):
             raise TaskResultDoesNotExist(result_id)
+        try:
+            return self._find_result(result_id)
+        except (ImportError, InvalidTask, TypeError) as error:  # a `TaskResult` needs a valid `Task`
+            raise TaskResultDoesNotExist(f"{result_id} has no valid task: {error}") from error
+
+    def _find_result(self, result_id: str) -> Any:
         if (stored := self._load(result_id)) and stored.status == Status.SUCCESSFUL:
             return stored
         # A worker stores before it settles, so in this order one of the two is found.
