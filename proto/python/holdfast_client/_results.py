@@ -4,12 +4,15 @@ A value is a message whose key and dedup id are its name, so a later one replace
 life, and expires when it becomes due. So it never counts as waiting for a consumer.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
+from functools import partial
 
+from ._calls import produce
 from ._core.call import Outcome, Reply, Request
 from ._error import HoldfastError
-from ._outgoing import SendOptions
+from ._outgoing import entry
+from ._plan import blocking
 from ._spec import Field, Limit, Op
 from ._sync import Client
 from ._values import Fields
@@ -52,14 +55,31 @@ class ResultStore:
         self, key: str, value: bytes | str, seconds: float | None, waits_for_room: bool = True, dedup_id: str = ""
     ) -> None:
         """Without `seconds`, it is kept for as long as the cluster allows. Another `dedup_id` adds a version."""
+        self.put_all({dedup_id or key: [key]}, value, seconds, waits_for_room)
+
+    def put_all(
+        self, keys: Mapping[str, list[str]], value: bytes | str, seconds: float | None, waits_for_room: bool = True
+    ) -> None:
+        """Store the value once for each dedup id in `keys`, with the keys that it maps to."""
         life = min(timedelta(seconds=seconds), LONGEST_DELAY) if seconds and seconds > 0 else LONGEST_DELAY
-        options: SendOptions = {"key": key, "dedup_id": dedup_id or key, "delay": life, "ttl": 0.001}
+        entries = [
+            entry(value, {"keys": some, "dedup_id": name, "delay": life, "ttl": 0.001}) for name, some in keys.items()
+        ]
+        send = partial(blocking(produce), self._queue, Op.SEND, {Field.QUEUE: self.name}, entries, waits_for_room)
         try:
-            self._queue._store(value, options, waits_for_room)
+            results = send() if entries else []
         except QueueNotFound:
             attributes: QueueAttributes = {**LARGEST_LIMITS, "dedup_mode": "replace", "on_expire": "delete"}
             self._queue.ensure(**attributes)
-            self._queue._store(value, options, waits_for_room)
+            results = send()
+        for result in results:
+            if isinstance(result, HoldfastError):
+                raise result
+
+    def has(self, key: str) -> bool:
+        """This reads at most one of the key's values."""
+        request = Request(Op.GET, {Field.QUEUE: self.name, Field.KEY: key, Field.LIMIT: 1})
+        return any(find_all(self._client, [request]))
 
     def versions(self, keys: Iterable[str]) -> dict[str, list[bytes]]:
         """The values of each key that has any, latest first. An undone purge can store an old value after a new one."""

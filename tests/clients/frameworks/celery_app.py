@@ -55,6 +55,11 @@ def fail(text, times=1):
     raise ValueError(text * times)
 
 
+@app.task(name="length", ignore_result=False)
+def length(text):
+    return len(text)
+
+
 @app.task(name="large", ignore_result=False)
 def large():
     return "x" * (5 << 20)

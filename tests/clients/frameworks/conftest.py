@@ -148,10 +148,10 @@ def start_workers(programs, *pools, options=("--without-mingle",)):
 
 
 @pytest.fixture(scope="session")
-def released_client(tmp_path_factory):
-    """A PYTHONPATH with the client of release 0.4.0."""
-    folder = tmp_path_factory.mktemp("released")
-    commit = re.search(r"^0\.4\.0 (\w+)", (ROOT / "tests/upgrade/releases").read_text(), re.MULTILINE)[1]
+def released_client(request, tmp_path_factory):
+    """A PYTHONPATH with the client of release 0.4.0, or of the release that is the fixture's parameter."""
+    folder, release = tmp_path_factory.mktemp("released"), re.escape(getattr(request, "param", "0.4.0"))
+    commit = re.search(rf"^{release} (\w+)", (ROOT / "tests/upgrade/releases").read_text(), re.MULTILINE)[1]
     files = subprocess.check_output(["git", "-c", "safe.directory=*", "-C", ROOT, "archive", f"{commit}:proto/python"])
     subprocess.run(["tar", "-xC", folder], input=files, check=True)
     return str(folder)

@@ -5,16 +5,20 @@ import pickle
 import re
 import time
 import uuid
+from contextlib import contextmanager, suppress
+from datetime import timedelta
 from pathlib import Path
 from statistics import median
+from types import SimpleNamespace
 
 import pytest
 from celery import chord, group
 from celery.exceptions import ChordError, TimeoutError, WorkerLostError
 from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
 from holdfast_client import Outgoing
-from kombu.exceptions import EncodeError
-from support import PATIENCE, TIMING, local_cluster, until
+from holdfast_client.records import ModifyKind, PauseMode
+from kombu.exceptions import EncodeError, OperationalError
+from support import PATIENCE, TIMING, local_cluster, node_metrics, until
 
 
 @pytest.fixture
@@ -23,6 +27,16 @@ def app(app, programs):
     exec(setting, {"app": app})
     (programs.folder / "settings").write_text(setting + "app.conf.result_chord_retry_interval = 0.2\n")
     return app
+
+
+def configure(programs, settings):
+    with (programs.folder / "settings").open("a") as file:
+        file.write(f"app.conf.update({settings})\n")
+
+
+def test_a_channel_does_not_look_like_that_of_redis(app):
+    with app.connection() as connection:
+        assert not hasattr(connection.channel(), "client")
 
 
 def test_results_are_replaced_forgotten_and_expire_without_being_ready(app, client, prefix):
@@ -90,6 +104,78 @@ def test_a_poll_that_runs_twice_starts_the_body_once(app, programs, queue, neste
     assert programs.notes() == ["body"]
 
 
+def test_chords_in_workflows_sleep_until_their_last_member_ends(app, programs, queue, client, prefix):
+    """No check is due by itself during this test, so each of them was woken."""
+
+    def call(name, *args, **options):
+        return app.signature(name, args, **options)
+
+    queue.create()
+    queue.send_batch(Outgoing("another chord", delay=86400) for _ in range(1000))
+    configure(programs, "task_annotations={'*': {'max_retries': 0}}")
+    app.conf.task_annotations = {"*": {"expires": 0.001}}
+    waiting = chord([call("add", 1), call("add", 2, queue="later")])(call("add"))
+    revoked = chord([call("add", queue="never")])(call("add"))
+    inner = chord([call("add", 1), call("fail", "declined")], call("add"))
+    failing = chord([call("add", 1), inner])(call("add"))
+    revoked.revoke()
+    start_workers(programs, "prefork")
+    assert isinstance(failing.get(PATIENCE, propagate=False), ChordError)
+    until(lambda: revoked.state == "REVOKED")
+    await_stats(queue, scheduled=1001, ready=0, leased=0)
+    [member] = client.queue(f"{prefix}/later").receive()
+    [check] = client.ops.get(queue=queue.name, key=f"chord/{waiting.parent.id}").messages
+    client.ops.modify(queue=queue.name, kind=ModifyKind.RESCHEDULE, id=check.id, delay=timedelta())  # its sleep ends
+    await_stats(queue, scheduled=1001, ready=0, leased=0)
+    queue.send(member.body)
+    assert waiting.get(PATIENCE) == 3
+    await_stats(queue, scheduled=1000, ready=0, leased=0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("expires", [86400, 0.001])
+def test_a_check_that_returns_after_its_chord_has_ended_does_nothing(app, programs, queue, client, expires):
+    configure(programs, f"result_expires={expires}")
+    queue.create(dedup_window=0)
+    result = chord([app.signature("note", ["member"])])(app.signature("note", ["body"], immutable=True))
+    [check] = client.ops.get(queue=queue.name, key=f"chord/{result.parent.id}").messages
+    [worker] = start_workers(programs, "solo")
+    programs.notes(2)
+    programs.stop(worker)
+    queue.send(check.body)
+    queue.receive(lease=0.1)  # by a worker that is killed
+    start_workers(programs, "solo")
+    await_stats(queue, ready=0, leased=0, scheduled=0)
+    assert programs.notes() == ["member", "body"]
+
+
+@pytest.mark.slow
+def test_a_chord_whose_member_is_lost_fails_in_the_end(app, programs, monkeypatch):
+    long_ago = time.time() - 31 * 86400
+    with monkeypatch.context() as patch:
+        patch.setattr("holdfast_client.celery._chords.time", SimpleNamespace(time=lambda: long_ago))
+        result = chord([app.signature("add", queue="never")])(app.signature("add"))
+    start_workers(programs, "solo")
+    assert "has not ended within 31 days" in str(result.get(PATIENCE, propagate=False))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("released_client", ["0.5.0"], indirect=True)
+def test_workflows_of_release_050_mix_with_new_ones(app, programs, queue, released_client):
+    programs.variables["PYTHONPATH"] = released_client
+    send = "chord([add.s(1), add.s(2).set(queue='later')])(add.s()).id"
+    old = programs.run("-c", f"from celery import chord; from celery_app import *; print({send})").split()[-1]
+    [worker] = start_workers(programs, "solo")
+    assert chord([app.signature("add", [1])])(app.signature("add", [1])).get(PATIENCE) == 2
+    programs.stop(worker)
+    del programs.variables["PYTHONPATH"]
+    queue.send_batch(Outgoing("another chord", delay=86400) for _ in range(1000))
+    [worker] = start_workers(programs, "solo")
+    until(lambda: re.search(r"Retry in \d{4}", worker.log()), "a long sleep")
+    start_workers(programs, "solo", options=("--without-mingle", "-Qlater"))
+    assert app.AsyncResult(old).get(PATIENCE) == 3
+
+
 @pytest.mark.slow
 def test_workflows_pass_through_a_named_exchange(app, programs):
     with (programs.folder / "settings").open("a") as settings:
@@ -119,29 +205,96 @@ def test_workflows_continue_after_an_outage(app, programs):
     assert programs.notes(4) == ["first", "first", "last", "last"]
 
 
-@pytest.mark.slow
-def test_a_chain_continues_after_the_cluster_was_full(app, programs):
+def store_bytes():
+    with suppress(OSError):  # a node is still starting
+        return max(map(int, re.findall(r"^holdfast_store_bytes (\d+)", node_metrics(), re.MULTILINE)))
+
+
+@contextmanager
+def quota(client, size):
     def restart(text):
         flags.write_text(text)
         for node in "123":
             local_cluster("kill", node)
             local_cluster("start-node", node)
+        client.ops.queue_list(limit=1)  # waits for a leader
 
     flags = Path(os.environ["CLUSTER_DIR"], "settings")
     usual = flags.read_text()
-    with (programs.folder / "settings").open("a") as settings:
-        settings.write("app.conf.broker_transport_options = {'timeout': 3}")
-    gated, last = (app.signature("note", [text], {"gate": "open"}, immutable=True) for text in ("first", "last"))
-    [worker] = start_workers(programs, "prefork")
-    first = (gated | last)().parent
-    programs.notes(1)
     try:
-        restart(usual + "flag=--quota-bytes=1\n")
-        (programs.folder / "open").touch()
-        until(lambda: re.search(f"{first.id}] (waits.*quota-bytes|raised)", worker.log()))
+        restart(usual + f"flag=--quota-bytes={size}\n")
+        yield
     finally:
         restart(usual)
+
+
+@pytest.mark.slow
+def test_a_chain_continues_after_the_cluster_was_full(app, programs, queue, client):
+    """Its worker is told to stop in between, and must not exit with the next step in its memory."""
+    configure(programs, "broker_transport_options={'timeout': 3}")
+    gated, last = (app.signature("note", [text], {"gate": "open"}, immutable=True) for text in ("first", "last"))
+    [worker] = start_workers(programs, "prefork")
+    (gated | last)()
+    programs.notes(1)
+    with quota(client, 1):
+        (programs.folder / "open").touch()
+        await_stats(queue, acked_total=1)
+        worker.terminate()
+        programs.await_log(worker, "exits when there is room")
+    assert worker.wait(PATIENCE) == 0
+    start_workers(programs, "solo")
     assert programs.notes(2) == ["first", "last"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("pool", ["prefork", "threads"])
+def test_a_new_worker_drains_the_workflows_that_filled_the_cluster(app, programs, queue, client, pool):
+    app.conf.update(broker_transport_options={"timeout": 3}, task_publish_retry=False)
+    text, results = "x" * 20_000, []
+    total = chord([app.signature("length", [text]) for _ in range(10)])(app.signature("add"))
+    with quota(client, until(store_bytes) + (3 << 20)):
+        client.ops.pause(queue=queue.name, mode=PauseMode.RECEIVE)  # nothing makes room before the worker is ready
+        with pytest.raises(OperationalError, match="quota-bytes"):
+            while True:
+                results.append((app.signature("length", [text]) | app.signature("add", [1]))())
+        [worker] = start_workers(programs, pool, options=("-E",))
+        assert "keeps declarations" in worker.log()
+        client.ops.pause(queue=queue.name, mode=PauseMode.NONE)
+        assert {result.get(PATIENCE) for result in results} == {len(text) + 1}
+        assert total.get(PATIENCE) == 10 * len(text)
+        until(lambda: app.control.ping(limit=1))
+        programs.stop(worker)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("obstacle", ["pause", "limit"])
+def test_workflows_wait_for_a_queue_that_rejects_sends(app, programs, client, prefix, obstacle):
+    """With a timeout of 1 s, a few seconds are as long as minutes. HOLDFAST_PAUSE sets a real duration."""
+    seconds, following = float(os.environ.get("HOLDFAST_PAUSE", 0)), client.queue(f"{prefix}/next")
+    if not seconds:
+        configure(programs, "broker_transport_options={'timeout': 1}")
+    following.create(max_messages=1)
+    if obstacle == "pause":
+        client.ops.pause(queue=following.name, mode=PauseMode.BOTH)
+    else:
+        following.send("in the way")
+    [worker] = start_workers(programs, "prefork")
+    result = (app.signature("add", [1]) | app.signature("add", [2], queue="next"))()
+    until(lambda: worker.log().count(f"{result.parent.id}] waits") >= 2 or result.parent.ready(), patience=5 * PATIENCE)
+    time.sleep(seconds)
+    assert not result.parent.ready()
+    client.ops.pause(queue=following.name, mode=PauseMode.NONE)
+    following.set(max_messages=0)
+    start_workers(programs, "solo", options=("--without-mingle", "-Qnext"))
+    assert result.get(PATIENCE) == 3
+
+
+@pytest.mark.slow
+def test_workflows_pass_through_their_own_full_queue(app, programs, queue):
+    queue.create(max_messages=4)
+    results = [(app.signature("add", [number]) | app.signature("add", [1]))() for number in range(4)]
+    start_workers(programs, "prefork")
+    assert [result.get(PATIENCE) for result in results] == [1, 2, 3, 4]
 
 
 def test_a_report_of_the_settings_has_no_secret(app):

@@ -1,17 +1,17 @@
-# mypy: allow-subclassing-any, allow-untyped-decorators, disable-error-code="import-not-found,import-untyped"
-"""The result backend. Chords use Celery's polling task, so a member that runs twice does not count twice.
+# mypy: allow-subclassing-any, disable-error-code="import-not-found,import-untyped"
+"""The result backend.
 
-Each member also stores a copy of its result for that task, which outlasts `result_expires` and `forget()`.
+Each member of a chord also stores a copy of its result for the chord's check, which outlasts `result_expires` and `forget()`.
 """
 
 import math
 import operator
 import time
 from collections.abc import Callable, Iterable, Iterator
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
-from celery import exceptions, signals, states
+from celery import exceptions, states
 from celery.backends.base import KeyValueStoreBackend
 from kombu.exceptions import EncodeError
 from kombu.utils.encoding import bytes_to_str
@@ -20,9 +20,12 @@ from kombu.utils.functional import retry_over_time
 from .._error import HoldfastError
 from .._results import ResultStore
 from ..errors import TooLarge
+from ._chords import Chords, is_chord_check, token_key
 from ._names import Broker, mask_login, shorten
 from ._options import client_options, shared_client, warn_of_ignored
-from ._workflows import is_chord_poll, retry_in_task
+from ._outbox import outbox
+from ._transport import is_broker_of
+from ._waiting import retry_in_task
 
 CHORD_COPY = ".chord-copy"  # follows the task id
 CHORD_SECONDS = 30 * 86400  # for copies whose chord never ends
@@ -44,19 +47,6 @@ def _polls(timeout: float | None, interval: float | None, on_interval: Callable[
         time.sleep(min(max(min(0.005 + waited / 4, 0.05), waited / 200, reading), interval or 0.5, left))
 
 
-def _member_ids(results: Any) -> Iterator[str]:
-    """Each result has the form of `as_tuple`."""
-    for (task_id, _), members in results:
-        yield from [task_id] if members is None else _member_ids(members)
-
-
-@signals.task_success.connect
-def _delete_chord_copies(sender: Any, **_: object) -> None:
-    if is_chord_poll() and isinstance(backend := sender.backend, Backend):
-        members = _member_ids(sender.request.kwargs["result"])
-        backend.delete(*(backend.get_key_for_task(f"{one}{CHORD_COPY}") for one in members))
-
-
 class Backend(KeyValueStoreBackend):
     """The backend of `holdfast://` URLs."""
 
@@ -65,7 +55,7 @@ class Backend(KeyValueStoreBackend):
     def __init__(self, app: Any, url: str | None = None, **options: Any) -> None:
         super().__init__(app, url=url or app.conf.broker_url, **options)
         self.thread_safe = True
-        self._chord_seconds = self.prepare_expires(app.conf.get("result_chord_expires") or CHORD_SECONDS)
+        self.chord_seconds = self.prepare_expires(app.conf.get("result_chord_expires") or CHORD_SECONDS)
         broker, given = Broker.merge(self.url.split(";")), app.conf.result_backend_transport_options
         warn_of_ignored("result_backend_transport_options", given, {"global_keyprefix", "retry_policy"})
         self._retry_policy = {**self.retry_policy, **given.get("retry_policy", {})}
@@ -74,6 +64,10 @@ class Backend(KeyValueStoreBackend):
             given = {**app.conf.broker_transport_options, **given}
         client = shared_client(broker.cluster, {**broker.options, **client_options(given)})
         self._store = ResultStore(client, broker.prefix, "celery")
+
+    @cached_property
+    def chords(self) -> Chords:
+        return Chords(self, self._store, is_broker_of(self.app))
 
     def __reduce__(self, args: object = (), kwargs: dict[str, object] | None = None) -> Any:
         return super().__reduce__(args, {**(kwargs or {}), "url": self.url, "expires": self.expires})
@@ -88,7 +82,10 @@ class Backend(KeyValueStoreBackend):
         return self.mget([key])[0]
 
     def mget(self, keys: Iterable[bytes | str]) -> list[bytes | None]:
-        endings = (CHORD_COPY, "") if is_chord_poll() else ("",)
+        return self._read(keys, with_copies=is_chord_check())
+
+    def _read(self, keys: Iterable[bytes | str], with_copies: bool) -> list[bytes | None]:
+        endings = (CHORD_COPY, "") if with_copies else ("",)
         names = [[shorten(bytes_to_str(key) + ending) for ending in endings] for key in keys]
         stored = self._call(partial(self._store.versions, [name for some in names for name in some]))
         return [self._choose([value for name in some for value in stored.get(name, ())]) for some in names]
@@ -106,9 +103,10 @@ class Backend(KeyValueStoreBackend):
         """Celery stores RETRY after it has sent the next attempt, whose result it must not replace."""
         name = bytes_to_str(key)
         dedup_id = shorten(f"retry/{name}") if state == states.RETRY else ""
-        seconds = self._chord_seconds if name.endswith(CHORD_COPY) else self.expires
+        seconds = self.chord_seconds if name.endswith(CHORD_COPY) else self.expires
+        put = partial(self._store.put, shorten(name), value, seconds, not outbox.enabled, dedup_id)
         try:
-            self._call(partial(self._store.put, shorten(name), value, seconds, dedup_id=dedup_id))
+            self._call(partial(outbox.submit, put, len(value)))
         except TooLarge as error:  # Celery fails a task whose result it cannot encode
             raise EncodeError(f"the result is too large to store: {error}") from None
 
@@ -116,21 +114,67 @@ class Backend(KeyValueStoreBackend):
         self._store.delete(shorten(bytes_to_str(key)) for key in keys)
 
     def _store_result(self, task_id: str, result: Any, state: str, traceback: Any = None, **more: Any) -> Any:
+        """Some members end without `on_chord_part_return`, such as the body of an inner chord that fails."""
+        stored = self._store_with(super()._store_result, task_id, result, state, traceback, **more)
+        request = more.get("request")
+        unusual = request is None or (state != states.SUCCESS and not getattr(request, "chord", None))
+        if unusual and state in states.READY_STATES:
+            _, copy_state, tokens = self._read_member(task_id)
+            if tokens and copy_state != states.SUCCESS:
+                self._store_with(self._store_copy, task_id, result, state)
+            self.chords.member_ended(task_id, tokens)
+        return stored
+
+    def _store_with(self, store: Any, task_id: str, result: Any, state: str, *traceback: Any, **more: Any) -> Any:
         """As on Redis, a task that ends during an outage waits to store its result."""
-        store = super()._store_result
         try:
-            return retry_over_time(store, TEMPORARY, (task_id, result, state, traceback), more, **self._retry_policy)
+            return retry_over_time(store, TEMPORARY, (task_id, result, state, *traceback), more, **self._retry_policy)
         except EncodeError as error:
             if state not in states.EXCEPTION_STATES:
                 raise
             return store(task_id, self.prepare_exception(error), state)
 
+    def _store_copy(self, task_id: str, result: Any, state: str) -> None:
+        meta = {**self._get_result_meta(result=result, state=state, traceback=None, request=None), "task_id": task_id}
+        self.set(self.get_key_for_task(f"{task_id}{CHORD_COPY}"), self.encode(meta))
+
+    def _read_member(self, task_id: str) -> tuple[str, str, list[bytes]]:
+        """The state of a task, that of its copy, and its tokens, in one round trip."""
+        names = [shorten(bytes_to_str(self.get_key_for_task(f"{task_id}{ending}"))) for ending in ("", CHORD_COPY)]
+        read = partial(self._store.versions, [*names, token_key(task_id)])
+        stored = retry_over_time(self._call, TEMPORARY, (read,), **self._retry_policy)
+        state, copy_state = (self._state_of(self._choose(stored.get(name, []))) for name in names)
+        return state, copy_state, stored.get(token_key(task_id), [])
+
+    def _state_of(self, value: bytes | None) -> str:
+        return str(self.decode(value)["status"] if value else states.PENDING)
+
+    def apply_chord(self, header_result_args: Any, body: Any, **options: Any) -> None:
+        if self.chords.can_sleep(options):
+            self.chords.start(self.app.GroupResult(*header_result_args), body, **options)
+        else:
+            self.fallback_chord_unlock(self.app.GroupResult(*header_result_args), body, **options)
+
     def on_chord_part_return(self, request: Any, state: str, result: Any, **_: Any) -> None:
         """As on Redis, a chord finishes even if its members have `ignore_result`."""
-        if request.id:
-            self.store_result(f"{request.id}{CHORD_COPY}", result, state)
-        if request.id and self.get_state(request.id) not in states.READY_STATES:
+        if not request.id:
+            return
+        stored_state, copy_state, tokens = self._read_member(request.id)
+        if copy_state != states.SUCCESS:
+            self._store_with(self._store_copy, request.id, self.encode_result(result, state), state)
+        if stored_state not in states.READY_STATES:
             self.store_result(request.id, result, state, request=request)
+            tokens = tokens or self._read_member(request.id)[2]  # a check may have created them meanwhile
+        self.chords.member_ended(request.id, tokens)
+
+    def unfinished(self, members: Iterable[str]) -> list[str]:
+        """The members of a chord that have no final state."""
+        ids = list(members)
+        values = zip(ids, self._read(map(self.get_key_for_task, ids), with_copies=True), strict=True)
+        return [one for one, value in values if self._state_of(value) not in states.READY_STATES]
+
+    def delete_copies(self, members: Iterable[str]) -> None:
+        self.delete(*(self.get_key_for_task(f"{one}{CHORD_COPY}") for one in members))
 
     def wait_for(
         self, task_id: str, timeout: Any = None, interval: Any = 0.5, no_ack: bool = True, on_interval: Any = None

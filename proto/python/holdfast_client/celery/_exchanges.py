@@ -7,10 +7,12 @@ every message, and its consumers drop those that match no binding.
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import Unpack
 
+from .._calls import produce
 from .._error import HoldfastError
-from .._outgoing import SendOptions
+from .._outgoing import SendOptions, entry
+from .._plan import blocking
+from .._spec import Field, Op
 from .._sync import Client
 from ..errors import NotFound
 from ..records import TopicInfo
@@ -51,12 +53,13 @@ class Exchanges:
         self._client, self._broker = client, broker
         self._known: dict[tuple[str, str], set[str]] = {}
 
-    def publish(self, exchange: str, routing_key: str, body: str, **options: Unpack[SendOptions]) -> None:
+    def publish(self, exchange: str, routing_key: str, body: str, options: SendOptions, waits_for_room: bool) -> None:
         """Nothing is written if no queue is bound, which is usual for the workers' heartbeats."""
-        options["tag"] = tag(routing_key)
+        options = {**options, "tag": tag(routing_key)}
         for topic in self._topics(exchange):
             if topic.subscribers:
-                self._client.topic(topic.name).publish(body, **options)
+                target, entries = self._client.topic(topic.name), [entry(body, options)]
+                blocking(produce)(target, Op.PUBLISH, {Field.TOPIC: topic.name}, entries, waits_for_room)
 
     def bind(self, exchange: str, queue: str, new: str) -> None:
         # Read again after each change, because another process may have replaced the filter at the same time.

@@ -38,9 +38,9 @@ def forget_clients() -> None:
 
 def warn_of_ignored(setting: str, given: Iterable[str], honoured: Set[str]) -> None:
     for name in sorted(set(given) - honoured - ClientOptions.__optional_keys__):
-        _warn_once(f"Holdfast ignores {name} in {setting}" + (f": {ADVICE[name]}" if name in ADVICE else ""))
+        warn_once(f"Holdfast ignores {name} in {setting}" + (f": {ADVICE[name]}" if name in ADVICE else ""))
 
 
 @cache
-def _warn_once(text: str) -> None:
+def warn_once(text: str) -> None:
     logging.getLogger("holdfast").warning("%s", text)

@@ -142,7 +142,7 @@ def _existing(channel: Channel, owner: str) -> Iterator[tuple[str, str]]:
     for info in channel.task_queues():
         after, more = None, True
         while more:
-            page = channel.client.ops.recur_list(queue=info.name, after=after)
+            page = channel.holdfast.ops.recur_list(queue=info.name, after=after)
             yield from ((info.name, rule.key) for rule in page.recurs if rule.key.startswith(owner))
             after, more = page.recurs[-1].key if page.recurs else None, page.more
 
@@ -162,14 +162,14 @@ def _synchronize(app: Any, recorder: Recorder, dry_run: bool) -> None:
     obsolete = set(_existing(recorder, owner)) - {(rule.queue, rule.key) for rule in rules}
     for rule in rules:
         if not dry_run:
-            queue = recorder.client.queue(rule.queue)
+            queue = recorder.holdfast.queue(rule.queue)
             queue.ensure(**TASK_QUEUE)
             queue.recur(rule.message, key=rule.key, catch_up="one", **rule.times)
         times = ", ".join(f"{name} {value}" for name, value in rule.times.items())
         click.echo(f"{'would set' if dry_run else 'set'} {rule.key} in {rule.queue}: {times}")
     for name, key in sorted(obsolete):
         if not dry_run:
-            recorder.client.queue(name).remove_recurring(key=key)
+            recorder.holdfast.queue(name).remove_recurring(key=key)
         click.echo(f"{'would remove' if dry_run else 'removed'} {key} from {name}")
 
 

@@ -21,6 +21,7 @@ from kombu.exceptions import ChannelError
 from kombu.transport import virtual
 from kombu.utils import json
 
+from .._calls import ensure
 from .._core.call import Request
 from .._error import HoldfastError
 from .._message import BaseMessage, _settle
@@ -31,15 +32,17 @@ from .._settings import ClientOptions
 from .._spec import Field, Op
 from .._sync import Client, Queue
 from .._verdict import Later, Reject, verdict
-from ..errors import AuthFailed, QueueNotFound
+from ..errors import AuthFailed, DiskLow, QueueNotFound
 from ..records import MessageState, QueueAttributes, QueueInfo
-from ._envelope import DEDUP_ID, MALFORMED, Envelope, Message, Settle, eta
+from ._envelope import CHORD, CHORD_CHECK, DEDUP_ID, MALFORMED, MAY_BE_KEPT, Envelope, Message, Settle, eta
 from ._exchanges import Exchanges, binding
 from ._feed import Feed, Wakeup
 from ._names import Broker, login, mask_login, shorten, without_login
-from ._options import client_options, forget_clients, shared_client, warn_of_ignored
+from ._options import client_options, forget_clients, shared_client, warn_of_ignored, warn_once
+from ._outbox import NO_ROOM, outbox, postponed
 from ._prefetch import Prefetch
 from ._revoke import revoke, revoked_ids
+from ._waiting import running_task
 
 TASK_QUEUE: QueueAttributes = {**LARGEST_LIMITS, "max_failures": 20}
 AUTO_DELETE_QUEUE: QueueAttributes = {**TASK_QUEUE, "delete_unused": "if_empty", "delete_unused_after": 60}
@@ -50,6 +53,7 @@ KOMBU_OPTIONS = {
 }
 NO_ACK_PREFETCH = 256
 LONGEST_RETENTION = 365 * 86400
+PROBE_SECONDS = 0.5  # for a request that should not be retried
 
 _encode = json.JSONEncoder(separators=(",", ":")).encode
 
@@ -83,11 +87,16 @@ class Declaration:
     attributes: QueueAttributes
     exclusive: bool = False
     max_priority: int = 0
+    postponed: bool = False
+    """The cluster had no room to create the queue."""
     bindings: set[tuple[str, str]] = field(default_factory=set)
 
 
 class Channel(virtual.Channel):
-    """It keeps its own unacked messages, because kombu's `QoS` would requeue them by publishing copies."""
+    """It keeps its own unacked messages, because kombu's `QoS` would requeue them by publishing copies.
+
+    It has no attribute `client`, because applications take a channel that has one for that of Redis.
+    """
 
     supports_fanout = True
     from_transport_options = (*virtual.Channel.from_transport_options, "priority_order", "queue_order_strategy")
@@ -95,13 +104,17 @@ class Channel(virtual.Channel):
     queue_order_strategy = "round_robin"
     on_revoked: Callable[[Message], None] | None = None
     """Gets the copies of revoked tasks, instead of the consumer."""
+    event_exchange: str | None = None
+    """It is set in a worker."""
+    worker_queues: frozenset[str] = frozenset()
+    """The queues with which this worker started."""
 
     def __init__(self, connection: "Transport", **options: Any) -> None:
         super().__init__(connection, **options)
         if self.priority_order not in ("rabbitmq", "redis"):
             raise ValueError(f"priority_order is 'rabbitmq' or 'redis', not {self.priority_order!r}")
-        self._transport, self.client, self.broker = connection, connection.holdfast, connection.broker
-        self._exchanges = Exchanges(self.client, self.broker)
+        self._transport, self.holdfast, self.broker = connection, connection.holdfast, connection.broker
+        self._exchanges = Exchanges(self.holdfast, self.broker)
         self._by_tag: dict[str, Consumer] = {}
         self._feeds: list[Feed] = []  # also those of cancelled consumers that still hold messages
         self._unacked: dict[str, Message] = {}
@@ -118,12 +131,33 @@ class Channel(virtual.Channel):
 
     def queue_declare(self, queue: str | None = None, passive: bool = False, **options: Any) -> Any:
         queue = queue or f"amq.gen-{uuid.uuid4()}"
-        if not passive:
-            self._queue(queue).ensure(**self.describe(queue, options).attributes)
+        if not passive and not self._create(queue, self.describe(queue, options)):
+            return queue_declare_ok_t(queue, 0, 0)
         try:
             return queue_declare_ok_t(queue, self._queue(queue).stats().ready, 0)
         except QueueNotFound as error:
             raise ChannelError(f"NOT_FOUND - {error}", (50, 10), "Channel.queue_declare", "404") from error
+
+    def _create(self, queue: str, declaration: Declaration) -> bool:
+        """False if the cluster is full and this is a worker, which must start anyway. It creates the queue later."""
+        if postponed.enabled and not running_task():
+            request = next(ensure(self._queue(queue), **declaration.attributes))
+            request.timeout = PROBE_SECONDS
+            if not isinstance(outcome := self.holdfast._runner.call(request), HoldfastError):
+                return True
+            if isinstance(outcome, NO_ROOM):
+                declaration.postponed = True
+                postponed.keep(partial(self._if_declared, queue, partial(self.redeclare, queue)), outcome)
+                return False
+        self._queue(queue).ensure(**declaration.attributes)
+        return True
+
+    def _if_declared(self, queue: str, step: Callable[[], object]) -> None:
+        if queue in self._transport.declared:
+            step()
+
+    def _is_postponed(self, queue: str) -> bool:
+        return bool((declaration := self._transport.declared.get(queue)) and declaration.postponed)
 
     def describe(self, queue: str, options: dict[str, Any]) -> Declaration:
         arguments, exclusive = options.get("arguments") or {}, bool(options.get("exclusive"))
@@ -141,13 +175,18 @@ class Channel(virtual.Channel):
     def redeclare(self, queue: str) -> None:
         declaration = self._transport.declared.get(queue) or Declaration(TASK_QUEUE)
         self._queue(queue).ensure(**declaration.attributes)
-        for exchange, key in declaration.bindings:
+        for exchange, key in tuple(declaration.bindings):
             self._exchanges.bind(exchange, self.broker.queue(queue), key)
+        declaration.postponed = False
 
     def queue_bind(self, queue: str, exchange: str | None = None, routing_key: str = "", **_: Any) -> None:
         if exchange:
             key = binding(self.typeof(exchange).type, routing_key or "")
-            self._exchanges.bind(exchange, self.broker.queue(queue), key)
+            bind = partial(self._exchanges.bind, exchange, self.broker.queue(queue), key)
+            if self._is_postponed(queue):
+                postponed.submit(partial(self._if_declared, queue, bind))
+            else:
+                bind()
             self._transport.declared.setdefault(queue, Declaration(TASK_QUEUE)).bindings.add((exchange, key))
 
     def queue_unbind(self, queue: str, exchange: str | None = None, routing_key: str = "", **_: Any) -> None:
@@ -165,7 +204,7 @@ class Channel(virtual.Channel):
         with suppress(QueueNotFound):
             if if_empty and ((stats := self._queue(queue).stats()).ready or stats.scheduled or stats.leased):
                 return
-            self.client.ops.queue_delete(queue=self.broker.queue(queue), force=True)
+            self.holdfast.ops.queue_delete(queue=self.broker.queue(queue), force=True)
         self._transport.declared.pop(queue, None)
 
     def _purge(self, queue: str) -> int:
@@ -174,18 +213,18 @@ class Channel(virtual.Channel):
         count, cursor, more = 0, None, True
         with suppress(QueueNotFound):
             while more:
-                step = self.client.ops.queue_purge(queue=self.broker.queue(queue), states=states, cursor=cursor)
+                step = self.holdfast.ops.queue_purge(queue=self.broker.queue(queue), states=states, cursor=cursor)
                 count, cursor, more = count + step.count, step.cursor or None, step.more
         return count
 
     def _queue(self, queue: str) -> Queue:
-        return self.client.queue(self.broker.queue(queue))
+        return self.holdfast.queue(self.broker.queue(queue))
 
     def task_queues(self) -> Iterator[QueueInfo]:
         """All queues of the prefix, except for temporary ones and those of a longer prefix."""
         after = None
         while True:
-            page = self.client.ops.queue_list(prefix=self.broker.prefix, after=after)
+            page = self.holdfast.ops.queue_list(prefix=self.broker.prefix, after=after)
             for info in page.queue_infos:
                 temporary = info.attributes["delete_unused_after"] and info.attributes["delete_unused"] != "if_empty"
                 if "/" not in info.name.removeprefix(self.broker.prefix) and not temporary:
@@ -200,18 +239,39 @@ class Channel(virtual.Channel):
         if exchange and exchange.endswith(".pidbox") and not exchange.startswith("reply."):
             self._apply_revoke(message)
         self._inplace_augment_message(message, exchange, routing_key)
-        body, options = _encode(message), self.send_options(message)
-        if exchange:
-            return self._exchanges.publish(exchange, routing_key or "", body, **options)
-        if dedup_id := message["properties"].get(DEDUP_ID):  # a topic would reject it
+        body, options, task = _encode(message), self.send_options(message), running_task()
+        is_task = "task" in message["headers"]
+        if not exchange and (dedup_id := message["properties"].get(DEDUP_ID)):  # a topic would reject it
             options["dedup_id"] = shorten(dedup_id)
+        store = partial(self._store, exchange, routing_key or "", body, options, is_task)
+        if task and message["properties"].get(MAY_BE_KEPT):
+            # Room in the full queue of another worker does not depend on this task, so it waits for that.
+            own = routing_key in self.worker_queues or routing_key == task.request.delivery_info.get("routing_key")
+            outbox.submit(partial(store, waits_for_room=False), len(body), NO_ROOM if own else (DiskLow,))
+        elif task and not exchange and not is_task and routing_key == task.request.reply_to:  # a result of rpc://
+            outbox.submit(partial(store, waits_for_room=not outbox.enabled), len(body))
+        elif self.event_exchange and exchange and (exchange == self.event_exchange or exchange.endswith(".pidbox")):
+            try:
+                store(waits_for_room=False)
+            except NO_ROOM:
+                warn_once("while the cluster is full, this worker drops its events and control messages")
+        else:
+            store(waits_for_room=True)
+
+    def _store(
+        self, exchange: str, routing_key: str, body: str, options: SendOptions, is_task: bool, waits_for_room: bool
+    ) -> None:
+        if exchange:
+            for queue in filter(self._is_postponed, tuple(self._transport.declared) if is_task else ()):
+                self.redeclare(queue)  # or the task could reach no queue
+            return self._exchanges.publish(exchange, routing_key, body, options, waits_for_room)
         try:
-            self._queue(routing_key)._store(body, options)
+            self._queue(routing_key)._store(body, options, waits_for_room)
         except QueueNotFound:
             # Anything else is a reply to a client that is gone.
-            if "task" in message["headers"] or routing_key in self._transport.declared:
+            if is_task or routing_key in self._transport.declared:
                 self.redeclare(routing_key)
-                self._queue(routing_key)._store(body, options)
+                self._queue(routing_key)._store(body, options, waits_for_room)
 
     def send_options(self, message: Envelope) -> SendOptions:
         """A task's id is no dedup id, because a retry reuses it. Its `expires` is no ttl: the worker records that."""
@@ -220,6 +280,9 @@ class Channel(virtual.Channel):
         options: SendOptions = {"priority": rank} if rank <= 16 else {"rank": rank}
         if "task" in headers and "id" in headers:
             options["key"] = self.broker.key(headers["id"])
+            if headers["task"] == CHORD_CHECK and CHORD in headers:
+                options["keys"] = [self.broker.key(key) for key in (headers["id"], *headers[CHORD]["keys"])]
+                del options["key"]
             options["attributes"] = {"task": shorten(str(headers["task"]))}
             options["deliver_at"] = eta(headers)
         elif "task" not in headers and (expiration := message["properties"].get("expiration")):
@@ -247,7 +310,7 @@ class Channel(virtual.Channel):
     def _apply_revoke(self, message: Envelope) -> None:
         if ids := revoked_ids(message):
             queues = [one.name for one in self.task_queues() if one.ready + one.scheduled + one.leased + one.parked]
-            revoke(self.client, queues, set(map(self.broker.key, ids)))
+            revoke(self.holdfast, queues, set(map(self.broker.key, ids)))
 
     # Consuming.
 
@@ -265,14 +328,18 @@ class Channel(virtual.Channel):
         if no_ack:
             feed = Feed(runner, self.broker.queue(queue), Prefetch(engine, NO_ACK_PREFETCH, True), wake)
             feed.share()
-            _start([feed])
         else:
             self._prefetch = self._prefetch or Prefetch(engine, self._prefetch_count, self.takes_turns)
             feed = Feed(runner, self.broker.queue(queue), self._prefetch, wake)
-            self._starting.append(feed)  # not before kombu has named all queues
         self._feeds[:] = [other for other in self._feeds if other.running] + [feed]
         self._by_tag[consumer_tag] = consumer = Consumer(self, queue, feed, no_ack, callback)
         self._transport.consumers.insert(0 if no_ack else len(self._transport.consumers), consumer)
+        if self._is_postponed(queue):
+            postponed.submit(lambda: _start([feed]) if self._by_tag.get(consumer_tag) is consumer else None)
+        elif no_ack:
+            _start([feed])
+        else:
+            self._starting.append(feed)  # not before kombu has named all queues
         wake()
 
     def _bind_to_consumer(self, queue: str, no_ack: bool) -> None:
@@ -304,7 +371,7 @@ class Channel(virtual.Channel):
         if (taken := feed.take()) is None:
             return False
         feed, job = taken
-        received = BaseMessage(self.client._runner, job.fields)
+        received = BaseMessage(self.holdfast._runner, job.fields)
         message = self._open(received, consumer.no_ack, lambda request: feed.settle(job, verdict(received, request)))
         if message:
             consumer.callback(message)
@@ -376,6 +443,10 @@ def _stop(feeds: list[Feed]) -> None:
 def _settle_now(message: BaseMessage, request: Exception | None) -> None:
     kind, entry = verdict(message, request)
     blocking(_settle)(message, kind, 0 if Field.DELAY in entry else None, entry.get(Field.REASON, ""))
+
+
+def is_broker_of(app: Any) -> bool:
+    return issubclass(app.connection_for_write().get_transport_cls(), Transport)
 
 
 class Transport(virtual.Transport):

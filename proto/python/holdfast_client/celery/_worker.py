@@ -25,7 +25,7 @@ from .. import records
 from .._error import HoldfastError
 from ..errors import InFlight, MessageNotFound, VersionMismatch
 from ..records import MessageState, ModifyKind, SettleEntry, SettleKind
-from ._envelope import MALFORMED, UNFINISHED, Message
+from ._envelope import CHORD, MALFORMED, UNFINISHED, Message
 from ._transport import Channel
 
 log = logging.getLogger("holdfast")
@@ -76,7 +76,7 @@ class Reporter(bootsteps.StartStopStep):
 
     def start(self, consumer: Any) -> None:
         if isinstance(channel := consumer.task_consumer.channel, Channel):
-            self._consumer, self._channel, self._ops = consumer, channel, channel.client.ops
+            self._consumer, self._channel, self._ops = consumer, channel, channel.holdfast.ops
             self._seen: dict[str, int] = {}  # each queue's total of dead letters at its last complete search
             self._next_check = 0.0
             channel.on_revoked = self._report
@@ -93,7 +93,7 @@ class Reporter(bootsteps.StartStopStep):
             return
         for queue in [self._channel.broker.queue(queue.name) for queue in self._consumer.task_consumer.queues]:
             try:
-                total = self._channel.client.queue(queue).stats().dead_lettered
+                total = self._channel.holdfast.queue(queue).stats().dead_lettered
                 if total != self._seen.get(queue, 0):
                     for letter, error in self._unreported(queue):
                         with suppress(InFlight, MessageNotFound, VersionMismatch):  # another worker was faster
@@ -151,6 +151,8 @@ class Reporter(bootsteps.StartStopStep):
             message.accept = self._consumer.task_consumer.accept
             request.args, request.kwargs, callbacks = message.decode()
             request.update(callbacks or {})
+        if error is None and request.get(CHORD) and request.args:
+            request = self._end_chord(request)
         name = request.get("task")
         task = app.tasks.get(name)
         backend = (task or app).backend
@@ -172,6 +174,21 @@ class Reporter(bootsteps.StartStopStep):
                 signals.task_failure.send(task, exception=error, traceback=error.__traceback__, einfo=info, **call)
         except Exception:
             log.exception("cannot record the end of the task %s[%s]", name, request.id)
+
+    def _end_chord(self, check: Any) -> Any:
+        """Revoking the body of a chord removes its check. This returns the request that the body would have had."""
+        app, body = self._consumer.app, check.args[1]
+        try:
+            app.backend.chords.end(check)
+        except Exception:
+            log.exception("cannot delete the results of the revoked chord %s", check.args[0])
+        return Context(
+            id=body["options"].get("task_id"),
+            task=body["task"],
+            args=body["args"],
+            kwargs=body["kwargs"],
+            hostname=check.hostname,
+        )
 
 
 def _raised(error: Exception) -> Any:

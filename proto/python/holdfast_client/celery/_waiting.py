@@ -1,0 +1,44 @@
+# mypy: disable-error-code="import-not-found,import-untyped"
+"""Lets a running task wait for the cluster.
+
+Celery fails a task that cannot send its successor or store its result, and acks it, which ends its chain for good.
+"""
+
+import logging
+import time
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+from celery._state import get_current_task
+from kombu.exceptions import OperationalError
+
+from .._error import HoldfastError
+from .._results import OUTAGE
+from ..errors import DiskLow, Frozen, MemoryLow, Paused, QueueFull, RateLimited
+
+T = TypeVar("T")
+
+AWAITED = *OUTAGE, DiskLow, Frozen, MemoryLow, Paused, QueueFull, RateLimited
+
+
+def running_task() -> Any:
+    """The task that a worker runs on this thread, if any."""
+    task = get_current_task()
+    return task if task and not task.request.called_directly and not task.request.is_eager else None
+
+
+def is_awaited(error: BaseException) -> bool:
+    """Whether the error ends by itself, or when an operator resumes a queue or adds room."""
+    return isinstance(error.__cause__ if isinstance(error, OperationalError) else error, AWAITED)
+
+
+def retry_in_task(call: Callable[[], T]) -> T:
+    """In a running task, repeat the call for as long as it fails with an awaited error."""
+    while True:
+        try:
+            return call()
+        except (HoldfastError, OperationalError) as error:
+            if not is_awaited(error) or not (task := running_task()):
+                raise
+            logging.getLogger("holdfast").warning("%s[%s] waits for the cluster: %s", task.name, task.request.id, error)
+            time.sleep(1)
