@@ -203,12 +203,12 @@ static void show_departed(struct reading *r, uint64_t id, struct op_job *out)
     }
 }
 
-/* A tombstone does not name its queue. So it is asked only where no history could know better. */
+/* A tombstone does not name its queue. So it is asked only for a queue that keeps no history. */
 static void show_tombstone(struct reading *r, uint64_t id, struct op_job *out)
 {
     uint32_t word;
 
-    if (history_count(r->q) > 0) {
+    if (history_keep_ms(r->m, r->q) != 0 || history_count(r->q) > 0) {
         return;
     }
     switch (gone_find(r->m, id, &word)) {
@@ -324,18 +324,13 @@ static bool find_unfinished(struct reading *r, struct slice key, uint64_t *id,
     return false;
 }
 
-static void show_by_key(struct reading *r, struct slice key, struct op_job *out)
+static void show_message_by_key(struct reading *r, struct slice key, struct op_job *out)
 {
     uint64_t number = r->q->history.next;
     struct history_job recorded;
     uint64_t ended;
     uint64_t id;
-    struct bundle b;
 
-    if (bundle_find(r->m, r->q, key, &b)) {
-        show_final_job(r, &b, out);
-        return;
-    }
     if (find_unfinished(r, key, &id, &ended)) {
         show_by_id(r, (struct message_id){.low = id}, out);
         return;
@@ -350,6 +345,23 @@ static void show_by_key(struct reading *r, struct slice key, struct op_job *out)
         show_recorded(r, &recorded, out);
     } else if (ended == 0 && failed_find_key(r->m, r->q, key, &id) != NULL) {
         show_by_id(r, (struct message_id){.low = id}, out);
+    }
+}
+
+/* A bundle that has not ended stands for its final job. Afterwards it must not hide later jobs that
+ * have its name as a key, so it counts only as one more job that has ended. */
+static void show_by_key(struct reading *r, struct slice key, struct op_job *out)
+{
+    struct bundle b;
+    const bool is_bundle = bundle_find(r->m, r->q, key, &b);
+
+    if (!is_bundle || bundle_has_ended(&b)) {
+        show_message_by_key(r, key, out);
+    }
+    if (is_bundle && (out->state == JOB_UNKNOWN ||
+                      (out->ended_at != 0 && out->ended_at < b.ended_ms))) {
+        *out = (struct op_job){0};
+        show_final_job(r, &b, out);
     }
 }
 

@@ -139,6 +139,27 @@ static void the_last_ack_sends_the_final_job(void **state)
     assert_int_equal(show(r)->error.status, HF_E_NOT_FOUND);
 }
 
+static void one_that_has_ended_hides_no_later_job_with_its_key(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry again = {.body = slice_text("again"),
+                                  .keys = slice_text("\x91\xa1"
+                                                     "b")};
+    const struct op_request send = {
+        .op = OP_SEND,
+        .send = {.queue = slice_text("last"), .entries = &again, .count = 1}};
+
+    assert_int_equal(rig_set(r, "last", "keep_finished", DAY_MS), HF_OK);
+    closed_with_parts(r, 0);
+    settle_next(r, "last", SETTLE_ACK);
+    assert_int_equal(final_job(r)->state, JOB_DONE);
+    r->now_ms += 10;
+    (void)rig_apply(r, &send);
+    assert_int_equal(final_job(r)->state, JOB_WAITING);
+    settle_next(r, "last", SETTLE_REJECT);
+    assert_int_equal(final_job(r)->state, JOB_DEAD);
+}
+
 static void a_part_adds_another_with_its_ack(void **state)
 {
     struct rig *r = *state;
@@ -289,6 +310,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         TEST(the_last_ack_sends_the_final_job),
+        TEST(one_that_has_ended_hides_no_later_job_with_its_key),
         TEST(a_part_adds_another_with_its_ack),
         TEST(a_dead_part_holds_it_back_until_it_is_retried),
         TEST(a_full_queue_takes_the_final_job),

@@ -268,6 +268,18 @@ static void test_a_queue_without_a_history(void **state)
     assert_int_equal(by_key(r)->state, JOB_UNKNOWN);
 }
 
+static void test_a_job_of_another_queue_is_unknown(void **state)
+{
+    struct rig *r = *state;
+    uint64_t id;
+
+    assert_int_equal(rig_create(r, "other"), HF_OK);
+    id = rig_send(r, "other", "x");
+    (void)rig_settle(r, "other", SETTLE_ACK,
+                     rig_receive(r, "other", 1)->messages[0].receipt, -1);
+    assert_int_equal(by_id(r, id)->state, JOB_UNKNOWN);
+}
+
 static void test_retain_acked_implies_a_history_from_level_7_on(void **state)
 {
     struct rig *r = *state;
@@ -312,6 +324,7 @@ int main(void)
         TEST(test_a_purge_removes_jobs_and_keeps_the_history),
         TEST(test_the_list_begins_with_the_newest),
         TEST(test_a_queue_without_a_history),
+        TEST(test_a_job_of_another_queue_is_unknown),
         TEST(test_the_history_gives_way_first),
         cmocka_unit_test_setup_teardown(
             test_retain_acked_implies_a_history_from_level_7_on, setup_q,
