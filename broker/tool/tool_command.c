@@ -670,6 +670,12 @@ static const struct tool_flag group_reset_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+static const struct tool_flag group_absent_flags[] = {
+    {"for", "DURATION", false, "how long a message must have waited (default 1d)"},
+    {"delete", NULL, false, "delete these groups with their messages"},
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag topic_subscribe_flags[] = {
     {"fallback", NULL, false, "receive only the messages that match no regular "
                               "subscription"},
@@ -1026,6 +1032,11 @@ const struct tool_command tool_commands[] = {
      "Delivers the consumed messages again that were sent, or were due, at or after that "
      "time, as far as the group has kept them.",
      group_reset_flags, tool_group_reset},
+    {"group absent", "TOPIC", 1, 1, "list or delete the RocketMQ consumer groups that have ended",
+     "A group is absent if its oldest ready message has waited for the given time, and no "
+     "consumer holds a message. Paused and frozen groups are left out. --delete keeps a "
+     "dead-letter queue that has messages or serves another topic.",
+     group_absent_flags, tool_group_absent},
     {"publish", "TOPIC [BODY]", 1, 2,
      "publish a message, or one per line with --lines",
      "Works like 'send', but every subscribed queue whose filter matches gets a "

@@ -63,6 +63,7 @@ int tool_topic_label(struct tool *t);
 /* tool_group.c */
 int tool_group_create(struct tool *t);
 int tool_group_reset(struct tool *t);
+int tool_group_absent(struct tool *t);
 
 /* tool_held.c */
 int tool_topic_commit(struct tool *t);

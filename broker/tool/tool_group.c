@@ -1,4 +1,4 @@
-/* tool_group.c: group create and group reset, for the consumer groups of RocketMQ. */
+/* tool_group.c: group create, reset and absent, for the consumer groups of RocketMQ. */
 #include "broker/base/consumer_group.h"
 #include "broker/base/creator.h"
 #include "broker/tool/tool_command.h"
@@ -12,6 +12,7 @@
 #define GIVEN_MAX    48u
 #define SETTINGS_MAX 64u
 #define MOVE_POLL_US 50000
+#define ABSENT_MS    86400000
 
 struct group {
     struct hf_client *client;
@@ -192,6 +193,42 @@ static int take_held(struct group *g)
     return rc;
 }
 
+/* The group is the operator's from now on, so no gateway sets it aside. */
+static int pin(struct group *g, struct hf_topics *shown)
+{
+    const struct hf_attribute removed = {.name = hf_text(GROUP_LABEL_AUTOMATIC),
+                                         .type = HF_NIL};
+
+    for (size_t i = 0; i < shown->items->subscription_count; i++) {
+        size_t count = 0;
+        const struct hf_attribute *labels = hf_topic_labels(shown, i + 1, &count);
+
+        for (size_t k = 0; k < count; k++) {
+            if (has_text(shown->items->subscriptions[i].queue, g->queue) &&
+                has_text(labels[k].name, GROUP_LABEL_AUTOMATIC)) {
+                return hf_topic_label(g->client, g->topic, g->queue, &removed, 1,
+                                      &g->error);
+            }
+        }
+    }
+    return HF_OK;
+}
+
+static bool is_set_aside(struct group *g)
+{
+    struct hf_queues *shown;
+    bool found = false;
+
+    if (hf_queue_show(g->client, g->queue, &shown, &g->error) != HF_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < shown->items->attribute_count; i++) {
+        found |= has_text(shown->items->attributes[i].name, "label." GROUP_LABEL_AWAY);
+    }
+    hf_queues_free(shown);
+    return found;
+}
+
 int tool_group_create(struct tool *t)
 {
     struct group g = {0};
@@ -205,7 +242,17 @@ int tool_group_create(struct tool *t)
     if (hf_topic_show(g.client, g.topic, &shown, &g.error) != HF_OK) {
         return tool_refused(t, g.topic, &g.error);
     }
+    /* Only a gateway subscribes it with the messages that it has missed. */
+    if (!subscribes(shown->items, g.queue) && is_set_aside(&g)) {
+        hf_topics_free(shown);
+        return tool_usage(t,
+                          "the group was set aside because its topic was full: start "
+                          "one of its consumers first");
+    }
     rc = create_queues(&g, &existed);
+    if (rc == HF_OK) {
+        rc = pin(&g, shown);
+    }
     if (rc == HF_OK && !subscribes(shown->items, g.queue)) {
         rc = hf_topic_subscribe(g.client, g.topic, g.queue, NULL, NULL, &g.error);
     }
@@ -260,4 +307,93 @@ int tool_group_reset(struct tool *t)
                skipped);
     }
     return TOOL_DONE;
+}
+
+/* ---- absent ---- */
+
+static bool is_absent(const struct hf_queues *page, size_t i, size_t prefix_len,
+                      int64_t absent_ms)
+{
+    const struct hf_queue *q = &page->items[i];
+
+    return group_name_is_valid(slice_of((const char *)q->name.data + prefix_len,
+                                        q->name.len - prefix_len)) &&
+           q->ready > 0 && q->oldest_ready_ms >= absent_ms && q->leased == 0 &&
+           q->paused == 0 && hf_queue_frozen_at(page, i) == 0;
+}
+
+/* Without `force`, the cluster keeps a dead-letter queue that has messages or another source. */
+static int delete_group(struct group *g, const char *name)
+{
+    const char *slash = strchr(g->topic, '/');
+    const int space = slash != NULL ? (int)(slash - g->topic) + 1 : 0;
+    const int rc = hf_queue_delete(g->client, g->queue, 1, NULL, &g->error);
+
+    if (rc == HF_OK &&
+        snprintf(g->dead, sizeof g->dead, "%.*s" GROUP_DEAD_LETTERS ":%s", space,
+                 g->topic, name) < (int)sizeof g->dead) {
+        (void)hf_queue_delete(g->client, g->dead, 0, NULL, &g->error);
+    }
+    return rc;
+}
+
+static int report_absent(struct tool *t, struct group *g, const struct hf_queue *q)
+{
+    const char *name = g->queue + strlen(g->topic) + 1;
+    const bool deletes = tool_flag(t, "delete") != NULL;
+    const int rc = deletes ? delete_group(g, name) : HF_OK;
+
+    if (rc == HF_OK && t->json) {
+        tool_print(json_pack("{s:s, s:s, s:I, s:I, s:b}", "group", name, "queue",
+                             g->queue, "ready", (json_int_t)q->ready, "oldest_ready_ms",
+                             (json_int_t)q->oldest_ready_ms, "deleted", deletes));
+    } else if (rc == HF_OK) {
+        printf("%s: %" PRIu64 " ready, the oldest for %" PRId64 " s%s\n", name,
+               q->ready, q->oldest_ready_ms / 1000, deletes ? "; deleted" : "");
+    }
+    return rc;
+}
+
+int tool_group_absent(struct tool *t)
+{
+    struct group g = {.topic = t->words[0]};
+    char prefix[LIMIT_QUEUE_NAME + 2];
+    struct hf_topics *shown;
+    int64_t absent_ms = 0;
+    bool has_time;
+    bool more = true;
+    int rc;
+
+    if (!tool_flag_duration(t, "for", &has_time, &absent_ms) ||
+        (g.client = tool_client(t)) == NULL) {
+        return TOOL_USAGE;
+    }
+    rc = hf_topic_show(g.client, g.topic, &shown, &g.error);
+    if (rc != HF_OK) {
+        return tool_refused(t, g.topic, &g.error);
+    }
+    (void)snprintf(prefix, sizeof prefix, "%.*s:", (int)LIMIT_QUEUE_NAME, g.topic);
+    while (rc == HF_OK && more) {
+        struct hf_queues *page;
+
+        rc = hf_queue_list(g.client, prefix, g.queue[0] != '\0' ? g.queue : NULL,
+                           LIMIT_LIST, &page, &g.error);
+        if (rc != HF_OK) {
+            break;
+        }
+        for (size_t i = 0; rc == HF_OK && i < page->count; i++) {
+            const struct hf_queue *q = &page->items[i];
+
+            (void)snprintf(g.queue, sizeof g.queue, "%.*s", (int)q->name.len,
+                           (const char *)q->name.data);
+            if (is_absent(page, i, strlen(prefix), has_time ? absent_ms : ABSENT_MS) &&
+                (subscribes(shown->items, g.queue) || is_set_aside(&g))) {
+                rc = report_absent(t, &g, q);
+            }
+        }
+        more = page->more && page->count > 0;
+        hf_queues_free(page);
+    }
+    hf_topics_free(shown);
+    return rc == HF_OK ? TOOL_DONE : tool_refused(t, g.topic, &g.error);
 }

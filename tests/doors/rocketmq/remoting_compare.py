@@ -18,6 +18,7 @@ An agent reads lines that begin with an id, and answers `done ID ok`. jobs.py de
 import atexit
 import contextlib
 import itertools
+import json
 import os
 import select
 import socket
@@ -36,6 +37,7 @@ from jobs import PROGRAMS, Faults, Jobs, java, tool
 from support import PATIENCE, TIMING, Gateway, api, enter_temporary_folder, free_address, start_cluster, until
 
 ROCKETMQ = "127.0.0.1:9876"
+ROCKETMQ_BROKER = "127.0.0.1:10911"
 CASES_AT_ONCE = 6  # more would overload two cores, and some timeouts of the clients cannot be raised
 NUMBERS = itertools.count()
 consumers: dict[str, Jobs] = {}
@@ -104,6 +106,7 @@ class Run:
 
     def __init__(self, topic: str, server: str, admin: Agent, sender: Agent, receiver: Agent, stream: bool) -> None:
         self.topic, self.on_holdfast, self.stream = topic, server != ROCKETMQ, stream
+        self.server = server
         self.admin, self.sender, self.receiver = admin, sender, receiver
         self.groups: dict[str, Jobs] = {}
         self.expected: dict[str, list[str]] = {}
@@ -116,13 +119,17 @@ class Run:
         if not self.on_holdfast:
             wait_for_route(self.topic)
 
+    def connect(self) -> contextlib.closing[remoting.Connection]:
+        """For the requests that go to the broker."""
+        return contextlib.closing(remoting.Connection(self.server if self.on_holdfast else ROCKETMQ_BROKER))
+
     def label(self) -> None:
         if self.on_holdfast:
             assert "error" not in api("topic-label", topic=self.topic, labels={"rocketmq.ordered": "yes"})
 
     def consume(self, mode: str, group: str = "g", tag: str = "*", retries: int = -1) -> None:
         name = f"c{next(NUMBERS)}"
-        jobs = Jobs(ordered=mode not in ("concurrent", "broadcast"))
+        jobs = Jobs(ordered=mode not in ("concurrent", "from-first", "broadcast"))
         consumers[name] = self.groups.setdefault(name if "broadcast" in mode else group, jobs)
         verb = "poll" if mode in ("subscribe", "assign") else "consume"
         self.receiver(verb, name, self.topic, f"{self.topic}-{group}", mode, tag, retries)
@@ -299,12 +306,46 @@ def lite_assign(r: Run) -> None:
     r.work(jobs(800), "assign")
 
 
+def lite_seek(r: Run) -> None:
+    """One job asks for its message again."""
+    r.work([*jobs(19, [0]), "0:20:0:seek", *jobs(20, [0], first=21)], "subscribe")
+
+
+def operators_groups(r: Run) -> None:
+    """The groups are created as by mqadmin, and start after the sends. Then one of them is renamed."""
+    with r.connect() as c:
+        for group in "mail", "stock":
+            assert c.call(remoting.UPDATE_GROUP, {}, json.dumps({"groupName": f"{r.topic}-{group}"}).encode()).code == 0
+    r.send(jobs(30))
+    r.consume("concurrent", "mail")
+    r.consume("concurrent", "stock")
+    r.wait_for_jobs(30)
+    r.consume("from-first", "renamed")
+    r.expect(jobs(30))
+
+
+def ended_groups(r: Run) -> None:
+    """More groups than a topic can have subscribers start and shut down. Later, a new one and an early one start."""
+    with r.connect() as c:
+        for number in range(260):
+            assert c.heartbeat({f"{r.topic}-{number}": {r.topic: "*"}}).code == 0
+            assert (
+                c.call(remoting.UNREGISTER, {"clientID": c.client_id, "consumerGroup": f"{r.topic}-{number}"}).code == 0
+            )
+    r.start = time.time()
+    r.consume("concurrent", "billing")
+    r.send(jobs(10))
+    r.consume("concurrent", "1")
+    r.expect(jobs(10))
+
+
 Scenario = Callable[[Run], None]
 BOTH_WAYS = [reconnect_orderly, added_consumer, reconnect_concurrent, parallel_keys, failing_key, slow_jobs]
 BOTH_WAYS += [late_commits, new_topic, new_application, broadcast, poison, labelled_concurrent, labelled_late]
 CASES = [(s, client, False) for s in (restarted_producer, many_retries, start_time) for client in ("java", "go")]
 CASES += itertools.product(BOTH_WAYS, ("java", "go"), (False, True))
-CASES += itertools.product((lite_subscribe, lite_assign), ("java",), (False, True))
+CASES += itertools.product((lite_subscribe, lite_assign, lite_seek), ("java",), (False, True))
+CASES += itertools.product((operators_groups, ended_groups), ("java",), (False,))
 CASES += itertools.product((mapped_poison,), ("go",), (False, True))
 
 
@@ -360,6 +401,8 @@ def check_mqadmin(server: str) -> None:
         ("clusterList", server),
         ("updateTopic -c DefaultCluster -t by-mqadmin -o true", "set cluster orderConf"),
         ("updateSubGroup -c DefaultCluster -g by-mqadmin", "success"),
+        ("topicList", "by-mqadmin"),
+        ("topicStatus -t by-mqadmin", "holdfast-"),
     ):
         words = f"org.apache.rocketmq.tools.command.MQAdminStartup {command} -n {server}".split()
         output = subprocess.check_output([*java("rocketmq-server"), *words], stderr=subprocess.STDOUT, text=True)
@@ -386,12 +429,17 @@ def is_selected(name: str) -> bool:
     return any(part in name for part in sys.argv[1:] or [""])
 
 
-def compare(stack: contextlib.ExitStack, holdfast: str, agent: list[str]) -> bool:
+def build_go_agent() -> None:
     folder = tool("remoting-go")
     go = os.environ | {"GOTOOLCHAIN": "local", "GOWORK": "off", "GOPROXY": "off", "GOMODCACHE": f"{folder}/modules"}
     subprocess.run(
         ["go", "build", "-o", Path("agent").resolve(), PROGRAMS / "agent.go"], cwd=folder, env=go, check=True
     )
+
+
+def compare(stack: contextlib.ExitStack, holdfast: str, agent: list[str]) -> bool:
+    if any(case[1] == "go" and is_selected(name_of(*case)) for case in CASES):
+        build_go_agent()
     os.environ["HOME"] = os.environ["ROCKETMQ_HOME"] = str(Path.cwd())
     if is_selected("mqadmin"):
         check_mqadmin(holdfast)

@@ -171,6 +171,16 @@ class Rules(unittest.TestCase):
         self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic, "order": "true"}).code, 0)
         self.assertEqual(api("topic-show", topic=self.topic)["topics"][0]["labels"], {"rocketmq.ordered": "yes"})
 
+    def test_a_program_lists_and_examines_topics(self) -> None:
+        for topic in "listed/orders", "not.for.rocketmq":
+            api("topic-create", topic=topic)
+        names = json.loads(self.producer.call(remoting.TOPICS, {}).body)["topicList"]
+        self.assertEqual({self.topic, "listed%orders", "not.for.rocketmq"} - set(names), {"not.for.rocketmq"})
+        described = json.loads(self.producer.call(remoting.TOPIC_CONFIGURATION, {"topic": "listed%orders"}).body)
+        self.assertEqual((described["topicName"], described["writeQueueNums"]), ("listed%orders", 8))
+        self.assertEqual(self.producer.call(remoting.TOPIC_CONFIGURATION, {"topic": "none"}).code, remoting.NO_TOPIC)
+        self.assert_rejected(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic, "perm": 4}), 3, "pause")
+
     def test_a_binary_header_may_arrive_byte_by_byte(self) -> None:
         field = struct.pack(">H5sI", 5, b"topic", len(self.topic)) + self.topic.encode()
         header = struct.pack(">HBHIIII", remoting.ROUTE, 9, 317, 7, 0, 0, len(field)) + field
@@ -396,6 +406,62 @@ class Rules(unittest.TestCase):
         for consumer in *consumers, self.consumer("late"):
             self.assertEqual(bodies(consumer.take(30) + consumer.pull()), texts)
 
+    def test_every_group_of_a_requested_topic_gets_its_messages(self) -> None:
+        self.send("old")
+        self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic}).code, 0)
+        self.assertNotIn("queue_infos", api("queue-show", queue=self.topic + ":.new"))
+        self.topic += "-2"
+        for text in "ab":  # Programs create their topics at each start.
+            self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic}).code, 0)
+            self.send(text)
+        for group in "mail", "stock":
+            consumer = self.consumer(group)
+            self.assertEqual(bodies(consumer.take(2) + consumer.pull()), ["a", "b"])
+        [history] = api("queue-show", queue=self.topic + ":.new")["queue_infos"]
+        self.assertEqual(int(history["attributes"]["delete_unused_after"]), 3 * 86400_000)
+
+    def fill_topic(self, ended: int) -> None:
+        """Subscribe 254 queues. That many of them are groups whose consumers have shut down."""
+
+        def subscribe(number: int) -> None:
+            api("queue-create", queue=f"{self.topic}-{number}")
+            api("topic-subscribe", topic=self.topic, queue=f"{self.topic}-{number}")
+
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(subscribe, range(254 - ended)))
+        for number in range(ended):
+            self.consumer(f"ended{number}").connection.call(remoting.UNREGISTER, {"consumerGroup": f"ended{number}"})
+
+    def subscribed_groups(self) -> set[str]:
+        queues = (one["queue"] for one in api("topic-show", topic=self.topic)["topics"][0]["subscriptions"])
+        return {queue.split(":")[1] for queue in queues if ":" in queue}
+
+    def test_an_absent_group_makes_room_and_returns_without_a_loss(self) -> None:
+        self.fill_topic(ended=3)
+        cli("group", "create", self.topic, "ended0")
+        self.send("before")
+        first, second = self.consumer("first"), self.consumer("second")
+        self.assertEqual(self.subscribed_groups(), {".away", "ended0", "ended2", "first", "second"})
+        self.assertTrue(logged("set an absent consumer group aside", "group=ended1"))
+        self.assertNotEqual(subprocess.run(["holdfast", "group", "create", self.topic, "ended1"]).returncode, 0)
+        self.send("meanwhile")
+        self.assertEqual([bodies(c.take(1)) for c in (first, second)], [["meanwhile"]] * 2)
+        self.assertEqual(bodies(self.consumer("ended1").take(2)), ["before", "meanwhile"])
+        self.assertEqual(self.subscribed_groups(), {".away", "ended0", "ended1", "first", "second"})
+        for group, lifetime_ms in ("ended1", 0), ("ended2", 7 * 86400_000):
+            [queue] = api("queue-show", queue=f"{self.topic}:{group}")["queue_infos"]
+            self.assertEqual(int(queue["attributes"]["delete_unused_after"]), lifetime_ms)
+
+        # All are live or the operator's now. A further group waits for a place, and misses nothing.
+        self.assertEqual(self.connect().heartbeat({"waiting": {self.topic: "*"}}).code, 0)
+        self.assertTrue(logged("no group is known to be absent", "group=waiting"))
+        self.send("last")
+        self.assertEqual(cli("group", "absent", self.topic), "")
+        listed = cli("group", "absent", self.topic, "--for", "0s", "--delete", "--json").splitlines()
+        self.assertEqual([json.loads(line)["group"] for line in listed], ["ended0", "ended2"])
+        self.assertNotIn("queue_infos", api("queue-show", queue="dlq:ended2"))
+        self.assertEqual(bodies(self.consumer("waiting").take(2)), ["meanwhile", "last"])
+
     def test_a_new_topic_keeps_16_mib_and_rejects_no_send_for_it(self) -> None:
         self.topic += "-2"
         self.assertEqual(self.producer.produce(self.topic, remoting.batch([(b"x", {})] * 2000), m="true").code, 0)
@@ -513,7 +579,7 @@ class Rules(unittest.TestCase):
         self.assertEqual(bodies(consumer.take(2, most=1)), ["e", "f"])
         self.assertEqual(count(self.queue, "acked_total"), 0)
 
-    def test_a_pull_consumer_commits_but_cannot_seek(self) -> None:
+    def test_a_pull_consumer_commits_and_cannot_seek_below_that(self) -> None:
         c, lane = self.connect(), {"consumerGroup": "g", "topic": self.topic, "queueId": 2}
         for tag in "axa":
             self.send(tag, TAGS=tag)
@@ -525,6 +591,22 @@ class Rules(unittest.TestCase):
         self.assertEqual(int(c.call(remoting.QUERY_OFFSET, lane).fields["offset"]), got[1].offset)
         self.wait_for("acked_total", 2)
         self.assert_rejected(c.call(remoting.LITE_PULL, pull | {"queueOffset": start}), 3, "seeking")
+
+    def test_a_pull_consumer_seeks_to_an_uncommitted_message(self) -> None:
+        c, lane = self.connect(), {"consumerGroup": "g", "topic": self.topic, "queueId": 2}
+        self.send("done", "again", "later")
+        start = int(c.call(remoting.QUERY_OFFSET, lane).fields["offset"])
+        pull = lane | {"sysFlag": 22, "subscription": "*", "maxMsgNums": 9, "suspendTimeoutMillis": 60000}
+        got = remoting.records(c.call(remoting.LITE_PULL, pull | {"queueOffset": start}).body)
+        queue = {"topic": self.topic, "queueId": 2}
+        bounds = [int(c.call(code, queue).fields["offset"]) for code in (remoting.MIN_OFFSET, remoting.MAX_OFFSET)]
+        self.assertEqual(bounds, [start, start + 3])
+        self.assert_rejected(self.connect().call(remoting.MIN_OFFSET, queue), 3, "seeking")
+        again = until(lambda: c.call(remoting.LITE_PULL, pull | {"queueOffset": got[1].offset}).body)
+        self.assertEqual(bodies(remoting.records(again)), ["again", "later"])
+        c.call(remoting.UPDATE_OFFSET, lane | {"commitOffset": start + 3})  # from before the seek
+        self.wait_for("acked_total", 1)
+        self.assertEqual(count(self.queue, "leased"), 2)
 
     def test_a_consumer_is_alone_in_its_group_after_its_heartbeat(self) -> None:
         self.consumer()
@@ -621,6 +703,17 @@ class Rules(unittest.TestCase):
         self.assertEqual(bodies(dead), ["rejected", "retried", "orderly"])
         self.assertEqual(dead[0].properties["RETRY_TOPIC"], self.topic)
 
+    def test_a_program_sends_to_the_retry_topic_of_a_group(self) -> None:
+        self.assert_rejected(self.producer.produce("%RETRY%retrying", b"nowhere"), 3, "RETRY_TOPIC")
+        consumer, other = self.consumer("retrying"), self.consumer("other")
+        self.assertEqual(self.producer.produce("%RETRY%retrying", b"now").code, 0)
+        self.assertEqual((bodies(consumer.take(1)), other.pull()), (["now"], []))
+        Consumer(self.connect(), self.topic + "-2", "retrying")
+        self.assert_rejected(self.producer.produce("%RETRY%retrying", b"ambiguous"), 3, "RETRY_TOPIC")
+        named = {"RETRY_TOPIC": self.topic, "DELAY": 18}
+        self.assertEqual(self.producer.produce("%RETRY%retrying", b"later", named).code, 0)
+        self.assertEqual(count(self.topic + ":retrying", "scheduled"), 1)
+
     def test_no_commit_acks_a_message_whose_return_was_rejected(self) -> None:
         consumer = self.consumer()
         self.send("failed", "done")
@@ -685,7 +778,7 @@ class Rules(unittest.TestCase):
             consumer.take(1)
             self.assertEqual(gateway.metric("remoting_connections"), 1)
             gateway.process.send_signal(signal.SIGTERM)
-            until(lambda: "draining" in gateway.log())
+            until(lambda: "draining ms=" in gateway.log())
             self.send("b")
             consumer.commit = consumer.offset
             self.assertEqual(consumer.pull(wait=60), [])

@@ -10,15 +10,17 @@
 
 #include <strings.h>
 
-#define NEW_MS       600000
-#define NEW_MESSAGES 10000
-#define NEW_BYTES    (16 << 20)
+/* How long later groups get a topic's earlier messages. An operator may create a topic long before
+ * its consumers start, so that period is RocketMQ's retention. */
+#define FIRST_USE_MS 600000
+#define REQUESTED_MS (3 * 86400000LL)
 #define SYSTEM_PREFIX                                                                  \
     "rmq_sys_" /* clients send their traces to such a topic if it has a route */
 
 struct creation {
     const struct names *names;
     void (*done)(struct rocketmq_call *c);
+    int64_t new_ms;
     void *caller; /* its c->group */
     bool keeps;   /* the queue for the first messages exists */
 };
@@ -106,9 +108,8 @@ static void on_held_queue(void *ctx, const struct op_error *error,
     if (reply == NULL) {
         create_topic(c, error, NULL);
     } else {
-        rocketmq_group_create_transient(c, rocketmq_names_new(c, t->names),
-                                        NEW_MESSAGES, NEW_BYTES, NEW_MS,
-                                        &(struct pairs){0}, create_topic);
+        rocketmq_group_create_history(c, rocketmq_names_new(c, t->names), t->new_ms,
+                                      create_topic);
     }
 }
 
@@ -123,15 +124,29 @@ static void begin(struct rocketmq_call *c)
     }
 }
 
-void rocketmq_topic_create(struct rocketmq_call *c, const struct names *names,
-                           void (*done)(struct rocketmq_call *c))
+static void create(struct rocketmq_call *c, const struct names *names, int64_t new_ms,
+                   void (*done)(struct rocketmq_call *c))
 {
-    struct creation *t =
-        rocketmq_topic_may_create(c, names) ? call_alloc(&c->call, sizeof *t) : NULL;
+    struct creation *t = call_alloc(&c->call, sizeof *t);
 
     if (t != NULL) {
-        *t = (struct creation){.names = names, .done = done, .caller = c->group};
+        *t = (struct creation){
+            .names = names, .done = done, .new_ms = new_ms, .caller = c->group};
         c->group = t;
         rocketmq_learn_level(c, begin);
     }
+}
+
+void rocketmq_topic_create(struct rocketmq_call *c, const struct names *names,
+                           void (*done)(struct rocketmq_call *c))
+{
+    if (rocketmq_topic_may_create(c, names)) {
+        create(c, names, FIRST_USE_MS, done);
+    }
+}
+
+void rocketmq_topic_create_requested(struct rocketmq_call *c, const struct names *names,
+                                     void (*done)(struct rocketmq_call *c))
+{
+    create(c, names, REQUESTED_MS, done);
 }

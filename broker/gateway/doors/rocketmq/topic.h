@@ -1,4 +1,4 @@
-/* topic.h: create a topic at its first use, with the caller's permissions.
+/* topic.h: create a topic at its first use or on request, with the caller's permissions.
  *
  * The parts of an application start in any order. So such a topic gets a queue that keeps its
  * first messages for a while, and groups begin with copies of them (group.c). */
@@ -13,5 +13,8 @@ bool rocketmq_topic_may_create(struct rocketmq_call *c, const struct names *name
 /* Create it, or refuse the call. `names` is borrowed until `done`. */
 void rocketmq_topic_create(struct rocketmq_call *c, const struct names *names,
                            void (*done)(struct rocketmq_call *c));
+/* The same for a client that asks for the topic. Its first messages are kept for longer. */
+void rocketmq_topic_create_requested(struct rocketmq_call *c, const struct names *names,
+                                     void (*done)(struct rocketmq_call *c));
 
 #endif

@@ -33,6 +33,18 @@ public class Agent {
         return parts[3];
     }
 
+    // Asks for the message again, as Spring Cloud Stream does. After an error, its polling goes on.
+    static boolean seek(DefaultLitePullConsumer consumer, MessageExt message) {
+        try {
+            var queue = new MessageQueue(message.getTopic(), message.getBrokerName(), message.getQueueId());
+            consumer.seek(queue, message.getQueueOffset());
+            return true;
+        } catch (Exception error) {
+            error.printStackTrace();
+            return false;
+        }
+    }
+
     static void poll(String name, String topic, String group, boolean assigns) throws Exception {
         var consumer = new DefaultLitePullConsumer(group);
         consumer.setNamesrvAddr(server);
@@ -43,7 +55,17 @@ public class Agent {
         if (assigns) consumer.assign(consumer.fetchMessageQueues(topic));
         pollers.put(name, consumer);
         new Thread(() -> {
-            while (pollers.containsKey(name)) consumer.poll().forEach(message -> work(name, message));
+            var repeated = new HashSet<String>();
+            while (pollers.containsKey(name)) {
+                for (var message : consumer.poll()) {
+                    String body = new String(message.getBody());
+                    if (body.endsWith("seek") && repeated.add(body)) {
+                        if (seek(consumer, message)) break;
+                    } else {
+                        work(name, message);
+                    }
+                }
+            }
             consumer.shutdown();
         }).start();
     }
@@ -55,6 +77,7 @@ public class Agent {
         consumer.setMqClientApiTimeout(120000);
         consumer.setMaxReconsumeTimes(retries);
         consumer.subscribe(topic, tag);
+        if (mode.equals("from-first")) consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         if (mode.contains("broadcast")) consumer.setMessageModel(MessageModel.BROADCASTING);
         if (mode.contains("orderly")) {
             consumer.registerMessageListener((MessageListenerOrderly) (messages, context) -> {

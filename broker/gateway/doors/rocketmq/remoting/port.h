@@ -14,7 +14,8 @@
 #define REMOTING_RETRY_TOPIC "%RETRY%"
 #define REMOTING_NAME_BYTES  256u
 #define REMOTING_NO_SEEK                                                               \
-    "seeking is not supported: use 'holdfast group reset' to consume messages again"
+    "seeking is supported only among a pull consumer's uncommitted messages: use "     \
+    "'holdfast group reset' to consume messages again"
 
 /* Of responses. */
 enum remoting_code {
@@ -175,6 +176,8 @@ bool remoting_is_retry_topic(const char *topic);
 void remoting_route(struct remoting_request *r);
 void remoting_create_topic(struct remoting_request *r);
 void remoting_topic_statistics(struct remoting_request *r);
+void remoting_topic_configuration(struct remoting_request *r);
+void remoting_list_topics(struct remoting_request *r);
 void remoting_cluster(struct remoting_request *r);
 void remoting_broker_statistics(struct remoting_request *r);
 void remoting_put_setting(struct remoting_request *r);
@@ -230,6 +233,9 @@ void remoting_ask_for_rebalance(struct remoting_connection *c);
 void remoting_pull(struct remoting_request *r);
 void remoting_query_offset(struct remoting_request *r);
 void remoting_update_offset(struct remoting_request *r);
+/* The lowest and the highest offset to which a pull consumer can seek. */
+void remoting_min_offset(struct remoting_request *r);
+void remoting_max_offset(struct remoting_request *r);
 void remoting_send_back(struct remoting_request *r);
 /* For a request 36 that is rejected: keep commits from acking its message. */
 void remoting_send_back_rejected(struct remoting_request *r);

@@ -17,7 +17,7 @@
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/remoting/inflate.h"
-#include "broker/gateway/doors/rocketmq/remoting/port.h"
+#include "broker/gateway/doors/rocketmq/remoting/lane.h"
 #include "broker/gateway/doors/rocketmq/remoting/record.h"
 #include "proto/bytes.h"
 
@@ -255,7 +255,7 @@ static void publish(struct rocketmq_call *c)
     rocketmq_send_message(c);
 }
 
-static void on_dead_letter(void *ctx, const struct op_reply *reply)
+static void on_retry_sent(void *ctx, const struct op_reply *reply)
 {
     struct remoting_request *r = ctx;
     const struct op_send_result *result = &reply->send.results[0];
@@ -268,21 +268,74 @@ static void on_dead_letter(void *ctx, const struct op_reply *reply)
     }
 }
 
+/* The topic that the group's consumers on this gateway read. Only those with the sender's login
+ * count, because any client can claim a group. NULL: there is none, or there are several. */
+static const char *only_topic_of(const struct remoting_request *r, const char *group)
+{
+    const char *topic = NULL;
+
+    for (const struct remoting_connection *c = r->connection->server->connections;
+         c != NULL; c = c->next) {
+        for (const struct lane *lane = c->lanes; lane != NULL; lane = lane->next) {
+            if (strcmp(lane->group, group) != 0 || lane->kind == LANE_BROADCAST ||
+                remoting_is_retry_topic(lane->topic) || !lane_has_login(lane, r)) {
+                continue;
+            }
+            if (topic != NULL && strcmp(topic, lane->topic) != 0) {
+                return NULL;
+            }
+            topic = lane->topic;
+        }
+    }
+    return topic;
+}
+
+/* Set r->names to the group's queue: that of the topic in the property RETRY_TOPIC, or else of its
+ * only topic. False: the request was rejected. */
+static bool read_retry_queue(struct remoting_request *r)
+{
+    static const char property[] = "\x02RETRY_TOPIC\x01";
+    const char *group = text_of(r, "topic", "b") + strlen(REMOTING_RETRY_TOPIC);
+    const char *topic = strstr(
+        arena_print(&r->arena, "\x02%s", text_of(r, "properties", "i")), property);
+
+    if (topic != NULL) {
+        topic += strlen(property);
+        topic = rocketmq_text(&r->c, slice_of(topic, strcspn(topic, "\x02")));
+    } else {
+        topic = only_topic_of(r, group);
+    }
+    if (topic == NULL) {
+        rocketmq_refuse(
+            &r->c, CODE_NOT_IMPLEMENTED,
+            "a send to a retry topic needs the property RETRY_TOPIC, unless "
+            "the group consumes exactly one topic on this gateway");
+        return false;
+    }
+    return remoting_read_names(r, topic, group);
+}
+
 /* An orderly Java consumer sends a copy here after its last retry, through any gateway, and then
  * commits the original. Others do so if request 36 has failed. After an error, both retry the
- * message themselves and do not commit it. */
-static void send_dead_letter(struct remoting_request *r)
+ * message themselves and do not commit it. That error is better than a copy whose retries would be
+ * counted from zero. A program's own send names no limit of retries, and goes to the group. */
+static void send_to_retry_topic(struct remoting_request *r)
 {
+    const bool is_copy =
+        frame_find(&r->frame, name_of(r, "maxReconsumeTimes", "l")) != NULL;
     struct op_request request = {.op = OP_SEND, .send.count = 1};
     struct message_refusal refusal;
     const Rmq__SendRequest *send;
     Rmq__Properties *p;
 
-    if (frame_find(&r->frame, name_of(r, "maxReconsumeTimes", "l")) == NULL ||
+    if (is_copy &&
         number_of(r, "reconsumeTimes", "j") < number_of(r, "maxReconsumeTimes", "l")) {
         rocketmq_refuse(
             &r->c, CODE_NOT_IMPLEMENTED,
-            "a retry topic takes only messages that have had their last retry");
+            "a retry topic takes a failed message only after its last retry");
+        return;
+    }
+    if (!is_copy && !read_retry_queue(r)) {
         return;
     }
     request.send.queue = r->names.queue;
@@ -291,24 +344,31 @@ static void send_dead_letter(struct remoting_request *r)
         return;
     }
     p = send->messages[0]->properties;
-    p->type = MESSAGE_TYPE_NORMAL;
+    if (!is_copy && p->type == MESSAGE_TYPE_TRANSACTION) {
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED,
+                        "a retry topic takes no transaction");
+        return;
+    }
+    if (is_copy) {
+        p->deliver_at = NULL;
+        p->delay_level = 0;
+    }
+    p->type = p->deliver_at != NULL ? MESSAGE_TYPE_DELAY : MESSAGE_TYPE_NORMAL;
     p->group = "";
-    p->deliver_at = NULL;
-    p->delay_level = 0;
     if (send->n_messages > 1) {
         rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED, "a retry topic takes no batch");
     } else if (!rocketmq_message_read(&r->c, send->messages[0], request.send.entries,
                                       &refusal)) {
         rocketmq_refuse(&r->c, refusal.code, "%s", refusal.why);
     } else {
-        call_send(&r->c.call, &request, on_dead_letter);
+        call_send(&r->c.call, &request, on_retry_sent);
     }
 }
 
 static void begin_send(struct remoting_request *r)
 {
     if (remoting_is_retry_topic(text_of(r, "topic", "b"))) {
-        send_dead_letter(r);
+        send_to_retry_topic(r);
     } else if (read_send(r) == NULL) {
         return;
     } else if (r->names.topic.data == NULL) {

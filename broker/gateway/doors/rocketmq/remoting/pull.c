@@ -426,6 +426,65 @@ void remoting_query_offset(struct remoting_request *r)
     remoting_respond(r, &(struct frame){.fields = &offset, .field_count = 1});
 }
 
+/* A client checks a seek against these bounds, and then pulls from that offset, which releases the
+ * later messages. If it got an error here, its next commit would ack them.
+ *
+ * The request names no group, so the range covers all pull consumers of the connection. It also
+ * covers broken connections, whose lanes that pull would resume. False: there is no such lane. */
+static bool find_seek_range(const struct remoting_request *r, int64_t *min,
+                            int64_t *max)
+{
+    const char *topic = frame_text(&r->frame, "topic");
+    const int64_t queue_id = frame_number(&r->frame, "queueId", 0);
+
+    *min = INT64_MAX;
+    *max = 0;
+    for (const struct remoting_connection *c = r->connection->server->connections;
+         c != NULL; c = c->next) {
+        for (const struct lane *lane =
+                 c == r->connection || c->stream == NULL ? c->lanes : NULL;
+             lane != NULL; lane = lane->next) {
+            if (lane->kind == LANE_PULL && lane->queue_id == queue_id &&
+                strcmp(lane->topic, topic) == 0 && lane_has_login(lane, r)) {
+                *min = lane->committed_offset < *min ? lane->committed_offset : *min;
+                *max = lane->next_offset > *max ? lane->next_offset : *max;
+            }
+        }
+    }
+    return *max != 0;
+}
+
+static void answer_offset(struct remoting_request *r, int64_t offset)
+{
+    struct frame_field field = remoting_number(r, "offset", offset);
+
+    remoting_respond(r, &(struct frame){.fields = &field, .field_count = 1});
+}
+
+void remoting_min_offset(struct remoting_request *r)
+{
+    int64_t min;
+    int64_t max;
+
+    if (find_seek_range(r, &min, &max)) {
+        answer_offset(r, min);
+    } else {
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED, REMOTING_NO_SEEK);
+    }
+}
+
+void remoting_max_offset(struct remoting_request *r)
+{
+    int64_t min;
+    int64_t max;
+
+    if (find_seek_range(r, &min, &max)) {
+        answer_offset(r, max);
+    } else {
+        remoting_broadcast_offset(r);
+    }
+}
+
 /* The Go client waits 30 s for a pull whose connection broke, but takes the response from any
  * connection. A client that no longer waits ignores it. */
 static void end_lost_pull(struct remoting_request *r, struct lane *lane)

@@ -4,6 +4,8 @@
  * is a partition, and a consumer's names a lane. */
 #include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/remoting/port.h"
+#include "broker/gateway/doors/rocketmq/topic.h"
+#include "broker/base/consumer_group.h"
 #include "proto/crc32c.h"
 #include "proto/host_port.h"
 
@@ -205,14 +207,13 @@ static void on_labelled(void *ctx, const struct op_reply *reply)
     remoting_ok(ctx);
 }
 
-static void on_created(void *ctx, const struct op_reply *reply)
+static void on_created(struct rocketmq_call *c)
 {
-    struct remoting_request *r = ctx;
+    struct remoting_request *r = (struct remoting_request *)c;
     struct op_request request = {.op = OP_TOPIC_LABEL,
                                  .topic_label.topic = r->names.topic};
     struct pairs labels = {0};
 
-    (void)reply;
     if (strcmp(frame_text(&r->frame, "order"), "true") != 0) {
         remoting_ok(r);
         return;
@@ -221,6 +222,12 @@ static void on_created(void *ctx, const struct op_reply *reply)
     if (call_keep_pairs(&r->c.call, &labels, &request.topic_label.labels)) {
         call_send(&r->c.call, &request, on_labelled);
     }
+}
+
+static void on_existing(void *ctx, const struct op_reply *reply)
+{
+    (void)reply;
+    on_created(ctx);
 }
 
 /* False: the request was rejected. */
@@ -237,15 +244,39 @@ static bool read_own_topic(struct remoting_request *r)
     return true;
 }
 
-void remoting_create_topic(struct remoting_request *r)
+/* Programs create their topics at each start, which must not make a topic new again. One that was
+ * never used may be left from an attempt that failed. */
+static void create_if_unused(void *ctx, const struct op_reply *reply)
 {
-    if (read_own_topic(r)) {
+    struct remoting_request *r = ctx;
+    const struct op_topic_info *topic = reply != NULL ? reply->topic_list.topics : NULL;
+
+    if (topic == NULL || (topic->published == 0 && topic->subscription_count == 0)) {
+        rocketmq_topic_create_requested(&r->c, &r->names, on_created);
+    } else { /* This checks the caller's permission. */
         call_send(&r->c.call,
                   &(struct op_request){.op = OP_TOPIC_CREATE,
                                        .topic_create.topic = r->names.topic},
-                  on_created);
+                  on_existing);
     }
 }
+
+void remoting_create_topic(struct remoting_request *r)
+{
+    if ((frame_number(&r->frame, "perm", READ_AND_WRITE) & READ_AND_WRITE) !=
+        READ_AND_WRITE) {
+        rocketmq_refuse(&r->c, CODE_NOT_IMPLEMENTED,
+                        "a topic is always readable and writable: use 'holdfast queue "
+                        "pause' on the queues of its groups");
+    } else if (read_own_topic(r)) {
+        call_expect(&r->c.call,
+                    &(struct op_request){.op = OP_TOPIC_SHOW,
+                                         .topic_show.topic = r->names.topic},
+                    HF_E_NOT_FOUND, create_if_unused);
+    }
+}
+
+/* ---- describing topics ---- */
 
 /* All messages count as those of one queue. The key is an object, as the Java client expects,
  * so this is not JSON. The topic's name needs no escapes. */
@@ -270,4 +301,109 @@ void remoting_topic_statistics(struct remoting_request *r)
                                        .topic_show.topic = r->names.topic},
                   on_statistics);
     }
+}
+
+static void on_configuration(void *ctx, const struct op_reply *reply)
+{
+    struct remoting_request *r = ctx;
+    const bool ordered =
+        pairs_has_text(reply->topic_list.topics[0].labels, HOLD_LABEL_ORDERED, "yes");
+
+    remoting_respond_json(r, json_pack("{s:s,s:i,s:i,s:i,s:b}", "topicName",
+                                       frame_text(&r->frame, "topic"), "readQueueNums",
+                                       QUEUES, "writeQueueNums", QUEUES, "perm",
+                                       READ_AND_WRITE, "order", ordered));
+}
+
+void remoting_topic_configuration(struct remoting_request *r)
+{
+    if (read_own_topic(r)) {
+        call_send(&r->c.call,
+                  &(struct op_request){.op = OP_TOPIC_SHOW,
+                                       .topic_show.topic = r->names.topic},
+                  on_configuration);
+    }
+}
+
+/* The names of one page as JSON strings, each followed by a comma. They need no escapes. */
+struct topic_page {
+    struct topic_page *next;
+    size_t len;
+    char text[];
+};
+
+/* Topics whose names RocketMQ's clients cannot use are left out. */
+static void add_topic(struct topic_page *page, struct slice name)
+{
+    const uint8_t *slash = memchr(name.data, '/', name.len);
+    const size_t skip = slash != NULL ? (size_t)(slash - name.data) + 1 : 0;
+    char *at = page->text + page->len;
+
+    if (!group_name_is_valid(slice_of(name.data + skip, name.len - skip)) ||
+        (skip > 0 && !group_name_is_valid(slice_of(name.data, skip - 1)))) {
+        return;
+    }
+    at[0] = '"';
+    memcpy(at + 1, name.data, name.len);
+    if (skip > 0) {
+        at[skip] = '%';
+    }
+    at[name.len + 1] = '"';
+    at[name.len + 2] = ',';
+    page->len += name.len + 3;
+}
+
+static void answer_topics(struct remoting_request *r)
+{
+    static const char start[] = "{\"topicList\":[";
+    struct op_buffer body = {0};
+    bool any = false;
+
+    op_buffer_append(&body, start, strlen(start));
+    for (const struct topic_page *page = r->state; page != NULL; page = page->next) {
+        if (page->len > 0) {
+            op_buffer_append(&body, ",", any ? 1 : 0);
+            op_buffer_append(&body, page->text, page->len - 1);
+            any = true;
+        }
+    }
+    op_buffer_append(&body, "]}", 2);
+    r->arena.failed |= body.failed;
+    remoting_respond(r, &(struct frame){.body = slice_of(body.data, body.len)});
+    op_buffer_done(&body);
+}
+
+static void on_topics(void *ctx, const struct op_reply *reply)
+{
+    struct remoting_request *r = ctx;
+    const struct op_topic_list_reply *list = &reply->topic_list;
+    struct op_request request = {.op = OP_TOPIC_LIST, .topic_list.limit = LIMIT_LIST};
+    struct topic_page *page;
+    size_t bytes = sizeof *page;
+
+    for (uint32_t i = 0; i < list->count; i++) {
+        bytes += list->topics[i].name.len + 3;
+    }
+    page = call_alloc(&r->c.call, bytes);
+    if (page == NULL) {
+        return;
+    }
+    page->next = r->state;
+    r->state = page;
+    for (uint32_t i = 0; i < list->count; i++) {
+        add_topic(page, list->topics[i].name);
+        request.topic_list.after = list->topics[i].name;
+    }
+    if (!list->more || list->count == 0) {
+        answer_topics(r);
+    } else if (call_keep(&r->c.call, &request.topic_list.after)) {
+        call_send(&r->c.call, &request, on_topics);
+    }
+}
+
+void remoting_list_topics(struct remoting_request *r)
+{
+    call_send(&r->c.call,
+              &(struct op_request){.op = OP_TOPIC_LIST, .topic_list.limit = LIMIT_LIST},
+              on_topics);
 }
