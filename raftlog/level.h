@@ -104,6 +104,7 @@
  *      with `result`, an extend with `progress`, a purge with `history`
  *      bundles (bundle/bundle.h): the commands BUNDLE_OPEN, BUNDLE_CLOSE and BUNDLE_CANCEL; a message
  *      with `bundle`
+ *      under `fair=group`, the tenants of SQS take turns (lease/tenant.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

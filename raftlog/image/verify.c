@@ -36,6 +36,7 @@ struct seen {
     uint64_t id; /* 0 = empty */
     uint32_t places;
     bool cut;
+    bool has_tenant;
     uint16_t slot_flags;
     int64_t expires_ms;
     bool moved;
@@ -186,6 +187,7 @@ static int see_message(void *ctx, struct slice key, struct slice value)
     seen->grouped = message.grouped;
     seen->tagged = message.field[FIELD_TAG].data != NULL && !message.is_original;
     seen->has_publisher = message.field[FIELD_PUBLISHER].data != NULL;
+    seen->has_tenant = message.field[FIELD_TENANT].data != NULL;
     seen->original = message.is_original;
     if (seen->copy) {
         struct seen *original = find_seen(v, message.original);
@@ -247,7 +249,12 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     if (v->m->level >= 6) { /* I14 */
         seen->grouped = (slot.flags & SLOT_GROUPED) != 0;
     }
-    v->tagged_first += state == MESSAGE_READY && seen->tagged && !seen->grouped;
+    v->tagged_first += state == MESSAGE_READY && seen->tagged &&
+                       !slot_is_in_group(slot.flags, state);
+    if (((slot.flags & SLOT_TENANT) != 0) != seen->has_tenant) {
+        return wrong(v, "slot and record of message %llu differ in SLOT_TENANT",
+                     (unsigned long long)id);
+    }
     if (((slot.flags & SLOT_GROUPED) != 0) != seen->grouped) {
         return wrong(v, "slot and record of message %llu differ in SLOT_GROUPED",
                      (unsigned long long)id);
@@ -299,7 +306,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     t->parked += state == MESSAGE_PARKED;
     t->bytes += slot.bytes;
     t->side_bytes += charge_of_slot(&slot);
-    if (seen->grouped) {
+    if (slot_is_in_group(slot.flags, state)) {
         t->grouped.ready += state == MESSAGE_READY;
         t->grouped.leased += state == MESSAGE_LEASED;
         t->grouped.waiting +=
@@ -309,7 +316,8 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
     if (state == MESSAGE_LEASED && slot.since_ms < t->leased_ms) {
         t->leased_ms = slot.since_ms;
     }
-    t->ranked += state == MESSAGE_READY && !seen->grouped && age_covers(v->m, slot.priority);
+    t->ranked += state == MESSAGE_READY && !slot_is_in_group(slot.flags, state) &&
+                 age_covers(v->m, slot.priority);
     if (((state == MESSAGE_READY &&
           (slot.priority < STEP(RANKS_SEARCHED) || age_is_complete(q))) ||
          state == MESSAGE_PARKED) &&

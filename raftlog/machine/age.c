@@ -36,7 +36,8 @@ bool age_needs_search(const struct queue *q, uint64_t rank, uint32_t searched)
 
 static bool belongs(const struct machine *m, const struct slot *slot)
 {
-    return age_covers(m, slot->priority) && (slot->flags & SLOT_GROUPED) == 0;
+    return age_covers(m, slot->priority) &&
+           !slot_is_in_group(slot->flags, MESSAGE_READY);
 }
 
 void age_put(struct machine *m, const struct queue *q, uint64_t id,

@@ -52,7 +52,7 @@ struct charge charge_of_growth(uint64_t before, uint64_t after)
 
 /* ---- messages ---- */
 
-static uint32_t charge_of_field(struct slice field)
+uint32_t charge_of_field(struct slice field)
 {
     return field.len > 0 ? CHARGE_FIELD_BYTES + FIELD_COPIES * field.len : 0;
 }

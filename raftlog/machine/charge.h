@@ -43,6 +43,8 @@ struct charge charge_of_growth(uint64_t before, uint64_t after);
 
 /* What the fields of this message add to its slot's `side_bytes`. */
 uint32_t charge_of_fields(const struct op_send_entry *e);
+/* The same for one field, which may be absent. */
+uint32_t charge_of_field(struct slice field);
 /* What a queue's charge grows by when it stores this message, without a record of its dedup id. */
 uint64_t charge_of_entry(const struct op_send_entry *e);
 /* The same for a stored message. */

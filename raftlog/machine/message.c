@@ -197,6 +197,7 @@ static void entry_fields(const struct op_send_entry *e, uint8_t ttl[8],
     out[FIELD_PUBLISHER] = e->publisher;
     out[FIELD_CHECKER] = e->checker;
     out[FIELD_PART_OF] = e->part_of;
+    out[FIELD_TENANT] = (struct slice){NULL, 0};
     out[FIELD_TTL] = (struct slice){NULL, 0};
     if (e->ttl.set) {
         bytes_put_i64(ttl, e->ttl.value);
@@ -279,6 +280,8 @@ static void cutter_write(struct cutter *c, const uint8_t *data, uint32_t len)
     }
 }
 
+#define NO_TENANT ((struct slice){NULL, 0})
+
 enum put { PUT_NEW, PUT_AGAIN, PUT_AGAIN_OVER_PARTS, PUT_HELD };
 
 static bool is_fresh(enum put how)
@@ -323,7 +326,8 @@ static uint8_t flags_of(enum put how, const struct op_send_entry *e)
 
 static bool put_record(struct store *s, uint64_t id, enum put how, uint32_t queue,
                        int64_t sent_ms, int64_t position_ms, uint32_t priority,
-                       uint64_t published, const struct op_send_entry *e)
+                       uint64_t published, struct slice tenant,
+                       const struct op_send_entry *e)
 {
     const bool fresh = is_fresh(how);
     struct slice field[FIELDS];
@@ -337,6 +341,7 @@ static bool put_record(struct store *s, uint64_t id, enum put how, uint32_t queu
     bool cut;
 
     entry_fields(e, ttl, field);
+    field[FIELD_TENANT] = tenant;
     fields_len = fields_bytes(field);
     payload = fields_len + e->body.len;
     cut = payload > CUT_ABOVE;
@@ -377,27 +382,35 @@ static bool put_record(struct store *s, uint64_t id, enum put how, uint32_t queu
 bool message_put(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                  int64_t position_ms, uint32_t priority, const struct op_send_entry *e)
 {
-    return put_record(s, id, PUT_NEW, queue, sent_ms, position_ms, priority, 0, e);
+    return put_record(s, id, PUT_NEW, queue, sent_ms, position_ms, priority, 0, NO_TENANT, e);
+}
+
+bool message_put_for_tenant(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
+                            int64_t position_ms, uint32_t priority, struct slice tenant,
+                            const struct op_send_entry *e)
+{
+    return put_record(s, id, PUT_NEW, queue, sent_ms, position_ms, priority, 0, tenant, e);
 }
 
 bool message_put_again(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                        int64_t position_ms, uint32_t priority,
                        const struct op_send_entry *e)
 {
-    return put_record(s, id, PUT_AGAIN, queue, sent_ms, position_ms, priority, 0, e);
+    return put_record(s, id, PUT_AGAIN, queue, sent_ms, position_ms, priority, 0, NO_TENANT, e);
 }
 
 bool message_put_published(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                            int64_t position_ms, uint32_t priority, uint64_t published,
                            const struct op_send_entry *e)
 {
-    return put_record(s, id, PUT_NEW, queue, sent_ms, position_ms, priority, published, e);
+    return put_record(s, id, PUT_NEW, queue, sent_ms, position_ms, priority, published,
+                      NO_TENANT, e);
 }
 
 bool message_put_held(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                       int64_t position_ms, uint32_t priority, const struct op_send_entry *e)
 {
-    return put_record(s, id, PUT_HELD, queue, sent_ms, position_ms, priority, 0, e);
+    return put_record(s, id, PUT_HELD, queue, sent_ms, position_ms, priority, 0, NO_TENANT, e);
 }
 
 static void put_original(struct store *s, uint64_t id, enum put how, int64_t sent_ms,
@@ -406,7 +419,7 @@ static void put_original(struct store *s, uint64_t id, enum put how, int64_t sen
     uint8_t key[8];
     uint8_t value[4];
 
-    (void)put_record(s, id, how, 0, sent_ms, sent_ms, 0, 0, e);
+    (void)put_record(s, id, how, 0, sent_ms, sent_ms, 0, 0, NO_TENANT, e);
     bytes_put_u32(value, references);
     store_put(s, TREE_SHARED, id_key(key, id), slice_of(value, sizeof value));
 }

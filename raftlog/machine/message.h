@@ -64,7 +64,8 @@ enum message_field {
     FIELD_PUBLISHER = 8, /* from level 5 on: routing/publisher.h */
     FIELD_CHECKER = 9,   /* from level 6 on: the same */
     FIELD_PART_OF = 10,   /* from level 7 on: bundle/part.h */
-    FIELDS = 11
+    FIELD_TENANT = 11,    /* from level 7 on: lease/tenant.h */
+    FIELDS = 12
 };
 
 /* How the bundle of a message counts it: bundle/part.h. */
@@ -85,10 +86,17 @@ enum part_state { PART_NONE, PART_PENDING, PART_PARKED, PART_DEAD_LETTER };
 #define SLOT_KEYED 64u /* it has keys: keys.h leads to it */
 #define SLOT_GIVEN_BACK                                                                \
     2048u /* its last receipt ended the attempt, and cannot ack it any more; from level 2 on */
+#define SLOT_TENANT 4096u /* it is in a group only while READY: lease/tenant.h; level 7 */
 #define SLOT_INDEPENDENT                                                               \
     16384u /* it has a group, and its last receive was `independent` (group.h); level 4 */
 #define SLOT_STRANDED                                                                  \
     0x8000u /* PARKED because its dead-letter queue was missing: stranded.h; from level 4 on */
+
+/* Does a group count a message with these slot flags in this state? */
+static inline bool slot_is_in_group(uint16_t flags, enum message_state state)
+{
+    return (flags & (state == MESSAGE_READY ? SLOT_GROUPED | SLOT_TENANT : SLOT_GROUPED)) != 0;
+}
 
 /* What is stored as a priority may be any rank. This is the nearest priority. */
 static inline uint32_t rank_priority(uint32_t rank)
@@ -164,7 +172,11 @@ struct message {
  * was cut. */
 bool message_put(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                  int64_t position_ms, uint32_t priority, const struct op_send_entry *e);
-/* The same for an id whose record was deleted. */
+/* As message_put, with FIELD_TENANT unless `tenant` is absent. */
+bool message_put_for_tenant(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
+                            int64_t position_ms, uint32_t priority, struct slice tenant,
+                            const struct op_send_entry *e);
+/* As message_put, for an id whose record was deleted. */
 bool message_put_again(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                        int64_t position_ms, uint32_t priority,
                        const struct op_send_entry *e);

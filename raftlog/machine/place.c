@@ -151,7 +151,8 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
     value = slice_of(bytes, slot_encode(slot, bytes));
     switch (place.state) {
     case MESSAGE_READY:
-        if ((slot->flags & SLOT_GROUPED) == 0) {
+        q->flags |= (slot->flags & SLOT_TENANT) != 0 ? QUEUE_HAD_TENANTS : 0;
+        if (!slot_is_in_group(slot->flags, MESSAGE_READY)) {
             if (q->ready == q->grouped) {
                 group_plain_turn(q);
             }
@@ -190,7 +191,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
     }
     ++*counter_of(q, place.state);
     dead_count_enter(m, q, id, slot);
-    if ((slot->flags & SLOT_GROUPED) != 0) {
+    if (slot_is_in_group(slot->flags, place.state)) {
         group_enter(m, q, id, slot, place, value);
     }
     queue_changed(&m->queues, q);
@@ -200,7 +201,7 @@ void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slo
 static void unfile(struct machine *m, const struct queue *q, uint64_t id,
                    const struct slot *slot)
 {
-    if ((slot->flags & (SLOT_TAGGED | SLOT_GROUPED)) == SLOT_TAGGED) {
+    if ((slot->flags & SLOT_TAGGED) != 0 && !slot_is_in_group(slot->flags, MESSAGE_READY)) {
         tags_remove(m, q->number, id, slot->priority, slot->position_ms);
     }
     age_remove(m, q, id, slot);

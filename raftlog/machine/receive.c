@@ -21,6 +21,7 @@
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
+#include "raftlog/machine/lease/tenant.h"
 #include "raftlog/machine/routing/publisher.h"
 
 int check_receive(struct machine *m, const struct op_receive *op,
@@ -102,14 +103,14 @@ static void count_removed(struct taking *t, uint32_t records, uint16_t slot_flag
 }
 
 /* The line holds what passes the filter, but of a group only the head. */
-static bool passes(const struct taking *t, const struct claim *claim)
+static bool passes(const struct taking *t, const struct queue *q, const struct claim *claim)
 {
     struct slice filter = t->a->request->receive.filter;
     uint8_t copy[LIMIT_TAG];
     struct slice tag;
 
-    if ((claim->slot.flags & SLOT_GROUPED) == 0 || filter_is_open(filter) ||
-        t->a->request->receive.whole || PLANTED(run_unfiltered)) {
+    if (!slot_is_in_group(claim->slot.flags, MESSAGE_READY) || filter_is_open(filter) ||
+        tenant_allows_whole(q, t->a->request->receive.whole) || PLANTED(run_unfiltered)) {
         return true;
     }
     return (claim->slot.flags & SLOT_TAGGED) != 0 &&
@@ -141,19 +142,19 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
         count_removed(t, place_expire(t->m, q, claim->id, &claim->slot), claim->slot.flags);
         return true;
     }
-    if (!passes(t, claim)) {
+    if (!passes(t, q, claim)) {
         return false;
     }
     if (STEP_HIT(RECEIVE_BYTES,
                  t->count > 0 && t->bytes + claim->slot.bytes > STEP(RECEIVE_BYTES)) ||
-        (op->partitioned && ((claim->slot.flags & SLOT_GROUPED) == 0 ||
+        (op->partitioned && (!slot_is_in_group(claim->slot.flags, MESSAGE_READY) ||
                              !group_room_covers(&t->assigned, key)))) {
         t->full = true;
         return false;
     }
     t->bytes += claim->slot.bytes;
     t->full = STEP_REACHED(RECEIVE_BYTES, t->bytes);
-    if ((claim->slot.flags & SLOT_GROUPED) == 0) {
+    if (!slot_is_in_group(claim->slot.flags, MESSAGE_READY)) {
         group_plain_turn(q);
     }
     claim->slot.flags &= (uint16_t)~SLOT_INDEPENDENT;
@@ -244,6 +245,9 @@ static void take_of_group(struct taking *t, struct queue *q, const struct group 
 
         if (!take_here(t, q, key, value)) {
             break;
+        }
+        if (t->count > begin && (t->claims[t->count - 1].slot.flags & SLOT_TENANT) != 0) {
+            break; /* A tenant has no runs, so a queue without `fair` delivers by age. */
         }
         if (t->removed != removed) {
             /* One that expired may be parked here, and hold its group. */
@@ -349,7 +353,8 @@ static void take_ordered(struct taking *t, struct queue *q, uint64_t limit)
     struct line line;
     struct spot first;
 
-    if (!line_open(&line, t->m, q, filter, t->a->request->receive.whole)) {
+    if (!line_open(&line, t->m, q, filter,
+                   tenant_allows_whole(q, t->a->request->receive.whole))) {
         return;
     }
     while (may_go_on(t) && t->count - begin < limit) {
@@ -591,6 +596,7 @@ bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter,
     if (q != NULL && queue_is_frozen(q)) {
         return false;
     }
-    return filter_is_open(filter) || (whole && q != NULL && q->heads > 0) ||
+    return filter_is_open(filter) ||
+           (q != NULL && tenant_allows_whole(q, whole) && q->heads > 0) ||
            tags_any(m, queue, filter);
 }

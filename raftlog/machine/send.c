@@ -15,6 +15,7 @@
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/group_delay.h"
 #include "raftlog/machine/lease/run_return.h"
+#include "raftlog/machine/lease/tenant.h"
 #include "raftlog/rules/retry.h"
 #include "raftlog/machine/session.h"
 
@@ -219,7 +220,7 @@ static void make_room(struct machine *m, struct queue *q, struct once *once,
 
 static bool write_message(struct machine *m, const struct queue *q,
                           const struct once *once, int64_t due_ms, uint32_t priority,
-                          const struct op_send_entry *e)
+                          struct slice tenant, const struct op_send_entry *e)
 {
     if (queue_is_holding(q)) { /* Such a queue never replaces a message. */
         return message_put_held(m->store, once->id, q->number, once->sent_ms, due_ms,
@@ -233,7 +234,8 @@ static bool write_message(struct machine *m, const struct queue *q,
         removal_note_rewrite(m, once->id, undo_before);
         return cut;
     }
-    return message_put(m->store, once->id, q->number, once->sent_ms, due_ms, priority, e);
+    return message_put_for_tenant(m->store, once->id, q->number, once->sent_ms, due_ms,
+                                  priority, tenant, e);
 }
 
 static void answer(struct machine *m, const struct once *once,
@@ -386,6 +388,8 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
     BLAME(m, q->number);
     uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     int64_t due_ms = m->now_ms;
+    uint8_t room[LIMIT_GROUP];
+    const struct slice tenant = tenant_of_entry(m, q, e, room);
     struct slot slot;
     struct once once;
 
@@ -409,7 +413,8 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
     }
     if (pause_check_send(m, q, &result->error) != HF_OK ||
         (q->has_budget &&
-         budget_check_message(m, q, added_charge(e, &once), &result->error) != HF_OK)) {
+         budget_check_message(m, q, added_charge(e, &once) + charge_of_field(tenant),
+                              &result->error) != HF_OK)) {
         return;
     }
     if (is_full_for(q, &once, bytes)) {
@@ -427,8 +432,12 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
         once.sent_ms = m->now_ms;
     }
     slot.priority = priority_of(q, e);
-    if (write_message(m, q, &once, due_ms, slot.priority, e)) {
+    if (write_message(m, q, &once, due_ms, slot.priority, tenant, e)) {
         slot.flags |= SLOT_CUT;
+    }
+    if (tenant.data != NULL) {
+        slot.flags |= SLOT_TENANT;
+        charge_change_slot(m, &slot, charge_of_field(tenant));
     }
     once.state = enter(m, q, once.id, e, due_ms, &slot);
     once.due_ms = due_ms;

@@ -97,7 +97,7 @@ static void draw_entry(struct episode *e, struct op_send_entry *entry)
         entry->attributes = rig_attribute(&e->rig, "k", (long long)below(e, 100000));
     }
     if (one_in(e, 3)) {
-        entry->group = slice_text(model_groups[1 + below(e, MODEL_GROUPS - 1)]);
+        entry->group = slice_text(model_groups[1 + below(e, MODEL_TENANT - 1)]);
     }
     entry->partition = e->model.level >= 6 ? entry->body.len % 2 : 0;
     if (one_in(e, 3)) {

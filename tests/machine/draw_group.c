@@ -2,16 +2,27 @@
  * build a run with gaps, or shorten a delay between two sends to a group. */
 #include "proto/check.h"
 #include "tests/machine/episode_inside.h"
+#include "tests/machine/model_inside.h"
 
-static void draw_group_send(struct episode *e, struct slice queue, struct op_request *q)
+static void draw_group_send(struct episode *e, struct slice queue, bool of_tenants,
+                            struct op_request *q)
 {
     uint32_t count = 1 + (uint32_t)below(e, 4);
     struct op_send_entry *entries = arena_get(&e->rig.arena, count * sizeof *entries);
 
     CHECK(entries != NULL);
     for (uint32_t i = 0; i < count; i++) {
-        entries[i] = (struct op_send_entry){.body = slice_text("g"),
-                                            .group = slice_text(model_groups[1])};
+        entries[i] = (struct op_send_entry){.body = slice_text("g")};
+        if (!of_tenants || one_in(e, 8)) {
+            entries[i].group = slice_text(model_groups[1]);
+        }
+        if (of_tenants) {
+            entries[i].attributes =
+                model_tenant_attributes(MODEL_TENANT + (int)below(e, 2));
+            entries[i].delay = (struct optional_ms){one_in(e, 6), 0};
+            entries[i].delay.value = entries[i].delay.set ? 3000 : 0;
+            entries[i].tag = one_in(e, 6) ? slice_text(model_tags[1]) : entries[i].tag;
+        }
     }
     q->op = OP_SEND;
     q->send = (struct op_send){
@@ -93,7 +104,8 @@ void draw_group(struct episode *e, struct op_request *q, struct model_config *co
     uint64_t dice = below(e, 10);
 
     if (dice < 2) {
-        draw_group_send(e, name, q);
+        draw_group_send(e, name,
+                        e->model.queues[queue].config.fair != 0 && !one_in(e, 3), q);
     } else if (dice < 5 || e->receipt_count == 0) {
         draw_group_receive(e, name, q);
     } else if (dice < 8) {

@@ -26,7 +26,8 @@
 #define MODEL_SCOPES    5
 #define MODEL_KEYS      6 /* k0, k1, ... */
 #define MODEL_FEATURES  11 /* model_frozen.h */
-#define MODEL_GROUPS    5 /* [0]: none */
+#define MODEL_GROUPS    7 /* [0]: none */
+#define MODEL_TENANT    5 /* This and the later groups are those of tenants. */
 
 struct model_config {
     int64_t lease, delay, max_delay, overflow, max_message_bytes, max_messages,
@@ -106,6 +107,8 @@ struct model_message {
     int queue;
     int group; /* in model_groups */
     int own_group; /* as it was sent */
+    int named_tenant; /* the group of the tenant that its attributes name, or 0 */
+    bool has_tenant;  /* it is in that group while it is READY */
     uint32_t partition;
     enum message_state state;
     int64_t due_ms; /* deadline or due time */
@@ -213,6 +216,7 @@ struct model_queue {
     enum pause_mode paused;
     int64_t paused_until_ms;
     char pause_reason[16];
+    bool had_tenants;
     struct {
         bool open;
         uint64_t turn; /* where it stands among those that are open, with fair */

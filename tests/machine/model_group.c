@@ -4,7 +4,30 @@
  * number, and takes its turn like the others where groups take turns. */
 #include "tests/machine/model_inside.h"
 
-const char *const model_groups[MODEL_GROUPS] = {"", "a", "ab", "queue-0", "queue-1"};
+const char *const model_groups[MODEL_GROUPS] = {"",        "a",    "ab",  "queue-0",
+                                                "queue-1", "\xe1", "\xe2"};
+
+/* The tenant "a" has the name of a group, on purpose. */
+struct slice model_tenant_attributes(int group)
+{
+    return slice_text(group == MODEL_TENANT ? "\x81\xab" "AWS.GroupId\xa1" "a"
+                                            : "\x81\xab" "AWS.GroupId\xa1" "b");
+}
+
+int model_tenant_of(struct slice attributes)
+{
+    for (int group = MODEL_TENANT; attributes.data != NULL && group < MODEL_GROUPS; group++) {
+        if (slice_equal(attributes, model_tenant_attributes(group))) {
+            return group;
+        }
+    }
+    return 0;
+}
+
+bool model_is_ordered(const struct model_message *msg)
+{
+    return msg->group != 0 && !msg->has_tenant;
+}
 
 int model_group_of(struct slice name)
 {
@@ -124,12 +147,18 @@ void model_leave(struct model *m, struct model_message *msg)
         msg->state = MESSAGE_DELETED;
         model_group_review(m, msg->queue, msg->group);
     }
+    msg->group = msg->has_tenant ? 0 : msg->group;
 }
 
 void model_enter(struct model *m, struct model_message *msg, enum message_state state)
 {
-    bool *independent = &m->queues[msg->queue].groups[msg->group].independent;
+    bool *independent;
 
+    if (msg->has_tenant && state == MESSAGE_READY) {
+        msg->group = msg->named_tenant;
+        m->queues[msg->queue].had_tenants = true;
+    }
+    independent = &m->queues[msg->queue].groups[msg->group].independent;
     if (state == MESSAGE_LEASED) {
         *independent = msg->independent ||
                        (*independent &&
@@ -245,6 +274,7 @@ void model_run_begin(struct model *m, const struct model_message *head, bool ind
     run->left = head->group == 0 || c->fair != 0 ? 1
                 : c->per_group == 1              ? LIMIT_BATCH
                                                  : c->per_group - leased;
+    run->left = head->has_tenant ? 1 : run->left;
     run->end.id = 0;
     if (head->group != 0 && c->per_group == 1 && leased > 0 &&
         (c->fair == 0 || m->level >= 6)) {
@@ -380,7 +410,7 @@ void model_assign_partitions(struct model *m, int queue)
 
     while (m->count > 0 && (msg = first_without_group(m, queue)) != NULL) {
         model_leave(m, msg);
-        msg->group = msg->own_group != 0 ? msg->own_group : MODEL_GROUPS - 2 + (int)msg->partition;
+        msg->group = msg->own_group != 0 ? msg->own_group : MODEL_TENANT - 2 + (int)msg->partition;
         model_enter(m, msg, MESSAGE_READY);
     }
 }

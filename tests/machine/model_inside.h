@@ -96,6 +96,11 @@ int model_tag_of(struct slice tag);
 const struct model_filter *model_filter_of(struct slice text);
 
 int model_group_of(struct slice name);
+/* The group of the tenant that these attributes name, or 0; and the reverse. */
+int model_tenant_of(struct slice attributes);
+struct slice model_tenant_attributes(int group);
+/* Does the order of a group apply to it? */
+bool model_is_ordered(const struct model_message *msg);
 /* The attributes of the queue have changed; fair_now: to take turns. */
 void model_groups_changed(struct model *m, int queue, bool fair_now);
 /* The first message of the line that has one of these tags: it has no group, or is the

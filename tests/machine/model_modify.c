@@ -71,8 +71,8 @@ static int verdict_of(struct model *m, const struct op_modify *op,
     }
     if (op->kind == MODIFY_TAKE &&
         (m->queues[msg->queue].config.single || !model_rate_allows(m, msg->queue, 0) ||
-         !model_rate_allows(m, msg->queue, msg->group) ||
-         (msg->group != 0 && (m->level < 4 || !model_group_admits(m, msg))))) {
+         !model_rate_allows(m, msg->queue, msg->has_tenant ? 0 : msg->group) ||
+         (model_is_ordered(msg) && (m->level < 4 || !model_group_admits(m, msg))))) {
         return HF_E_INVALID_ARGUMENT;
     }
     if (op->kind == MODIFY_TAKE && msg->state == MESSAGE_PARKED &&

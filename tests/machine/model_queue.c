@@ -191,6 +191,7 @@ bool model_queue_create(struct model *m, const struct op_queue_create *op,
     for (i = 0; !slice_equal(op->queue, slice_text(m->queues[i].name)); i++) {
     }
     m->queues[i].exists = true;
+    m->queues[i].had_tenants = false;
     m->queues[i].of_policy = has_policy(m, op->queue);
     m->queues[i].config = *config;
     m->queues[i].number = m->next_queue++;

@@ -179,7 +179,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
     struct model_queue *q = &m->queues[queue];
     int64_t lease = op->lease.set ? op->lease.value : q->config.lease;
     uint32_t tags = model_filter_of(op->filter)->tags;
-    uint32_t group_tags = op->whole ? UINT32_MAX : tags;
+    uint32_t group_tags = op->whole && !q->had_tenants ? UINT32_MAX : tags;
     struct model_run run = {.left = 0};
     struct model_message *msg;
     int consumer = consumer_of(op);

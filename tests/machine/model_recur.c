@@ -265,7 +265,7 @@ static int send_one(struct model *m, struct model_recur *r)
     int rc;
 
     e.body = slice_of(byte, r->body_len); /* only its first byte is looked at */
-    e.attributes = slice_of(byte, r->attribute_bytes);
+    e.attributes = (struct slice){NULL, r->attribute_bytes};
     if (r->group != 0) {
         e.group = slice_text(model_groups[r->group]);
     }

@@ -218,7 +218,7 @@ static bool extend(struct model *m, struct model_message *msg,
     if (!leased && !backs_off && !(msg->state == MESSAGE_READY && (msg->lapsed || any))) {
         return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
     }
-    if (!leased && msg->group != 0 &&
+    if (!leased && model_is_ordered(msg) &&
         !(backs_off ? model_group_admits(m, msg) : model_group_allows(m, msg))) {
         return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
     }
@@ -320,7 +320,7 @@ static bool reaches_dead_letter(struct model *m, int queue,
         return false;
     }
     return lease == 0 ||
-           (msg->group == 0 && !c->single && !model_is_full(m, queue, msg->bytes) &&
+           (!model_is_ordered(msg) && !c->single && !model_is_full(m, queue, msg->bytes) &&
             !model_once_taken(m, queue, msg) &&
             m->now_ms + lease <= last->at_ms + c->max_lease_total &&
             (c->max_inflight == 0 ||

@@ -30,7 +30,7 @@ bool model_check_delivery(struct model *m, const struct model_message *msg,
             (int)got->state, (long long)got->first_received_at, msg->deliveries,
             msg->failures, (int)msg->state, (long long)msg->first_received_ms);
     }
-    if (!slice_equal(got->group, slice_text(model_groups[msg->group != 0 ? msg->group : msg->own_group]))) {
+    if (!slice_equal(got->group, slice_text(model_groups[model_is_ordered(msg) ? msg->group : msg->own_group]))) {
         return model_differ(m, "message %llu shows group %.*s, should be %s",
                             (unsigned long long)msg->id, (int)got->group.len,
                             (const char *)got->group.data, model_groups[msg->group]);

@@ -124,6 +124,9 @@ static void copy_ready(struct model *m, int from, int to)
 
         msg = *next;
         e.group = msg.own_group != 0 ? slice_text(model_groups[msg.own_group]) : e.group;
+        if (msg.named_tenant != 0) {
+            e.attributes = model_tenant_attributes(msg.named_tenant);
+        }
         if (model_send_verdict(m, to, &e, &due_ms) == HF_OK) {
             model_add_message(m, to, &e, due_ms);
             m->messages[m->count - 1].keys = msg.keys;

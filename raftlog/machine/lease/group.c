@@ -92,6 +92,11 @@ bool group_name_of(struct machine *m, uint64_t id, uint8_t copy[LIMIT_GROUP],
         store_fail(m->store, HF_E_CORRUPT);
         return false;
     }
+    if (name->data == NULL && m->level >= 7 && /* alike at level 6, which stores no tenants */
+        message_field(m->store, id, FIELD_TENANT, copy, LIMIT_GROUP, name) != HF_OK) {
+        store_fail(m->store, HF_E_CORRUPT);
+        return false;
+    }
     if (name->data == NULL) {
         *name = partition_name(message.partition, copy);
     }
@@ -516,7 +521,7 @@ bool group_exit_begin(struct machine *m, const struct queue *q, enum message_sta
         return false;
     }
     flags = bytes_get_u16(value.data + 2);
-    if ((flags & SLOT_GROUPED) == 0) {
+    if (!slot_is_in_group(flags, state)) {
         return false;
     }
     x->id = bytes_get_u64(key.data + key.len - 8);

@@ -38,6 +38,7 @@
  * more, and a group that is met again gets a new number. The sweep removes the rest.
  *
  * I14: a slot carries SLOT_GROUPED exactly when its message has a group, except as in partition.h.
+ *      A message of a tenant has no group, but is in one while it is READY (tenant.h).
  * I18: a group record counts its messages exactly, and is open exactly when it should
  *      be: a group never waits for something that does not come. */
 #ifndef HF_RAFTLOG_GROUP_H

@@ -21,7 +21,7 @@
 #define HISTORY_IDS 16U
 /* A message with one of these flags has index entries whose keys contain its tag, its keys or its
  * group. */
-#define SLOT_FILED (SLOT_TAGGED | SLOT_KEYED | SLOT_GROUPED)
+#define SLOT_FILED (SLOT_TAGGED | SLOT_KEYED | SLOT_GROUPED | SLOT_TENANT)
 
 static bool is_needed(const struct walk *w)
 {
@@ -222,7 +222,7 @@ static void load_successor(struct walk *w, struct slice after)
 static void load_filed(struct walk *w, uint64_t id, const struct slot *slot)
 {
     const uint32_t queue = w->queue->number;
-    const bool grouped = (slot->flags & SLOT_GROUPED) != 0;
+    const bool grouped = slot_is_in_group(slot->flags, MESSAGE_READY);
     uint8_t name[LIMIT_GROUP];
     uint8_t tag[LIMIT_TAG];
     uint8_t key[TAGS_KEY_MAX];
@@ -239,7 +239,8 @@ static void load_filed(struct walk *w, uint64_t id, const struct slot *slot)
                                 slot->priority, slot->position_ms, id));
     }
     if (grouped && w->kind != WALK_RECEIVE &&
-        has_field(w, id, FIELD_GROUP, name, sizeof name, &field) &&
+        has_field(w, id, (slot->flags & SLOT_TENANT) != 0 ? FIELD_TENANT : FIELD_GROUP,
+                  name, sizeof name, &field) &&
         load_group(w, field, &g)) {
         (void)load_key(w, TREE_HEAD,
                        ready_key(key, queue, g.head_priority, g.head_at, g.head_id));
@@ -274,7 +275,7 @@ static void load_message(struct walk *w, uint64_t id, const struct slot *slot)
     if ((slot->flags & SLOT_MOVED) != 0) {
         (void)load_by_id(w, TREE_MOVED, id, PRELOAD_KEYS, 0);
     }
-    if ((slot->flags & SLOT_GROUPED) != 0) {
+    if (slot_is_in_group(slot->flags, MESSAGE_READY)) {
         (void)load_due(w, LANE_CHORE, slot->position_ms, id);
     }
     if (slot->expires_ms != 0) {
@@ -285,7 +286,7 @@ static void load_message(struct walk *w, uint64_t id, const struct slot *slot)
         load_filed(w, id, slot);
     }
     if (w->kind == WALK_RECEIVE && !w->reads->answers &&
-        (slot->flags & (SLOT_GROUPED | SLOT_TAGGED)) == 0) {
+        (slot->flags & (SLOT_GROUPED | SLOT_TENANT | SLOT_TAGGED)) == 0) {
         /* A follower does not wait for this record, because only the later ack will read it. */
         w->reads->ticket = ticket;
     }
@@ -383,8 +384,9 @@ static bool visit(struct walk *w, enum store_tree tree, struct slice key,
            place_is_expired_at(w->queue, &slot,
                                MAX(w->reads->now_ms, w->reads->m->now_ms));
     if (goes || w->kind == WALK_RECEIVE || w->kind >= WALK_REMOVE ||
-        (w->kind == WALK_DUE && ((slot.flags & (SLOT_GROUPED | SLOT_TAGGED)) != 0 ||
-                                 (w->queue->flags & QUEUE_TIMERS) != 0))) {
+        (w->kind == WALK_DUE &&
+         ((slot.flags & (SLOT_GROUPED | SLOT_TENANT | SLOT_TAGGED)) != 0 ||
+          (w->queue->flags & QUEUE_TIMERS) != 0))) {
         load_message(w, id, &slot);
     }
     return goes || w->kind != WALK_EXPIRED;

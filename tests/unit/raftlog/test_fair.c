@@ -135,6 +135,77 @@ static void waiting_makes_a_group_rise(void **state)
     fail_msg("the low one never had its turn");
 }
 
+static void put_for_tenant(struct rig *r, const char *tenant, const char *body)
+{
+    (void)send_one(r, "q",
+                   (struct op_send_entry){
+                       .body = slice_text(body),
+                       .attributes = rig_attribute_text(r, "AWS.GroupId", tenant)});
+}
+
+static void a_quiet_tenant_passes_a_backlog(void **state)
+{
+    struct rig *r = *state;
+
+    rig_level(r, 7);
+    assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
+    for (int i = 0; i < 6; i++) {
+        put_for_tenant(r, "noisy", "n");
+    }
+    put_for_tenant(r, "quiet", "q");
+    assert_string_equal(take(r, 10, NULL), "nqnnnnn");
+}
+
+static void below_level_7_there_are_no_tenants(void **state)
+{
+    struct rig *r = *state;
+
+    rig_level(r, 6);
+    assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
+    put_for_tenant(r, "noisy", "n");
+    put_for_tenant(r, "noisy", "n");
+    put_for_tenant(r, "quiet", "q");
+    assert_string_equal(take(r, 10, NULL), "nnq");
+}
+
+static void a_tenant_has_no_order(void **state)
+{
+    struct rig *r = *state;
+    struct op_receive_reply *got;
+
+    rig_level(r, 7);
+    assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
+    put(r, "t", "g");
+    put(r, "t", "h");
+    put_for_tenant(r, "t", "1");
+    put_for_tenant(r, "t", "2");
+    put_for_tenant(r, "t", "3");
+    assert_string_equal(take(r, 3, &got), "g12");
+    assert_null(got->messages[2].group.data);
+    assert_false(got->messages[2].follows);
+    settle(r, SETTLE_FAIL, &got->messages[1], 60000);
+    assert_string_equal(take(r, 10, NULL), "3");
+}
+
+static void a_returned_message_keeps_its_tenant(void **state)
+{
+    struct rig *r = *state;
+    struct op_receive_reply *got;
+
+    rig_level(r, 7);
+    assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
+    for (int i = 0; i < 4; i++) {
+        put_for_tenant(r, "noisy", "n");
+    }
+    r->now_ms++;
+    put_for_tenant(r, "quiet", "q");
+    assert_string_equal(take(r, 10, &got), "nqnnn");
+    for (uint32_t i = 0; i < got->count; i++) {
+        settle(r, SETTLE_RELEASE, &got->messages[i], 0);
+    }
+    assert_string_equal(take(r, 2, NULL), "nq");
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
@@ -146,6 +217,10 @@ int main(void)
         T(turns_begin_when_they_are_asked_for),
         T(o12_waiting_makes_a_message_rise),
         T(waiting_makes_a_group_rise),
+        T(a_quiet_tenant_passes_a_backlog),
+        T(below_level_7_there_are_no_tenants),
+        T(a_tenant_has_no_order),
+        T(a_returned_message_keeps_its_tenant),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

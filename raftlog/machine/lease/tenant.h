@@ -1,0 +1,36 @@
+/* tenant.h: fairness between senders whose messages have no order (level 7).
+ *
+ * In a standard queue of SQS, MessageGroupId names a tenant. A quiet tenant must pass the backlog
+ * of a noisy one, but a tenant has no order and no limit of leases, and a failed message delays
+ * no other. Groups take turns too, but their order would block consumers.
+ *
+ * So a message of a tenant is in a group only while it is READY. Such a group never has a lease,
+ * a retry or a parked message, so it is always open, and takes its turn as group.h describes. In
+ * every other respect the message has no group, and receivers see none.
+ *
+ * The gateway stores the id in the attribute `AWS.GroupId`, at every level. A send makes it the
+ * message's tenant if the queue has `fair=group`, and the message has neither a group nor a dedup
+ * id. The record then has FIELD_TENANT, and the slot has SLOT_TENANT instead of SLOT_GROUPED. Both
+ * stay if the message moves to another queue.
+ *
+ * The tenant's group is named after the id, with the highest bit of the first byte inverted. That
+ * is not UTF-8 for any id of SQS, which keeps it apart from an ordered group of the same name. If
+ * a sender gives a group such a name anyway, the tenant's messages only wait for that group. */
+#ifndef HF_RAFTLOG_TENANT_H
+#define HF_RAFTLOG_TENANT_H
+
+#include "raftlog/machine/state.h"
+
+/* The name of the group in which this message waits for its tenant's turn, written to `room`.
+ * It is absent if the message gets no tenant in this queue. */
+struct slice tenant_of_entry(const struct machine *m, const struct queue *q,
+                             const struct op_send_entry *e, uint8_t room[LIMIT_GROUP]);
+
+/* Does this receive take the heads of groups whatever their tags are? It does not from a queue
+ * that has had tenants: the receiver would return their messages and get them again at once. */
+static inline bool tenant_allows_whole(const struct queue *q, bool whole)
+{
+    return whole && (q->flags & QUEUE_HAD_TENANTS) == 0;
+}
+
+#endif
