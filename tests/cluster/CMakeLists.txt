@@ -143,6 +143,8 @@ add_cluster_test(gateway_ports ${CMAKE_SOURCE_DIR}/tests/doors/ports/ports.sh)
 # The door for programs of Amazon SQS: each of its rules, and the clients that people use.
 add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh)
 add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/doors/sqs/clients.sh)
+add_cluster_test(sqs_tenants_long "${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh;a_quiet_tenant_passes_noisy_ones"
+                 slow HOLDFAST_LONG=1)
 # The console: what people do in it, and who gets in.
 add_cluster_test(console ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh)
 add_cluster_test(console_long ${CMAKE_SOURCE_DIR}/tests/doors/console/console.sh slow HOLDFAST_LONG=1)
@@ -200,6 +202,10 @@ endif()
 add_cluster_test(terminal ${CMAKE_SOURCE_DIR}/tests/cluster/terminal.py)
 # `holdfast apply` and `holdfast export`.
 add_cluster_test(pages ${CMAKE_SOURCE_DIR}/tests/install/pages.sh)
+# "Moving a program" and the Terraform configuration of docs/sqs.md.
+add_cluster_test(sqs_moving "${CMAKE_SOURCE_DIR}/tests/doors/sqs/moving.py;WithTls")
+add_cluster_test(sqs_moving_long "${CMAKE_SOURCE_DIR}/tests/doors/sqs/moving.py;WithTls;WithoutTls" slow HOLDFAST_LONG=1)
+add_cluster_test(sqs_terraform "${CMAKE_SOURCE_DIR}/tests/doors/sqs/moving.py;Terraform" slow)
 add_cluster_test(bench_shapes ${CMAKE_SOURCE_DIR}/tests/cluster/bench_shapes.py)
 add_cluster_test(cold_backlog "${CMAKE_SOURCE_DIR}/tests/cluster/cold_backlog.py;ColdBacklog")
 add_cluster_test(cold_backlog_bulk "${CMAKE_SOURCE_DIR}/tests/cluster/cold_backlog.py;Operations" slow)

@@ -47,6 +47,14 @@ expect 204 queues/q/receive ''
 expect 201 'topics/t/messages?route_when_due=false' x
 expect 200 queues/q/receive ''
 
+# The gateway notes the ARN of a RedrivePolicy in a label, and does without it at level 1, which has none.
+policy='{"deadLetterTargetArn": "arn:aws:sqs:r:123456789012:q", "maxReceiveCount": 2}'
+for request in "Action=CreateQueue&QueueName=sqs:$policy" "Action=SetQueueAttributes&QueueUrl=sqs:$policy" \
+    'Action=SetQueueAttributes&QueueUrl=sqs:'; do
+    curl -fsS --noproxy '*' -o /dev/null "$url/" -d "${request%%:*}&Attribute.1.Name=RedrivePolicy" \
+        --data-urlencode "Attribute.1.Value=${request#*:}"
+done
+
 export HOLDFAST_CLUSTER
 HOLDFAST_CLUSTER=$(cluster addresses)
 "$build/holdfast" export >"$work/export.json"

@@ -13,6 +13,8 @@ cd "$(dirname "$0")/../../.."
 
 if can_use_tool greenstalk; then
     day greenstalk "$tools/greenstalk/bin/python" tests/doors/beanstalk/day.py "$beanstalk"
+    "$build/holdfast" queue create full max_messages=1 >/dev/null
+    "$tools/greenstalk/bin/python" tests/doors/beanstalk/rejections.py "$beanstalk"
 fi
 if can_use node && can_use_tool jackd; then
     day jackd env NODE_PATH="$tools/jackd/node_modules" node tests/doors/beanstalk/day.js "$beanstalk"

@@ -475,6 +475,8 @@ def subscriptions_are_kept_with_their_fields(mns):
     path = "/topics/fields/subscriptions/s?metaoverride=true"
     assert mns("PUT", path, "Subscription", {"NotifyStrategy": "BACKOFF_RETRY"})[0] == 204
     assert mns("GET", "/topics/fields/subscriptions/s")[1]["NotifyStrategy"] == "BACKOFF_RETRY"
+    assert mns("PUT", path, "Subscription", {"Endpoint": subscription["Endpoint"]})[0] == 204
+    refused("InvalidArgument", mns, "PUT", path, "Subscription", {"Endpoint": "acs:mns:0:127:queues/fields-b"})
     subscribe(mns, "fields", "fields-b", "r")
     page = mns("GET", "/topics/fields/subscriptions")[1]
     assert [one["SubscriptionName"] for one in page] == ["r", "s"]
@@ -482,6 +484,15 @@ def subscriptions_are_kept_with_their_fields(mns):
     refused("SubscriptionNotExist", mns, "GET", "/topics/fields/subscriptions/s")
     endpoint = {"Endpoint": "mail:directmail:ann@example.org"}
     refused("EndpointInvalid", mns, "PUT", "/topics/fields/subscriptions/h", "Subscription", endpoint)
+
+
+@rule
+def a_path_may_end_with_a_slash(mns):
+    for path in ("/queues/slash/", "/queues/slash%2F"):
+        assert mns("PUT", path, "Queue")[0] == 201
+    assert mns("GET", "/queues/slash%2F")[1]["QueueName"] == "slash/"
+    mns("POST", "/queues/slash/messages/", "Message", {"MessageBody": "x"})
+    assert mns("GET", "/queues/slash/messages")[1]["MessageBody"] == "x"
 
 
 @rule

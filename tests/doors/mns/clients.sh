@@ -18,6 +18,8 @@ python3 tests/doors/mns/keys.py "$url" "$key_id" "$key_secret" "$AWS_ACCESS_KEY_
 
 if can_use_tool mns-python; then
     day 'Python client' "$tools/mns-python/bin/python" tests/doors/mns/day.py "$url" "$key_id" "$key_secret"
+    "$build/holdfast" queue create full max_messages=1 >/dev/null
+    "$tools/mns-python/bin/python" tests/doors/mns/rejections.py "$url" "$key_id" "$key_secret"
 fi
 if can_use javac && can_use_tool mns-java; then
     day 'Java client' java -cp "$tools/mns-java/jars/*" tests/doors/mns/Day.java "$url" "$key_id" "$key_secret"

@@ -117,7 +117,7 @@ class Rejections(Case):
         self.once("PUBLISH", lambda: self.api("publish", topic=name + "-topic", entries=[entry])[0], 429)
         self.once("TX", lambda: self.api("tx", items=items)[0], 429)
         self.once("SEND", lambda: "Throttled" in self.sqs("SendMessage", name, MessageBody="x")[1]["__type"], True)
-        self.once("SEND", lambda: len(self.sqs("SendMessageBatch", name, Entries=batch)[1]["Failed"]), 1)
+        self.once("SEND", lambda: "Throttled" in self.sqs("SendMessageBatch", name, Entries=batch)[1]["__type"], True)
         self.once("SEND", lambda: "QpsLimit" in self.mns("POST", f"/queues/{name}/messages", xml)[1], True)
         self.once("PUBLISH", lambda: "QpsLimit" in self.mns("POST", f"/topics/{name}-topic/messages", xml)[1], True)
         self.once("PUBLISH", lambda: rocketmq.call("Send", {"messages": [message]})[0]["status"]["code"], 42900)

@@ -7,12 +7,14 @@ import base64
 import hashlib
 import http.client
 import json
+import os
 import struct
 import sys
 import time
 import traceback
 import urllib.parse
 import xml.etree.ElementTree as xml
+from concurrent.futures import ThreadPoolExecutor
 
 from support import PATIENCE
 
@@ -825,6 +827,43 @@ def a_fifo_group_goes_on_behind_a_dead_letter(sqs):
     [after] = dead.receive(AttributeNames=["All"])
     for name in ("SentTimestamp", "MessageGroupId"):
         assert after["Attributes"][name] == before["Attributes"][name], (before, after)
+
+
+@rule
+def a_quiet_tenant_passes_noisy_ones(sqs):
+    queue = Queue(sqs, "tenants", VisibilityTimeout="3600")
+    total = 100_000 if os.environ.get("HOLDFAST_LONG") else 400
+    senders = 20
+
+    def fill(first):
+        own = Sqs("http://" + sqs.host)
+        for batch in range(first, total // 10, senders):
+            entries = [
+                {"Id": str(i), "MessageBody": "noise", "MessageGroupId": f"noisy-{batch % 3}"} for i in range(10)
+            ]
+            assert "Failed" not in own("SendMessageBatch", QueueUrl=queue.url, Entries=entries)
+
+    with ThreadPoolExecutor(senders) as pool:
+        list(pool.map(fill, range(senders)))
+    assert queue.get()["ApproximateNumberOfMessages"] == str(total)
+    assert [len(queue.receive()) for _ in range(10)] == [10] * 10  # A tenant has no limit in flight.
+    queue.send("quiet", MessageGroupId="quiet")
+    for _ in range(2):  # The second time, it has come back.
+        got = [queue.receive(1, AttributeNames=["MessageGroupId"])[0] for _ in range(4)]
+        [quiet] = [message for message in got if message["Body"] == "quiet"]
+        assert quiet["Attributes"] == {"MessageGroupId": "quiet"}
+        queue("ChangeMessageVisibility", ReceiptHandle=quiet["ReceiptHandle"], VisibilityTimeout=0)
+    queue("DeleteQueue")
+
+
+@rule
+def a_tenant_has_no_order_in_the_dead_letter_queue(sqs):
+    dead = Queue(sqs, "tenant-dead")
+    queue = Queue(sqs, "tenant", RedrivePolicy=json.dumps({"deadLetterTargetArn": dead.arn, "maxReceiveCount": 1}))
+    for body in "abc":
+        queue.send(body, MessageGroupId="t")
+    assert queue.bodies(VisibilityTimeout=0) == list("abc")
+    assert [dead.bodies(1) for _ in range(3)] == [["a"], ["b"], ["c"]]
 
 
 def main(url, names):

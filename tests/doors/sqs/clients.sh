@@ -9,6 +9,7 @@
 # shellcheck disable=SC2154 # door_day.sh sets what is not set here
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
+[ -n "${HOLDFAST_ISOLATED:-}" ] || exec tests/doors/sqs/isolate tests/doors/sqs/clients.sh
 # shellcheck source=tests/lib/door_day.sh
 . tests/lib/door_day.sh sqs
 

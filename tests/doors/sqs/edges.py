@@ -118,16 +118,89 @@ def a_value_that_a_policy_overrides_is_no_difference(sqs):
     assert str(refusal).endswith("DelaySeconds"), refusal
 
 
+def native(sqs, operation, queue, **fields):
+    answer, body = sqs.request("POST", "/v1/" + operation, json.dumps({"queue": queue, **fields}))
+    assert answer.status == 200, body
+    return json.loads(body)
+
+
 @rule
 def creating_a_temporary_queue_makes_it_permanent(sqs):
-    def native(operation, **fields):
-        answer, body = sqs.request("POST", "/v1/" + operation, json.dumps({"queue": "tube", **fields}))
-        assert answer.status == 200, body
-        return json.loads(body)
-
-    native("queue-create", attributes={"temporary": True})
+    native(sqs, "queue-create", "tube", attributes={"temporary": True})
     Queue(sqs, "tube")
-    assert not native("queue-show")["queue_infos"][0]["attributes"]["temporary"]
+    assert not native(sqs, "queue-show", "tube")["queue_infos"][0]["attributes"]["temporary"]
+
+
+@rule
+def an_arn_reads_back_as_it_was_given(sqs):
+    Queue(sqs, "own-dead")
+    other = Queue(sqs, "own-other")
+    for number, prefix in enumerate(("arn:aws:sqs:eu-central-1", "arn:aws-cn:sqs:cn-north-1", "arn:aws-us-gov:sqs:x")):
+        arn = f"{prefix}:123456789012:own-dead"
+        policy = {"deadLetterTargetArn": arn, "maxReceiveCount": 5}
+        queue = Queue(sqs, f"own-{number}", RedrivePolicy=json.dumps(policy))
+        assert json.loads(queue.get()["RedrivePolicy"]) == policy
+        policy["deadLetterTargetArn"] = f"{prefix}:210987654321:own-dead"
+        queue("SetQueueAttributes", Attributes={"RedrivePolicy": json.dumps(policy)})
+        assert json.loads(queue.get()["RedrivePolicy"]) == policy
+        assert queue("ListQueueTags") == {}
+    destination = arn.replace("own-dead", "own-0")
+    sqs("StartMessageMoveTask", SourceArn=arn, DestinationArn=destination)
+    [task] = sqs("ListMessageMoveTasks", SourceArn=arn)["Results"]
+    assert (task["SourceArn"], task["DestinationArn"]) == (arn, destination)
+    native(sqs, "queue-set", queue.name, attributes={"dead_letter": other.name})
+    assert json.loads(queue.get()["RedrivePolicy"])["deadLetterTargetArn"] == other.arn
+
+
+@rule
+def the_region_decides_the_partition(sqs):
+    queue = Queue(sqs, "partition")
+    for region, partition in (("cn-north-1", "aws-cn"), ("us-gov-west-1", "aws-us-gov"), ("eu-west-1", "aws")):
+        signed = {"Authorization": f"AWS4-HMAC-SHA256 Credential=any/20260101/{region}/sqs/aws4_request"}
+        text = get(sqs, f"{queue.url}?Action=GetQueueAttributes&AttributeName.1=QueueArn", **signed)[1]
+        assert f">arn:{partition}:sqs:{region}:" in text, text
+        assert f">arn:{partition}:iam::" in get(sqs, "/?Action=GetCallerIdentity", **signed)[1]
+
+
+@rule
+def a_url_may_end_with_a_slash(sqs):
+    queue = Queue(sqs, "slash")
+    for name in ("slash/", "slash/inner"):
+        native(sqs, "queue-create", name)
+        url = sqs("GetQueueUrl", QueueName=name)["QueueUrl"]
+        sqs("SendMessage", QueueUrl=url, MessageBody=name)
+        assert sqs("ReceiveMessage", QueueUrl=name)["Messages"][0]["Body"] == name
+    sqs("SendMessage", QueueUrl=queue.url + "/", MessageBody="member")
+    sqs.form("SendMessage", "/000000000000/slash/", MessageBody="path")
+    assert queue.bodies() == ["member", "path"]
+
+
+@rule
+def a_batch_that_a_full_queue_rejects_can_be_retried(sqs):
+    queue = Queue(sqs, "full")
+    native(sqs, "queue-set", queue.name, attributes={"max_messages": 1})
+    entries = [{"Id": name, "MessageBody": name} for name in "ab"]
+    [failed] = queue("SendMessageBatch", Entries=entries)["Failed"]
+    assert (failed["Id"], failed["Code"], failed["SenderFault"]) == ("b", "RequestThrottled", False)
+    refused("RequestThrottled", queue, "SendMessageBatch", Entries=entries)
+
+
+@rule
+def what_would_be_dropped_is_rejected(sqs):
+    queue = Queue(sqs, "dropped")
+    value = {"DataType": "String", "StringValue": "v"}
+    refused("UnsupportedOperation", queue.send, "x", MessageAttributes={"a": {**value, "StringListValues": ["w"]}})
+    fields = {"Name": "a", "Value__DataType": "String", "Value__StringValue": "v", "Value__StringListValue__1": "w"}
+    fields = {"MessageAttribute__1__" + name: text for name, text in fields.items()}
+    code = "AWS.SimpleQueueService.UnsupportedOperation"
+    refused(code, sqs.form, "SendMessage", QueueUrl=queue.url, MessageBody="x", **fields)
+    refused("SerializationException", queue.send, "x", MessageAttributes=[value])
+    entry = {"Id": "a", "MessageBody": "x", "MessageAttributes": "a"}
+    refused("SerializationException", queue, "SendMessageBatch", Entries=[entry])
+    refused("SerializationException", queue, "SetQueueAttributes", Attributes=["DelaySeconds"])
+    refused("SerializationException", sqs, "CreateQueue", QueueName="dropped-tags", tags=["a"])
+    queue.send("kept", MessageAttributes={"a": {**value, "StringListValues": []}}, MessageSystemAttributes=[])
+    assert queue.bodies() == ["kept"]
 
 
 if __name__ == "__main__":

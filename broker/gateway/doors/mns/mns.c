@@ -123,6 +123,14 @@ static const char *below_endpoint(const char *path)
     return path;
 }
 
+/* A slash that belongs to a name is written as %2F, so this reads the path as it was sent. */
+static bool ends_with_slash(const struct http_request *http)
+{
+    const size_t len = strcspn(http->target, "?");
+
+    return len > 0 && http->target[len - 1] == '/';
+}
+
 static enum place place_of(struct mns_call *c)
 {
     const char *path = below_endpoint(c->call.http->path);
@@ -136,6 +144,7 @@ static enum place place_of(struct mns_call *c)
         return topic ? PLACE_TOPICS : PLACE_QUEUES;
     }
     c->name = slice_text(path + 8);
+    c->name.len -= c->name.len > 1 && ends_with_slash(c->call.http);
     if (topic) {
         return place_in_topic(c);
     }

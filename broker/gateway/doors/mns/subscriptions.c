@@ -392,20 +392,22 @@ static void http_changed(void *ctx, const struct op_reply *reply)
 
 static void change_http(struct mns_call *c, struct subscription *wanted)
 {
-    const struct slice endpoint = xml_find_text(c->input, "Endpoint");
-
-    if (endpoint.len > 0 && !slice_equal(endpoint, wanted->endpoint)) {
-        mns_refuse_with(
-            c, MNS_FAULT_ARGUMENT,
-            "the Endpoint cannot be changed: unsubscribe, and subscribe again");
-        return;
-    }
     wanted->http = endpoint_new(c);
     if (wanted->http != NULL) {
         wanted->http->format = xml_find_text(c->input, "NotifyContentFormat");
         wanted->http->strategy = xml_find_text(c->input, "NotifyStrategy");
         store(c, wanted, http_changed);
     }
+}
+
+/* Clients send the whole subscription back with a change, so the same endpoint is no error. */
+static bool changes_endpoint(const struct mns_call *c,
+                             const struct subscription *stored)
+{
+    const struct slice endpoint = xml_find_text(c->input, "Endpoint");
+
+    return endpoint.len > 0 && !slice_equal(endpoint, stored->endpoint) &&
+           !slice_equal(queue_of(endpoint), stored->queue);
 }
 
 static void change_shown(void *ctx, const struct op_reply *reply)
@@ -423,6 +425,10 @@ static void change_shown(void *ctx, const struct op_reply *reply)
     wanted = read_stored(there);
     if (!read_fields(c, &wanted, &refusal)) {
         mns_refuse(c, &refusal);
+    } else if (changes_endpoint(c, &wanted)) {
+        mns_refuse_with(
+            c, MNS_FAULT_ARGUMENT,
+            "the Endpoint cannot be changed: unsubscribe, and subscribe again");
     } else if (is_pushed(c, there)) {
         change_http(c, &wanted);
     } else {

@@ -133,11 +133,35 @@ void sqs_batch_refuse(struct sqs_call *c, struct batch *b,
     sqs_refuse(c, refusal);
 }
 
+/* Could the same entry succeed later? A full or paused queue is not the sender's fault. */
+static bool is_transient(enum sqs_fault fault)
+{
+    return fault == FAULT_THROTTLED || !sqs_fault_of_sender(fault);
+}
+
+/* SDKs neither retry nor raise an error for the entries in `Failed`, and many programs never
+ * read them. So a batch fails as a whole if nothing was done and a retry could help. Returns
+ * that error, or NULL. */
+static const struct sqs_refusal *refusal_of_all(const struct batch *b)
+{
+    const struct sqs_refusal *transient = NULL;
+
+    for (uint32_t i = 0; i < b->count; i++) {
+        const struct sqs_refusal *refusal = &b->entries[i].refusal;
+
+        if (refusal->fault == FAULT_NONE) {
+            return NULL;
+        }
+        transient = is_transient(refusal->fault) ? refusal : transient;
+    }
+    return transient;
+}
+
 static json_t *failure_of(const struct batch_entry *e)
 {
     return json_pack("{s:s, s:s, s:s, s:b}", "Id", e->id, "Code",
                      sqs_fault_code(e->refusal.fault), "Message", e->refusal.message,
-                     "SenderFault", sqs_fault_of_sender(e->refusal.fault));
+                     "SenderFault", !is_transient(e->refusal.fault));
 }
 
 static json_t *success_of(const struct batch_entry *e)
@@ -146,7 +170,7 @@ static json_t *success_of(const struct batch_entry *e)
                           "Id", e->id);
 }
 
-void sqs_batch_answer(struct sqs_call *c, struct batch *b)
+static void answer_entries(struct sqs_call *c, struct batch *b)
 {
     json_t *output = json_object();
     json_t *successful = json_array();
@@ -188,4 +212,15 @@ void sqs_batch_answer(struct sqs_call *c, struct batch *b)
         output = NULL;
     }
     sqs_answer(c, output);
+}
+
+void sqs_batch_answer(struct sqs_call *c, struct batch *b)
+{
+    const struct sqs_refusal *refusal = refusal_of_all(b);
+
+    if (refusal != NULL) {
+        sqs_batch_refuse(c, b, refusal);
+    } else {
+        answer_entries(c, b);
+    }
 }

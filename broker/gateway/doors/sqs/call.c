@@ -270,20 +270,49 @@ json_t *sqs_with_ascii(json_t *object, const char *name, const char *text)
 
 /* ---- names ---- */
 
+static bool ends_with_slash(struct slice text)
+{
+    return text.len > 0 && text.data[text.len - 1] == '/';
+}
+
 json_t *sqs_url(const struct sqs_call *c, struct slice queue)
 {
-    return json_sprintf("%s/" SQS_ACCOUNT "/%.*s", http_base(c->call.http),
-                        (int)queue.len, (const char *)queue.data);
+    return json_sprintf("%s/" SQS_ACCOUNT "/%.*s%s", http_base(c->call.http),
+                        (int)queue.len, (const char *)queue.data,
+                        ends_with_slash(queue) ? "/" : "");
+}
+
+const char *sqs_partition(const struct sqs_call *c)
+{
+    static const struct {
+        const char *regions, *partition;
+    } others[] = {{"cn-", "aws-cn"},         {"us-gov-", "aws-us-gov"},
+                  {"us-iso-", "aws-iso"},    {"us-isob-", "aws-iso-b"},
+                  {"eu-isoe-", "aws-iso-e"}, {"us-isof-", "aws-iso-f"},
+                  {"eusc-", "aws-eusc"}};
+
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
+        if (strncmp(c->region, others[i].regions, strlen(others[i].regions)) == 0) {
+            return others[i].partition;
+        }
+    }
+    return "aws";
 }
 
 json_t *sqs_arn(const struct sqs_call *c, struct slice queue)
 {
-    return json_sprintf("arn:aws:sqs:%s:" SQS_ACCOUNT ":%.*s", c->region,
-                        (int)queue.len, (const char *)queue.data);
+    if (c->arn_prefix.len > 0) {
+        return json_sprintf("%.*s%.*s", (int)c->arn_prefix.len,
+                            (const char *)c->arn_prefix.data, (int)queue.len,
+                            (const char *)queue.data);
+    }
+    return json_sprintf("arn:%s:sqs:%s:" SQS_ACCOUNT ":%.*s", sqs_partition(c),
+                        c->region, (int)queue.len, (const char *)queue.data);
 }
 
 /* Queue names may contain slashes. So the name follows the account (12 digits between two
- * slashes) if there is one, and otherwise the last slash. */
+ * slashes) if there is one, and otherwise the last slash. One slash at the end of a URL is
+ * ignored, which is why sqs_url adds one to a name that ends with a slash. */
 struct slice sqs_queue_of_url(struct slice url)
 {
     uint32_t name = 0;
@@ -292,6 +321,7 @@ struct slice sqs_queue_of_url(struct slice url)
         memmem(url.data, url.len, "://", 3) == NULL) {
         return url;
     }
+    url.len -= ends_with_slash(url);
     for (uint32_t i = 0; i < url.len; i++) {
         uint32_t digits = 0;
 
@@ -312,21 +342,29 @@ struct slice sqs_queue_of_url(struct slice url)
     return slice_of(url.data + name, url.len - name);
 }
 
+/* "arn:PARTITION:sqs:REGION:ACCOUNT:NAME". The name may contain colons. */
 struct slice sqs_queue_of_arn(struct slice arn)
 {
-    static const char prefix[] = "arn:aws:sqs:";
-    uint32_t at = sizeof prefix - 1;
+    struct slice parts[5];
+    uint32_t at = 0;
 
-    if (arn.len < at || memcmp(arn.data, prefix, at) != 0) {
-        return (struct slice){0};
-    }
-    for (unsigned part = 0; part < 2; part++) { /* region and account */
-        while (at < arn.len && arn.data[at] != ':') {
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        const uint32_t begin = at;
+
+        while (at < arn.len && arn.data[at] > ' ' && arn.data[at] < 0x7f &&
+               arn.data[at] != ':') {
             at++;
         }
+        if (at >= arn.len || at >= ARN_PREFIX_MAX || arn.data[at] != ':') {
+            return (struct slice){0};
+        }
+        parts[i] = slice_of(arn.data + begin, at - begin);
         at++;
     }
-    return at < arn.len ? slice_of(arn.data + at, arn.len - at) : (struct slice){0};
+    return at < arn.len && slice_equal(parts[0], slice_text("arn")) &&
+                   parts[1].len > 0 && slice_equal(parts[2], slice_text("sqs"))
+               ? slice_of(arn.data + at, arn.len - at)
+               : (struct slice){0};
 }
 
 bool sqs_is_fifo(struct slice queue)

@@ -10,20 +10,22 @@
 
 #include <jansson.h>
 
-#define SQS_ACCOUNT "000000000000"
-#define SQS_FIFO    ".fifo"
+#define SQS_ACCOUNT    "000000000000"
+#define SQS_FIFO       ".fifo"
+#define ARN_PREFIX_MAX 128u /* bytes before the name of the queue */
 
 struct sqs_operation;
 
 struct sqs_call {
     struct call call;
     const struct sqs_operation *operation;
-    json_t *input;      /* with its strings, valid until the response */
-    struct slice queue; /* absent if the operation has no queue */
-    char region[32];    /* for ARNs */
-    bool form;          /* form-encoded request, XML response */
-    bool fifo;          /* the queue name ends with .fifo */
-    void *state;        /* owned by the operation */
+    json_t *input;           /* with its strings, valid until the response */
+    struct slice queue;      /* absent if the operation has no queue */
+    char region[32];         /* for ARNs */
+    struct slice arn_prefix; /* if present, the response repeats this one in its ARNs */
+    bool form;               /* form-encoded request, XML response */
+    bool fifo;               /* the queue name ends with .fifo */
+    void *state;             /* owned by the operation */
 };
 
 /* Each of these ends the call. sqs_answer takes `output`; NULL means out of memory. */
@@ -59,6 +61,8 @@ json_t *sqs_with_ascii(json_t *object, const char *name, const char *text);
 /* The URL of a queue, on the host that the client called. Gives a string, or NULL. */
 json_t *sqs_url(const struct sqs_call *c, struct slice queue);
 json_t *sqs_arn(const struct sqs_call *c, struct slice queue);
+/* The AWS partition of the caller's region, such as "aws" or "aws-cn". */
+const char *sqs_partition(const struct sqs_call *c);
 /* The queue in a URL, or a bare name. */
 struct slice sqs_queue_of_url(struct slice url);
 /* Absent if this is not a queue ARN. */

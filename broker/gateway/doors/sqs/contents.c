@@ -115,9 +115,23 @@ static bool check_name(const char *name, struct sqs_refusal *refusal)
     return true;
 }
 
+/* The API reserves these members, and Amazon rejects them too. Some SDKs send them empty. */
+static bool has_list_values(const json_t *value)
+{
+    return json_array_size(json_object_get(value, "StringListValues")) > 0 ||
+           json_array_size(json_object_get(value, "BinaryListValues")) > 0 ||
+           json_object_size(json_object_get(value, "StringListValue")) > 0 ||
+           json_object_size(json_object_get(value, "BinaryListValue")) > 0;
+}
+
 static bool read_item(struct sqs_call *c, const char *name, const json_t *value,
                       struct item *item, struct sqs_refusal *refusal)
 {
+    if (has_list_values(value)) {
+        return sqs_fault_set(refusal, FAULT_UNSUPPORTED,
+                             "Message attribute list values in SendMessage operation "
+                             "are not supported.");
+    }
     item->name = slice_text(name);
     item->type = sqs_text(value, "DataType");
     item->binary = notes_sqs_type_is(item->type, "Binary");

@@ -32,8 +32,9 @@ static void on_signed_in(void *ctx, const struct op_reply *reply)
 
     (void)reply;
     sqs_answer(c, json_pack("{s:o, s:s%, s:s}", "Arn",
-                            json_sprintf("arn:aws:iam::" SQS_ACCOUNT ":user/%.*s",
-                                         (int)user.len, (const char *)user.data),
+                            json_sprintf("arn:%s:iam::" SQS_ACCOUNT ":user/%.*s",
+                                         sqs_partition(c), (int)user.len,
+                                         (const char *)user.data),
                             "UserId", (const char *)user.data, (size_t)user.len,
                             "Account", SQS_ACCOUNT));
 }

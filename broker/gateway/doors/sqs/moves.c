@@ -222,6 +222,7 @@ static void begin(struct sqs_call *c, struct move *m, call_done_fn done)
     } else if (!op_queue_name_valid(m->source)) {
         sqs_refuse_with(c, FAULT_VALUE, "SourceArn must be the ARN of a queue");
     } else {
+        c->arn_prefix = slice_of(arn.data, arn.len - m->source.len);
         call_try(&c->call, &show, done, c);
     }
 }

@@ -146,7 +146,7 @@ static json_t *statement_of(const struct sqs_call *c, const char *label)
     {
         (void)json_array_append_new(
             principals,
-            json_sprintf("arn:aws:iam::%s:root",
+            json_sprintf("arn:%s:iam::%s:root", sqs_partition(c),
                          json_is_string(item) ? json_string_value(item) : ""));
     }
     json_array_foreach(sqs_member(c->input, "Actions"), i, item)

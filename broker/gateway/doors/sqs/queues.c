@@ -36,7 +36,9 @@ static void show_queue(struct sqs_call *c, call_reply_fn done)
 
 struct change {
     struct op_request request;
-    bool labels_optional; /* the only label is removed, and cannot exist at level 1 */
+    /* The labels only note the ARN of a RedrivePolicy, or remove its notes. A cluster at
+     * level 1 has no labels, and gets the change without them. */
+    bool labels_optional;
 };
 
 /* Create or change the queue. */
@@ -70,8 +72,9 @@ static void change_queue(struct sqs_call *c, enum op_code op, struct pairs *attr
     struct change *change = call_alloc(&c->call, sizeof *change);
     const json_t *redrive =
         json_object_get(json_object_get(c->input, "Attributes"), "RedrivePolicy");
-    bool optional =
-        labels->count == 1 && redrive != NULL && json_string_length(redrive) == 0;
+    bool optional = redrive != NULL &&
+                    labels->count == (json_string_length(redrive) == 0 ? 2u : 1u) &&
+                    (op == OP_QUEUE_SET || json_string_length(redrive) > 0);
     struct slice attribute_map, label_map;
     struct pack_scalar target;
 
@@ -108,27 +111,26 @@ static void change_queue(struct sqs_call *c, enum op_code op, struct pairs *attr
 
 static void create_show(struct sqs_call *c);
 
-static void on_created(void *ctx, const struct op_reply *reply)
-{
-    if (reply != NULL) {
-        answer_url(ctx, reply);
-    } else {
-        create_show(ctx);
-    }
-}
-
-static void on_changed(void *ctx, const struct op_reply *reply)
+static void on_changed(void *ctx, const struct op_error *error,
+                       const struct op_reply *reply)
 {
     struct sqs_call *c = ctx;
     struct change *change = c->state;
+    const bool creates = change->request.op == OP_QUEUE_CREATE;
 
-    if (reply == NULL) { /* the cluster is at level 1 */
-        change->request.queue_set.labels = (struct slice){0};
-        call_send(&c->call, &change->request, on_changed);
-    } else if (c->operation->returns) {
+    if (error == NULL && c->operation->returns) {
         answer_url(c, reply);
-    } else {
+    } else if (error == NULL) {
         sqs_answer_empty(c, reply);
+    } else if (error->status == HF_E_QUEUE_EXISTS && creates) {
+        create_show(c);
+    } else if (error->status == HF_E_UNSUPPORTED && change->labels_optional) {
+        *(creates ? &change->request.queue_create.labels
+                  : &change->request.queue_set.labels) = (struct slice){0};
+        change->labels_optional = false;
+        send_change(c);
+    } else {
+        call_refuse(&c->call, error);
     }
 }
 
@@ -136,13 +138,7 @@ static void send_change(struct sqs_call *c)
 {
     const struct change *change = c->state;
 
-    if (change->request.op == OP_QUEUE_CREATE) {
-        call_expect(&c->call, &change->request, HF_E_QUEUE_EXISTS, on_created);
-    } else if (change->labels_optional) {
-        call_expect(&c->call, &change->request, HF_E_UNSUPPORTED, on_changed);
-    } else {
-        call_send(&c->call, &change->request, on_changed);
-    }
+    call_try(&c->call, &change->request, on_changed, c);
 }
 
 static void create(struct sqs_call *c, enum op_code op)

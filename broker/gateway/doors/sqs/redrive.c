@@ -41,6 +41,8 @@ bool sqs_redrive_read(const json_t *value, struct redrive *out,
     } else {
         (void)snprintf(out->queue, sizeof out->queue, "%.*s", (int)queue.len,
                        (const char *)queue.data);
+        (void)snprintf(out->arn, sizeof out->arn, "%.*s", (int)arn.len,
+                       (const char *)arn.data);
     }
     json_decref(policy);
     return reason == NULL || sqs_fault_value(refusal, text, "RedrivePolicy", reason);

@@ -8,7 +8,9 @@
 
 struct redrive {
     char queue[LIMIT_QUEUE_NAME + 1]; /* for the dead letters */
-    int64_t count;                    /* of deliveries before */
+    char
+        arn[ARN_PREFIX_MAX + LIMIT_QUEUE_NAME + 1]; /* of that queue, as it was given */
+    int64_t count;                                  /* of deliveries before */
 };
 
 /* Read a RedrivePolicy. */

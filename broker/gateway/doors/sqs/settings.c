@@ -18,6 +18,9 @@
 #define NO_LEASE   "VisibilityTimeout"
 /* A RedrivePolicy that names its own queue moves nothing. This label keeps its count. */
 #define SELF_REDRIVE SETTINGS_LABEL "RedrivePolicy"
+/* The ARN of a RedrivePolicy as it was given, with the user's partition, region and account.
+ * Tools such as Terraform wait until they read it back. */
+#define TARGET_ARN SETTINGS_LABEL "DeadLetterTargetArn"
 
 enum setting_kind {
     SETTING_SECONDS, /* an attribute in ms */
@@ -136,6 +139,7 @@ static bool write_redrive(const struct sqs_call *c, const json_t *value,
         pairs_nil(attributes, "max_failures");
         if (c->operation->of_queue) {
             pairs_nil(labels, SELF_REDRIVE);
+            pairs_nil(labels, TARGET_ARN);
         }
         return true;
     }
@@ -147,6 +151,7 @@ static bool write_redrive(const struct sqs_call *c, const json_t *value,
             refusal, sqs_slice(value), "RedrivePolicy",
             "Dead-letter queue must be same type of queue as the source.");
     }
+    pairs_text(labels, TARGET_ARN, slice_text(policy.arn));
     if (c->operation->of_queue && slice_equal(slice_text(policy.queue), c->queue)) {
         pairs_nil(attributes, "dead_letter");
         pairs_nil(attributes, "max_failures");
@@ -347,6 +352,8 @@ void sqs_settings_write_defaults(const struct sqs_call *c, const json_t *given,
     }
     if (c->fifo) {
         pairs_flag(attributes, "strict_receipts", true);
+    } else {
+        pairs_text(attributes, "fair", slice_text("group"));
     }
 }
 
@@ -359,6 +366,18 @@ static void show_number(json_t *shown, const char *name, int64_t number)
     (void)snprintf(text, sizeof text, "%" PRId64, number);
     (void)json_object_set_new(shown, name,
                               json_string(text)); /* left out without memory */
+}
+
+/* The ARN that was given, unless an operator has named another queue since. */
+static json_t *target_arn(const struct sqs_call *c, const struct op_queue_info *queue,
+                          struct slice target)
+{
+    struct pack_scalar given;
+
+    return pairs_find(queue->labels, TARGET_ARN, &given) &&
+                   slice_equal(sqs_queue_of_arn(given.bytes), target)
+               ? json_stringn((const char *)given.bytes.data, given.bytes.len)
+               : sqs_arn(c, target);
 }
 
 static void show_redrive(const struct sqs_call *c, const struct op_queue_info *queue,
@@ -377,8 +396,9 @@ static void show_redrive(const struct sqs_call *c, const struct op_queue_info *q
         }
         name.bytes = queue->name;
     }
-    policy = json_pack("{s:o, s:I}", "deadLetterTargetArn", sqs_arn(c, name.bytes),
-                       "maxReceiveCount", (json_int_t)count);
+    policy =
+        json_pack("{s:o, s:I}", "deadLetterTargetArn", target_arn(c, queue, name.bytes),
+                  "maxReceiveCount", (json_int_t)count);
     text = policy != NULL ? json_dumps(policy, JSON_COMPACT) : NULL;
     if (text != NULL) {
         (void)json_object_set_new(shown, "RedrivePolicy", json_string(text));

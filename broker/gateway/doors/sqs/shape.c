@@ -45,6 +45,39 @@ static const struct shape shapes[] = {
 
 /* ---- requests ---- */
 
+/* Null, and an empty list or map, stand for an absent member: PHP writes an empty map as []. */
+static bool fits(const json_t *value, bool is_map)
+{
+    if (json_is_array(value)) {
+        return !is_map || json_array_size(value) == 0;
+    }
+    if (json_is_object(value)) {
+        return is_map || json_object_size(value) == 0;
+    }
+    return value == NULL || json_is_null(value);
+}
+
+static const char *find_mismatch(const json_t *object)
+{
+    for (size_t i = 0; i < SHAPES; i++) {
+        if (!fits(json_object_get(object, shapes[i].json), shapes[i].key != NULL)) {
+            return shapes[i].json;
+        }
+    }
+    return fits(json_object_get(object, "tags"), true) ? NULL : "tags";
+}
+
+const char *sqs_shape_find_mismatch(const json_t *input)
+{
+    const json_t *entries = json_object_get(input, "Entries");
+    const char *name = find_mismatch(input);
+
+    for (size_t i = 0; name == NULL && i < json_array_size(entries); i++) {
+        name = find_mismatch(json_array_get(entries, i));
+    }
+    return name;
+}
+
 struct reading {
     json_t *flat; /* objects in objects: a name is split at its dots */
     unsigned count;

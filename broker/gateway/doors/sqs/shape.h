@@ -22,6 +22,10 @@
  * more than SHAPE_PARAMETERS, text that is not UTF-8, or no memory. */
 json_t *sqs_shape_read(const struct http_request *request);
 
+/* The first member of a JSON request, or of one of its entries, that should be a list or a map
+ * and is something else. Operations would take it for empty. NULL: there is none. */
+const char *sqs_shape_find_mismatch(const json_t *input);
+
 /* Write the members of an answer of this operation, without an element around them. */
 void sqs_shape_write(struct op_buffer *out, const json_t *object,
                      const char *operation);

@@ -115,6 +115,7 @@ static void read_region(struct sqs_call *c)
 static bool read_input(struct sqs_call *c, const char **name,
                        struct sqs_refusal *refusal)
 {
+    const char *mismatch;
     json_error_t where;
 
     *name = target_of(c->call.http);
@@ -127,7 +128,9 @@ static bool read_input(struct sqs_call *c, const char **name,
                 refusal, FAULT_UNREADABLE, "the body is not a JSON object%s%s",
                 c->input == NULL ? ": " : "", c->input == NULL ? where.text : "");
         }
-        return true;
+        mismatch = sqs_shape_find_mismatch(c->input);
+        return mismatch == NULL || sqs_fault_set(refusal, FAULT_UNREADABLE,
+                                                 "%s has the wrong type", mismatch);
     }
     c->form = true;
     c->input = sqs_shape_read(c->call.http);
