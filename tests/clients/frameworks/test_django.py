@@ -190,6 +190,9 @@ assert (value.get_result(late.id).return_value, value.get_result(foreign.id).ret
 assert "not JSON" in value.get_result(odd.id).errors[0].traceback
 
 waiting = value.enqueue("4")
+from unittest import TestCase, mock
+with mock.patch.object(backend, "_locate", side_effect=TypeError), TestCase().assertRaises(TypeError):
+    backend.get_result(waiting.id)
 import shop.tasks
 del shop.tasks.value
 for removed in late, waiting:

@@ -209,15 +209,18 @@ class Backend(BaseTaskBackend):
         )
 
     def _from_body(self, body: dict[str, Any], queue: str) -> Any:
-        task = import_string(body["task"])
-        if not isinstance(task, tasks.Task):
-            raise TypeError(f"{body['task']} is not a Task")
-        task = task.using(
-            backend=self.alias,
-            queue_name=queue.removeprefix(self._full_name("")),
-            priority=body.get("priority"),
-            run_after=_django_time(body.get("run_after")),
-        )
+        try:
+            task = import_string(body["task"])
+            if not isinstance(task, tasks.Task):
+                raise TypeError(f"{body['task']} is not a Task")
+            task = task.using(
+                backend=self.alias,
+                queue_name=queue.removeprefix(self._full_name("")),
+                priority=body.get("priority"),
+                run_after=_django_time(body.get("run_after")),
+            )
+        except (ImportError, InvalidTask, TypeError) as error:  # a `TaskResult` needs a valid `Task`
+            raise TaskResultDoesNotExist(f"the task cannot be loaded: {error}") from error
         return self._result(task, body.get("args", []), body.get("kwargs", {}))
 
     def _from_message(self, message: Message | records.Message, queue: str) -> Any:
@@ -235,12 +238,6 @@ class Backend(BaseTaskBackend):
             return super().get_result(result_id)
         if not re.fullmatch(r"[0-9a-f]{32}|[0-9a-f-]{36}", result_id := str(result_id)):
             raise TaskResultDoesNotExist(result_id)
-        try:
-            return self._find_result(result_id)
-        except (ImportError, InvalidTask, TypeError) as error:  # a `TaskResult` needs a valid `Task`
-            raise TaskResultDoesNotExist(f"{result_id} has no valid task: {error}") from error
-
-    def _find_result(self, result_id: str) -> Any:
         if (stored := self._load(result_id)) and stored.status == Status.SUCCESSFUL:
             return stored
         # A worker stores before it settles, so in this order one of the two is found.
@@ -328,8 +325,9 @@ class Backend(BaseTaskBackend):
         try:
             result = self._from_message(message, message.queue)
         except Exception as error:
-            log.error("rejecting message %s of %s, which is not a known task: %r", message.id, message.queue, error)
-            raise Reject(_describe(error)) from None
+            cause = error.__cause__ if isinstance(error, TaskResultDoesNotExist) and error.__cause__ else error
+            log.error("rejecting message %s of %s, which is not a known task: %r", message.id, message.queue, cause)
+            raise Reject(_describe(cause)) from None
         result.worker_ids[-1] = f"{socket.gethostname()}:{os.getpid()}"
         return result
 
