@@ -8,7 +8,7 @@ from pathlib import Path
 
 import holdfast_client.celery
 from celery import Celery
-from celery.exceptions import Reject
+from celery.exceptions import Ignore, Reject
 
 assert holdfast_client.celery.Transport
 app = Celery("jobs", broker=os.environ["BROKER"])
@@ -38,6 +38,12 @@ def second_try(self):
 @app.task(name="reject")
 def reject():
     raise Reject(requeue=False)
+
+
+@app.task(name="own_state", bind=True)
+def own_state(self, number):
+    self.update_state(state="SUCCESS", meta=number)
+    raise Ignore
 
 
 @app.task(name="crash")

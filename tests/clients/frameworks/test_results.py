@@ -3,6 +3,7 @@
 import os
 import pickle
 import re
+import threading
 import time
 import uuid
 from contextlib import contextmanager, suppress
@@ -10,12 +11,16 @@ from datetime import timedelta
 from pathlib import Path
 from statistics import median
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from celery import chord, group
+from celery.app.task import Context
 from celery.exceptions import ChordError, TimeoutError, WorkerLostError
 from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
 from holdfast_client import Outgoing
+from holdfast_client.celery import _outbox
+from holdfast_client.errors import AccessDenied, DiskLow, Paused, QueueFull
 from holdfast_client.records import ModifyKind, PauseMode
 from kombu.exceptions import EncodeError, OperationalError
 from support import PATIENCE, TIMING, local_cluster, node_metrics, until
@@ -87,7 +92,7 @@ def test_a_chord_outlasts_the_results_of_its_members(app, programs, client, pref
     await_stats(stored := client.queue(f"{prefix}/results/celery"), expired=1)
     (programs.folder / "open").touch()
     assert programs.notes(2) == ["slow", "body"]
-    await_stats(stored, scheduled=1)
+    await_stats(stored, scheduled=2)  # "other", and the marker of the chord's end
 
 
 @pytest.mark.slow
@@ -110,8 +115,7 @@ def test_chords_in_workflows_sleep_until_their_last_member_ends(app, programs, q
     def call(name, *args, **options):
         return app.signature(name, args, **options)
 
-    queue.create()
-    queue.send_batch(Outgoing("another chord", delay=86400) for _ in range(1000))
+    crowd(queue)
     configure(programs, "task_annotations={'*': {'max_retries': 0}}")
     app.conf.task_annotations = {"*": {"expires": 0.001}}
     waiting = chord([call("add", 1), call("add", 2, queue="later")])(call("add"))
@@ -124,8 +128,7 @@ def test_chords_in_workflows_sleep_until_their_last_member_ends(app, programs, q
     until(lambda: revoked.state == "REVOKED")
     await_stats(queue, scheduled=1001, ready=0, leased=0)
     [member] = client.queue(f"{prefix}/later").receive()
-    [check] = client.ops.get(queue=queue.name, key=f"chord/{waiting.parent.id}").messages
-    client.ops.modify(queue=queue.name, kind=ModifyKind.RESCHEDULE, id=check.id, delay=timedelta())  # its sleep ends
+    wake_check(client, queue, waiting)
     await_stats(queue, scheduled=1001, ready=0, leased=0)
     queue.send(member.body)
     assert waiting.get(PATIENCE) == 3
@@ -143,10 +146,106 @@ def test_a_check_that_returns_after_its_chord_has_ended_does_nothing(app, progra
     programs.notes(2)
     programs.stop(worker)
     queue.send(check.body)
-    queue.receive(lease=0.1)  # by a worker that is killed
     start_workers(programs, "solo")
     await_stats(queue, ready=0, leased=0, scheduled=0)
     assert programs.notes() == ["member", "body"]
+
+
+def crowd(queue):
+    """With so many scheduled messages, a check sleeps for more than an hour."""
+    queue.create()
+    queue.send_batch(Outgoing("another chord", delay=86400) for _ in range(1000))
+
+
+def wake_check(client, queue, result):
+    [check] = client.ops.get(queue=queue.name, key=f"chord/{result.parent.id}").messages
+    client.ops.modify(queue=queue.name, kind=ModifyKind.RESCHEDULE, id=check.id, delay=timedelta())
+
+
+@pytest.mark.slow
+def test_a_redelivered_check_that_finds_no_tokens_keeps_its_chord(app, programs, queue, client, prefix):
+    crowd(queue)
+    result = chord([app.signature("add", [1], queue="later")])(app.signature("add"))
+    client.ops.queue_delete(queue=f"{prefix}/results/celery", force=True)
+    wake_check(client, queue, result)
+    assert queue.receive(lease=0.1)  # by a worker that is killed
+    start_workers(programs, "solo")
+    until(lambda: queue.stats().acked_total)
+    queue.send(client.queue(f"{prefix}/later").receive()[0].body)
+    assert result.get(PATIENCE) == 1
+
+
+@pytest.mark.slow
+def test_a_check_releases_the_tokens_that_members_left_behind(app, programs, queue, client, prefix):
+    crowd(queue)
+    result = chord([app.signature("add", queue="never"), app.signature("add", [2], queue="later")])(
+        app.signature("add")
+    )
+    member = result.parent[0].id
+    app.backend.mark_as_done(member, 1, request=Context(id=member))  # like an old worker, this keeps the token
+    wake_check(client, queue, result)
+    start_workers(programs, "solo")
+    await_stats(queue, acked_total=1)
+    queue.send(client.queue(f"{prefix}/later").receive()[0].body)
+    assert result.get(PATIENCE) == 3
+
+
+@pytest.mark.slow
+def test_a_member_that_stores_its_own_state_wakes_the_check(app, programs, queue):
+    crowd(queue)
+    result = chord([app.signature("own_state", [7])])(app.signature("add"))
+    start_workers(programs, "solo")
+    assert result.get(PATIENCE) == 7
+
+
+@pytest.mark.slow
+def test_a_producer_that_may_not_store_results_starts_a_chord(app, programs, queue, monkeypatch):
+    crowd(queue)
+    monkeypatch.setattr(app.backend._store, "put_all", Mock(side_effect=AccessDenied("no right to send")))
+    result = chord([app.signature("add", [1])])(app.signature("add"))
+    start_workers(programs, "solo")
+    assert result.get(PATIENCE) == 1
+
+
+@pytest.fixture
+def outbox(monkeypatch):
+    """As in a task of a worker, but without the first wait for room."""
+    monkeypatch.setattr(_outbox, "PATIENCE", 0)
+    monkeypatch.setattr(_outbox, "running_task", lambda: True)
+    for name in "outbox", "overflow":
+        monkeypatch.setattr(_outbox, name, _outbox.Outbox(name), raising=False)
+        getattr(_outbox, name).enabled = True
+    return _outbox.outbox
+
+
+@pytest.mark.parametrize("obstacle", [Paused, QueueFull])
+def test_a_task_waits_while_a_kept_write_lacks_more_than_room(outbox, obstacle):
+    send, result = Mock(side_effect=DiskLow("full")), Mock()
+    outbox.submit(send, no_room=(DiskLow,))
+    send.side_effect = obstacle("the queue of another worker")
+
+    def await_attempts():
+        before = send.call_count
+        until(lambda: send.call_count >= before + 2)
+
+    await_attempts()
+    task = threading.Thread(target=outbox.submit, args=[result], daemon=True)
+    task.start()
+    await_attempts()
+    assert task.is_alive() and not result.called
+    send.side_effect = None
+    task.join(PATIENCE)
+    result.assert_called_once()
+
+
+def test_results_pass_a_task_that_is_kept_for_the_workers_own_full_queue(outbox):
+    send, result, later = Mock(side_effect=QueueFull("full")), Mock(), Mock()
+    _outbox.submit_in_order(send)
+    _outbox.submit_in_order(later)
+    outbox.submit(result)
+    assert result.called and not later.called
+    send.side_effect = None
+    until(lambda: later.called)
 
 
 @pytest.mark.slow
@@ -171,7 +270,8 @@ def test_workflows_of_release_050_mix_with_new_ones(app, programs, queue, releas
     del programs.variables["PYTHONPATH"]
     queue.send_batch(Outgoing("another chord", delay=86400) for _ in range(1000))
     [worker] = start_workers(programs, "solo")
-    until(lambda: re.search(r"Retry in \d{4}", worker.log()), "a long sleep")
+    until(lambda: "Retry in" in worker.log(), "the takeover")
+    programs.variables["PYTHONPATH"] = released_client  # this worker does not wake the check
     start_workers(programs, "solo", options=("--without-mingle", "-Qlater"))
     assert app.AsyncResult(old).get(PATIENCE) == 3
 
@@ -290,7 +390,10 @@ def test_workflows_wait_for_a_queue_that_rejects_sends(app, programs, client, pr
 
 
 @pytest.mark.slow
-def test_workflows_pass_through_their_own_full_queue(app, programs, queue):
+@pytest.mark.parametrize("exchange", [False, True])
+def test_workflows_pass_through_their_own_full_queue(app, programs, queue, exchange):
+    if exchange:  # the first steps arrive directly, so no routing key names the queue
+        configure(programs, "task_default_exchange_type='topic', task_default_routing_key='step'")
     queue.create(max_messages=4)
     results = [(app.signature("add", [number]) | app.signature("add", [1]))() for number in range(4)]
     start_workers(programs, "prefork")

@@ -117,7 +117,8 @@ class Backend(KeyValueStoreBackend):
         """Some members end without `on_chord_part_return`, such as the body of an inner chord that fails."""
         stored = self._store_with(super()._store_result, task_id, result, state, traceback, **more)
         request = more.get("request")
-        unusual = request is None or (state != states.SUCCESS and not getattr(request, "chord", None))
+        by_another = getattr(request, "id", None) != task_id
+        unusual = by_another or (state != states.SUCCESS and not getattr(request, "chord", None))
         if unusual and state in states.READY_STATES:
             _, copy_state, tokens = self._read_member(task_id)
             if tokens and copy_state != states.SUCCESS:
@@ -166,6 +167,14 @@ class Backend(KeyValueStoreBackend):
             self.store_result(request.id, result, state, request=request)
             tokens = tokens or self._read_member(request.id)[2]  # a check may have created them meanwhile
         self.chords.member_ended(request.id, tokens)
+
+    def on_own_state(self, task_id: str) -> None:
+        """A task has raised `Ignore` or `Reject`. If it has stored a final state itself, its chord goes on."""
+        state, copy_state, tokens = self._read_member(task_id)
+        if tokens and state in states.READY_STATES:
+            if copy_state != states.SUCCESS and (value := self.get(self.get_key_for_task(task_id))):
+                self.set(self.get_key_for_task(f"{task_id}{CHORD_COPY}"), value)
+            self.chords.member_ended(task_id, tokens)
 
     def unfinished(self, members: Iterable[str]) -> list[str]:
         """The members of a chord that have no final state."""

@@ -9,7 +9,8 @@ chord has no token left. Unlike a counter, that is right if a member runs twice.
 
 Tokens only say when to look; the results decide. A wake-up is missed if the member's worker is killed just then, or is
 of release 0.5.0. So the check also wakes by itself, the more rarely the older the chord is and the more chords wait.
-A check that finds no tokens creates them, which takes over the chords of that release.
+A check that finds no tokens creates them, which takes over the chords of that release. Such a chord never sleeps for
+long, because its members may still run on old workers.
 """
 
 import json
@@ -22,20 +23,20 @@ from datetime import timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from celery import signals
+from celery import signals, states
 from celery.canvas import maybe_signature
 from celery.exceptions import ChordError
-from kombu.exceptions import KombuError, OperationalError
+from kombu.exceptions import KombuError, LimitExceeded, OperationalError
 
 from .._core.call import Request
 from .._error import HoldfastError
 from .._results import ResultStore, find_all
 from .._spec import Field, Op
-from ..errors import InFlight, InvalidArgument, MessageNotFound, QueueNotFound
+from ..errors import AccessDenied, InFlight, InvalidArgument, MessageNotFound, QueueNotFound
 from ..records import MessageState, ModifyKind
 from ._envelope import CHORD, CHORD_CHECK
 from ._names import digest, shorten
-from ._outbox import outbox
+from ._outbox import outbox, submit_in_order
 from ._transport import Channel
 from ._waiting import retry_in_task, running_task
 
@@ -45,6 +46,8 @@ if TYPE_CHECKING:
 LONGEST_WAIT = 30 * 86400  # seconds, unless result_chord_expires is longer
 SLEEP_PER_CHORD = 5  # seconds; the chords of a queue together cause one check in this time
 LONGEST_SLEEP = 3 * 3600  # seconds
+LONGEST_SLEEP_TAKEN_OVER = 60  # seconds
+SHORTEST_MARKER_LIFE = 86400  # seconds; the marker of a chord's end must outlast a second check that still sleeps
 
 
 def is_chord_check() -> bool:
@@ -97,6 +100,12 @@ def _after_check(sender: Any, **_: object) -> None:
         chords.end(sender.request)
 
 
+@signals.task_postrun.connect
+def _after_task(sender: Any, task_id: str, state: str | None = None, **_: object) -> None:
+    if state in (states.IGNORED, states.REJECTED) and isinstance(getattr(sender.backend, "chords", None), Chords):
+        sender.backend.on_own_state(task_id)
+
+
 class Chords:
     """The chords of one result backend."""
 
@@ -112,19 +121,25 @@ class Chords:
     def start(self, header: Any, body: Any, countdown: float | None = None, **options: Any) -> None:
         """Call this before the members are sent."""
         results, queue = [result.as_tuple() for result in header], self._queue_of(body)
-        retry_in_task(partial(self._add_tokens, header.id, queue, list(_member_ids(results))))
+        try:
+            retry_in_task(partial(self._add_tokens, header.id, queue, list(_member_ids(results))))
+            countdown = self._sleep_seconds(queue, countdown or 0)
+        except AccessDenied:  # a producer needs no right to store results, because the check can take the chord over
+            pass
         stamps = body.options.get("stamped_headers", ())
         route = {name: body.options.get(name) for name in ("exchange", "exchange_type", "routing_key")}
         self._app.tasks[CHORD_CHECK].apply_async(
             (header.id, body),
             {**options, "result": results},
-            countdown=self._sleep_seconds(queue, countdown or 0),
+            countdown=countdown,
             expires=None,
             headers={CHORD: _header(header.id, body)},
             priority=body.options.get("priority", getattr(self._app.tasks.get(body.task), "priority", 0)),
             queue=body.options.get("queue") or queue,
             **{name: value for name, value in route.items() if value is not None and name not in stamps},
         )
+        if outbox.enabled:  # if this process keeps the check, all members may end before they can wake it
+            retry_in_task(partial(submit_in_order, partial(self._release, _chord_key(header.id), queue, [])))
 
     def _queue_of(self, body: Any) -> str:
         """Like Celery, this sends the check to the queue of the body."""
@@ -134,14 +149,18 @@ class Chords:
 
     @contextmanager
     def _channel(self) -> Iterator[Channel]:
-        with self._app.pool.acquire(block=True) as connection:
+        try:
+            connection = self._app.pool.acquire(block=False)
+        except LimitExceeded:  # the tasks that hold all connections may be waiting for the outbox, which calls this
+            connection = self._app.connection_for_write()
+        with connection:
             yield connection.default_channel
 
-    def _sleep_seconds(self, queue: str, at_least: float) -> float:
+    def _sleep_seconds(self, queue: str, at_least: float, longest_spread: float = LONGEST_SLEEP) -> float:
         """The queue's scheduled messages include the checks of all chords that wait."""
         with suppress(HoldfastError, OperationalError), self._channel() as channel:
             [info] = channel.holdfast.ops.queue_show(queue=channel.broker.queue(queue)).queue_infos
-            spread = min(info.scheduled * SLEEP_PER_CHORD, LONGEST_SLEEP) * random.uniform(0.75, 1.25)
+            spread = min(info.scheduled * SLEEP_PER_CHORD, longest_spread) * random.uniform(0.75, 1.25)
             allowed = info.attributes["max_delay"] / 1000 * 0.9  # clocks differ
             return float(min(max(at_least, spread), allowed))
         return at_least
@@ -189,33 +208,36 @@ class Chords:
         return retry_in_task(partial(self._store.has, _ended_key(check_id)))
 
     def keep_waiting(self, task: Any, group_id: str, body: Any, unfinished: list[str]) -> None:
-        """This raises `Retry` after it has sent the next check, and returns if the chord has ended."""
+        """This raises `Retry` after it has sent the next check, and returns if it has failed the chord."""
         request, queue, key = task.request, self._queue_of(body), _chord_key(group_id)
-        header = request.get(CHORD) or _header(group_id, body)
+        header = request.get(CHORD) or {**_header(group_id, body), "taken_over": True}
         if (age := time.time() - header["started"]) > self._longest_wait:
             return self._fail(body, f"Dependency {unfinished[0]} has not ended within {age / 86400:.0f} days")
         if not retry_in_task(partial(self._store.has, key)):
-            if request.get(CHORD) and request.delivery_info.get("redelivered"):
-                return None  # all members have ended, and an earlier delivery has sent the body and deleted the results
             retry_in_task(partial(self._add_tokens, group_id, queue, unfinished))
-        at_least = max(self._app.conf.result_chord_retry_interval, min(age / 2, LONGEST_SLEEP))
+            header = {**header, "taken_over": True}
+        by_age = min(age / 2, LONGEST_SLEEP_TAKEN_OVER if header.get("taken_over") else LONGEST_SLEEP)
+        at_least = max(self._app.conf.result_chord_retry_interval, by_age)
         retry = task.retry(
-            countdown=self._sleep_seconds(queue, at_least),
+            countdown=self._sleep_seconds(queue, at_least, 0 if header.get("taken_over") else LONGEST_SLEEP),
             expires=None,
             headers={**(request.headers or {}), CHORD: header},
             throw=False,
             **({"exchange_type": "topic"} if request.delivery_info.get("exchange") else {}),  # keeps the exchange
         )
-        retry_in_task(partial(outbox.submit, partial(self._look_again, key, queue, unfinished)))
+        members = list(_member_ids(request.kwargs["result"]))
+        retry_in_task(partial(submit_in_order, partial(self._look_again, key, queue, members)))
         raise retry
 
     def _look_again(self, key: str, queue: str, members: list[str]) -> None:
-        """Members that ended during the check found no token, or nothing to wake."""
+        """Members that ended during the check found no token, or nothing to wake. Old workers leave tokens behind."""
         unfinished = self._backend.unfinished(members)
         if not unfinished:
             self._wake(key, queue)
-        elif len(unfinished) < len(members):
-            self._release(key, queue, set(members).difference(unfinished))
+            return
+        finished = {token_key(member): member for member in set(members).difference(unfinished)}
+        if stale := [finished[name] for name in self._store.versions(finished)]:
+            self._release(key, queue, stale)
 
     def _fail(self, body: Any, reason: str) -> None:
         try:
@@ -226,9 +248,10 @@ class Chords:
     def end(self, check: Any) -> None:
         """Delete what the chord has stored. `check` is the request of its check."""
         members = list(_member_ids(check.kwargs["result"]))
+        seconds = self._backend.expires and max(self._backend.expires, SHORTEST_MARKER_LIFE)
 
         def clean_up() -> None:
-            self._store.put(_ended_key(check.id), b"", self._backend.expires, waits_for_room=not outbox.enabled)
+            self._store.put(_ended_key(check.id), b"", seconds, waits_for_room=not outbox.enabled)
             self._backend.delete_copies(members)
             while self._store.has(key := _chord_key(check.args[0])):
                 self._store.delete([key])

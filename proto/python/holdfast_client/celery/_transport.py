@@ -39,7 +39,7 @@ from ._exchanges import Exchanges, binding
 from ._feed import Feed, Wakeup
 from ._names import Broker, login, mask_login, shorten, without_login
 from ._options import client_options, forget_clients, shared_client, warn_of_ignored, warn_once
-from ._outbox import NO_ROOM, outbox, postponed
+from ._outbox import NO_ROOM, outbox, postponed, submit_in_order
 from ._prefetch import Prefetch
 from ._revoke import revoke, revoked_ids
 from ._waiting import running_task
@@ -245,9 +245,11 @@ class Channel(virtual.Channel):
             options["dedup_id"] = shorten(dedup_id)
         store = partial(self._store, exchange, routing_key or "", body, options, is_task)
         if task and message["properties"].get(MAY_BE_KEPT):
-            # Room in the full queue of another worker does not depend on this task, so it waits for that.
-            own = routing_key in self.worker_queues or routing_key == task.request.delivery_info.get("routing_key")
-            outbox.submit(partial(store, waits_for_room=False), len(body), NO_ROOM if own else (DiskLow,))
+            send, source = partial(store, waits_for_room=False), task.request.delivery_info.get("routing_key")
+            if exchange or routing_key in self.worker_queues or routing_key == source:  # it may reach this worker
+                submit_in_order(send, len(body))
+            else:  # room in the full queue of another worker does not depend on this task, so it waits for that
+                outbox.submit(send, len(body), (DiskLow,))
         elif task and not exchange and not is_task and routing_key == task.request.reply_to:  # a result of rpc://
             outbox.submit(partial(store, waits_for_room=not outbox.enabled), len(body))
         elif self.event_exchange and exchange and (exchange == self.event_exchange or exchange.endswith(".pidbox")):

@@ -10,7 +10,7 @@ from celery import signals
 
 from ._chords import is_chord_check, run_check
 from ._envelope import CHORD_CHECK, DEDUP_ID, MAY_BE_KEPT
-from ._outbox import PATIENCE, outbox, postponed
+from ._outbox import PATIENCE, outbox, overflow, postponed
 from ._transport import Channel, Transport, is_broker_of
 from ._waiting import retry_in_task, running_task
 
@@ -32,7 +32,7 @@ def protect_workflows(app: Any) -> None:
     if "send_task_message" in vars(amqp):
         amqp.send_task_message = partial(_send, amqp.send_task_message)
     _protect_check(app, app.tasks[CHORD_CHECK])
-    outbox.enabled = postponed.enabled = True
+    outbox.enabled = overflow.enabled = postponed.enabled = True
     Channel.event_exchange = app.conf.event_exchange
     Channel.worker_queues = frozenset(amqp.queues.consume_from)  # Celery 5.5 later adds each queue that it sends to
     signals.worker_process_shutdown.connect(_flush_outbox)
@@ -50,7 +50,8 @@ def _protect_check(app: Any, check: Any) -> None:
 
 def _flush_outbox(exitcode: int | None = None, **_: object) -> None:
     """The exit code of a process of the pool is negative if a signal ends it, as in a cold shutdown."""
-    outbox.flush(PATIENCE if isinstance(exitcode, int) and exitcode < 0 else None)
+    for one in outbox, overflow:  # the first one can add to the second
+        one.flush(PATIENCE if isinstance(exitcode, int) and exitcode < 0 else None)
 
 
 def _send(send: Callable[..., T], producer: Any, name: str, message: Any, **options: Any) -> T:
