@@ -2,6 +2,7 @@
  * get. Nothing here changes a record. */
 #include "raftlog/machine/read.h"
 
+#include "raftlog/machine/lease/tenant.h"
 #include "raftlog/machine/bundle/show.h"
 #include "raftlog/machine/lease/attempt.h"
 #include "proto/bytes.h"
@@ -42,7 +43,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     uint64_t room = limit == 0 ? UINT64_MAX : q->leased < limit ? limit - q->leased : 0;
 
     out->number = q->number;
-    out->ready = queue_available(q) < room ? queue_available(q) : room;
+    out->ready = tenant_available(q) < room ? tenant_available(q) : room;
     if (pause_holds(m, q, PAUSE_RECEIVE) || queue_is_frozen(q)) {
         out->ready = 0;
     }

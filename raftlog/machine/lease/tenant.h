@@ -33,4 +33,13 @@ static inline bool tenant_allows_whole(const struct queue *q, bool whole)
     return whole && (q->flags & QUEUE_HAD_TENANTS) == 0;
 }
 
+/* How many messages the leader may offer to receivers at once. The whole backlog of a tenant can be
+ * received, although only its head counts in queue_available. If the queue has ordered groups too,
+ * the result is too high, and some receives get less than they were offered. */
+static inline uint64_t tenant_available(const struct queue *q)
+{
+    return (q->flags & QUEUE_HAD_TENANTS) != 0 && q->heads > 0 ? q->ready
+                                                               : queue_available(q);
+}
+
 #endif

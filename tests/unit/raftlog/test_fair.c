@@ -156,6 +156,21 @@ static void a_quiet_tenant_passes_a_backlog(void **state)
     assert_string_equal(take(r, 10, NULL), "nqnnnnn");
 }
 
+/* Otherwise all waiting receivers together would get one message for each log entry. */
+static void the_leader_may_offer_the_whole_backlog_of_a_tenant(void **state)
+{
+    struct rig *r = *state;
+    struct machine_queue seen;
+
+    rig_level(r, 7);
+    assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
+    for (int i = 0; i < 6; i++) {
+        put_for_tenant(r, "noisy", "n");
+    }
+    assert_int_equal(machine_find_queue(r->machine, slice_text("q"), &seen), HF_OK);
+    assert_int_equal(seen.ready, 6);
+}
+
 static void below_level_7_there_are_no_tenants(void **state)
 {
     struct rig *r = *state;
@@ -218,6 +233,7 @@ int main(void)
         T(o12_waiting_makes_a_message_rise),
         T(waiting_makes_a_group_rise),
         T(a_quiet_tenant_passes_a_backlog),
+        T(the_leader_may_offer_the_whole_backlog_of_a_tenant),
         T(below_level_7_there_are_no_tenants),
         T(a_tenant_has_no_order),
         T(a_returned_message_keeps_its_tenant),
