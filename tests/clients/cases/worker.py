@@ -74,7 +74,9 @@ def ack_and_send_in_one_transaction(t):
     for _ in range(2):  # the second needs the credit of the first
         client.finish(client.begun(), "forward", to=bills, message=message("bill"))
     t.await_stats(acked_total=2)
-    assert fired.is_set() and t.bodies(suffix="-bills") == ["bill", "bill"] and not t.network.requests("SETTLE")
+    assert fired.is_set() and t.bodies(suffix="-bills") == ["bill", "bill"]
+    # A worker renews its leases after it has reconnected, but it must not settle them again.
+    assert {request.fields["kind"] for request in t.network.requests("SETTLE")} <= {2}
 
 
 @case()
