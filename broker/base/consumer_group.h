@@ -11,16 +11,12 @@
 #define GROUP_HELD_SUFFIX ":.held"
 /* The same for the queue that keeps the first messages of a new topic. */
 #define GROUP_NEW_SUFFIX ":.new"
-/* The same for the queue that collects messages for the groups that were set aside. */
-#define GROUP_AWAY_SUFFIX ":.away"
 /* The same for the queue of a broadcasting consumer. A hash follows. */
 #define GROUP_BROADCAST_INFIX ":.b-"
 
 #define GROUP_LABEL_FIFO "rocketmq.fifo" /* "yes": in order, one after the other */
-/* Of a subscription. "yes": a gateway created it, and may set the group aside while it is absent. */
-#define GROUP_LABEL_AUTOMATIC "rocketmq.automatic"
-/* Of a group's queue. "yes": the group is set aside, because its topic was full. */
-#define GROUP_LABEL_AWAY "rocketmq.away"
+/* "keep": a message that a consumer's filter does not take stays in the queue. */
+#define GROUP_LABEL_UNMATCHED "rocketmq.unmatched"
 
 #define GROUP_RETENTION_MS (7 * 86400000ll)
 /* As in RocketMQ. */

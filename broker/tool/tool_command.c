@@ -672,7 +672,6 @@ static const struct tool_flag group_reset_flags[] = {
 
 static const struct tool_flag group_absent_flags[] = {
     {"for", "DURATION", false, "how long a message must have waited (default 1d)"},
-    {"delete", NULL, false, "delete these groups with their messages"},
     {NULL, NULL, false, NULL},
 };
 
@@ -1032,10 +1031,11 @@ const struct tool_command tool_commands[] = {
      "Delivers the consumed messages again that were sent, or were due, at or after that "
      "time, as far as the group has kept them.",
      group_reset_flags, tool_group_reset},
-    {"group absent", "TOPIC", 1, 1, "list or delete the RocketMQ consumer groups that have ended",
-     "A group is absent if its oldest ready message has waited for the given time, and no "
-     "consumer holds a message. Paused and frozen groups are left out. --delete keeps a "
-     "dead-letter queue that has messages or serves another topic.",
+    {"group absent", "TOPIC", 1, 1, "list the RocketMQ consumer groups that seem to have ended",
+     "A group is listed if its oldest ready message has waited for the given time, and no "
+     "consumer holds a message. Groups are left out if a pause, a freeze, a rate limit, a "
+     "parked message, a retry or the label rocketmq.unmatched=keep may be the cause. A listed "
+     "group can still have a consumer, such as a monthly job, so check before you delete it.",
      group_absent_flags, tool_group_absent},
     {"publish", "TOPIC [BODY]", 1, 2,
      "publish a message, or one per line with --lines",

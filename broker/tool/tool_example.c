@@ -96,7 +96,7 @@ static const char *const examples[] = {
     "holdfast topic unsubscribe orders mail",
     "holdfast group create orders billing --fifo max_failures=5",
     "holdfast group reset orders billing --to 2026-01-01T00:00:00Z",
-    "holdfast group absent orders --for 3d --delete",
+    "holdfast group absent orders --for 3d",
     "holdfast publish orders 'order 17' --tag paid",
     "holdfast replay mail --from 2026-01-01T00:00:00Z",
     "holdfast worker mail --concurrency 4 --until-empty -- ./send-mail",

@@ -193,42 +193,6 @@ static int take_held(struct group *g)
     return rc;
 }
 
-/* The group is the operator's from now on, so no gateway sets it aside. */
-static int pin(struct group *g, struct hf_topics *shown)
-{
-    const struct hf_attribute removed = {.name = hf_text(GROUP_LABEL_AUTOMATIC),
-                                         .type = HF_NIL};
-
-    for (size_t i = 0; i < shown->items->subscription_count; i++) {
-        size_t count = 0;
-        const struct hf_attribute *labels = hf_topic_labels(shown, i + 1, &count);
-
-        for (size_t k = 0; k < count; k++) {
-            if (has_text(shown->items->subscriptions[i].queue, g->queue) &&
-                has_text(labels[k].name, GROUP_LABEL_AUTOMATIC)) {
-                return hf_topic_label(g->client, g->topic, g->queue, &removed, 1,
-                                      &g->error);
-            }
-        }
-    }
-    return HF_OK;
-}
-
-static bool is_set_aside(struct group *g)
-{
-    struct hf_queues *shown;
-    bool found = false;
-
-    if (hf_queue_show(g->client, g->queue, &shown, &g->error) != HF_OK) {
-        return false;
-    }
-    for (size_t i = 0; i < shown->items->attribute_count; i++) {
-        found |= has_text(shown->items->attributes[i].name, "label." GROUP_LABEL_AWAY);
-    }
-    hf_queues_free(shown);
-    return found;
-}
-
 int tool_group_create(struct tool *t)
 {
     struct group g = {0};
@@ -242,17 +206,7 @@ int tool_group_create(struct tool *t)
     if (hf_topic_show(g.client, g.topic, &shown, &g.error) != HF_OK) {
         return tool_refused(t, g.topic, &g.error);
     }
-    /* Only a gateway subscribes it with the messages that it has missed. */
-    if (!subscribes(shown->items, g.queue) && is_set_aside(&g)) {
-        hf_topics_free(shown);
-        return tool_usage(t,
-                          "the group was set aside because its topic was full: start "
-                          "one of its consumers first");
-    }
     rc = create_queues(&g, &existed);
-    if (rc == HF_OK) {
-        rc = pin(&g, shown);
-    }
     if (rc == HF_OK && !subscribes(shown->items, g.queue)) {
         rc = hf_topic_subscribe(g.client, g.topic, g.queue, NULL, NULL, &g.error);
     }
@@ -309,7 +263,32 @@ int tool_group_reset(struct tool *t)
     return TOOL_DONE;
 }
 
-/* ---- absent ---- */
+/* ---- absent ----
+ *
+ * The cluster does not report when a queue last had a receive, so absence is only inferred from
+ * its backlog. That is why this command deletes nothing. */
+
+static bool keeps_unmatched(const struct hf_queue *q)
+{
+    for (size_t i = 0; i < q->attribute_count; i++) {
+        if (has_text(q->attributes[i].name, "label." GROUP_LABEL_UNMATCHED)) {
+            return has_text(q->attributes[i].bytes, "keep");
+        }
+    }
+    return false;
+}
+
+/* Could its ready messages wait although a consumer asks for them? A parked message, or one that
+ * waits for a retry, holds up the rest of its message group. */
+static bool may_be_held_up(const struct hf_queues *page, size_t i)
+{
+    const struct hf_queue *q = &page->items[i];
+
+    return q->paused != 0 || hf_queue_frozen_at(page, i) != 0 || q->parked > 0 ||
+           hf_queue_retrying(page, i) > 0 ||
+           hf_queue_rate_limited_until(page, i) != 0 ||
+           hf_queue_rate_limited_groups(page, i) > 0 || keeps_unmatched(q);
+}
 
 static bool is_absent(const struct hf_queues *page, size_t i, size_t prefix_len,
                       int64_t absent_ms)
@@ -319,39 +298,22 @@ static bool is_absent(const struct hf_queues *page, size_t i, size_t prefix_len,
     return group_name_is_valid(slice_of((const char *)q->name.data + prefix_len,
                                         q->name.len - prefix_len)) &&
            q->ready > 0 && q->oldest_ready_ms >= absent_ms && q->leased == 0 &&
-           q->paused == 0 && hf_queue_frozen_at(page, i) == 0;
+           !may_be_held_up(page, i);
 }
 
-/* Without `force`, the cluster keeps a dead-letter queue that has messages or another source. */
-static int delete_group(struct group *g, const char *name)
-{
-    const char *slash = strchr(g->topic, '/');
-    const int space = slash != NULL ? (int)(slash - g->topic) + 1 : 0;
-    const int rc = hf_queue_delete(g->client, g->queue, 1, NULL, &g->error);
-
-    if (rc == HF_OK &&
-        snprintf(g->dead, sizeof g->dead, "%.*s" GROUP_DEAD_LETTERS ":%s", space,
-                 g->topic, name) < (int)sizeof g->dead) {
-        (void)hf_queue_delete(g->client, g->dead, 0, NULL, &g->error);
-    }
-    return rc;
-}
-
-static int report_absent(struct tool *t, struct group *g, const struct hf_queue *q)
+static void report_absent(const struct tool *t, const struct group *g,
+                          const struct hf_queue *q)
 {
     const char *name = g->queue + strlen(g->topic) + 1;
-    const bool deletes = tool_flag(t, "delete") != NULL;
-    const int rc = deletes ? delete_group(g, name) : HF_OK;
 
-    if (rc == HF_OK && t->json) {
-        tool_print(json_pack("{s:s, s:s, s:I, s:I, s:b}", "group", name, "queue",
-                             g->queue, "ready", (json_int_t)q->ready, "oldest_ready_ms",
-                             (json_int_t)q->oldest_ready_ms, "deleted", deletes));
-    } else if (rc == HF_OK) {
-        printf("%s: %" PRIu64 " ready, the oldest for %" PRId64 " s%s\n", name,
-               q->ready, q->oldest_ready_ms / 1000, deletes ? "; deleted" : "");
+    if (t->json) {
+        tool_print(json_pack("{s:s, s:s, s:I, s:I}", "group", name, "queue", g->queue,
+                             "ready", (json_int_t)q->ready, "oldest_ready_ms",
+                             (json_int_t)q->oldest_ready_ms));
+    } else {
+        printf("%s: %" PRIu64 " ready, the oldest for %" PRId64 " s\n", name, q->ready,
+               q->oldest_ready_ms / 1000);
     }
-    return rc;
 }
 
 int tool_group_absent(struct tool *t)
@@ -381,14 +343,14 @@ int tool_group_absent(struct tool *t)
         if (rc != HF_OK) {
             break;
         }
-        for (size_t i = 0; rc == HF_OK && i < page->count; i++) {
+        for (size_t i = 0; i < page->count; i++) {
             const struct hf_queue *q = &page->items[i];
 
             (void)snprintf(g.queue, sizeof g.queue, "%.*s", (int)q->name.len,
                            (const char *)q->name.data);
             if (is_absent(page, i, strlen(prefix), has_time ? absent_ms : ABSENT_MS) &&
-                (subscribes(shown->items, g.queue) || is_set_aside(&g))) {
-                rc = report_absent(t, &g, q);
+                subscribes(shown->items, g.queue)) {
+                report_absent(t, &g, q);
             }
         }
         more = page->more && page->count > 0;

@@ -85,8 +85,9 @@ groups:
           summary: "{{ $labels.queue }} is dead-lettering messages"
       - alert: HoldfastBacklogAging
         # Messages are meant to wait in a dead-letter queue, and while deliveries are paused (1 and 3).
+        # Nobody reads the queue in which a new RocketMQ topic keeps copies for later groups.
         expr: >-
-          max by (queue) (holdfast_queue_oldest_ready_seconds) > 900
+          max by (queue) (holdfast_queue_oldest_ready_seconds{queue!~".*:[.]new"}) > 900
           unless on (queue) holdfast_queue_dead_letters_held > 0
           unless on (queue) holdfast_queue_paused % 2 == 1
         for: 5m

@@ -136,6 +136,7 @@ tests:
       - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="paused"}', values: "0+60x40"}
       - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="both"}', values: "0+60x40"}
       - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="closed"}', values: "0+60x40"}
+      - {series: 'holdfast_queue_oldest_ready_seconds{instance="a", queue="orders:.new"}', values: "0+60x40"}
       - {series: 'holdfast_queue_dead_letters_held{instance="a", queue="dead"}', values: "4x40"}
       - {series: 'holdfast_queue_dead_letters_held{instance="a", queue="slow"}', values: "0x40"}
       - {series: 'holdfast_queue_paused{instance="a", queue="slow"}', values: "0x40"}

@@ -324,28 +324,13 @@ def operators_groups(r: Run) -> None:
     r.expect(jobs(30))
 
 
-def ended_groups(r: Run) -> None:
-    """More groups than a topic can have subscribers start and shut down. Later, a new one and an early one start."""
-    with r.connect() as c:
-        for number in range(260):
-            assert c.heartbeat({f"{r.topic}-{number}": {r.topic: "*"}}).code == 0
-            assert (
-                c.call(remoting.UNREGISTER, {"clientID": c.client_id, "consumerGroup": f"{r.topic}-{number}"}).code == 0
-            )
-    r.start = time.time()
-    r.consume("concurrent", "billing")
-    r.send(jobs(10))
-    r.consume("concurrent", "1")
-    r.expect(jobs(10))
-
-
 Scenario = Callable[[Run], None]
 BOTH_WAYS = [reconnect_orderly, added_consumer, reconnect_concurrent, parallel_keys, failing_key, slow_jobs]
 BOTH_WAYS += [late_commits, new_topic, new_application, broadcast, poison, labelled_concurrent, labelled_late]
 CASES = [(s, client, False) for s in (restarted_producer, many_retries, start_time) for client in ("java", "go")]
 CASES += itertools.product(BOTH_WAYS, ("java", "go"), (False, True))
 CASES += itertools.product((lite_subscribe, lite_assign, lite_seek), ("java",), (False, True))
-CASES += itertools.product((operators_groups, ended_groups), ("java",), (False,))
+CASES += itertools.product((operators_groups,), ("java",), (False,))
 CASES += itertools.product((mapped_poison,), ("go",), (False, True))
 
 

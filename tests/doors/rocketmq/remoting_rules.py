@@ -30,6 +30,7 @@ import support
 from remoting import Connection, Frame, Record
 from support import api, until
 
+MANUAL = Path(__file__).resolve().parents[3] / "docs/rocketmq.md"
 ROOT_TOKEN = "a-token-of-the-root-of-this-test"
 # "hello" in the frames of LZ4 and zstd, each as one uncompressed block.
 LZ4 = bytes.fromhex("04224d18604082 05000080") + b"hello" + bytes(4)
@@ -417,50 +418,60 @@ class Rules(unittest.TestCase):
         for group in "mail", "stock":
             consumer = self.consumer(group)
             self.assertEqual(bodies(consumer.take(2) + consumer.pull()), ["a", "b"])
+        cli("group", "create", self.topic, "prepared")
+        self.assertEqual(count(self.topic + ":prepared", "ready"), 0)
         [history] = api("queue-show", queue=self.topic + ":.new")["queue_infos"]
         self.assertEqual(int(history["attributes"]["delete_unused_after"]), 3 * 86400_000)
 
-    def fill_topic(self, ended: int) -> None:
-        """Subscribe 254 queues. That many of them are groups whose consumers have shut down."""
+    def test_a_topic_is_created_although_a_policy_allows_no_more_queues(self) -> None:
+        for most in 1, 2:  # There is no room for T:.held, or only for that.
+            topic = f"limited{most}"
+            cli("policy", "set", topic + "*", "--max-queues", str(most))
+            api("queue-create", queue=topic + "-other")
+            self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": topic}).code, 0)
+            self.assertIn("topics", api("topic-show", topic=topic))
+            self.assertTrue(logged("only the first group", f"topic={topic}"))
 
+    def subscribers(self) -> list[str]:
+        return [one["queue"] for one in api("topic-show", topic=self.topic)["topics"][0].get("subscriptions", [])]
+
+    def test_a_full_topic_warns_and_keeps_its_absent_groups(self) -> None:
         def subscribe(number: int) -> None:
             api("queue-create", queue=f"{self.topic}-{number}")
             api("topic-subscribe", topic=self.topic, queue=f"{self.topic}-{number}")
 
+        self.consumer("monthly").connection.call(remoting.UNREGISTER, {"consumerGroup": "monthly"})
+        self.assertFalse(logged("near its limit", self.topic))
         with ThreadPoolExecutor(8) as pool:
-            list(pool.map(subscribe, range(254 - ended)))
-        for number in range(ended):
-            self.consumer(f"ended{number}").connection.call(remoting.UNREGISTER, {"consumerGroup": f"ended{number}"})
+            list(pool.map(subscribe, range(254)))
+        last = self.consumer("last")
+        self.assertTrue(logged("near its limit", self.topic))
+        self.connect().heartbeat({"further": {self.topic: "*"}})
+        self.assertNotIn(self.topic + ":further", self.subscribers())
+        self.assertIn(self.topic + ":monthly", self.subscribers())
+        self.send("a")
+        self.assertEqual([bodies(c.take(1)) for c in (last, self.consumer("monthly"))], [["a"]] * 2)
 
-    def subscribed_groups(self) -> set[str]:
-        queues = (one["queue"] for one in api("topic-show", topic=self.topic)["topics"][0]["subscriptions"])
-        return {queue.split(":")[1] for queue in queues if ":" in queue}
+    def test_a_policy_deletes_groups_that_have_ended(self) -> None:
+        cli("policy", "set", self.topic + ":worker-*", "delete_unused_after=1s", "delete_unused=with_messages")
+        self.consumer()
+        self.assertEqual(self.connect().heartbeat({"worker-1": {self.topic: "*"}}).code, 0)
+        self.assertIn("queue_infos", api("queue-show", queue="dlq:worker-1"))  # The group was created.
+        until(lambda: self.subscribers() == [self.queue], "the group is deleted")
 
-    def test_an_absent_group_makes_room_and_returns_without_a_loss(self) -> None:
-        self.fill_topic(ended=3)
-        cli("group", "create", self.topic, "ended0")
-        self.send("before")
-        first, second = self.consumer("first"), self.consumer("second")
-        self.assertEqual(self.subscribed_groups(), {".away", "ended0", "ended2", "first", "second"})
-        self.assertTrue(logged("set an absent consumer group aside", "group=ended1"))
-        self.assertNotEqual(subprocess.run(["holdfast", "group", "create", self.topic, "ended1"]).returncode, 0)
-        self.send("meanwhile")
-        self.assertEqual([bodies(c.take(1)) for c in (first, second)], [["meanwhile"]] * 2)
-        self.assertEqual(bodies(self.consumer("ended1").take(2)), ["before", "meanwhile"])
-        self.assertEqual(self.subscribed_groups(), {".away", "ended0", "ended1", "first", "second"})
-        for group, lifetime_ms in ("ended1", 0), ("ended2", 7 * 86400_000):
-            [queue] = api("queue-show", queue=f"{self.topic}:{group}")["queue_infos"]
-            self.assertEqual(int(queue["attributes"]["delete_unused_after"]), lifetime_ms)
-
-        # All are live or the operator's now. A further group waits for a place, and misses nothing.
-        self.assertEqual(self.connect().heartbeat({"waiting": {self.topic: "*"}}).code, 0)
-        self.assertTrue(logged("no group is known to be absent", "group=waiting"))
-        self.send("last")
+    def test_a_group_whose_messages_may_be_held_up_is_not_listed_as_absent(self) -> None:
+        settings = {"keeps": ["label.rocketmq.unmatched=keep"], "limited": ["rate=1", "rate_period=1h"]}
+        for group in "ended", "keeps", "limited", "parked", "retries", "works":
+            cli("group", "create", self.topic, group, *settings.get(group, []))
+        cli("queue", "set", self.topic + ":retries", "retry=fixed", "retry_initial=1h")
+        self.send("a", "b")
+        for group, verb in ("limited", "ack"), ("parked", "park"), ("retries", "fail"), ("works", None):
+            received = json.loads(cli("receive", f"{self.topic}:{group}", "--json"))
+            if verb is not None:
+                cli(verb, f"{self.topic}:{group}", received["receipt"])
         self.assertEqual(cli("group", "absent", self.topic), "")
-        listed = cli("group", "absent", self.topic, "--for", "0s", "--delete", "--json").splitlines()
-        self.assertEqual([json.loads(line)["group"] for line in listed], ["ended0", "ended2"])
-        self.assertNotIn("queue_infos", api("queue-show", queue="dlq:ended2"))
-        self.assertEqual(bodies(self.consumer("waiting").take(2)), ["meanwhile", "last"])
+        listed = cli("group", "absent", self.topic, "--for", "0s", "--json").splitlines()
+        self.assertEqual([json.loads(line)["group"] for line in listed], ["ended"])
 
     def test_a_new_topic_keeps_16_mib_and_rejects_no_send_for_it(self) -> None:
         self.topic += "-2"
@@ -713,6 +724,8 @@ class Rules(unittest.TestCase):
         named = {"RETRY_TOPIC": self.topic, "DELAY": 18}
         self.assertEqual(self.producer.produce("%RETRY%retrying", b"later", named).code, 0)
         self.assertEqual(count(self.topic + ":retrying", "scheduled"), 1)
+        self.assertEqual(self.producer.produce("%RETRY%other", b"failed twice", j=2).code, 0)
+        self.assertEqual(other.take(1)[0].failures, 0)
 
     def test_no_commit_acks_a_message_whose_return_was_rejected(self) -> None:
         consumer = self.consumer()
@@ -786,6 +799,25 @@ class Rules(unittest.TestCase):
 
 
 class Keys(unittest.TestCase):
+    def create_key(self, user: str) -> tuple[str, str]:
+        words = cli("user", "key", user, "k", "--key-secret-file", "secret").replace("'", "").split()
+        values = dict(word.split("=", 1) for word in words if "=" in word)
+        return values["AWS_ACCESS_KEY_ID"], values["AWS_SECRET_ACCESS_KEY"]
+
+    def check_that_a_second_group_gets_copies_with_the_grants_of_the_manual(self) -> None:
+        for user in "shop", "mailer":
+            cli("user", "create", user, "--no-password")
+        for line in MANUAL.read_text().splitlines():
+            if line.startswith("holdfast user grant "):
+                cli(*line.split()[1:])
+        cli("user", "grant", "shop", "orders:*", "manage")
+        with contextlib.closing(Connection(address(4), self.create_key("shop"))) as c:
+            self.assertEqual(c.call(remoting.CREATE_TOPIC, {"topic": "orders"}).code, 0)
+            cli("group", "create", "orders", "first")
+            self.assertEqual(c.produce("orders", b"early").code, 0)
+        with contextlib.closing(Connection(address(4), self.create_key("mailer"))) as c:
+            self.assertEqual(bodies(Consumer(c, "orders", "mail").take(1)), ["early"])
+
     def test_a_key_has_the_permissions_of_its_user(self) -> None:
         saved = dict(os.environ)
         self.addCleanup(lambda: (os.environ.clear(), os.environ.update(saved)))
@@ -802,9 +834,7 @@ class Keys(unittest.TestCase):
         cli("user", "grant", "u", "t", "send")
         cli("user", "grant", "u", "missing", "send")
         cli("user", "grant", "u", "t:g", "receive")
-        words = cli("user", "key", "u", "k", "--key-secret-file", "secret").replace("'", "").split()
-        values = dict(word.split("=", 1) for word in words if "=" in word)
-        key = values["AWS_ACCESS_KEY_ID"], values["AWS_SECRET_ACCESS_KEY"]
+        key = self.create_key("u")
 
         with other_gateway("--auth", "--key-secret-file", "secret", "--auto-create-topics"):
             for wrong in (None, (key[0], "wrong")):
@@ -822,6 +852,7 @@ class Keys(unittest.TestCase):
                 self.assertEqual(bodies(consumer.take(1)), ["signed"])
                 self.assertEqual(len(c.lock("g", "t", [0])), 1)
                 self.assertEqual(c.produce("missing", b"x").code, remoting.NO_PERMISSION)
+            self.check_that_a_second_group_gets_copies_with_the_grants_of_the_manual()
 
 
 if __name__ == "__main__":

@@ -27,7 +27,6 @@ struct rocketmq_call {
     ProtobufCMessage *input;
     void *state; /* owned by the operation */
     void *group; /* owned by group.c, hold.c and topic.c */
-    void *room;  /* owned by away.c */
     void (*level_learnt)(struct rocketmq_call *c);
     /* If set, a rejection is logged: consumers do not show it to their users. */
     const Rmq__Resource *log_topic, *log_group;

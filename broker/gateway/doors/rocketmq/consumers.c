@@ -193,20 +193,6 @@ bool rocketmq_consumers_awaited(const struct rocketmq_call *c, int64_t created_m
            clock_mono_ms() < known->awaited_until_ms;
 }
 
-bool rocketmq_consumers_exist(const struct rocketmq_call *c, const struct names *names)
-{
-    const uint32_t queue = rocketmq_names_hash(names->queue);
-    const int64_t now_ms = clock_mono_ms();
-
-    for (const struct consumer *one = *list_of(c, names->group); one != NULL;
-         one = one->next) {
-        if (one->queue == queue && one->until_ms > now_ms) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool rocketmq_consumers_disagree(const struct rocketmq_call *c,
                                  const struct names *names,
                                  const struct rocketmq_filter *filter)

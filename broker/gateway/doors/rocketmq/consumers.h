@@ -46,8 +46,6 @@ void rocketmq_consumers_done(struct consumers *known);
 /* May a group that was created then have consumers that have not reconnected since? */
 bool rocketmq_consumers_awaited(const struct rocketmq_call *c, int64_t created_ms);
 
-/* Does this gateway know a consumer of the group's queue? */
-bool rocketmq_consumers_exist(const struct rocketmq_call *c, const struct names *names);
 /* May another consumer of this queue have a different filter? */
 bool rocketmq_consumers_disagree(const struct rocketmq_call *c,
                                  const struct names *names,

@@ -14,7 +14,6 @@
 #include "broker/base/creator.h"
 #include "broker/base/log.h"
 #include "broker/gateway/codec/pairs.h"
-#include "broker/gateway/doors/rocketmq/away.h"
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/move.h"
 #include "broker/gateway/doors/rocketmq/topic.h"
@@ -26,9 +25,8 @@
 
 #define ROUNDS_MAX 8u
 #define KNOWN_MS   60000
-/* One subscription copies no more than 16,384 messages and 16 MiB. */
-#define HISTORY_MESSAGES 10000
-#define HISTORY_BYTES    (16 << 20)
+/* From this number of subscribers on, each new one causes a warning. */
+#define CROWDED (LIMIT_SUBSCRIPTIONS * 3 / 4)
 
 struct finding {
     struct group group;
@@ -37,14 +35,10 @@ struct finding {
     unsigned rounds;
     enum group_part part; /* of the settings that its queue is created with */
     bool subscribed;
-    bool holds;    /* a queue holds for the first group, which may be this one */
-    bool first;    /* its subscription has GROUP_LABEL_FIRST */
-    bool claims;   /* it should subscribe as the first group */
-    bool copies;   /* otherwise: with copies of the first messages of a new topic */
-    bool crowded;  /* The topic may have no room for it. */
-    bool collects; /* The topic keeps messages for the groups that were set aside. */
-    bool returns;  /* It is one of these groups. */
-    bool unmarked; /* This call has tried to remove GROUP_LABEL_AWAY. */
+    bool holds;  /* a queue holds for the first group, which may be this one */
+    bool first;  /* its subscription has GROUP_LABEL_FIRST */
+    bool claims; /* it should subscribe as the first group */
+    bool copies; /* otherwise: with copies of the first messages of a new topic */
 };
 
 /* ---- what was found ---- */
@@ -73,11 +67,6 @@ static void remember(const struct rocketmq_call *c, const struct group *group)
 void rocketmq_group_forget(const struct rocketmq_call *c, const struct names *names)
 {
     place_of(c, names)->until_ms = 0;
-}
-
-bool rocketmq_group_was_seen(const struct rocketmq_call *c, const struct names *names)
-{
-    return slice_equal(slice_text(place_of(c, names)->queue), names->queue);
 }
 
 void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
@@ -145,17 +134,18 @@ void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,
     call_ensure_queue(&c->call, queue, CREATOR_ROCKETMQ, attributes, labels, done, c);
 }
 
-void rocketmq_group_create_history(struct rocketmq_call *c, struct slice queue,
-                                   int64_t unused_ms, call_done_fn done)
+void rocketmq_group_create_transient(struct rocketmq_call *c, struct slice queue,
+                                     int64_t messages, int64_t bytes, int64_t unused_ms,
+                                     struct pairs *labels, call_done_fn done)
 {
     struct pairs attributes = {0};
 
-    pairs_number(&attributes, "max_messages", HISTORY_MESSAGES);
-    pairs_number(&attributes, "max_bytes", HISTORY_BYTES);
+    pairs_number(&attributes, "max_messages", messages);
+    pairs_number(&attributes, "max_bytes", bytes);
     pairs_text(&attributes, "on_full", slice_text("delete_oldest"));
     pairs_number(&attributes, "delete_unused_after", unused_ms);
     pairs_text(&attributes, "delete_unused", slice_text("with_messages"));
-    rocketmq_group_create_queue(c, queue, &attributes, &(struct pairs){0}, done);
+    rocketmq_group_create_queue(c, queue, &attributes, labels, done);
 }
 
 static void create_own_queue(struct rocketmq_call *c, enum group_part part);
@@ -227,10 +217,7 @@ static void on_subscribed(void *ctx, const struct op_error *error,
     struct rocketmq_call *c = ctx;
     struct finding *f = c->group;
 
-    /* Another group may have been first, or may have taken the last place. */
-    if (reply != NULL || error->status == HF_E_IN_USE ||
-        (f->crowded && error->status == HF_E_INVALID_ARGUMENT &&
-         f->rounds < ROUNDS_MAX - 1)) {
+    if (reply != NULL || error->status == HF_E_IN_USE) { /* another group was first */
         look(c);
     } else if (f->copies && !f->claims && error->status == HF_E_ACCESS_DENIED) {
         rocketmq_warn(c->door, "a group does not get the first messages of a new topic",
@@ -258,12 +245,6 @@ static void subscribe(struct rocketmq_call *c)
         op.replaces = names->held;
     } else if (f->copies) {
         op.copy_from = rocketmq_names_new(c, names);
-    } else if (f->returns && f->collects) {
-        op.copy_from = rocketmq_names_away(c, names);
-    }
-    if (rocketmq_has_level_6(c) && !names->broadcasts &&
-        !c->door->config.reject_unknown_groups) {
-        pairs_text(&labels, GROUP_LABEL_AUTOMATIC, slice_text("yes"));
     }
     if (call_keep_pairs(&c->call, &labels, &op.labels)) {
         call_try(&c->call,
@@ -438,33 +419,6 @@ static void check_reader(struct rocketmq_call *c, struct slice queue_labels)
 
 /* ---- one round ---- */
 
-static void join_topic(struct rocketmq_call *c, const struct op_queue_info *queue)
-{
-    struct finding *f = c->group;
-    const bool is_away = pairs_has_text(queue->labels, GROUP_LABEL_AWAY, "yes");
-
-    f->copies = f->copies && queue->sent == 0;
-    /* A live consumer may have removed the label while its group was being set aside. */
-    f->returns |= !f->group.names.broadcasts && (is_away || queue->sent > 0);
-    if (f->crowded) {
-        rocketmq_away_make_room(c, &f->group.names, is_away, subscribe);
-    } else {
-        subscribe(c);
-    }
-}
-
-static void on_unmarked(void *ctx, const struct op_error *error,
-                        const struct op_reply *reply)
-{
-    struct rocketmq_call *c = ctx;
-
-    if (reply != NULL || error_is_client(error_kind_of(error->status))) {
-        look(c);
-    } else {
-        call_refuse(&c->call, error);
-    }
-}
-
 static void on_queue(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
@@ -485,11 +439,8 @@ static void on_queue(void *ctx, const struct op_reply *reply)
         rocketmq_group_create_queue(c, f->group.names.dead, &attributes, &labels,
                                     on_dead_made);
     } else if (f->group.names.topic.data != NULL && !f->subscribed) {
-        join_topic(c, &reply->queue_list.queues[0]);
-    } else if (!f->unmarked && pairs_has_text(reply->queue_list.queues[0].labels,
-                                              GROUP_LABEL_AWAY, "yes")) {
-        f->returns = f->unmarked = true;
-        rocketmq_away_mark(c, f->group.names.queue, false, on_unmarked, c);
+        f->copies = f->copies && reply->queue_list.queues[0].sent == 0;
+        subscribe(c);
     } else {
         const struct op_queue_info *queue = &reply->queue_list.queues[0];
 
@@ -533,7 +484,7 @@ static void read_subscriptions(const struct rocketmq_call *c,
     const struct names *names = &f->group.names;
     bool may_be_first = !names->broadcasts, has_group = false, is_new = false;
 
-    f->subscribed = f->holds = f->first = f->collects = false;
+    f->subscribed = f->holds = f->first = false;
     for (uint32_t i = 0; i < topic->subscription_count; i++) {
         const struct op_subscription *s = &topic->subscriptions[i];
         const bool own = slice_equal(s->queue, names->queue);
@@ -543,7 +494,6 @@ static void read_subscriptions(const struct rocketmq_call *c,
         }
         f->subscribed |= own;
         f->holds |= slice_equal(s->queue, names->held);
-        f->collects |= rocketmq_names_is_away(names, s->queue);
         has_group |= rocketmq_names_is_group(names, s->queue);
         is_new |= rocketmq_names_is_new(names, s->queue);
     }
@@ -552,7 +502,11 @@ static void read_subscriptions(const struct rocketmq_call *c,
     f->claims =
         rocketmq_has_level_6(c) && may_be_first && (f->holds || (is_new && !has_group));
     f->copies = is_new && names->since_ms <= topic->created_at;
-    f->crowded = rocketmq_has_level_6(c) && topic->subscription_count >= AWAY_CROWDED;
+    if (!f->subscribed && topic->subscription_count >= CROWDED) {
+        rocketmq_warn(c->door, "a topic is near its limit of subscribers",
+                      "find the groups that have ended with 'holdfast group absent'",
+                      names->topic, (struct slice){0});
+    }
 }
 
 static void on_topic(void *ctx, const struct op_reply *reply)

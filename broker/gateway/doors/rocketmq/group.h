@@ -9,10 +9,8 @@
 #include "broker/base/consumer_group.h"
 #include "broker/gateway/doors/rocketmq/names.h"
 
-/* Labels of a group's queue, beside GROUP_LABEL_FIFO. */
+/* Labels of a group's queue, beside those of consumer_group.h. */
 #define GROUP_LABEL_HELD "rocketmq.held" /* the queue that it receives from, too */
-/* "keep": a message that a consumer's filter does not take stays in the queue. */
-#define GROUP_LABEL_UNMATCHED "rocketmq.unmatched"
 /* Of a dead-letter queue: the group that reads it. */
 #define GROUP_LABEL_READER "rocketmq.reader"
 
@@ -46,9 +44,6 @@ void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
 /* It is not as it was found. */
 void rocketmq_group_forget(const struct rocketmq_call *c, const struct names *names);
 
-/* Has a consumer of this gateway used it? The gateway does not remember every group. */
-bool rocketmq_group_was_seen(const struct rocketmq_call *c, const struct names *names);
-
 /* Can it receive by partition? Not if it keeps unmatched messages, which would block theirs. */
 bool rocketmq_group_has_partitions(const struct rocketmq_call *c,
                                    const struct group *group);
@@ -58,9 +53,10 @@ void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,
                                  struct pairs *attributes, struct pairs *labels,
                                  call_done_fn done);
 
-/* The same for a queue that keeps a topic's latest messages, of which groups get copies. It never
- * rejects a publish, and is deleted after `unused_ms`. */
-void rocketmq_group_create_history(struct rocketmq_call *c, struct slice queue,
-                                   int64_t unused_ms, call_done_fn done);
+/* The same for a queue that never rejects a publish, and is deleted after `unused_ms`. With more
+ * than 16,384 `messages`, `bytes` must be 0: a large message could not displace enough small ones. */
+void rocketmq_group_create_transient(struct rocketmq_call *c, struct slice queue,
+                                     int64_t messages, int64_t bytes, int64_t unused_ms,
+                                     struct pairs *labels, call_done_fn done);
 
 #endif

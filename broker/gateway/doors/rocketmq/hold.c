@@ -63,7 +63,7 @@ static void settle(const struct rocketmq_call *c, const struct names *names,
 
 struct subscribers {
     bool group, held, fallback;
-    bool others; /* any but T:.new and T:.away, which nobody reads */
+    bool others; /* any but T:.new, which nobody reads */
 };
 
 static struct subscribers subscribers_of(const struct names *names,
@@ -76,8 +76,7 @@ static struct subscribers subscribers_of(const struct names *names,
 
         found.held = found.held || slice_equal(s->queue, names->held);
         found.group = found.group || rocketmq_names_is_group(names, s->queue);
-        found.others = found.others || !(rocketmq_names_is_new(names, s->queue) ||
-                                         rocketmq_names_is_away(names, s->queue));
+        found.others = found.others || !rocketmq_names_is_new(names, s->queue);
         found.fallback = found.fallback || s->fallback;
     }
     return found;

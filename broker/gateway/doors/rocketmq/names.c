@@ -111,11 +111,6 @@ struct slice rocketmq_names_new(struct rocketmq_call *c, const struct names *nam
     return join(c, "", rocketmq_text(c, names->topic), GROUP_NEW_SUFFIX, "");
 }
 
-struct slice rocketmq_names_away(struct rocketmq_call *c, const struct names *names)
-{
-    return join(c, "", rocketmq_text(c, names->topic), GROUP_AWAY_SUFFIX, "");
-}
-
 bool rocketmq_names_broadcast(struct rocketmq_call *c, struct names *names,
                               uint64_t instance)
 {
@@ -131,23 +126,13 @@ bool rocketmq_names_broadcast(struct rocketmq_call *c, struct names *names,
     return true;
 }
 
-static bool has_suffix(const struct names *names, struct slice queue,
-                       const char *suffix)
+bool rocketmq_names_is_new(const struct names *names, struct slice queue)
 {
     const uint32_t len = names->topic.len;
 
     return queue.len > len && memcmp(queue.data, names->topic.data, len) == 0 &&
-           slice_equal(slice_of(queue.data + len, queue.len - len), slice_text(suffix));
-}
-
-bool rocketmq_names_is_new(const struct names *names, struct slice queue)
-{
-    return has_suffix(names, queue, GROUP_NEW_SUFFIX);
-}
-
-bool rocketmq_names_is_away(const struct names *names, struct slice queue)
-{
-    return has_suffix(names, queue, GROUP_AWAY_SUFFIX);
+           slice_equal(slice_of(queue.data + len, queue.len - len),
+                       slice_text(GROUP_NEW_SUFFIX));
 }
 
 bool rocketmq_names_is_group(const struct names *names, struct slice queue)

@@ -6,7 +6,6 @@
  *     what was sent to T before  queue `T:.held`, for the first group that comes
  *     its first group
  *     first messages of a new T  queue `T:.new`, for the groups that come a little later
- *     what absent groups miss    queue `T:.away`, once the topic has been full
  *     a broadcasting consumer    queue `T:.b-HASH` */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
@@ -36,8 +35,6 @@ struct slice rocketmq_names_topic(struct rocketmq_call *c, const Rmq__Resource *
 
 /* `T:.new`, until the answer. */
 struct slice rocketmq_names_new(struct rocketmq_call *c, const struct names *names);
-/* `T:.away`, until the answer. */
-struct slice rocketmq_names_away(struct rocketmq_call *c, const struct names *names);
 /* Make them the names of a broadcasting consumer. False: the call was refused. */
 bool rocketmq_names_broadcast(struct rocketmq_call *c, struct names *names,
                               uint64_t instance);
@@ -45,7 +42,6 @@ bool rocketmq_names_broadcast(struct rocketmq_call *c, struct names *names,
 /* Does the name of this queue make it a consumer group of the topic? */
 bool rocketmq_names_is_group(const struct names *names, struct slice queue);
 bool rocketmq_names_is_new(const struct names *names, struct slice queue);
-bool rocketmq_names_is_away(const struct names *names, struct slice queue);
 /* For tables of names. */
 uint32_t rocketmq_names_hash(struct slice name);
 

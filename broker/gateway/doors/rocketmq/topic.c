@@ -14,6 +14,8 @@
  * its consumers start, so that period is RocketMQ's retention. */
 #define FIRST_USE_MS 600000
 #define REQUESTED_MS (3 * 86400000LL)
+#define NEW_MESSAGES 10000
+#define NEW_BYTES    (16 << 20)
 #define SYSTEM_PREFIX                                                                  \
     "rmq_sys_" /* clients send their traces to such a topic if it has a route */
 
@@ -75,13 +77,15 @@ static void on_topic(void *ctx, const struct op_reply *reply)
     } else {
         rocketmq_warn(c->door,
                       "only the first group gets the earlier messages of a new topic",
-                      "later groups need cluster level 6, and a creator with the "
-                      "manage permission on TOPIC:*",
+                      "later groups need cluster level 6, room for two queues, and a "
+                      "creator with the manage permission on TOPIC:*",
                       t->names->topic, (struct slice){0});
         finish(c, NULL);
     }
 }
 
+/* A topic works without these queues, so it is also created if a permission or a policy forbids
+ * them. */
 static void create_topic(void *ctx, const struct op_error *error,
                          const struct op_reply *reply)
 {
@@ -89,7 +93,7 @@ static void create_topic(void *ctx, const struct op_error *error,
     struct creation *t = c->group;
 
     t->keeps = reply != NULL;
-    if (error != NULL && error->status != HF_E_ACCESS_DENIED) {
+    if (error != NULL && !error_is_client(error_kind_of(error->status))) {
         call_refuse(&c->call, error);
     } else {
         call_send(&c->call,
@@ -108,8 +112,9 @@ static void on_held_queue(void *ctx, const struct op_error *error,
     if (reply == NULL) {
         create_topic(c, error, NULL);
     } else {
-        rocketmq_group_create_history(c, rocketmq_names_new(c, t->names), t->new_ms,
-                                      create_topic);
+        rocketmq_group_create_transient(c, rocketmq_names_new(c, t->names),
+                                        NEW_MESSAGES, NEW_BYTES, t->new_ms,
+                                        &(struct pairs){0}, create_topic);
     }
 }
 

@@ -10,9 +10,9 @@ export const deadOf = ({ dead = 0, parked = 0 }) => Math.max(dead, parked);
 export const holdsResults = ({ name }) => /results\/(celery|django)$/.test(name);
 export const resultsOf = (queue) => (holdsResults(queue) ? (queue.scheduled ?? 0) : 0);
 export const delayedOf = (queue) => (queue.scheduled ?? 0) - resultsOf(queue);
-/** Ready messages, without the dead letters of other queues. */
+/** Ready messages, without the dead letters of other queues, and the copies that a new RocketMQ topic keeps. */
 export const backlogOf = ({ name, ready = 0, dead_held = 0 }) =>
-  holdsResults({ name }) ? 0 : Math.max(0, ready - dead_held);
+  holdsResults({ name }) || /:\.new$/.test(name) ? 0 : Math.max(0, ready - dead_held);
 
 let long; // {queues, at, due} once the queues have not fitted into one response
 
