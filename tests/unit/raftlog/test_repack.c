@@ -11,6 +11,7 @@ static char why[512];
 static struct store *store;
 static size_t value_bytes; /* 0: mixed sizes, some with pages of their own. */
 static uint64_t count;
+static uint64_t empty_bytes; /* Each tree of a new store has a page. */
 
 static struct slice key_for(uint64_t n)
 {
@@ -48,6 +49,7 @@ static void fill(size_t bytes)
     value_bytes = bytes;
     folder_make(dir);
     assert_int_equal(store_create(dir, 64U << 20, &store, why, sizeof why), HF_OK);
+    empty_bytes = store_used_bytes(store);
     for (count = 1; store_used_bytes(store) < TREE_BYTES; count++) {
         store_put(store, TREE_MSG, key_for(count), value_for(count));
     }
@@ -116,11 +118,12 @@ static void removing_every_other_record_frees_half_of_the_pages(void **state)
         uint64_t before;
 
         fill(sizes[i]);
-        before = store_used_bytes(store);
+        before = store_used_bytes(store) - empty_bytes;
         assert_int_equal(repack_all(), 0);
         remove_odd();
         assert_true(repack_all() > 0);
-        assert_in_range(store_used_bytes(store), before * 45 / 100, before * 58 / 100);
+        assert_in_range(store_used_bytes(store) - empty_bytes, before * 45 / 100,
+                        before * 58 / 100);
         expect_every(2);
         (void)finish(state);
     }
