@@ -457,8 +457,9 @@ static void explain_key(struct explaining *x, struct slice key)
     struct bundle b;
     struct slot slot;
     struct place place;
+    const bool lacks_final_job = bundle_find(x->m, x->q, key, &b) && b.final_id == 0;
 
-    if (bundle_find(x->m, x->q, key, &b) && b.final_id == 0) {
+    if (lacks_final_job && !bundle_has_ended(&b)) {
         explain_bundle(x, &b);
         return;
     }
@@ -471,6 +472,8 @@ static void explain_key(struct explaining *x, struct slice key)
     }
     if (first != 0) {
         (void)explain_live(x, (struct message_id){0, first}); /* it was just found */
+    } else if (lacks_final_job) {
+        explain_bundle(x, &b);
     } else if (failed_find_key(x->m, x->q, key, &id) != NULL) {
         explain_gone(x, (struct message_id){0, id});
     } else if (history_previous_with_key(x->m, x->q, key, &number) &&

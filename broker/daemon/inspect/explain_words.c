@@ -500,11 +500,11 @@ static void say_unknown(struct words *w)
             "acked or removed more than %d minutes ago.",
             LIMIT_ACK_MEMORY_MS / 60000);
     } else {
-        say_text(
-            w, "No message with the key \"", w->op->key,
-            "\" is in the queue or among its dead letters. It was never sent "
-            "here, or it "
-            "has been acked or removed. A queue with keep_finished remembers that.");
+        say_text(w, "No message with the key \"", w->op->key,
+                 "\" is in the queue or among its dead letters. It was never sent "
+                 "here, or it "
+                 "has been acked or removed, which only a queue with keep_finished "
+                 "remembers.");
     }
 }
 

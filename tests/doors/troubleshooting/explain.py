@@ -330,6 +330,21 @@ def unknown_key(_):
     return {"key": "order-17"}, 'No message with the key "order-17"', {}
 
 
+@situation("bundle")
+def final_job(q):
+    q.call("BUNDLE_OPEN", bundle="import")
+    part = q.send(bundle="import")
+    q.call("BUNDLE_CLOSE", bundle="import", final_job={"body": "last"})
+    return {"key": "import"}, f"its final job waits for its parts.*The first pending part is {part}", {}
+
+
+@situation("no_consumer")
+def job_with_the_name_of_a_cancelled_bundle(q):
+    q.call("BUNDLE_OPEN", bundle="import")
+    q.call("BUNDLE_CANCEL", bundle="import")
+    return {"key": "import"}, "no consumer is connected", {"id": q.send(keys=["import"])}
+
+
 @situation("empty")
 def empty(q):
     q.call("QUEUE_SET", attributes={"dead_letter": Queue().name})
@@ -382,7 +397,7 @@ class Explain(unittest.TestCase):
                     self.assertEqual({name: response.get(name) for name in fields}, fields)
                 sentence = cli(*words)
                 self.assertEqual(timeless(sentence), timeless(by_http["explanation"]))
-                reasons = sentence.split(" A job takes")[0]
+                reasons = re.split(r" A job takes| It has \d+ part", sentence)[0]
                 self.assertIn(len(re.findall(r"\.(?: [A-Z]|$)", reasons)), (1, 2), sentence)
                 if os.environ.get("HOLDFAST_SHOW"):
                     print(sentence, end="")
