@@ -214,9 +214,9 @@ class Recover(Site):
         self.running.catch_up()
         return self.running
 
-    def mistake(self, line: str) -> str:
+    def mistake(self, line: str, code: int = 0) -> str:
         """Returns the command that undoes it."""
-        tool(line)
+        tool(line, code=code)
         self.running.catch_up()
         event = rows("archive events archive --all")[-1]
         self.assertEqual(event["command"], line.removesuffix(" --force"))
@@ -345,7 +345,8 @@ class Recover(Site):
         self.assertEqual(sorted(int(m["body"]) for m in messages("q", "ready")), list(range(1300)))
         tool("send q stays --key k")
         send("q", range(300), "--key k --delay 1h")
-        self.assertEqual(rows(self.mistake("schedule cancel q --key k"))[0]["messages"], 300)
+        undo = self.mistake("schedule cancel q --key k", code=1)  # It leaves the message that is ready.
+        self.assertEqual(rows(undo)[0]["messages"], 300)
         self.assertEqual([int(m["body"]) for m in messages("q", "scheduled")], list(range(300)))
         self.assertEqual(len(rows("archive events archive")), 1)
 

@@ -36,9 +36,12 @@ MESSAGES = 4096 * SCALE
 CHEAP_SECONDS = 0.05
 ATTEMPTS = 10
 DUE_MS = (int(time.time()) + 86400) * 1000
-PARK = 6
+ACK, PARK = 1, 6
+JOB_CANCELLED = 6
 
 SAMPLES: dict[str, Fields] = {
+    "BUNDLE_LIST": {"queue": "bundles", "limit": ITEMS},
+    "BUNDLE_SHOW": {"queue": "bundles", "bundle": "bundle0", "limit": ITEMS},
     "CONNECTION_LIST": {"limit": 1000},
     "EXPLAIN": {"queue": "ready", "key": "last"},
     "FAILED_LIST": {"queue": "failed", "by_error": True},
@@ -47,6 +50,9 @@ SAMPLES: dict[str, Fields] = {
     "GET": {"queue": "leased", "key": "last"},
     "GRANT_DEPENDENTS": {"user": "user0", "scope": "topic*"},
     "GRANT_LIST": {"user": "user0", "limit": 1000},
+    "JOB_LIST": {"queue": "finished", "state": JOB_CANCELLED},
+    "JOB_STATUS": {"queue": "leased", "key": "last"},
+    "JOB_WAIT": {"queue": "leased", "key": "last", "wait": 0},
     "LOG_READ": {"log_index": 1 << 40},
     "NODE_STATUS": {"want_process": True, "range": 1},
     "PEEK": {"queue": "ready", "limit": ITEMS},
@@ -169,6 +175,16 @@ def fill_definitions(c: Connection) -> None:
     c.pipeline("TOKEN_CREATE", ({"user": "user0", "name": f"token{i}", "hash": bytes([i]) * 32} for i in range(1, 100)))
 
 
+def fill_jobs(c: Connection) -> None:
+    fill(c, "finished", MESSAGES)
+    c.call("QUEUE_SET", queue="finished", attributes={"keep_finished": 86400000})
+    for messages in receive_all(c, "finished"):
+        c.call("SETTLE", queue="finished", kind=ACK, entries=[{"receipt": one["receipt"]} for one in messages])
+    c.call("QUEUE_CREATE", queue="bundles")
+    c.pipeline("BUNDLE_OPEN", [{"queue": "bundles", "bundle": f"bundle{i}"} for i in range(ITEMS)])
+    fill(c, "parts", 1024, bundle="bundle0", bundle_queue="bundles")
+
+
 def setUpModule() -> None:
     enter_temporary_folder()
     # Without a gateway, nobody delivers the push targets.
@@ -179,6 +195,7 @@ def setUpModule() -> None:
     with contextlib.closing(Connection(int(local_cluster("leader")))) as c:
         fill_messages(c)
         fill_definitions(c)
+        fill_jobs(c)
         c.call("QUEUE_CREATE", queue="sends")
 
 

@@ -862,6 +862,46 @@ static void a_node_tells_of_itself(void **state)
     cluster_agree(c);
 }
 
+/* A part is added in the background, takes its limit of failures from a policy, and is cancelled
+ * while a session holds it. */
+static void a_part_is_told_of_its_last_try_and_its_cancel(void **state)
+{
+    static const unsigned char session[HF_SESSION_BYTES] = "a session";
+    struct hf_client *client = client_of(*state);
+    const char *queue = "strict-parts";
+    const struct hf_attribute once = {.name = hf_text("max_failures"), .type = HF_INT, .integer = 1};
+    const struct hf_policy policy = {.pattern = "strict-*", .attributes = &once, .attribute_count = 1};
+    const struct hf_tx_item item = {.queue = queue, .kind = HF_TX_SEND, .send.body = hf_text("row")};
+    const struct hf_part_of part_of = {.bundle = hf_text("import")};
+    const struct hf_receive receive = {.queues = &queue, .queue_count = 1, .session = session};
+    struct hf_change cancel = {.kind = HF_CHANGE_CANCEL, .revoke = 1};
+    struct called called = {.times = 0};
+    struct hf_heartbeat *heartbeat;
+    struct hf_messages *messages;
+    struct hf_error error;
+
+    assert_status(hf_policy_set(client, &policy, 0, NULL, NULL, &error), HF_OK);
+    assert_status(hf_queue_create(client, queue, NULL, 0, NULL, &error), HF_OK);
+    assert_status(hf_bundle_open(client, queue, "import", NULL, NULL, &error), HF_OK);
+    assert_status(hf_tx_parts_begin(client, &item, &part_of, 1, on_tx, &called, &error), HF_OK);
+    POLL_UNTIL(client, called.times == 1);
+    assert_status(called.status, HF_OK);
+
+    assert_status(hf_receive(client, &receive, &messages, &error), HF_OK);
+    assert_int_equal(messages->count, 1);
+    assert_int_equal(hf_message_part_of(messages, 0).bundle.len, part_of.bundle.len);
+    assert_true(hf_message_is_last_try(messages, 0));
+    cancel.id = messages->items[0].id;
+    hf_messages_free(messages);
+
+    assert_status(hf_change(client, queue, &cancel, NULL, &error), HF_OK);
+    assert_status(hf_heartbeat(client, session, NULL, 0, 0, 0, &heartbeat, &error), HF_OK);
+    assert_int_equal(heartbeat->lost_count, 1);
+    assert_int_equal(hf_heartbeat_gone(heartbeat, 0), HF_GONE_CANCELLED);
+    hf_heartbeat_free(heartbeat);
+    hf_client_close(client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -880,6 +920,7 @@ int main(void)
         cluster_unit_test(a_receipt_ends_its_delivery_in_each_way),
         cluster_unit_test(a_transaction_calls_back),
         cluster_unit_test(a_heartbeat_calls_back),
+        cluster_unit_test(a_part_is_told_of_its_last_try_and_its_cancel),
         cluster_unit_test(a_node_tells_of_itself),
     };
 

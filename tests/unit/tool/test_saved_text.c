@@ -67,11 +67,13 @@ void __wrap_hf_client_close(struct hf_client *client);
 size_t __wrap_hf_pending(const struct hf_client *client);
 int __wrap_hf_poll(struct hf_client *client, struct pollfd *fds, size_t count,
                    int64_t timeout_ms);
-int __wrap_hf_send_begin(struct hf_client *client, const char *queue,
-                         const struct hf_send_entry *entries, size_t count,
-                         hf_send_fn done, void *ctx, struct hf_error *error);
-int __wrap_hf_tx(struct hf_client *client, const struct hf_tx_item *items, size_t count,
-                 struct hf_tx_result *results, struct hf_error *error);
+int __wrap_hf_send_parts_begin(struct hf_client *client, const char *queue,
+                               const struct hf_part_of *part_of,
+                               const struct hf_send_entry *entries, size_t count,
+                               hf_send_fn done, void *ctx, struct hf_error *error);
+int __wrap_hf_tx_parts(struct hf_client *client, const struct hf_tx_item *items,
+                       const struct hf_part_of *part_of, size_t count,
+                       struct hf_tx_result *results, struct hf_error *error);
 int __wrap_hf_recur_remove(struct hf_client *client, const char *queue, const char *key,
                            struct hf_error *error);
 /* clang-format on */
@@ -133,12 +135,14 @@ int __wrap_hf_poll(struct hf_client *client, struct pollfd *fds, size_t count,
     return HF_OK;
 }
 
-int __wrap_hf_send_begin(struct hf_client *client, const char *queue,
-                         const struct hf_send_entry *entries, size_t count,
-                         hf_send_fn done, void *ctx, struct hf_error *error)
+int __wrap_hf_send_parts_begin(struct hf_client *client, const char *queue,
+                               const struct hf_part_of *part_of,
+                               const struct hf_send_entry *entries, size_t count,
+                               hf_send_fn done, void *ctx, struct hf_error *error)
 {
     (void)client;
     (void)queue;
+    (void)part_of;
     (void)error;
     assert_true(cluster.batch_count < BATCHES_MAX);
     assert_true(cluster.count + count <= KEPT_MAX);
@@ -164,10 +168,12 @@ int __wrap_hf_send_begin(struct hf_client *client, const char *queue,
     return HF_OK;
 }
 
-int __wrap_hf_tx(struct hf_client *client, const struct hf_tx_item *items, size_t count,
-                 struct hf_tx_result *results, struct hf_error *error)
+int __wrap_hf_tx_parts(struct hf_client *client, const struct hf_tx_item *items,
+                       const struct hf_part_of *part_of, size_t count,
+                       struct hf_tx_result *results, struct hf_error *error)
 {
     (void)client;
+    (void)part_of;
     (void)error;
     memcpy(cluster.items, items, count * sizeof *items);
     memset(results, 0, count * sizeof *results);
