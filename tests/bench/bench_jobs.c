@@ -7,7 +7,7 @@
  *            and the median of its ratios to its control in the same round.
  *   final    The time from before the ack of a bundle's last part until a waiting receive has the
  *            final job.
- *   lookup   Finishes COUNT jobs with a key each, and then looks up random keys. */
+ *   lookup   Finishes COUNT jobs with rising keys, and then looks up random ones of them. */
 #include "proto/check.h"
 #include "proto/limits.h"
 #include "tests/lib/probe.h"
@@ -50,6 +50,7 @@ struct load {
     const struct kind *kind;
     const char *queue;
     uint32_t batch;
+    bool has_rising_keys; /* Otherwise they are scattered, as UUIDs are. */
     int64_t end_ms;
     uint64_t end_number;
     atomic_ullong acked;
@@ -85,11 +86,11 @@ static void connect_caller(struct caller *k)
     CHECK(caller_session(k) == HF_OK);
 }
 
-/* The keys are scattered, as order numbers of many shops or UUIDs are. */
-static void key_of(uint64_t number, char key[KEY_BYTES + 1])
+static void key_of(const struct load *load, uint64_t number, char key[KEY_BYTES + 1])
 {
-    (void)snprintf(key, KEY_BYTES + 1, "order-%014" PRIx64,
-                   (number * UINT64_C(0x9e3779b97f4a7c15)) >> 8);
+    (void)snprintf(
+        key, KEY_BYTES + 1, "order-%014" PRIx64,
+        load->has_rising_keys ? number : (number * UINT64_C(0x9e3779b97f4a7c15)) >> 8);
 }
 
 static void call(struct caller *k, struct op_request request, struct answer *a)
@@ -132,7 +133,7 @@ static void *run_connection(void *arg)
             if (load->kind->has_keys) {
                 keys[i][0] = (char)0x91;
                 keys[i][1] = (char)(0xa0 + KEY_BYTES);
-                key_of(first + i, &keys[i][2]);
+                key_of(load, first + i, &keys[i][2]);
                 entries[i].keys = slice_of(keys[i], KEY_BYTES + 2);
             }
         }
@@ -241,6 +242,7 @@ static void measure_lookups(struct caller *k, uint64_t count, struct answer *a)
     struct load load = {.kind = &kinds[KINDS - 1],
                         .queue = "finished",
                         .batch = LIMIT_BATCH,
+                        .has_rising_keys = true,
                         .end_ms = INT64_MAX,
                         .end_number = count};
     double took_us[SAMPLES], rate;
@@ -254,7 +256,7 @@ static void measure_lookups(struct caller *k, uint64_t count, struct answer *a)
     for (int i = 0; i < SAMPLES; i++) {
         char key[KEY_BYTES + 1];
 
-        key_of(probe_random(&random) % count, key);
+        key_of(&load, probe_random(&random) % count, key);
         took_us[i] = -now_us();
         call(k,
              (struct op_request){.op = OP_JOB_STATUS,
