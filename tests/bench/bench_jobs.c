@@ -88,9 +88,10 @@ static void connect_caller(struct caller *k)
 
 static void key_of(const struct load *load, uint64_t number, char key[KEY_BYTES + 1])
 {
-    (void)snprintf(
-        key, KEY_BYTES + 1, "order-%014" PRIx64,
-        load->has_rising_keys ? number : (number * UINT64_C(0x9e3779b97f4a7c15)) >> 8);
+    const uint64_t mixed =
+        number * (load->has_rising_keys ? 256 : UINT64_C(0x9e3779b97f4a7c15));
+
+    (void)snprintf(key, KEY_BYTES + 1, "order-%014" PRIx64, mixed >> 8);
 }
 
 static void call(struct caller *k, struct op_request request, struct answer *a)
