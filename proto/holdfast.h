@@ -769,7 +769,7 @@ struct hf_cancel {
     int include_ready;   /* also what is ready and was never handed out, or is parked */
     uint64_t if_version; /* only when the message has this version; 0 = any */
     int revoke;          /* also what is ready again after a delivery, or what a consumer
-                            holds: its receipt is worthless then */
+                            holds: its receipt is invalid then */
 };
 
 /* Remove a message that is scheduled, also one that waits for its next try. options may

@@ -288,7 +288,7 @@ void client_cancel_receive(struct hf_client *c, const struct client_call *call, 
 
 /* ---- subscriptions (client_subscribe.c) ---- */
 
-/* Whether it should be on, if so many messages are wanted. */
+/* Whether it should be on, if this many messages are wanted. */
 bool client_subscription_is_needed(const struct client_subscription *s, uint32_t wanted);
 /* When client_subscription_step should be called, if it is needed. */
 int64_t client_subscription_wake_ms(const struct hf_client *c,

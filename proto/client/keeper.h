@@ -63,7 +63,7 @@ void keeper_wait(struct keeper *k, struct keeper_lease *l, int64_t now_ms);
  * or less than min_life is left. */
 bool keeper_begin(struct keeper *k, struct keeper_lease *l, int64_t now_ms);
 
-/* Make it due at this time at the latest, once, even if it is otherwise renewed no more. If it is
+/* Make it due at this time at the latest, once, even if its regular renewals have ended. If it is
  * out, that takes effect afterwards. */
 void keeper_hurry(struct keeper_lease *l, int64_t at_ms);
 

@@ -9,7 +9,7 @@
  *   PARKED            include_ready      refused                refused
  *   LEASED            revoke             InFlight               InFlight
  *
- * * or revoke, from level 7 on: whoever cancels a running job also means one between two attempts.
+ * * or revoke, from level 7 on: a cancel of a running job also covers one between two attempts.
  *
  * Take leases a message to the caller, from every place but LEASED; one of a group only if
  * it is the group's next (level 4).

@@ -2,7 +2,7 @@
  *
  * A publish reaches all its queues or none, so one subscriber that is full, paused, frozen or over
  * its budget stops the publisher and all other subscribers. That is wrong if the queue belongs to
- * another team. With TOPIC_SKIP, whoever manages the topic marks such a subscription. Its queue
+ * another team. With TOPIC_SKIP, a manager of the topic marks such a subscription. Its queue
  * then misses the messages that it rejects, and the topic counts them.
  *
  * The mark has a record of its own, so that it survives a repeated TOPIC_SUBSCRIBE, and so that

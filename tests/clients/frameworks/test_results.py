@@ -152,7 +152,7 @@ def test_a_check_that_returns_after_its_chord_has_ended_does_nothing(app, progra
 
 
 def crowd(queue):
-    """With so many scheduled messages, a check sleeps for more than an hour."""
+    """With this many scheduled messages, a check sleeps for more than an hour."""
     queue.create()
     queue.send_batch(Outgoing("another chord", delay=86400) for _ in range(1000))
 

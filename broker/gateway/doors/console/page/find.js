@@ -10,7 +10,7 @@ import { pageOf, taskOf } from "./tasks.js";
 
 const DEAD_LETTERED = 3; // as `gone`
 const FINISHED_SHOWN = 10;
-const FOLLOWED = 10; // of the messages of a key, so many get their status
+const FOLLOWED = 10; // The status is shown for this many messages of a key.
 const NOT_FOUND = "There is no such message in this queue.";
 
 /** A dead letter is followed into its queue, as far as a message remembers its moves. */
