@@ -25,6 +25,7 @@ class Scenario:
     tls: bool = False
     neighbour: bool = False
     purge: int = 0  # messages in another queue, which is purged during the run
+    backlog: bool = False  # the run leaves gigabytes of messages, so it gets a new cluster
     stretch: int = 1  # a run takes this many times --seconds
 
 
@@ -57,6 +58,7 @@ BATCHES = Scenario("batches", "`holdfast bench`: messages in batches of 32", 2, 
 SINGLE = Scenario("size", "one message per request, 1,024 in flight", 2, 2, 128, window=1024)
 PREFETCHED = replace(SINGLE, name="prefetch", title="single sends and acks, receives of 64", receive=64)
 BATCHED = Scenario("batches", "`holdfast bench --size`: batches of 32, or of 1 MiB", 2, 2, 16, batch=0)
+GROWING = Scenario("growing", "sends into a backlog, 4 connections with 256 outstanding each", 4, 0, 256, backlog=True)
 TLS_PAIRS = [BATCHES, LIVES, sized(BATCHED, 4 * KIB)]
 
 SETS = {
@@ -85,6 +87,7 @@ SETS = {
         ),
     ],
     "queues": [in_queues(count) for count in (1, 100, 1000, 20000)],
+    "growing": [replace(sized(GROWING, size), stretch=3) for size in (KIB, 4 * KIB, 16 * KIB)],
     "steady": [
         replace(
             LIVES,

@@ -65,7 +65,7 @@ class System(ABC):
 
     def spent_by(self, scenario: Scenario) -> bool:
         """Whether the cluster ends after a run: what many deleted queues leave behind would slow later runs."""
-        return scenario.queues > 1 or scenario.purge > 0
+        return scenario.queues > 1 or scenario.purge > 0 or scenario.backlog
 
     def send_signal(self, number: int) -> None:
         for group in self.groups:
@@ -146,7 +146,7 @@ class Holdfast(System):
 
     def runs(self, scenario: Scenario) -> bool:
         """Runs that differ only in the number of queues all get a new cluster, so that they have the same history."""
-        new = scenario.connections or scenario.neighbour or scenario.purge
+        new = scenario.connections or scenario.neighbour or scenario.purge or scenario.backlog
         return self.kind == ("tls" if scenario.tls else "new" if new else "plain")
 
     def reports_setup(self, scenario: Scenario) -> bool:
