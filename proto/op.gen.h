@@ -740,6 +740,9 @@ struct op_receive {
     struct slice receipt;
     /* only in the log: the user whose share a new session takes; 1..LIMIT_USER bytes */
     struct slice user;
+    /* only in the log: take nothing unless a receive with this attempt took
+     * messages; 16 bytes */
+    struct slice after_attempt;
 };
 
 struct op_settle_entry {
@@ -791,6 +794,12 @@ struct op_settle {
      * as a failure; 2 = it no longer runs alone. Ignored with other kinds and other
      * messages; 1..2 */
     enum isolation isolation;
+    /* with `credit`: names a subscription of this connection to `queue`, by the
+     * first 8 bytes of its `attempt`; 8 bytes */
+    struct slice stream;
+    /* credit for that subscription, which it may use only for deliveries that are
+     * logged after this request; 1..LIMIT_BATCH */
+    uint32_t credit;
 };
 
 /* PARKED -> READY with counters at 0: one message by id, or the oldest `count`. */
@@ -2228,6 +2237,7 @@ struct op_settle_reply {
     /* one for each entry, in the order of the request; 0..LIMIT_BATCH */
     struct op_settle_result *results;
     uint32_t count;
+    uint32_t credit; /* the credit that was added to the subscription; absent = none */
 };
 
 struct op_modify_reply {

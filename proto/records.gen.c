@@ -548,6 +548,10 @@ static const struct field op_receive_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_receive, user), .low = 1, .high = LIMIT_USER,
      .meaning = "only in the log: the user whose share a new session takes"},
+    {.number = FIELD_AFTER_ATTEMPT, .kind = KIND_BYTES,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_receive, after_attempt), .low = 16, .high = 16,
+     .meaning = "only in the log: take nothing unless a receive with this attempt took messages"},
 };
 
 static const struct field op_settle_entry_fields[] = {
@@ -611,6 +615,12 @@ static const struct field op_settle_fields[] = {
      .offset = offsetof(struct op_settle, isolation), .low = 1, .high = 2,
      .words = "begin|end", .enumeration = &isolation_names,
      .meaning = "extend of a [suspect](semantics.md#suspects): 1 = it now runs alone, so the expiry of its lease counts as a failure; 2 = it no longer runs alone. Ignored with other kinds and other messages"},
+    {.number = FIELD_STREAM, .kind = KIND_BYTES, .flags = FIELD_NOT_JSON,
+     .offset = offsetof(struct op_settle, stream), .low = 8, .high = 8,
+     .meaning = "with `credit`: names a subscription of this connection to `queue`, by the first 8 bytes of its `attempt`"},
+    {.number = FIELD_CREDIT, .kind = KIND_U32, .flags = FIELD_NOT_JSON,
+     .offset = offsetof(struct op_settle, credit), .low = 1, .high = LIMIT_BATCH,
+     .meaning = "credit for that subscription, which it may use only for deliveries that are logged after this request"},
 };
 
 static const struct field op_kick_fields[] = {
@@ -3068,6 +3078,9 @@ static const struct field op_settle_reply_fields[] = {
      .offset_more = offsetof(struct op_settle_reply, count), .high = LIMIT_BATCH,
      .record = &op_settle_result_record,
      .meaning = "one for each entry, in the order of the request"},
+    {.number = FIELD_CREDIT, .kind = KIND_U32, .flags = FIELD_NOT_JSON,
+     .offset = offsetof(struct op_settle_reply, credit), .high = UINT32_MAX,
+     .meaning = "the credit that was added to the subscription; absent = none"},
 };
 
 static const struct field op_modify_reply_fields[] = {

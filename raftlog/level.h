@@ -105,6 +105,7 @@
  *      bundles (bundle/bundle.h): the commands BUNDLE_OPEN, BUNDLE_CLOSE and BUNDLE_CANCEL; a message
  *      with `bundle`
  *      under `fair=group`, the tenants of SQS take turns (lease/tenant.h)
+ *      a receive with `after_attempt`
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

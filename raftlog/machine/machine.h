@@ -127,6 +127,8 @@ struct machine_queue {
     bool frozen; /* nothing to wait for until it is thawed: see frozen.h */
     bool purged; /* it is empty, and the records of purged messages are still being removed */
     bool prompt; /* a plain message that is sent now can be received at once */
+    /* Ready messages wait for the end of a lease, because of their group or `max_inflight`. */
+    bool awaits_acks;
     bool routes; /* it holds a topic's timers, so firing it takes space */
     bool ends_unused; /* it may be deleted when unused: see machine_queue_use */
     /* With single_active_consumer: who may receive while messages are leased (`held`), and

@@ -63,6 +63,8 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->held = out->single && q->leased > 0;
     out->stalled = q->stalled;
     out->has_rate = queue_has_rate(q);
+    out->awaits_acks = q->ready > out->ready && q->leased > 0 && !out->single && !out->has_rate &&
+                       !pause_holds(m, q, PAUSE_RECEIVE) && !queue_is_frozen(q);
     out->leased = q->leased;
     out->received = q->received;
     out->acked = q->acked_total;

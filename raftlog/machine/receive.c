@@ -475,6 +475,10 @@ void apply_receive(struct machine *m, const struct apply *a)
     if (check_receive(m, op, &a->reply->error) != HF_OK) {
         return;
     }
+    first = queue_find(&m->queues, op->queues[0]);
+    if (op->after_attempt.data != NULL && !attempt_known(m, first->number, op->after_attempt)) {
+        return;
+    }
     if (op->session.data != NULL) {
         t.session = consumer_number(m, op->session, op->user, &a->reply->error);
         if (t.session == 0) {
@@ -486,7 +490,6 @@ void apply_receive(struct machine *m, const struct apply *a)
         store_fail(m->store, HF_E_MEMORY_LOW);
         return;
     }
-    first = queue_find(&m->queues, op->queues[0]);
     if (op->attempt.data != NULL && !PLANTED(attempt_forgotten)) {
         count = m->level >= 4 && (op->partial || op->session.data != NULL)
                     ? attempt_salvage(m, first->number, op->attempt, claims, op->max,

@@ -220,6 +220,12 @@ void draw_receive(struct episode *e, struct op_request *q)
         op->attempt = slice_of(id, 16);
         op->partial = e->model.level >= 4 && one_in(e, 2);
     }
+    if (e->model.level >= 7 && op->max >= 18) {
+        uint8_t *id = arena_get(&e->rig.arena, 16);
+
+        model_attempt_id((uint8_t)(op->max % 5), id);
+        op->after_attempt = slice_of(id, 16);
+    }
     if (one_in(e, 3)) {
         uint8_t *id = arena_get(&e->rig.arena, 16);
 
@@ -298,6 +304,11 @@ static void draw_settle(struct episode *e, struct op_request *q)
         window = e->receipt_count < RECEIPTS ? e->receipt_count : RECEIPTS;
     }
     first = draw_receipt(e, window);
+    if (e->receipt_count % 8 == 0) {
+        /* Only the leader reads these, so the state machine must ignore them. */
+        op->stream = slice_text("a stream");
+        op->credit = 1;
+    }
     q->op = OP_SETTLE;
     op->kind = one_in(e, 2) ? SETTLE_ACK : (enum settle_kind)(1 + below(e, 6));
     op->queue = one_in(e, 20) ? draw_queue_name(e)

@@ -307,6 +307,13 @@ bool model_receive(struct model *m, const struct op_receive *op,
         return false;
     }
     number = m->queues[model_queue_of(m, op->queues[0])].number;
+    if (op->after_attempt.data != NULL) {
+        const struct model_attempt *a = find_attempt(m, op->after_attempt, number);
+
+        if (a == NULL || a->at_ms + MODEL_MEMORY_MS <= m->now_ms) {
+            return got->count == 0 || model_differ(m, "a receive followed an unknown attempt");
+        }
+    }
     if (op->attempt.data != NULL) {
         const struct model_attempt *a = find_attempt(m, op->attempt, number);
 

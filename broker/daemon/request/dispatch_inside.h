@@ -32,6 +32,9 @@ struct request {
     struct share_ticket ticket; /* while its command is in the log */
     uint8_t (*settled)[RECEIPT_BYTES]; /* OP_TX: receipts that it ends; NULL = none */
     uint32_t settled_count;
+    /* OP_SETTLE: the credit that it has added to a subscription, and that subscription's id. */
+    uint32_t credit;
+    uint64_t credited_id;
     char *audit; /* what is written when it is answered; NULL = nothing */
 };
 
@@ -250,6 +253,12 @@ void subscription_begin(struct dispatch *d, struct dispatch_session *s,
                         const struct op_request *request, uint64_t start_ns);
 void subscription_credit(struct dispatch *d, struct dispatch_session *s,
                          const struct op_request *request, uint64_t start_ns);
+/* The SETTLE `r` has just been proposed. Add its credit to the subscription that it names, so that
+ * the next messages are leased in the same log entry. */
+void subscription_credit_behind(struct request *r, const struct op_settle *op);
+/* That SETTLE has its outcome. Returns the credit to report. If the request has failed as a whole,
+ * its credit is taken back. */
+uint32_t subscription_confirm_credit(struct request *r, bool succeeded);
 void subscription_end(struct dispatch *d, struct dispatch_session *s,
                       const struct op_request *request, uint64_t start_ns);
 void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max);

@@ -56,13 +56,19 @@ static void request_on_done(void *ctx, int status, const struct op_reply *outcom
     struct request *r = ctx;
     struct metrics *m = r->dispatch->metrics;
     struct op_reply reply;
+    uint32_t credit;
 
     request_settle(r, status);
+    credit = subscription_confirm_credit(r, status == HF_OK &&
+                                                outcome->error.status == HF_OK);
     if (status != HF_OK) {
         request_refuse(r, status);
         return;
     }
     reply = outcome_reply(r, outcome);
+    if (credit > 0) {
+        reply.settle.credit = credit;
+    }
     count_outcome(m, &reply);
     if (reply.error.status == HF_OK && r->session != NULL) {
         for (uint32_t i = 0; i < r->settled_count; i++) {
@@ -234,6 +240,7 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
     request_charge(r, share_weight(command.records, fields.len));
     if (request->op == OP_SETTLE) {
         session_unhold(s, &request->settle);
+        subscription_credit_behind(r, &request->settle);
     } else if (request->op == OP_SEND) {
         receive_behind_send(d, &request->send);
     }

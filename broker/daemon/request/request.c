@@ -203,6 +203,7 @@ void request_begin(struct dispatch *d, struct dispatch_session *s, struct reques
     r->start_ns = start_ns;
     r->settled = NULL;
     r->settled_count = 0;
+    r->credit = 0;
     r->audit = d->audit;
     d->audit = NULL;
     r->in_doubt = false;

@@ -66,14 +66,6 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
     struct machine *m = raftlog_machine(d->log);
 
     switch (request->op) {
-    /* The log has one flag for both "never started" and "never delivered". */
-    case OP_SETTLE:
-        if (!request->settle.untouched) {
-            return false;
-        }
-        request->settle.untouched = false;
-        request->settle.undelivered = true;
-        return true;
     case OP_QUEUE_CREATE:
         /* An `ensure` of an existing queue needs neither disk space nor the permission to
          * create. So it must not create the queue if a deletion overtakes it. */
@@ -123,12 +115,34 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
     }
 }
 
+/* The log has one flag for both "never started" and "never delivered". The credit for a
+ * subscription concerns only the leader, so it is removed from `fields` but stays in the request. */
+static int rewrite_settle(struct dispatch *d, struct op_request *request,
+                          struct slice *fields)
+{
+    struct op_settle *op = &request->settle;
+    struct op_request logged;
+
+    if (!op->untouched && op->stream.data == NULL && op->credit == 0) {
+        return HF_OK;
+    }
+    op->undelivered = op->untouched;
+    op->untouched = false;
+    logged = *request;
+    logged.settle.stream = (struct slice){0};
+    logged.settle.credit = 0;
+    return encode_again(d, &logged, fields);
+}
+
 int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
                     struct op_request *request, struct slice *fields,
                     struct op_error *error)
 {
     struct op_request own;
 
+    if (request->op == OP_SETTLE) {
+        return rewrite_settle(d, request, fields);
+    }
     if (request->op == OP_RECUR_SET) {
         int rc = add_zone(d, &request->recur_set, error);
 

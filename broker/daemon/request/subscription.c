@@ -20,35 +20,37 @@
  * only replies with messages, so no attempt can be skipped: if a repeat brings nothing or
  * the credit is used up, the remaining attempts are cancelled and their messages are ready.
  *
+ * Credit that arrives while a claim is in the log does not wait for it: from level 7 on, a stream
+ * with attempts can have several claims in flight. Each is numbered as if the earlier ones brought
+ * messages, and has `after_attempt`, so that it takes nothing if its predecessor took nothing. After
+ * an empty claim, the subscription waits for the rest (`discarding`) and then begins a new chain.
+ *
  * With `watch`, further replies report the leases that have ended: see lease_watch.h. With
  * `report_cancels`, they report cancelled jobs: see job_watch.h. */
-#include "broker/daemon/request/dispatch_inside.h"
+#include "broker/daemon/request/subscription.h"
 #include "proto/check.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 /* It stands in line for so long, then it joins anew: a timer that no one waits for. */
 #define SUBSCRIPTION_WAIT_MS 3600000
-/* With a session it then checks whether a half-open earlier connection has claimed its next
- * attempt. Heartbeats would keep those messages hidden. Without a session it checks once, this long
- * after its start: by then the leader has ended the relays of a follower that was cut off. */
-#define SUBSCRIPTION_CHECK_MS 5000
+/* More claims than entries in flight would only share those entries. */
+#define SUBSCRIPTION_CLAIMS_MAX LIMIT_ENTRIES_IN_FLIGHT
 
-struct subscription {
-    struct request request; /* begins as struct waiting does */
-    struct waiter waiter;
-    int64_t check_ms; /* cluster time of that one check; 0 = none */
-    uint32_t credit;
-    bool claiming;
-    bool in_line;
-    bool resuming; /* the next attempt may have been claimed on another connection */
-    uint8_t cancelled[16]; /* the attempt that is being cancelled */
-    struct request *end; /* an UNSUBSCRIBE that waits for the end of a claim, or NULL */
-    struct lease_watch watch;   /* open if the client asked for it */
-    struct cancel_listener cancels; /* It listens if the client asked for that. */
-    struct op_subscribe wanted; /* its slices are in bytes */
-    uint8_t bytes[];
+/* One receive of a subscription, from its proposal to its outcome. */
+struct subscription_claim {
+    struct subscription *sub;
+    uint32_t max;
+    /* An earlier claim was in flight, so this one has `after_attempt`. */
+    bool chained;
+    uint8_t attempt[SUBSCRIPTION_ATTEMPT_BYTES];
+    struct share_ticket share;
+    /* These are copied from the waiter, which may join the line again before the outcome. */
+    struct waiter_want want;
+    uint64_t term;
+    uint64_t ticket;
 };
 
 #define SUBSCRIPTION_OF(w) ((struct subscription *)(void *)WAITING_OF(w))
@@ -58,9 +60,8 @@ static struct dispatch *dispatch_of(const struct subscription *sub)
     return sub->request.dispatch;
 }
 
-/* The receive that a subscription stands for. */
-static struct op_receive receive_of(const struct op_subscribe *op, struct slice *queue,
-                                    uint32_t max)
+struct op_receive subscription_receive(const struct op_subscribe *op, struct slice *queue,
+                                       uint32_t max)
 {
     return (struct op_receive){.queues = queue,
                                .queue_count = 1,
@@ -81,7 +82,7 @@ static bool has_level_4(const struct subscription *sub)
 
 static bool is_known(struct subscription *sub, struct slice attempt)
 {
-    struct op_receive receive = receive_of(&sub->wanted, &sub->wanted.queue, 1);
+    struct op_receive receive = subscription_receive(&sub->wanted, &sub->wanted.queue, 1);
 
     receive.attempt = attempt;
     return machine_knows_attempt(raftlog_machine(dispatch_of(sub)->log), &receive);
@@ -127,6 +128,9 @@ static bool is_abandoned(const struct subscription *sub)
  * cancel the deliveries of its successor. */
 static void resume_if_claimed(struct subscription *sub)
 {
+    if (sub->in_flight > 0) {
+        return; /* The first claim in flight has this attempt, and repeats it if it is known. */
+    }
     sub->resuming = sub->resuming || (has_level_4(sub) && is_known(sub, sub->wanted.attempt) &&
                                       !is_abandoned(sub));
 }
@@ -156,6 +160,7 @@ static void finish(struct subscription *sub, int status)
     struct op_reply reply = reply_begin(d, sub->request.id, OP_SUBSCRIBE);
     struct request *end = sub->end;
 
+    CHECK(sub->in_flight == 0);
     lease_watch_close(&sub->watch);
     cancel_report_close(&sub->cancels);
     if (sub->request.session != NULL) {
@@ -183,11 +188,44 @@ static void finish(struct subscription *sub, int status)
     (void)request_answer(&sub->request, &reply);
 }
 
+static void leave_line(struct subscription *sub)
+{
+    leader_forget(dispatch_of(sub)->leader, &sub->waiter);
+    sub->in_line = false;
+}
+
+/* The subscription cannot wait for messages. Claims that are in flight are still delivered, and the
+ * last outcome finds this cause again if it has lasted. */
+static void stop_waiting(struct subscription *sub, int status)
+{
+    sub->in_line = false;
+    if (sub->in_flight == 0) {
+        finish(sub, status);
+    }
+}
+
+void subscription_fail(struct subscription *sub, int status)
+{
+    if (sub->failure == HF_OK) {
+        sub->failure = status;
+    }
+    subscription_go_on(sub);
+}
+
+void subscription_discard_claims(struct subscription *sub)
+{
+    leave_line(sub);
+    sub->discarding = true;
+}
+
 static void on_given_back(void *ctx, int status, const struct op_reply *outcome)
 {
+    struct subscription *sub = ctx;
+
     (void)status; /* if it did not happen, the leases run out by themselves */
     (void)outcome;
-    finish(ctx, HF_OK);
+    sub->in_flight--;
+    subscription_go_on(sub);
 }
 
 /* What the machine says of its queue now, for the leader: what was just claimed is not
@@ -206,7 +244,6 @@ static int see_queue(struct subscription *sub)
     return HF_OK;
 }
 
-static void join(struct subscription *sub);
 static void cancel_next(struct subscription *sub);
 
 static void on_cancelled(void *ctx, int status, const struct op_reply *outcome)
@@ -214,7 +251,7 @@ static void on_cancelled(void *ctx, int status, const struct op_reply *outcome)
     struct subscription *sub = ctx;
 
     (void)outcome; /* a queue that is gone ends the subscription in join */
-    sub->claiming = false;
+    sub->in_flight--;
     if (status != HF_OK) {
         finish(sub, status);
         return;
@@ -223,7 +260,7 @@ static void on_cancelled(void *ctx, int status, const struct op_reply *outcome)
     cancel_next(sub);
 }
 
-/* It counts as a claim, so the subscription outlives it. It may be freed on return. */
+/* The command counts as in flight, so the subscription outlives it. It may be freed on return. */
 static void cancel_next(struct subscription *sub)
 {
     struct dispatch *d = dispatch_of(sub);
@@ -236,11 +273,7 @@ static void cancel_next(struct subscription *sub)
     int rc;
 
     if (sub->request.session == NULL || !is_known(sub, request.receive_cancel.attempt)) {
-        if (sub->request.session == NULL || sub->end != NULL) {
-            finish(sub, HF_OK);
-        } else {
-            join(sub);
-        }
+        subscription_go_on(sub);
         return;
     }
     rc = dispatch_encode(d, &request, &fields);
@@ -253,7 +286,7 @@ static void cancel_next(struct subscription *sub)
         finish(sub, rc);
         return;
     }
-    sub->claiming = true;
+    sub->in_flight++;
 }
 
 /* Cancel the lost replies that have not been repeated. False: there is nothing to do. */
@@ -268,6 +301,21 @@ static bool cancel_rest(struct subscription *sub)
     return true;
 }
 
+/* The most that the next claim may take. */
+static uint32_t unclaimed_credit(const struct subscription *sub)
+{
+    CHECK(sub->claimed_credit <= sub->credit);
+    return MIN(sub->credit - sub->claimed_credit, LIMIT_BATCH);
+}
+
+/* Whether a further claim may follow the commands that are in flight. */
+static bool may_chain(const struct subscription *sub)
+{
+    return sub->claims == sub->in_flight && sub->claims < SUBSCRIPTION_CLAIMS_MAX &&
+           unclaimed_credit(sub) > 0 && sub->wanted.attempt.data != NULL && !sub->resuming &&
+           machine_level(raftlog_machine(dispatch_of(sub)->log)) >= 7;
+}
+
 /* Stand in line while there is credit. It may be finished, and freed, on return. */
 static void join(struct subscription *sub)
 {
@@ -276,10 +324,11 @@ static void join(struct subscription *sub)
     int rc;
 
     if (!leader_active(d->leader)) {
-        finish(sub, HF_E_NOT_LEADER); /* the term ended while a claim was out */
+        stop_waiting(sub, HF_E_NOT_LEADER); /* the term ended while a claim was out */
         return;
     }
-    if (sub->claiming || sub->in_line) {
+    sub->waiter.max = unclaimed_credit(sub);
+    if (sub->in_line || (sub->in_flight > 0 && !may_chain(sub))) {
         return;
     }
     leader_forget(d->leader, &sub->waiter); /* it stood aside */
@@ -291,13 +340,12 @@ static void join(struct subscription *sub)
         rc = leader_stand_aside(d->leader, &sub->waiter);
     }
     if (rc != HF_OK) {
-        finish(sub, rc);
+        stop_waiting(sub, rc);
         return;
     }
     if (sub->credit == 0) {
         return;
     }
-    sub->waiter.max = sub->credit < LIMIT_BATCH ? sub->credit : LIMIT_BATCH;
     if (sub->check_ms != 0 && raftlog_now_ms(d->log) >= sub->check_ms) {
         sub->check_ms = 0;
         resume_if_claimed(sub);
@@ -310,12 +358,45 @@ static void join(struct subscription *sub)
     sub->in_line = true; /* unless a callback says otherwise */
     rc = leader_wait(d->leader, &sub->waiter, wait_until_ms(sub), &parked);
     if (rc != HF_OK) {
-        finish(sub, rc);
+        stop_waiting(sub, rc);
     }
 }
 
-static void send_messages(struct subscription *sub, const struct op_receive_reply *got,
-                          const struct op_stamp *stamp)
+/* Return to the line, where nothing is offered until the queue changes. */
+static void return_to_line(struct subscription *sub, bool applied)
+{
+    sub->waiter.max = unclaimed_credit(sub);
+    sub->in_line = true; /* unless a callback says otherwise */
+    leader_return(dispatch_of(sub)->leader, &sub->waiter, applied);
+}
+
+bool subscription_is_ending(const struct subscription *sub)
+{
+    return sub->request.session == NULL || sub->end != NULL || sub->failure != HF_OK;
+}
+
+void subscription_go_on(struct subscription *sub)
+{
+    const bool found_nothing = sub->found_nothing;
+
+    if (subscription_is_ending(sub)) {
+        subscription_discard_claims(sub);
+        stop_waiting(sub, sub->failure);
+        return;
+    }
+    if (sub->discarding && sub->in_flight > 0) {
+        return;
+    }
+    sub->discarding = sub->found_nothing = false;
+    if (!found_nothing || sub->credit == 0) {
+        join(sub);
+    } else if (!cancel_rest(sub)) {
+        return_to_line(sub, true);
+    }
+}
+
+void subscription_send(struct subscription *sub, const struct op_receive_reply *got,
+                       const struct op_stamp *stamp)
 {
     struct dispatch *d = dispatch_of(sub);
     struct op_reply reply = reply_begin(d, sub->request.id, OP_SUBSCRIBE);
@@ -337,17 +418,6 @@ static void send_messages(struct subscription *sub, const struct op_receive_repl
     (void)session_send(d, sub->request.session, &reply, uv_hrtime());
 }
 
-static void send_ended(void *ctx, struct slice receipts)
-{
-    struct subscription *sub = ctx;
-    struct dispatch *d = dispatch_of(sub);
-    struct op_reply reply = reply_begin(d, sub->request.id, OP_SUBSCRIBE);
-
-    reply.subscribe.more = true;
-    reply.subscribe.ended = receipts;
-    (void)session_send(d, sub->request.session, &reply, uv_hrtime());
-}
-
 static int watch_leases(struct subscription *sub, const struct op_receive_reply *got)
 {
     int rc = HF_OK;
@@ -358,59 +428,102 @@ static int watch_leases(struct subscription *sub, const struct op_receive_reply 
     return rc;
 }
 
-static void on_claimed(void *ctx, int status, const struct op_reply *outcome)
+/* Send the messages of a claim to the client. After an error, they must be released. */
+static int deliver(struct subscription *sub, const struct op_reply *outcome)
 {
-    struct subscription *sub = ctx;
     struct dispatch *d = dispatch_of(sub);
     struct dispatch_session *s = sub->request.session;
-
-    sub->claiming = false;
-    request_settle(&sub->request, status);
-    if (status == HF_OK) {
-        leader_claimed(d->leader, &sub->waiter);
-        status = outcome->error.status;
-    } else {
-        leader_unclaimed(d->leader, &sub->waiter);
-    }
-    if (sub->end != NULL) {
-        if (status != HF_OK || outcome->receive.count == 0 ||
-            release_pushed(d, &outcome->receive, on_given_back, sub) != HF_OK) {
-            finish(sub, HF_OK);
-        }
-        return;
-    }
-    if (s == NULL || status != HF_OK) {
-        if (status == HF_OK && outcome->receive.count > 0) {
-            release_undelivered(d, &outcome->receive);
-        }
-        finish(sub, status);
-        return;
-    }
-    if (outcome->receive.count == 0) {
-        d->metrics->claims_empty++;
-        if (cancel_rest(sub)) {
-            return;
-        }
-        sub->in_line = true; /* unless a callback says otherwise */
-        leader_return(d->leader, &sub->waiter, true);
-        return;
-    }
     /* Full: its client has given credit for more than it reads. */
-    status = session_is_full(s) ? HF_E_RATE_LIMITED : watch_leases(sub, &outcome->receive);
-    if (status != HF_OK) {
-        release_undelivered(d, &outcome->receive);
-        finish(sub, status);
-        return;
+    int rc = session_is_full(s) ? HF_E_RATE_LIMITED : watch_leases(sub, &outcome->receive);
+
+    if (rc != HF_OK) {
+        return rc;
     }
     d->metrics->messages_delivered += outcome->receive.count;
     s->paused_ms = leader_just_fired(d->leader);
     session_hold(s, sub->waiter.consumer, &outcome->receive);
     CHECK(outcome->receive.count <= sub->credit);
     sub->credit -= outcome->receive.count;
-    sub->waiter.ticket = 0; /* it has had its turn, and joins at the end of the line */
     next_attempt(sub->bytes, sub->wanted.attempt.len); /* it is kept first */
-    send_messages(sub, &outcome->receive, &outcome->stamp);
-    join(sub);
+    subscription_send(sub, &outcome->receive, &outcome->stamp);
+    return HF_OK;
+}
+
+/* Release messages that the client will not get. An UNSUBSCRIBE is answered only afterwards. */
+static void give_back(struct subscription *sub, const struct op_receive_reply *got)
+{
+    if (sub->request.session == NULL || sub->failure != HF_OK) {
+        release_undelivered(dispatch_of(sub), got);
+    } else if (release_pushed(dispatch_of(sub), got, on_given_back, sub) == HF_OK) {
+        sub->in_flight++;
+    }
+}
+
+/* Return the credit, the share of the log and the messages that the claim had reserved. */
+static void end_claim(const struct subscription_claim *claim, int status)
+{
+    struct subscription *sub = claim->sub;
+
+    sub->in_flight--;
+    sub->claims--;
+    sub->claimed_credit -= claim->max;
+    sub->request.ticket = claim->share;
+    request_settle(&sub->request, status);
+    sub->waiter.wants[0].reserved = claim->want.reserved;
+    sub->waiter.term = claim->term;
+    if (status == HF_OK) {
+        leader_claimed(dispatch_of(sub)->leader, &sub->waiter);
+    } else {
+        leader_unclaimed(dispatch_of(sub)->leader, &sub->waiter);
+    }
+}
+
+/* The claim delivers nothing, so the later ones have the wrong attempts. The subscription keeps its
+ * place in the line. A chained claim may not have looked at the queue, so it proves nothing. */
+static void break_chain(const struct subscription_claim *claim, bool empty)
+{
+    struct subscription *sub = claim->sub;
+
+    subscription_discard_claims(sub);
+    sub->found_nothing = empty && !claim->chained;
+    sub->waiter.wants[0].version = claim->want.version;
+    sub->waiter.ticket = claim->ticket;
+}
+
+static void take_outcome(const struct subscription_claim *claim, const struct op_reply *outcome)
+{
+    struct subscription *sub = claim->sub;
+    const bool empty = outcome->receive.count == 0;
+    /* A claim can overtake an earlier one that waits for the disk (preloader.h). */
+    const bool is_next = memcmp(claim->attempt, sub->bytes, sub->wanted.attempt.len) == 0;
+
+    if (!sub->discarding && (empty || !is_next)) {
+        break_chain(claim, empty);
+    }
+    if (empty) {
+        dispatch_of(sub)->metrics->claims_empty++;
+        return;
+    }
+    if (!sub->discarding) {
+        sub->failure = deliver(sub, outcome);
+    }
+    if (sub->discarding || sub->failure != HF_OK) {
+        give_back(sub, &outcome->receive);
+    }
+}
+
+static void on_claimed(void *ctx, int status, const struct op_reply *outcome)
+{
+    const struct subscription_claim claim = *(struct subscription_claim *)ctx;
+
+    free(ctx);
+    end_claim(&claim, status);
+    if (status == HF_OK && outcome->error.status == HF_OK) {
+        take_outcome(&claim, outcome);
+        subscription_go_on(claim.sub);
+    } else {
+        subscription_fail(claim.sub, status != HF_OK ? status : outcome->error.status);
+    }
 }
 
 /* A claim that would bring nothing is not logged. */
@@ -423,26 +536,29 @@ static bool could_take(const struct subscription *sub)
            machine_may_push(m, queue, sub->wanted.push_version);
 }
 
-void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
+/* Give the claim its attempt, and propose it. */
+static int propose_claim(struct subscription_claim *claim)
 {
-    struct subscription *sub = SUBSCRIPTION_OF(w);
+    struct subscription *sub = claim->sub;
+    struct dispatch *d = dispatch_of(sub);
+    uint8_t previous[SUBSCRIPTION_ATTEMPT_BYTES];
     struct op_request request;
     struct command command;
     struct slice fields;
     int rc;
 
-    CHECK(!sub->claiming);
-    sub->in_line = false;
-    if (!is_repeat(sub) && !could_take(sub)) {
-        leader_claimed(d->leader, w);
-        sub->in_line = true; /* unless a callback says otherwise */
-        leader_return(d->leader, w, false);
-        return;
-    }
     memset(&request, 0, sizeof request);
     request.op = OP_RECEIVE;
-    request.receive = receive_of(&sub->wanted, &sub->wanted.queue,
-                                 max < sub->credit ? max : sub->credit);
+    request.receive = subscription_receive(&sub->wanted, &sub->wanted.queue, claim->max);
+    memcpy(claim->attempt, sub->bytes, sub->wanted.attempt.len);
+    for (uint32_t i = 0; i < sub->claims; i++) {
+        memcpy(previous, claim->attempt, sizeof previous);
+        next_attempt(claim->attempt, sizeof claim->attempt);
+    }
+    if (claim->chained) {
+        request.receive.attempt = slice_of(claim->attempt, sizeof claim->attempt);
+        request.receive.after_attempt = slice_of(previous, sizeof previous);
+    }
     if (request.receive.session.data != NULL && sub->request.session != NULL) {
         request.receive.user =
             gate_session_owner(d, sub->request.session, request.receive.session);
@@ -453,19 +569,51 @@ void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
         request.receive.max_run = 0;
     }
     rc = dispatch_encode(d, &request, &fields);
-    if (rc == HF_OK) {
-        command = command_for_consumer(d, sub->request.session, OP_RECEIVE, fields,
-                                       sub->wanted.consumer);
-        command.records = machine_records(raftlog_machine(d->log), &request);
-        rc = raftlog_propose(d->log, &command, on_claimed, sub);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    command =
+        command_for_consumer(d, sub->request.session, OP_RECEIVE, fields, sub->wanted.consumer);
+    command.records = machine_records(raftlog_machine(d->log), &request);
+    return raftlog_propose(d->log, &command, on_claimed, claim);
+}
+
+void subscription_on_offer(struct dispatch *d, struct waiter *w, uint32_t max)
+{
+    struct subscription *sub = SUBSCRIPTION_OF(w);
+    struct subscription_claim *claim;
+    int rc = HF_E_MEMORY_LOW;
+
+    CHECK(!sub->discarding);
+    sub->in_line = false;
+    if (!is_repeat(sub) && !could_take(sub)) {
+        leader_claimed(d->leader, w);
+        return_to_line(sub, false);
+        return;
+    }
+    claim = malloc(sizeof *claim);
+    if (claim != NULL) {
+        *claim = (struct subscription_claim){.sub = sub,
+                                             .max = MIN(max, unclaimed_credit(sub)),
+                                             .chained = sub->claims > 0,
+                                             .want = w->wants[0],
+                                             .term = w->term,
+                                             .ticket = w->ticket};
+        rc = propose_claim(claim);
     }
     if (rc != HF_OK) {
+        free(claim);
         leader_unclaimed(d->leader, w);
-        finish(sub, rc);
+        stop_waiting(sub, rc);
         return;
     }
     request_charge_claim(&sub->request, w);
-    sub->claiming = true;
+    claim->share = sub->request.ticket;
+    w->wants[0].reserved = 0;
+    w->ticket = 0; /* it has had its turn, and joins at the end of the line */
+    sub->in_flight++;
+    sub->claims++;
+    sub->claimed_credit += claim->max;
 }
 
 void subscription_on_timeout(struct dispatch *d, struct waiter *w)
@@ -483,203 +631,5 @@ void subscription_on_timeout(struct dispatch *d, struct waiter *w)
 void subscription_on_gone(struct dispatch *d, struct waiter *w, int status)
 {
     (void)d;
-    finish(SUBSCRIPTION_OF(w), status);
-}
-
-struct slice subscription_queue(const struct request *r)
-{
-    return ((const struct subscription *)(const void *)r)->wanted.queue;
-}
-
-struct slice subscription_filter(const struct request *r)
-{
-    return ((const struct subscription *)(const void *)r)->wanted.filter;
-}
-
-uint32_t subscription_credit_left(const struct request *r)
-{
-    return ((const struct subscription *)(const void *)r)->credit;
-}
-
-/* ---- requests ---- */
-
-static struct slice keep(struct subscription *sub, size_t *at, struct slice from)
-{
-    struct slice kept = {NULL, 0};
-
-    if (from.data != NULL) {
-        memcpy(sub->bytes + *at, from.data, from.len);
-        kept = slice_of(sub->bytes + *at, from.len);
-        *at += from.len;
-    }
-    return kept;
-}
-
-/* Refused as the receive would be that it stands for. */
-static int check(struct dispatch *d, const struct op_subscribe *op,
-                 struct op_error *error)
-{
-    struct slice queue = op->queue;
-    struct op_request request;
-
-    if (op->watch.len % RECEIPT_BYTES != 0 || op->watch.len / RECEIPT_BYTES > op->credit) {
-        error->element = slice_text("watch");
-        error->message = slice_text("watch must contain complete receipts, at most "
-                                    "`credit` of them");
-        return HF_E_INVALID_ARGUMENT;
-    }
-    memset(&request, 0, sizeof request);
-    request.op = OP_RECEIVE;
-    request.receive = receive_of(op, &queue, 1);
-    return machine_check(raftlog_machine(d->log), &request, error);
-}
-
-void subscription_begin(struct dispatch *d, struct dispatch_session *s,
-                        const struct op_request *request, uint64_t start_ns)
-{
-    const struct op_subscribe *op = &request->subscribe;
-    struct op_error error = {0};
-    struct op_receive receive;
-    struct subscription *sub;
-    struct machine_queue q;
-    size_t at = 0;
-    int rc = check(d, op, &error);
-
-    if (rc == HF_OK) {
-        rc = check_waiters(d, s, &error);
-    }
-    if (rc == HF_OK) {
-        rc = machine_find_queue(raftlog_machine(d->log), op->queue, &q);
-    }
-    sub = rc != HF_OK ? NULL
-                      : calloc(1, sizeof *sub + op->attempt.len + op->queue.len +
-                                      op->filter.len + op->session.len +
-                                      op->consumer.len);
-    if (sub == NULL) {
-        session_refuse(d, s, request, rc != HF_OK ? rc : HF_E_MEMORY_LOW, &error,
-                       start_ns);
-        return;
-    }
-    sub->wanted.attempt = keep(sub, &at, op->attempt); /* first: next_attempt */
-    sub->wanted.queue = keep(sub, &at, op->queue);
-    sub->wanted.filter = keep(sub, &at, op->filter);
-    sub->wanted.session = keep(sub, &at, op->session);
-    sub->wanted.consumer = keep(sub, &at, op->consumer);
-    sub->wanted.lease = op->lease;
-    sub->wanted.push_version = op->push_version;
-    sub->wanted.isolate = op->isolate;
-    sub->wanted.max_run = op->max_run;
-    sub->credit = op->credit - op->watch.len / RECEIPT_BYTES;
-    sub->resuming = op->attempt.data != NULL;
-    sub->check_ms = sub->resuming ? raftlog_now_ms(d->log) + SUBSCRIPTION_CHECK_MS : 0;
-    sub->waiter.wants[0].queue = q.number;
-    sub->waiter.want_count = 1;
-    sub->waiter.filters = op->filter.data != NULL;
-    receive = receive_of(&sub->wanted, &sub->wanted.queue, 1);
-    sub->waiter.consumer = machine_receiver(&receive);
-    request_begin(d, s, &sub->request, request->id, OP_SUBSCRIBE, start_ns);
-    s->waiting++;
-    if (op->watch.data != NULL) {
-        lease_watch_open(&sub->watch, &d->watches, raftlog_machine(d->log), q.number,
-                         send_ended, sub);
-        rc = lease_watch_add(&sub->watch, op->watch);
-    }
-    if (rc == HF_OK && op->report_cancels) {
-        const struct command claim =
-            command_for_consumer(d, s, OP_RECEIVE, (struct slice){0}, op->consumer);
-
-        rc = cancel_report_listen(&sub->cancels, &sub->request, q.number, claim.actor);
-    }
-    if (rc != HF_OK) {
-        finish(sub, rc);
-        return;
-    }
-    send_messages(sub, NULL, NULL);
-    join(sub);
-}
-
-/* NULL: it has ended, or is about to. */
-static struct subscription *find(const struct dispatch_session *s, uint64_t id)
-{
-    struct request *r = s->requests;
-
-    while (r != NULL && (r->op != OP_SUBSCRIBE || r->id != id || r->in_doubt ||
-                         ((struct subscription *)(void *)r)->end != NULL)) {
-        r = r->next;
-    }
-    return (struct subscription *)(void *)r;
-}
-
-static void answer(struct dispatch *d, struct dispatch_session *s,
-                   const struct op_request *request, uint64_t start_ns)
-{
-    struct op_reply reply = reply_begin(d, request->id, request->op);
-
-    (void)session_send(d, s, &reply, start_ns);
-}
-
-static void refuse_unknown(struct dispatch *d, struct dispatch_session *s,
-                           const struct op_request *request, uint64_t start_ns)
-{
-    struct op_error error = {
-        .element = slice_text("subscription"),
-        .message = slice_text("this connection has no subscription with this number: "
-                              "it has ended")};
-
-    session_refuse(d, s, request, HF_E_NOT_FOUND, &error, start_ns);
-}
-
-void subscription_credit(struct dispatch *d, struct dispatch_session *s,
-                         const struct op_request *request, uint64_t start_ns)
-{
-    const struct op_credit *op = &request->credit;
-    struct subscription *sub = find(s, op->subscription);
-
-    if (sub == NULL) {
-        refuse_unknown(d, s, request, start_ns);
-        return;
-    }
-    sub->credit = op->credit < LIMIT_CREDIT - sub->credit ? sub->credit + op->credit
-                                                          : LIMIT_CREDIT;
-    if (sub->in_line) {
-        sub->waiter.max = sub->credit < LIMIT_BATCH ? sub->credit : LIMIT_BATCH;
-    }
-    answer(d, s, request, start_ns);
-    join(sub);
-}
-
-void subscription_end(struct dispatch *d, struct dispatch_session *s,
-                      const struct op_request *request, uint64_t start_ns)
-{
-    struct subscription *sub = find(s, request->unsubscribe.subscription);
-
-    if (sub == NULL) {
-        refuse_unknown(d, s, request, start_ns);
-        return;
-    }
-    if (sub->claiming) {
-        /* What comes of the claim is given back first. */
-        sub->end = request_new(d, s, request, start_ns);
-        return;
-    }
-    leader_forget(d->leader, &sub->waiter);
-    finish(sub, HF_OK);
-    answer(d, s, request, start_ns);
-}
-
-void subscription_close(struct dispatch *d, struct request *r)
-{
-    struct subscription *sub = (struct subscription *)(void *)r;
-
-    lease_watch_close(&sub->watch);
-    cancel_report_close(&sub->cancels);
-    r->session->waiting--;
-    request_unlink(r);
-    if (sub->claiming || sub->end != NULL) {
-        r->session = NULL; /* ends when its claim is answered, or given back */
-        r->dispatch->in_flight++;
-        return;
-    }
-    leader_forget(d->leader, &sub->waiter);
-    free(sub);
+    stop_waiting(SUBSCRIPTION_OF(w), status);
 }

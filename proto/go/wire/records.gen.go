@@ -1338,6 +1338,10 @@ type SettleRequest struct {
 	// Isolation: extend of a suspect: 1 = it now runs alone, so the expiry of its lease counts as a failure; 2 = it
 	// no longer runs alone. Ignored with other kinds and other messages.
 	Isolation Isolation
+	// Stream: with credit: names a subscription of this connection to queue, by the first 8 bytes of its attempt.
+	Stream []byte
+	// Credit: credit for that subscription, which it may use only for deliveries that are logged after this request.
+	Credit uint32
 }
 
 func (r *SettleRequest) encode(e *encoder) {
@@ -1364,6 +1368,14 @@ func (r *SettleRequest) encode(e *encoder) {
 		e.field(&m, 554)
 		e.uint(uint64(r.Isolation))
 	}
+	if r.Stream != nil {
+		e.field(&m, 700)
+		e.bytes(r.Stream)
+	}
+	if r.Credit != 0 {
+		e.field(&m, 46)
+		e.uint(uint64(r.Credit))
+	}
 	e.endRecord(m)
 }
 
@@ -1384,6 +1396,10 @@ func (r *SettleRequest) decode(d *decoder) {
 			r.Backoff = d.bool()
 		case 554:
 			r.Isolation = Isolation(d.uint())
+		case 700:
+			r.Stream = d.bytes()
+		case 46:
+			r.Credit = uint32(d.uint())
 		default:
 			d.skip()
 		}
@@ -8047,6 +8063,8 @@ func (r *SettleResult) decode(d *decoder) {
 type SettleReply struct {
 	// Results: one for each entry, in the order of the request.
 	Results []SettleResult
+	// Credit: the credit that was added to the subscription; absent = none.
+	Credit uint32
 }
 
 func (r *SettleReply) encode(e *encoder) {
@@ -8054,6 +8072,10 @@ func (r *SettleReply) encode(e *encoder) {
 	if len(r.Results) > 0 {
 		e.field(&m, 86)
 		encodeList(e, r.Results)
+	}
+	if r.Credit != 0 {
+		e.field(&m, 46)
+		e.uint(uint64(r.Credit))
 	}
 	e.endRecord(m)
 }
@@ -8063,6 +8085,8 @@ func (r *SettleReply) decode(d *decoder) {
 		switch d.field() {
 		case 86:
 			r.Results = decodeList[SettleResult](d)
+		case 46:
+			r.Credit = uint32(d.uint())
 		default:
 			d.skip()
 		}

@@ -421,6 +421,10 @@ export interface SettleInput {
    * runs alone. Ignored with other kinds and other messages (see `Isolation`)
    */
   isolation?: number | bigint;
+  /** with `credit`: names a subscription of this connection to `queue`, by the first 8 bytes of its `attempt` */
+  stream?: Uint8Array;
+  /** credit for that subscription, which it may use only for deliveries that are logged after this request */
+  credit?: number | bigint;
 }
 
 export interface KickInput {
@@ -1996,6 +2000,8 @@ export interface SettleResult {
 export interface SettleReply {
   /** one for each entry, in the order of the request */
   results: SettleResult[];
+  /** the credit that was added to the subscription; absent = none */
+  credit: number;
 }
 
 export interface ModifyReply {

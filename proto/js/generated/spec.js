@@ -225,6 +225,8 @@ const settleRecord = {
   anyDelivery: { number: 248, type: "bool" },
   backoff: { number: 550, type: "bool" },
   isolation: { number: 554, type: "uint" },
+  stream: { number: 700, type: "bytes" },
+  credit: { number: 46, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1286,6 +1288,7 @@ const settleResultRecord = {
 /** @type {Table} */
 const settleReplyRecord = {
   results: { number: 86, type: "maps", record: settleResultRecord },
+  credit: { number: 46, type: "uint" },
 };
 
 /** @type {Table} */

@@ -401,6 +401,8 @@ def settle(
     any_delivery: bool | None = None,
     backoff: bool | None = None,
     isolation: records.Isolation | None = None,
+    stream: bytes | None = None,
+    credit: int | None = None,
 ) -> Plan[records.SettleReply]:
     """Ack, fail, release or extend a batch of received messages. All entries have the same `kind`, and each has its own
     result. `queue` is the queue that they were received from. Any client may settle a message, also after a change of
@@ -417,6 +419,10 @@ def settle(
         fields[550] = backoff
     if isolation is not None:
         fields[554] = isolation
+    if stream is not None:
+        fields[700] = stream
+    if credit is not None:
+        fields[46] = credit
     return records.SettleReply.decode((yield Request(Op.SETTLE, fields)).fields)
 
 

@@ -505,6 +505,8 @@ class Field:
     ALL_QUEUES: Final = 664
     ACCEPT_LOSS: Final = 665
     SECURITY: Final = 680
+    STREAM: Final = 700
+    AFTER_ATTEMPT: Final = 701
 
 
 class Limit:

@@ -1642,11 +1642,14 @@ class SettleResult:
 class SettleReply:
     results: list[SettleResult]
     """one for each entry, in the order of the request"""
+    credit: int
+    """the credit that was added to the subscription; absent = none"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
         return cls(
             results=[SettleResult.decode(item) for item in fields.get(86, [])],
+            credit=fields.get(46, 0),
         )
 
 

@@ -26,6 +26,7 @@ struct client {
     uint64_t first_message;
     uint64_t digest;
     uint32_t pushed; /* messages of subscriptions */
+    uint32_t credited; /* The credit that responses to settles have reported. */
     bool more;
 };
 
@@ -53,6 +54,8 @@ static void on_reply(void *ctx, const struct op_reply *reply)
         c->count = reply->subscribe.count;
         c->pushed += reply->subscribe.count;
         c->more = reply->subscribe.more;
+    } else if (c->status == HF_OK && reply->op == OP_SETTLE) {
+        c->credited += reply->settle.credit;
     } else if (c->status == HF_OK && reply->op == OP_SEND) {
         c->count = reply->send.count;
     } else if (c->status == HF_OK && reply->op == OP_NODE_STATUS) {

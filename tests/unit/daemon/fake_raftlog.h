@@ -27,6 +27,7 @@ struct fake_queue {
     bool purged;
     bool touched;
     bool prompt;
+    uint64_t behind_leases; /* Each ack makes one of these messages ready. */
     bool single; /* one consumer at a time */
     uint64_t leased;
     uint64_t active;
@@ -67,6 +68,8 @@ static struct {
     uint64_t next_id;
     uint32_t attempts_known; /* of the receives to come: they get one message again */
     uint8_t last_attempt;    /* its last byte */
+    bool attempt_took[256];  /* Which attempts took messages, by their last byte. */
+    int settle_status;       /* The next settle fails as a whole with this status. */
     bool filters_match_nothing;
     uint32_t take_max; /* messages that a receive finds together; 0 = all */
     uint32_t sweeps;   /* receives to come that only clear what was purged */
@@ -121,6 +124,7 @@ static struct machine_queue fake_describe(uint32_t place)
                                   .deleted = q->deleted,
                                   .purged = q->purged,
                                   .prompt = q->prompt,
+                                  .awaits_acks = q->behind_leases > 0,
                                   .ends_unused = q->unused_after_ms != 0,
                                   .single = q->single,
                                   .held = q->single && q->leased > 0,
@@ -857,6 +861,9 @@ static void fake_apply_receive(const struct op_receive *op, struct op_reply *rep
     if (op->attempt.data != NULL) {
         fake.last_attempt = op->attempt.data[op->attempt.len - 1];
     }
+    if (op->after_attempt.data != NULL && !fake.attempt_took[op->after_attempt.data[15]]) {
+        return;
+    }
     if (again) {
         fake.attempts_known--;
         messages[0] = (struct op_message){.id.low = 1,
@@ -896,6 +903,9 @@ static void fake_apply_receive(const struct op_receive *op, struct op_reply *rep
             n++;
         }
     }
+    if (op->attempt.data != NULL && n > 0) {
+        fake.attempt_took[fake.last_attempt] = true;
+    }
     reply->receive.messages = messages;
     reply->receive.count = n;
 }
@@ -925,6 +935,16 @@ static void fake_apply_settle(const struct op_settle *op, struct op_reply *reply
     static struct op_settle_result results[LIMIT_BATCH];
     struct fake_queue *q = fake_find(op->queue);
 
+    if (fake.settle_status != HF_OK) {
+        reply->error.status = fake.settle_status;
+        fake.settle_status = HF_OK;
+        return;
+    }
+    if (q != NULL && op->kind == SETTLE_ACK && q->behind_leases >= op->count) {
+        q->behind_leases -= op->count;
+        q->ready += op->count;
+        q->touched = true;
+    }
     fake.last_settle =
         *op; /* its slices are dead after the call: look at numbers only */
     fake.last_settle_count += op->count;

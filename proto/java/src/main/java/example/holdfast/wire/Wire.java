@@ -2581,6 +2581,16 @@ public final class Wire {
         public Isolation isolation() { return Isolation.of(isolation == null ? 0 : isolation); }
         public SettleRequest isolation(Isolation value) { isolation = value.number(); return this; }
 
+        byte[] stream;
+        /** With credit: names a subscription of this connection to queue, by the first 8 bytes of its attempt. */
+        public byte[] stream() { return stream == null ? new byte[0] : stream; }
+        public SettleRequest stream(byte[] value) { stream = value; return this; }
+
+        Long credit;
+        /** Credit for that subscription, which it may use only for deliveries that are logged after this request. */
+        public long credit() { return credit == null ? 0 : credit; }
+        public SettleRequest credit(long value) { credit = value; return this; }
+
         @Override public int operation() { return 23; }
         @Override public SettleReply newReply() { return new SettleReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2589,7 +2599,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, entries, kind, untouched, anyDelivery, backoff, isolation});
+            out.begin(new Object[] {queue, entries, kind, untouched, anyDelivery, backoff, isolation, stream,
+                credit});
             out.text(1, queue);
             out.records(2, entries);
             out.unsigned(23, kind);
@@ -2597,6 +2608,8 @@ public final class Wire {
             out.bool(248, anyDelivery);
             out.bool(550, backoff);
             out.unsigned(554, isolation);
+            out.bytes(700, stream);
+            out.unsigned(46, credit);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2608,6 +2621,8 @@ public final class Wire {
                 case 248 -> anyDelivery = in.bool();
                 case 550 -> backoff = in.bool();
                 case 554 -> isolation = in.unsigned();
+                case 700 -> stream = in.bytes();
+                case 46 -> credit = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -8926,14 +8941,21 @@ public final class Wire {
         public List<SettleResult> results() { return results == null ? List.of() : results; }
         public SettleReply results(List<SettleResult> value) { results = value; return this; }
 
+        Long credit;
+        /** The credit that was added to the subscription; absent = none. */
+        public long credit() { return credit == null ? 0 : credit; }
+        public SettleReply credit(long value) { credit = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {results});
+            out.begin(new Object[] {results, credit});
             out.records(86, results);
+            out.unsigned(46, credit);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
             switch (field) {
                 case 86 -> results = in.records(SettleResult::new);
+                case 46 -> credit = in.unsigned();
                 default -> in.skip();
             }
         }
