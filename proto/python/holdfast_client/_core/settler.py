@@ -1,9 +1,14 @@
-"""Gathers the settles of one queue that are ready together into shared requests."""
+"""Gathers the settles of one queue that are ready together into shared requests.
+
+A settle waits only for the end of the loop's turn, because its slot is idle until the response. Acks collect for longer
+only while prefetched messages keep every slot busy.
+"""
 
 import logging
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Sequence
 from functools import lru_cache, partial
+from typing import Protocol
 
 from .._error import HoldfastError, rejection
 from .._spec import Field, Limit, Op
@@ -11,11 +16,26 @@ from .._values import Fields
 from ..records import SettleKind
 from .call import Call, Done, Outcome, Reply, Request
 from .dispatcher import Dispatcher
+from .job import Job
 
 Flag = tuple[int, int]
 """A field that applies to all entries of a request, and its value."""
 
-ACK_REQUESTS = 2  # while this many are unanswered, further acks collect until they fill a request
+Item = tuple[Fields, Done, Job | None]
+"""An entry, its callback, and the job that it ends."""
+
+ACK_REQUESTS = 2  # while this many are unanswered, further acks may collect until they fill a request
+
+
+class Owner(Protocol):
+    def has_prefetched(self) -> bool:
+        """Whether messages are waiting for a slot."""
+
+    def offer_credit(self, settle: Fields, jobs: Sequence[Job | None]) -> int:
+        """Add credit to the fields of a request that ends these jobs, and return the amount."""
+
+    def settle_answered(self, offered: int, outcome: Outcome) -> None:
+        """The callbacks of all entries of a request have run."""
 
 
 @lru_cache(maxsize=1024)
@@ -25,10 +45,10 @@ def warn_once_of_dropped_results(queue: str) -> None:
     )
 
 
-def _fitting(items: list[tuple[Fields, Done]]) -> int:
+def _fitting(items: list[Item]) -> int:
     """How many of the first items fit into one request."""
     size = 0
-    for count, (entry, _) in enumerate(items[: Limit.BATCH]):
+    for count, (entry, _, _) in enumerate(items[: Limit.BATCH]):
         size += len(entry.get(Field.RESULT, b""))
         if size > Limit.BATCH_BYTES:
             return count
@@ -36,15 +56,15 @@ def _fitting(items: list[tuple[Fields, Done]]) -> int:
 
 
 class Settler:
-    def __init__(self, dispatcher: Dispatcher, queue: str, after_replies: Callable[[], None]) -> None:
-        self._dispatcher, self._queue, self._after_replies = dispatcher, queue, after_replies
-        self._waiting: defaultdict[tuple[int, Flag | None], list[tuple[Fields, Done]]] = defaultdict(list)
+    def __init__(self, dispatcher: Dispatcher, queue: str, owner: Owner) -> None:
+        self._dispatcher, self._queue, self._owner = dispatcher, queue, owner
+        self._waiting: defaultdict[tuple[int, Flag | None], list[Item]] = defaultdict(list)
         self._unanswered: Counter[int] = Counter()  # requests, by kind
         self._scheduled = False
 
-    def settle(self, kind: int, entry: Fields, done: Done, flag: Flag | None = None) -> None:
+    def settle(self, kind: int, entry: Fields, done: Done, flag: Flag | None = None, ends: Job | None = None) -> None:
         """`done` gets the result of this entry."""
-        self._waiting[kind, flag].append((entry, done))
+        self._waiting[kind, flag].append((entry, done, ends))
         self._schedule()
 
     def _schedule(self) -> None:
@@ -57,21 +77,24 @@ class Settler:
         for (kind, flag), items in list(self._waiting.items()):
             while items and not self._collects(kind, len(items)):
                 count = _fitting(items)
-                entries, callbacks = zip(*items[:count], strict=True)
+                entries, callbacks, jobs = zip(*items[:count], strict=True)
                 del items[:count]
                 fields: Fields = {Field.QUEUE: self._queue, Field.KIND: kind, Field.ENTRIES: entries}
                 if flag:
                     fields[flag[0]] = flag[1]
                 self._unanswered[kind] += 1
-                done = partial(self._answered, kind, callbacks)
+                done = partial(self._answered, kind, self._owner.offer_credit(fields, jobs), callbacks)
                 self._dispatcher.start(Call(Request(Op.SETTLE, fields), done, self._dispatcher.deadline()))
 
     def _collects(self, kind: int, count: int) -> bool:
-        return kind == SettleKind.ACK and self._unanswered[kind] >= ACK_REQUESTS and count < Limit.BATCH
+        if kind != SettleKind.ACK or self._unanswered[kind] < ACK_REQUESTS:
+            return False
+        return count < Limit.BATCH and self._owner.has_prefetched()
 
-    def _answered(self, kind: int, callbacks: tuple[Done, ...], outcome: Outcome) -> None:
+    def _answered(self, kind: int, offered: int, callbacks: tuple[Done, ...], outcome: Outcome) -> None:
         self._unanswered[kind] -= 1
-        self._schedule()
+        if any(self._waiting.values()):
+            self._schedule()
         if isinstance(outcome, HoldfastError):
             for done in callbacks:
                 done(outcome)
@@ -81,4 +104,4 @@ class Settler:
                     warn_once_of_dropped_results(self._queue)
                 status = result.get(Field.STATUS)
                 done(rejection(status, result) if status else Reply(result, outcome.cluster_ms, outcome.clock_offset))
-        self._after_replies()
+        self._owner.settle_answered(offered, outcome)

@@ -1,6 +1,10 @@
 """A stream of messages from one queue, which continues across failovers and errors.
 
 The stream also reports cancelled jobs. So a consumer without room subscribes too, with no credit.
+
+Credit goes to the node in a CREDIT request, or as an offer in a settle. An offer counts only when the settle's response
+reports it, which happens before any message uses it. The next stream begins only when no offer is open, so that it has
+the credit to get a lost delivery again.
 """
 
 import logging
@@ -21,8 +25,8 @@ log = logging.getLogger("holdfast")
 
 
 class Consumer(Protocol):
-    def room(self) -> int:
-        """How many more messages it can hold."""
+    def room(self, freed: int = 0) -> int:
+        """How many more messages it can hold, once `freed` of its places have become free."""
 
     def deliver(self, messages: list[Fields], reply: Reply) -> None:
         """Take messages, which use up room."""
@@ -52,6 +56,7 @@ class Subscription:
         self.on_missing: Callable[[], None] | None = None
         """Runs before each retry that is due to a deleted queue."""
         self._credit = 0  # given and not yet seen to be used
+        self._offered = 0  # credit in settles that have no response yet
         self._failures = 0
         self._needs_credit = not fields.get(Field.REPORT_CANCELS)
         # Each delivery is an attempt. Subscribing with the first unseen one brings back what was lost on the way.
@@ -60,14 +65,14 @@ class Subscription:
     @property
     def quiet(self) -> bool:
         """No message can arrive."""
-        return self._credit <= 0 and not self._ending
+        return self._credit <= 0 and not self._offered and not self._ending
 
     def refill(self) -> None:
         """Give credit for all of the consumer's room, subscribing first if necessary."""
         more = max(self._consumer.room() - self._credit, 0)
         if self._on_end or self._timer or not more and (self._call or self._needs_credit):
             return
-        if self._call is None:
+        if self._call is None and not self._offered:
             self._credit = more
             attempt = self._attempt_prefix + self._attempt.to_bytes(8)
             request = Request(Op.SUBSCRIBE, {**self._fields, Field.CREDIT: more, Field.ATTEMPT: attempt})
@@ -76,6 +81,23 @@ class Subscription:
         elif self._confirmed:
             self._credit += more
             self._tell(Op.CREDIT, {Field.CREDIT: more})
+
+    def offer(self, settle: Fields, places: int) -> int:
+        """Add credit to the fields of a settle that frees `places`. Pass the result to `close_offer` unless it is 0."""
+        credit = min(places, self._consumer.room(places) - self._credit)
+        if credit <= 0 or not self._confirmed or self._ending:
+            return 0
+        self._offered += credit
+        settle[Field.STREAM], settle[Field.CREDIT] = self._attempt_prefix, credit
+        return credit
+
+    def close_offer(self, offered: int, outcome: Outcome) -> None:
+        """Call this when the consumer has dropped the settled messages, and before the next `refill`."""
+        self._offered -= offered
+        if isinstance(outcome, Reply):
+            self._credit += outcome.fields.get(Field.CREDIT, 0)
+        elif outcome.category == "unknown":
+            self._end_stream()  # The node may have added the credit, so only a new stream has a known amount.
 
     def stop(self, on_end: Callable[[], None]) -> None:
         """End the stream. Messages may still be delivered until `on_end` runs."""
@@ -88,7 +110,7 @@ class Subscription:
 
     def interrupt(self) -> None:
         """Take back the unused credit. A later `refill` subscribes again."""
-        if self._credit > 0:
+        if self._credit > 0 or self._offered:
             self._end_stream()
 
     def _end_stream(self) -> None:

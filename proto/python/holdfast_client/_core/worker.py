@@ -1,13 +1,14 @@
 """A worker: starts handlers, renews their leases, settles their outcomes, and stops gracefully.
 
-A job keeps its place from its delivery until its settle is answered. Only then does its credit go back to the node.
+A job keeps its place from its delivery until its settle is answered. The settle carries the credit for that place, so
+the node leases the next message in the same commit, and delivers it right after the response.
 A job that waits behind another of its run takes no place, so that free slots are filled from other groups.
 """
 
 import logging
 import math
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Protocol
 
@@ -75,7 +76,7 @@ class Worker:
         self._host, self._policy, self._executor = dispatcher.host, policy, executor
         fields = {**policy.subscription, Field.REPORT_CANCELS: policy.interruptible or None}
         self._subscription = Subscription(dispatcher, fields, self)
-        self._settler = Settler(dispatcher, policy.queue, self.advance)
+        self._settler = Settler(dispatcher, policy.queue, self)
         self._jobs: dict[bytes, Job] = {}  # by receipt
         self._startable: deque[Job] = deque()
         self._running = self._followers = 0
@@ -141,8 +142,8 @@ class Worker:
 
     # The subscription calls these six.
 
-    def room(self) -> int:
-        policy, held = self._policy, len(self._jobs)
+    def room(self, freed: int = 0) -> int:
+        policy, held = self._policy, len(self._jobs) - freed
         capacity = policy.concurrency if self._subscription.rate_limited else policy.capacity
         room = min(capacity - held + self._followers, MOST_HELD * capacity - held)
         if self._isolation.one_at_a_time:
@@ -201,6 +202,22 @@ class Worker:
             for timer in filter(None, (self._lease_timer, self._stop_timer)):
                 timer.cancel()
             self._executor.ended(self._error)
+
+    # The settler calls these three.
+
+    def has_prefetched(self) -> bool:
+        return self._running + len(self._startable) > self._policy.concurrency
+
+    def offer_credit(self, settle: Fields, jobs: Sequence[Job | None]) -> int:
+        if self._isolation.one_at_a_time:
+            return 0
+        places = sum(1 for job in jobs if job and job.follower is None)  # A follower takes the place of its job.
+        return self._subscription.offer(settle, places)
+
+    def settle_answered(self, offered: int, outcome: Outcome) -> None:
+        if offered:
+            self._subscription.close_offer(offered, outcome)
+        self.advance()
 
     # The isolation calls these four.
 
@@ -303,7 +320,9 @@ class Worker:
         flag = (Field.UNTOUCHED, True) if untouched else None
         if kind == SettleKind.ACK and not self._policy.interruptible:
             flag = Field.ANY_DELIVERY, True
-        self._settler.settle(kind, {Field.RECEIPT: job.fields[Field.RECEIPT], **entry}, answered, flag)
+        # An untouched release may need a second request, so it is not certain to free a place.
+        ends = None if untouched or job.follows else job
+        self._settler.settle(kind, {Field.RECEIPT: job.fields[Field.RECEIPT], **entry}, answered, flag, ends)
 
     def _settled(self, job: Job, outcome: Outcome | None) -> None:
         self._drop(job)

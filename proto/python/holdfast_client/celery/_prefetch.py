@@ -2,20 +2,24 @@
 
 Each stream has its own credit, so only a channel with one queue uses a stream. Several queues are read by receives that
 name them in order of preference. If one receive cannot name them all, the parts are tried in turn, and wait together
-only when all are empty.
+only when all are empty. The receive for the places that a settle frees is sent right behind that settle, so that the
+two share a commit.
 """
 
 import logging
 import os
+from collections.abc import Sequence
 from functools import partial
 from itertools import groupby
 from typing import TYPE_CHECKING
 
 from .._core.call import Call, Outcome, Reply, Request, backoff, ignore
 from .._core.engine import Engine
+from .._core.job import Job
 from .._core.worker import Worker
 from .._error import HoldfastError
 from .._spec import Field, Limit, Op
+from .._values import Fields
 from ..errors import QueueNotFound
 
 if TYPE_CHECKING:
@@ -57,13 +61,18 @@ class Prefetch:
             feed.worker.advance()
         self.refill()
 
-    def credit(self, feed: "Feed") -> int:
-        return min(self._room(), Limit.CREDIT) if self._feeds == [feed] else 0
+    def credit(self, feed: "Feed", freed: int) -> int:
+        return min(self._room() + freed, Limit.CREDIT) if self._feeds == [feed] else 0
 
-    def refill(self) -> None:
+    def follow_settle(self, places: int) -> None:
+        """A settle that frees `places` is about to be sent. If it fails, `_deliver` releases what does not fit."""
+        if places and len(self._feeds) > 1:
+            self._dispatcher.host.soon(partial(self.refill, places))
+
+    def refill(self, freed: int = 0) -> None:
         while self._leaving and not self._calls:
             self._leaving.pop().worker.stop()
-        if len(self._feeds) < 2 or self._calls or self._pausing or (room := self._room()) <= 0:
+        if len(self._feeds) < 2 or self._calls or self._pausing or (room := self._room() + freed) <= 0:
             return
         parts = [self._feeds[at : at + RECEIVE_QUEUES] for at in range(0, len(self._feeds), RECEIVE_QUEUES)]
         wait = WAIT_MS if len(parts) == 1 or self._empty_parts >= len(parts) else 0
@@ -126,8 +135,15 @@ class PrefetchWorker(Worker):
         super().__init__(feed.io.engine, feed.policy, feed)
         self._feed = feed
 
-    def room(self) -> int:
-        return self._feed.prefetch.credit(self._feed)
+    def room(self, freed: int = 0) -> int:
+        return self._feed.prefetch.credit(self._feed, freed)
+
+    def has_prefetched(self) -> bool:
+        return False  # Only Celery knows whether a slot is idle.
+
+    def offer_credit(self, settle: Fields, jobs: Sequence[Job | None]) -> int:
+        self._feed.prefetch.follow_settle(sum(1 for job in jobs if job))
+        return super().offer_credit(settle, jobs)
 
     def advance(self) -> None:
         super().advance()
