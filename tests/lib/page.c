@@ -4,7 +4,6 @@
 #include "proto/check.h"
 #include "tests/lib/test.h"
 
-#include <errno.h>
 #include <stdbool.h>
 
 static char *read_all(const char *path)
@@ -133,16 +132,20 @@ void page_table(struct page *p, const char *line, const char *rows, const char *
 
         describe(first, rows, wrong, sizeof wrong);
         fail_msg("the table of %s behind the line %s\n%s"
-                 "The rows come from %s. To write them: HOLDFAST_WRITE_DOCS=1 %s",
-                 p->name, line, wrong, source, program_invocation_name);
+                 "The rows come from %s. To write them: tests/regenerate",
+                 p->name, line, wrong, source);
     }
 }
 
-void page_whole(const struct page *p, const char *text, const char *command)
+void page_whole(struct page *p, const char *text)
 {
     const char *is = p->text;
     unsigned line = 1;
 
+    if (getenv("HOLDFAST_WRITE_DOCS") != NULL) {
+        replace(p, p->text, strlen(p->text), text);
+        return;
+    }
     while (*is != '\0' && *is == *text) {
         line += *is == '\n';
         is++;
@@ -155,9 +158,9 @@ void page_whole(const struct page *p, const char *text, const char *command)
         is--;
         text--;
     }
-    fail_msg("line %u of %s is\n%.*s\nand must be\n%.*s\nTo write the page: %s", line,
-             p->name, (int)strcspn(is, "\n"), is, (int)strcspn(text, "\n"), text,
-             command);
+    fail_msg("line %u of %s is\n%.*s\nand must be\n%.*s\n"
+             "To write the page: tests/regenerate",
+             line, p->name, (int)strcspn(is, "\n"), is, (int)strcspn(text, "\n"), text);
 }
 
 void page_metrics(const char *root, const char *heading, const char *exposition,

@@ -1,8 +1,8 @@
 /* page.h: pages of docs/ whose tables are written from the code.
  *
  * A test says which rows a table must have. It fails when the page has others: with the
- * first row that differs, and with the command that repairs the page. That command is
- * the test itself with HOLDFAST_WRITE_DOCS=1: then rows are written, not compared.
+ * first row that differs. tests/regenerate repairs the page: it runs each unit test that
+ * includes this file with HOLDFAST_WRITE_DOCS=1, and then rows are written, not compared.
  * People write the rest of a page, also the headings of its tables. */
 #ifndef HF_TESTS_PAGE_H
 #define HF_TESTS_PAGE_H
@@ -31,7 +31,7 @@ void page_table(struct page *p, const char *line, const char *rows, const char *
 void page_metrics(const char *root, const char *heading, const char *exposition,
                   const char *source);
 
-/* The whole page is this text, and `command` writes it. */
-void page_whole(const struct page *p, const char *text, const char *command);
+/* The whole page is this text. */
+void page_whole(struct page *p, const char *text);
 
 #endif

@@ -47,7 +47,7 @@ def run(root: Path, check: bool, numbers: bool) -> int:
     stale = stale_files(root, outputs(root, spec))
     if check and stale:
         print(f"These files do not match proto/spec: {', '.join(stale)}", file=sys.stderr)
-        print(f"To rewrite them, run: {COMMAND}", file=sys.stderr)
+        print("To rewrite them and all other derived files, run: tests/regenerate", file=sys.stderr)
         return 1
     for path, content in stale.items():
         (root / path).write_text(content, encoding="utf-8")

@@ -957,7 +957,7 @@ static size_t read_seed(const char *kind, unsigned op, uint8_t *bytes, size_t ma
     }
     file = fopen(path, "rb");
     if (file == NULL) {
-        fail_msg("%s is not there: build/make_seeds tests/fuzz/corpus makes it", path);
+        fail_msg("%s is not there: tests/regenerate makes it", path);
         return 0;
     }
     len = fread(bytes, 1, max, file);

@@ -174,7 +174,7 @@ class Generator(unittest.TestCase):
             self.assertEqual(code, 1)
             self.assertIn("proto/status.gen.h, proto/holdfast.h, docs/protocol.md", said)
             self.assertIn("proto/python/holdfast_client/errors.py", said)
-            self.assertIn("run: proto/spec/generate", said)
+            self.assertIn("run: tests/regenerate", said)
         self.assertEqual(self.generate()[0], 0)
         self.assertEqual(self.generate("--check"), (0, ""))
         self.assertIn("HF_E_PROBE_STATUS = -63\n", (self.root / "proto/holdfast.h").read_text())

@@ -358,7 +358,7 @@ static void page_is_what_the_table_says(void **state)
     tool_write_markdown(out);
     fclose(out);
     page_open(&page, HOLDFAST_SOURCE, "docs/cli.md");
-    page_whole(&page, written, "build/holdfast help markdown >docs/cli.md");
+    page_whole(&page, written);
     page_close(&page);
     free(written);
 }
