@@ -1,5 +1,5 @@
 # Each folder of tests has its own label, so that `ctest -L unit` runs one layer.
-# A test with the label full runs only with tests/run --all, one with the label slow only with --long.
+# Other labels say which tiers of tests/run have a test: see README.md.
 # unit/<subject>/test_<module>.c is one cmocka binary per module.
 file(GLOB TEST_LIB_SOURCES CONFIGURE_DEPENDS lib/*.c)
 add_library(testlib STATIC ${TEST_LIB_SOURCES})
@@ -56,7 +56,8 @@ foreach(source ${UNIT_SOURCES})
     add_unit_test(${name} ${source})
 endforeach()
 # These repeat a few requests very often.
-set_property(TEST test_attempt test_many_queues APPEND PROPERTY LABELS unsanitized)
+set_property(TEST test_attempt test_many_queues test_replica APPEND PROPERTY LABELS unsanitized)
+set_property(TEST test_attempt APPEND PROPERTY LABELS full)
 target_link_libraries(test_where PRIVATE message_model)
 target_link_libraries(test_saved_text PRIVATE daemon)
 foreach(name test_memory test_client test_client_consumer) # they fail allocations one by one

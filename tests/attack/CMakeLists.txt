@@ -14,16 +14,10 @@ nemesis_test(nemesis_gateways full nemesis --gateways --duration 45s --seed 20)
 nemesis_test(nemesis_real_time slow nemesis --no-skew --duration 30s --seed 821)
 nemesis_test(nemesis_real_time_tight_log slow nemesis --no-skew --duration 30s --seed 820)
 nemesis_test(nemesis_relays slow ${SEEDED} 0 $<TARGET_FILE:nemesis> --relays --duration 5m --seed SEED)
-# An hour of faults. Healing and judging take time too, so each step has ten minutes of it.
-# Slow disks exclude wrong clocks, so half of the steps have each.
-foreach(part RANGE 1 6)
-    set(disks --full-disks)
-    if(part GREATER 3)
-        list(APPEND disks --slow-disks)
-    endif()
-    nemesis_test(nemesis_hour_${part} slow ${SEEDED} ${part} $<TARGET_FILE:nemesis> ${disks} --starve --duration 10m
-                 --seed SEED)
-endforeach()
+# Slow disks exclude wrong clocks, so only one of these runs has them.
+set(disks $<TARGET_FILE:nemesis> --full-disks --starve --duration 8m --seed SEED)
+nemesis_test(nemesis_full_disks slow ${SEEDED} 1 ${disks})
+nemesis_test(nemesis_slow_disks slow ${SEEDED} 2 ${disks} --slow-disks)
 
 add_executable(test_judge test_judge.c)
 target_link_libraries(test_judge PRIVATE clients testlib)

@@ -12,12 +12,13 @@ endfunction()
 
 add_check(layers ${CMAKE_SOURCE_DIR}/tests/layers.sh)
 add_check(docs ${CMAKE_CURRENT_SOURCE_DIR}/docs.sh $<TARGET_FILE:holdfastd>)
-add_check(new_files ${CMAKE_CURRENT_SOURCE_DIR}/new_files.sh --analyze-changed)
+add_check(new_files ${CMAKE_CURRENT_SOURCE_DIR}/new_files.sh --quick)
+add_check(new_files_analyzed ${CMAKE_CURRENT_SOURCE_DIR}/new_files.sh --analyze-changed)
 add_check(new_files_long ${CMAKE_CURRENT_SOURCE_DIR}/new_files.sh)
 # Only the product: the tests would double the time.
 add_check(clang ${CMAKE_CURRENT_SOURCE_DIR}/clang.py proto raftlog broker deploy docs)
 add_check(scripts ${CMAKE_CURRENT_SOURCE_DIR}/scripts.sh)
-set_property(TEST check_new_files_long check_clang APPEND PROPERTY LABELS slow)
+set_property(TEST check_new_files_analyzed check_new_files_long check_clang APPEND PROPERTY LABELS slow)
 # Also the programs that no test runs, such as the benchmarks.
 add_layer_test(checks check_build "${CMAKE_COMMAND};--build;${CMAKE_BINARY_DIR}" slow)
 set_tests_properties(check_build PROPERTIES RUN_SERIAL ON)

@@ -9,15 +9,18 @@
 # clang-format 14 and 19 (Debian 12 and 13) agree but for two things: a macro that is a list in braces, and an operator
 # behind a cast. Write those otherwise, or put them between /* clang-format off */ and /* clang-format on */.
 #
-# usage: tests/checks/new_files.sh [--analyze-changed] [ROOT]
+# usage: tests/checks/new_files.sh [--analyze-changed | --quick] [ROOT]
 #
 # --analyze-changed runs the static analyzer, which takes most of the time, only on files that have changed since the last
-# release. The other checks always run on every new file. Needs a configured build folder: build, or $BUILD.
+# release. The other checks run on every new file. --quick leaves the analyzer out, and runs the other checks of
+# clang-tidy only on the changed files. Needs a configured build folder: build, or $BUILD.
 set -euo pipefail
 home=$(cd "$(dirname "$0")/../.." && pwd)
 build=$(realpath "${BUILD:-$home/build}")
-release=""
-[ "${1:-}" != --analyze-changed ] || { release=$(awk 'END { print $2 }' "$home/tests/upgrade/releases"); shift; }
+release="" mode=""
+case ${1:-} in
+    --analyze-changed|--quick) mode=$1 release=$(awk 'END { print $2 }' "$home/tests/upgrade/releases"); shift ;;
+esac
 cd "${1:-$home}"
 
 bad=0
@@ -43,7 +46,12 @@ fi
 analyzed=("${new[@]}")
 if [ -n "$release" ] && changed=$(git diff --name-only "$release" -- && git ls-files --others -- '*.[ch]'); then
     mapfile -t analyzed < <(printf '%s\n' "${new[@]}" | grep -xF "$changed")
-    found=$(printf '%s\n' "${new[@]}" | { grep -vxF "$changed" || true; } | xargs -r -n 40 -P "$(nproc)" \
+    mapfile -t tidied < <(printf '%s\n' "${new[@]}" | grep -vxF "$changed")
+    if [ "$mode" = --quick ]; then
+        tidied=("${analyzed[@]}")
+        analyzed=()
+    fi
+    found=$(printf '%s\n' "${tidied[@]}" | xargs -r -n 40 -P "$(nproc)" \
         clang-tidy -p "$build" --quiet --extra-arg=-w --checks='-clang-analyzer-*' --warnings-as-errors='*' 2>&1) ||
         refuse "$found"
 fi

@@ -30,4 +30,7 @@ git init -q && git add . && git -c user.name=test -c user.email=test@example.com
 printf 'int a(int *p)\n{\n    return p == 0 ? *p : 0;\n}\n' >proto/a.c
 said=$(BUILD=${BUILD:-$OLDPWD/build} tests/checks/new_files.sh --analyze-changed 2>&1) || true
 [[ $said == *infinite-loop*core.NullDereference* ]] || { echo "--analyze-changed misses a mistake: $said" >&2; rc=1; }
+cp proto/b.c proto/a.c
+said=$(BUILD=${BUILD:-$OLDPWD/build} tests/checks/new_files.sh --quick 2>&1) || true
+[[ $said == *a.c*infinite-loop* ]] || { echo "--quick misses a mistake: $said" >&2; rc=1; }
 exit $rc

@@ -1,6 +1,9 @@
 foreach(language python go js java)
     add_cluster_test(${language}_package ${CMAKE_CURRENT_SOURCE_DIR}/${language}/check)
 endforeach()
+foreach(language go java)
+    add_cluster_test(${language}_package_long ${CMAKE_CURRENT_SOURCE_DIR}/${language}/check slow HOLDFAST_LONG=1)
+endforeach()
 
 # Python 3.13 checks certificates strictly. Where it is missing, test_tls.py sets the same flags.
 execute_process(COMMAND ${CMAKE_COMMAND} -E env PYENV_VERSION=3.13 python3.13 -c "import sys; print(sys.executable)"
@@ -22,7 +25,7 @@ add_cluster_test(application_django "${frameworks};-m;application;-k;wagtail or 
 
 # The examples of docs/applications.md.
 set(application ${CMAKE_CURRENT_SOURCE_DIR}/applications/check)
-add_cluster_test(application_fastapi "${application};fastapi")
+add_cluster_test(application_fastapi "${application};fastapi" slow)
 add_cluster_test(application_spring_boot "${application};spring-boot" slow)
 add_cluster_test(application_nestjs "${application};nestjs" slow)
 
@@ -53,6 +56,14 @@ foreach(driver ${drivers})
         add_cluster_test(clients_${driver}_long "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver}" slow HOLDFAST_LONG=1)
     endif()
 endforeach()
+
+# Both interfaces of the Python client share one core, so CI runs only cases in which they differ for the second.
+set_property(TEST clients_asyncio APPEND PROPERTY LABELS slow)
+set(cases fields_of_a_send typed_errors transaction tls leader_killed cancelled_after_the_write outcomes long_job
+    never_more_than_concurrency give_up_after handler_that_exits revoked_lease_cancels_the_handler stop_when_busy
+    stop_past_the_grace_period sigterm serve_stops_all_its_queues_on_sigterm suspect_runs_alone trace_context
+    cancel_reaches_a_handler_without_a_renewal final_job_runs_once_after_all_parts)
+add_cluster_test(clients_asyncio_short "${CMAKE_CURRENT_SOURCE_DIR}/run;asyncio;${cases}")
 
 set(run_c ${CMAKE_CURRENT_SOURCE_DIR}/run c)
 set(other_host unshare -rn sh -c "ip link set lo up && ip address add 192.0.2.1 dev lo && exec \"$@\"" sh)

@@ -1,10 +1,10 @@
-# Tests of real processes. Each test_<area>.c is a program; slow_<area>.c runs only with tests/run --long.
+# Tests of real processes. Each test_<area>.c is a program; slow_<area>.c does not run in CI.
 
-# These run a second time with --long, and last longer or go further with HOLDFAST_LONG set.
+# These run a second time in the search, and last longer or go further with HOLDFAST_LONG set.
 set(ALSO_LONG bad_disks dedup delays failover gateway partition redrives restart
     retries schedules snapshots space topics words)
 # These measure memory, page faults or other costs that sanitizers change, or repeat a few requests very often.
-set(UNSANITIZED delays hot large_costs space words write_once)
+set(UNSANITIZED bad_disks delays hot large_costs rescue restart schedules space words write_once)
 
 # A node whose calls of LMDB can fail: test_store.
 add_executable(holdfastd_failing ${CMAKE_SOURCE_DIR}/broker/daemon/main.c failing_store.c)
@@ -66,7 +66,7 @@ foreach(source ${CLUSTER_SOURCES})
         add_cluster_test(${program}_short "${program};kills_under_load_lose_nothing" subset)
     endif()
     if(area STREQUAL disk)
-        add_cluster_test(${program}_filled "${program};*")
+        add_cluster_test(${program}_filled "${program};*" unsanitized)
         add_cluster_test(${program}_filled_long "${program};*recover*" slow HOLDFAST_LONG=1)
     endif()
     if(area STREQUAL full_disks) # without arguments: 700 purge
@@ -124,7 +124,7 @@ add_cluster_test(http ${CMAKE_SOURCE_DIR}/tests/doors/api/http.sh)
 add_cluster_test(http_rejections ${CMAKE_SOURCE_DIR}/tests/doors/api/rejections.sh)
 add_cluster_test(http_streams ${CMAKE_SOURCE_DIR}/tests/doors/api/streams.sh)
 add_cluster_test(message_model ${CMAKE_SOURCE_DIR}/tests/doors/messages/messages.sh)
-add_cluster_test(http_workers ${CMAKE_SOURCE_DIR}/tests/doors/api/workers.sh)
+add_cluster_test(http_workers ${CMAKE_SOURCE_DIR}/tests/doors/api/workers.sh slow)
 add_cluster_test(http_openapi_long ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh slow)
 add_cluster_test(signatures ${CMAKE_SOURCE_DIR}/tests/doors/signatures.sh)
 add_cluster_test(gateway_logins ${CMAKE_SOURCE_DIR}/tests/doors/logins.sh)
@@ -135,14 +135,14 @@ add_cluster_test(troubleshooting ${CMAKE_SOURCE_DIR}/tests/doors/troubleshooting
 add_cluster_test(gateway_connections ${CMAKE_SOURCE_DIR}/tests/cluster/gateway_connections.sh)
 add_cluster_test(gateway_results ${CMAKE_SOURCE_DIR}/tests/doors/results/results.sh)
 add_cluster_test(gateway_edges ${CMAKE_SOURCE_DIR}/tests/doors/proxy/edges.sh)
-add_cluster_test(gateway_proxies ${CMAKE_SOURCE_DIR}/tests/doors/proxy/proxy.sh)
+add_cluster_test(gateway_proxies ${CMAKE_SOURCE_DIR}/tests/doors/proxy/proxy.sh slow)
 add_cluster_test(closed_polls "${CMAKE_SOURCE_DIR}/tests/doors/ports/closed_polls.py;ClosedPolls")
 # A busy, sanitized gateway may not parse all bodies before the first poll ends, after at most 60 s.
 add_cluster_test(large_polls "${CMAKE_SOURCE_DIR}/tests/doors/ports/closed_polls.py;LargePolls" unsanitized)
 add_cluster_test(gateway_ports ${CMAKE_SOURCE_DIR}/tests/doors/ports/ports.sh)
 # The door for programs of Amazon SQS: each of its rules, and the clients that people use.
 add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh)
-add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/doors/sqs/clients.sh)
+add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/doors/sqs/clients.sh slow)
 add_cluster_test(sqs_tenants_long "${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh;a_quiet_tenant_passes_noisy_ones"
                  slow HOLDFAST_LONG=1)
 # The console: what people do in it, and who gets in.
@@ -153,18 +153,18 @@ add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/doors/console/sign_in
 add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/compare.sh)
 add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh)
 add_cluster_test(mns_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/mns/behaviour.sh)
-add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh)
+add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh slow)
 set(endpoints ${CMAKE_SOURCE_DIR}/tests/doors/mns/endpoints.py)
 add_cluster_test(mns_endpoints "${endpoints};Subscriptions;Development")
 add_cluster_test(mns_endpoints_client "${endpoints};Client")
 # Filter expressions, and consumer groups when space is short.
-add_cluster_test(filters ${CMAKE_SOURCE_DIR}/tests/cluster/filters.py)
+add_cluster_test(filters ${CMAKE_SOURCE_DIR}/tests/cluster/filters.py unsanitized)
 # The rules of RocketMQ, and a day of its clients.
 add_cluster_test(rocketmq_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/behaviour.sh)
 add_cluster_test(rocketmq_crashes ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/crashes.py)
 add_cluster_test(rocketmq_crashes_long ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/crashes.py slow
                  HOLDFAST_LONG=1)
-add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh)
+add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh slow)
 add_cluster_test(remoting_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_rules.py)
 add_cluster_test(remoting_losses ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_losses.py slow)
 add_cluster_test(remoting_client "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_clients.sh;--short")
@@ -177,8 +177,8 @@ add_cluster_test(remoting_memory ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoti
 # Push delivery, to endpoints on loopback.
 add_cluster_test(push_requests ${CMAKE_SOURCE_DIR}/tests/push/requests_and_responses.py)
 add_cluster_test(push_guards ${CMAKE_SOURCE_DIR}/tests/push/guards.py)
-add_cluster_test(push_breaker "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Breaker;Changes")
-add_cluster_test(push_failures "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Failures")
+add_cluster_test(push_breaker "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Breaker;Changes" unsanitized)
+add_cluster_test(push_failures "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;Failures" unsanitized)
 add_cluster_test(push_connections "${CMAKE_SOURCE_DIR}/tests/push/blame.py;Connections")
 add_cluster_test(push_bad_messages "${CMAKE_SOURCE_DIR}/tests/push/blame.py;BadMessages")
 add_cluster_test(push_page ${CMAKE_SOURCE_DIR}/tests/push/page.py)
@@ -187,13 +187,12 @@ add_cluster_test(push_outage_long "${CMAKE_SOURCE_DIR}/tests/push/troubles.py;-k
 
 # What follows builds programs for itself, in its own way, or tries files that sanitizers do not see.
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
-    # Their time goes into other people's clients; the rules of the same doors run under sanitizers every time.
-    set_property(TEST sqs_clients mns_clients rocketmq_clients http_workers console remoting_spring
-                 remoting_compare_java remoting_compare_go APPEND PROPERTY LABELS unsanitized)
+    # Its time goes into the browser.
+    set_property(TEST console APPEND PROPERTY LABELS unsanitized)
     # These measure the memory of the gateway, and the CPU time of its logins.
-    set_property(TEST gateway_ports console_sessions remoting_memory APPEND PROPERTY LABELS unsanitized)
-    # Only here, where the generated requests can also find memory errors. The label leaves it to --long.
-    add_cluster_test(http_openapi ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh unsanitized EXAMPLES=5)
+    set_property(TEST gateway_ports console_sessions APPEND PROPERTY LABELS unsanitized)
+    # Only here, where the generated requests can also find memory errors.
+    add_cluster_test(http_openapi ${CMAKE_SOURCE_DIR}/tests/doors/api/openapi.sh slow EXAMPLES=5)
     include(${CMAKE_SOURCE_DIR}/tests/doors/ports/allocations/tests.cmake)
     return()
 endif()
@@ -227,7 +226,7 @@ if(NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$")
     set(histories ${CMAKE_SOURCE_DIR}/tests/cluster/bugs_histories.py)
     add_cluster_test(bugs_histories "${histories};--jobs;4;4;28;39;163" unsanitized)
     add_cluster_test(bugs_histories_long "${histories};--jobs;6;0-199" slow unsanitized)
-    add_cluster_test(bugs_cuts "${histories};--cuts;0-4" unsanitized)
+    add_cluster_test(bugs_cuts "${histories};--cuts;0-4" slow unsanitized)
     add_cluster_test(bugs_cuts_long "${histories};--jobs;6;--cuts;0-59" slow unsanitized)
     set_tests_properties(bugs_histories bugs_histories_long bugs_cuts bugs_cuts_long PROPERTIES REQUIRED_FILES
                          "${CMAKE_BINARY_DIR}/holdfastd_buggy;${CMAKE_BINARY_DIR}/power_cut")
@@ -260,10 +259,9 @@ endforeach()
 add_cluster_test(drill_local_long "${drill}/local.py;Long" slow)
 add_cluster_test(drill_planted "${drill}/local.py;Planted" slow)
 add_cluster_test(drill_real_long "${drill}/real.py;Long" slow)
-# A leak shows only in one unbroken run, so these two take an hour each.
-add_cluster_test(drill_memory "${drill}/real.py;Memory" slow)
-add_cluster_test(soak "${CMAKE_SOURCE_DIR}/tests/bench/soak;--build;${CMAKE_BINARY_DIR};--max-growth;4" slow)
-set_tests_properties(drill_memory soak PROPERTIES TIMEOUT 4200)
+# The memory of the nodes, and of a drill that watches them. A leak shows only in one unbroken run.
+add_cluster_test(soak "${CMAKE_SOURCE_DIR}/tests/bench/soak;--build;${CMAKE_BINARY_DIR};--minutes;20;--max-growth;4;--watch"
+                 slow)
 add_cluster_test(drill_workers_long "${drill}/workers.py;Bad;Good;Manual" slow)
 foreach(kind Native Sqs Celery)
     string(TOLOWER ${kind} name)

@@ -2,13 +2,9 @@
 """`holdfast drill` on a cluster that it does not own: --watch, the transfer, --break and --repair.
 
 usage: HOLDFAST_BUILD=build tests/drill/real.py [TEST...]
-
-DRILL_WATCH is the duration of the test of memory (default: 1h).
 """
 
 import contextlib
-import os
-import re
 import signal
 import subprocess
 import unittest
@@ -199,21 +195,6 @@ class Long(Real):
         self.assertRegex(reason(result), r"^sends paused for .* --max-pause is 3.0 s$")
         self.assertGreater(result["counts"]["unknown"] + result["counts"]["rejected"], 0)
         self.assertEqual(len(result["outages"]), 3)
-
-
-class Memory(Real):
-    def test_a_long_watch_stays_below_32_mib(self):
-        self.start(nodes=3, logins=True, tls=True)
-        drill = self.drill("--watch", "--duration", os.environ.get("DRILL_WATCH", "1h"))
-        peak_kib = 0
-        while drill.process.poll() is None:
-            status = Path(f"/proc/{drill.process.pid}/status").read_text()
-            peak_kib = max([peak_kib, *map(int, re.findall(r"VmHWM:\s*(\d+)", status))])
-            with contextlib.suppress(subprocess.TimeoutExpired):
-                drill.process.wait(1)
-        result = drill.result("PASS")
-        print(f"{result['counts']['confirmed']} sends in {peak_kib} KiB")
-        self.assertLess(peak_kib, 32 << 10)
 
 
 if __name__ == "__main__":

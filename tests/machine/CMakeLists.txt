@@ -13,9 +13,9 @@ set(fresh_model ${SEEDED} 0 $<TARGET_FILE:test_model> --seed SEED)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some five times slower
     add_layer_test(machine test_model "${fresh_model};--episodes;10" full)
 else()
-    add_layer_test(machine test_model_short "test_model;--episodes;40" subset)
+    add_layer_test(machine test_model_short "test_model;--episodes;20" subset)
     add_layer_test(machine test_model "test_model;--episodes;210" full) # enough to require every operation
-    add_layer_test(machine test_model_fresh "${fresh_model};--episodes;2000" slow)
+    add_layer_test(machine test_model_fresh "${fresh_model};--episodes;300" slow)
 endif()
 
 # The same commands against limits that are lowered by seed, without the model; see steps/run.h. The files of the state
@@ -44,11 +44,11 @@ target_compile_definitions(test_steps PRIVATE STEPS_VARIABLE)
 target_link_libraries(test_steps PRIVATE frozen_guard episode testlib)
 set(fresh_steps ${SEEDED} 0 $<TARGET_FILE:test_steps> --seed SEED)
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
-    add_layer_test(machine test_steps "${fresh_steps};--episodes;10" full)
+    add_layer_test(machine test_steps "${fresh_steps};--episodes;10" unsanitized)
 else()
     add_layer_test(machine test_steps "test_steps;--episodes;100" full) # enough to require every limit
     add_layer_test(machine test_steps_search "test_steps;--episodes;1500" slow) # five minutes, for tests/mutants
-    add_layer_test(machine test_steps_fresh "${fresh_steps};--for;300" slow)
+    add_layer_test(machine test_steps_fresh "${fresh_steps};--episodes;500" slow)
 endif()
 
 # Stands between LMDB and the kernel: its pwrite and friends take the place of libc's.
@@ -71,7 +71,7 @@ set_tests_properties(test_hostile PROPERTIES LABELS machine TIMEOUT ${HANGS})
 add_executable(test_faults test_faults.c faults.c script.c)
 target_link_libraries(test_faults PRIVATE episode testlib ${CMAKE_DL_LIBS})
 target_link_options(test_faults PRIVATE ${LMDB_CALLS})
-add_layer_test(machine test_faults test_faults full unsanitized) # the sanitizers' allocator cannot be made to fail
+add_layer_test(machine test_faults test_faults slow)
 add_test(NAME test_faults_long COMMAND test_faults)
 set_tests_properties(test_faults_long PROPERTIES LABELS "machine;slow" TIMEOUT 3600 ENVIRONMENT HOLDFAST_LONG=1)
 

@@ -11,7 +11,7 @@ class Cost(NamedTuple):
     cpu: float
 
 
-STEP_SECONDS = 15 * 60  # the limit of a step of --long
+STEP_SECONDS = 15 * 60  # what a slow step should take at most
 UNKNOWN = Cost(wall=30, cpu=10)
 
 

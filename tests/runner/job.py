@@ -41,6 +41,7 @@ class Job:
     alone: bool = False
     lock: str = ""  # jobs with the same lock do not overlap
     reports: str = ""  # pattern of the programs whose sanitizer reports fail the job, whatever its exit code
+    seed: str = ""  # for the test's random choices; see tests/lib/seeded
     after: list["Job"] = field(default_factory=list)
 
 
@@ -71,7 +72,7 @@ def start(job: Job, folder: Path) -> int:
 
 
 def environment_of(job: Job, folder: Path) -> dict[str, str]:
-    environment = os.environ | job.environment
+    environment = os.environ | job.environment | {"HOLDFAST_RUN_SEED": job.seed}
     if job.reports:  # a server that a test kills has no exit code, so reports go to files
         for name in "ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS":
             environment[name] = f"{environment.get(name, '')}:log_exe_name=1:log_path={folder}/report"

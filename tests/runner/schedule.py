@@ -41,11 +41,19 @@ def fits(job: Job, running: list[Job], costs: dict[str, Cost]) -> bool:
     return len(alike) <= CORES
 
 
-def run(jobs: list[Job], costs: dict[str, Cost], report: Callable[[Result], None], deadline: float = math.inf) -> None:
+def run(
+    jobs: list[Job],
+    costs: dict[str, Cost],
+    report: Callable[[Result], None],
+    deadline: float = math.inf,
+    in_order: bool = False,
+) -> None:
     """Report each job as it ends. A job does not start if one that it needs has failed, or if by its recorded time it
-    would end after `deadline`."""
+    would end after `deadline`. With `in_order`, earlier jobs of the list are preferred to longer ones."""
     needed = {other for job in jobs for other in job.after}
-    waiting = sorted(jobs, key=lambda job: (job not in needed, job.alone, -costs.get(job.name, UNKNOWN).wall))
+    waiting = list(jobs)
+    if not in_order:
+        waiting.sort(key=lambda job: (job not in needed, job.alone, -costs.get(job.name, UNKNOWN).wall))
     unfinished = set(jobs)
     running: dict[int, tuple[Job, Path]] = {}
     try:

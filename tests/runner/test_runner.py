@@ -9,14 +9,16 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 TESTS = Path(__file__).resolve().parents[1]
 
 
-class Runner(unittest.TestCase):
+class Project(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="holdfast runner ")))
         shutil.copytree(TESTS / "runner", self.root / "tests/runner")
+        (self.root / "tests/runner/gate.txt").write_text("")
         (self.root / "tests/tools").mkdir()
         (self.root / "tests/tools/install").symlink_to(shutil.which("true"))
         self.cmake("cmake_minimum_required(VERSION 3.22)\nproject(small NONE)\nenable_testing()")
@@ -26,15 +28,15 @@ class Runner(unittest.TestCase):
         with open(self.root / "CMakeLists.txt", "a") as file:
             print(text, file=file)
 
-    def given(self, name, script="", labels="cluster", properties=""):
+    def given(self, name, script="", labels="cluster", properties="", wrapper=""):
         head = f'set -e; . "{TESTS}/lib/harness.sh"; echo {name}:${{PWD##*/}} >>../started; cd ..'
-        (self.root / f"{name}.sh").write_text(f"{head}\n{script}\n")
-        self.cmake(f"add_test(NAME {name} COMMAND bash ${{CMAKE_SOURCE_DIR}}/{name}.sh)")
+        (self.root / f"tests/{name}.sh").write_text(f"{head}\n{script}\n")
+        self.cmake(f"add_test(NAME {name} COMMAND {wrapper} bash ${{CMAKE_SOURCE_DIR}}/tests/{name}.sh)")
         self.cmake(f'set_tests_properties({name} PROPERTIES LABELS "{labels}" {properties})')
 
     def start(self, *arguments):
         (self.root / "started").write_text("")
-        command = [sys.executable, self.root / "tests/runner/main.py", *arguments]
+        command = [sys.executable, "-B", self.root / "tests/runner/main.py", *arguments]
         environment = os.environ | {"HOLDFAST_CLUSTER": "of the user", "HOLDFAST_TIMING": "", "TMPDIR": self.root}
         return subprocess.Popen(command, env=environment, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
@@ -45,6 +47,8 @@ class Runner(unittest.TestCase):
         self.assertEqual(process.returncode, code, self.output)
         return sorted((self.root / "started").read_text().replace(":build", "").split())
 
+
+class Runner(Project):
     def test_every_kind_of_failure_fails_the_run_without_a_retry(self):
         scripts = [
             "exit 1",
@@ -90,7 +94,7 @@ class Runner(unittest.TestCase):
             self.assertIn(f"skipped: t{i}: absent", self.output)
         self.expect(1, "--all")
         self.expect(1, "--long")
-        self.assertIn("t0", self.expect(1, "--long"))
+        self.assertIn("t0-sanitize", self.expect(1, "--long"))
 
     def test_a_skipped_python_case_fails_a_test_of_a_later_tier_that_is_run_by_name(self):
         self.given("unittest", "echo 'OK (skipped=1)'", "cluster;full")
@@ -110,8 +114,8 @@ class Runner(unittest.TestCase):
         self.given("slow", '[ "$HOLDFAST_TIMING" = 1 ]', "cluster;slow")
         self.assertEqual(self.expect(0), ["quick"])
         self.assertEqual(self.expect(0, "--all"), ["costs", "full-sanitize", "quick-sanitize"])
-        self.assertRegex((self.root / "settings").read_text(), r"^20,\n\d{9,},\n$")
-        self.assertEqual(len(self.expect(0, "--long")), 7)
+        self.assertEqual(self.expect(0, "--long"), ["costs", "full-sanitize", "quick-sanitize", "slow"])
+        self.assertRegex((self.root / "settings").read_text(), r"^20,\n20,\n\d{10},\n$")
         self.assertEqual(self.expect(0, "*"), ["costs", "full", "quick"])
         self.assertEqual(self.expect(2, "quick", "misspelled"), [])
 
@@ -155,6 +159,121 @@ class Runner(unittest.TestCase):
         self.assertIn("failed 1 time(s) before: c", self.output)
         self.assertEqual(self.expect(0, "--long"), [])
         self.assertEqual(self.expect(0, "--long", "--restart"), ["a", "b", "c"])
+
+
+class Gate(Project):
+    def setUp(self) -> None:
+        super().setUp()
+        self.result = self.root / "build/release-result.txt"
+        (self.root / ".gitignore").write_text("/build*\n/started\n/holdfast-*\n")
+        (self.root / "docs").mkdir()
+        self.git("init")
+
+    def git(self, *arguments: str) -> str:
+        command = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org", *arguments]
+        return subprocess.run(command, cwd=self.root, check=True, capture_output=True, text=True).stdout
+
+    def commit(self, path: str, line: str = "# changed") -> None:
+        with open(self.root / path, "a") as file:
+            print(line, file=file)
+        self.git("add", ".")
+        self.git("commit", "-m", path)
+
+    def test_it_runs_ci_and_the_listed_steps_and_times_only_those_that_run_alone(self) -> None:
+        self.given("ci")
+        self.given("listed", '[ -z "$HOLDFAST_TIMING" ]', "cluster;slow")
+        self.given("overload_a", '[ "$HOLDFAST_TIMING" = 1 ]', "cluster;slow")
+        self.given("variant", labels="cluster;slow")
+        self.given("sim_finds_a", labels="sim;slow")
+        self.commit("tests/runner/gate.txt", "listed overload_*  # variant")
+        self.assertEqual(self.expect(0, "--release", "listed"), ["listed"])
+        self.assertFalse(self.result.exists())
+        self.assertEqual(self.expect(0, "--release"), ["ci-sanitize", "overload_a"])
+        self.assertIn(f"commit {self.git('rev-parse', 'HEAD')}All 3 steps passed", self.result.read_text())
+        self.assertEqual(self.expect(0, "--only", "planted"), ["sim_finds_a"])
+        self.commit("tests/runner/gate.txt", "renamed")
+        self.expect(1)
+        self.assertIn("names 'renamed'", self.output)
+
+    def test_it_refuses_a_tree_that_is_not_a_commit(self) -> None:
+        self.given("a")
+        self.assertEqual(self.expect(2, "--release"), [])
+        self.commit("product.c")
+        for name in "untracked.c", "product.c":
+            (self.root / name).write_text("other")
+            self.assertEqual(self.expect(2, "--release"), [])
+            self.assertIn(name, self.output)
+
+    def test_a_pass_counts_only_for_the_code_that_it_tested(self) -> None:
+        self.given("a")
+        self.given("check", labels="checks")
+        self.commit("product.c")
+        self.assertEqual(self.expect(0, "--release"), ["a-sanitize", "check"])
+        self.assertEqual(self.expect(0, "--release"), [])
+        self.commit("docs/page.md")
+        self.assertEqual(self.expect(0, "--release"), ["check"])
+        self.assertRegex(self.result.read_text(), "last ran on .*: a@sanitize")
+        self.commit("tests/a.sh")
+        self.assertEqual(self.expect(0, "--release"), ["a-sanitize", "check"])
+        self.commit("product.c")
+        self.assertEqual(self.expect(3, "--release", "--for", "1s"), [])
+        self.assertFalse(self.result.exists())
+        self.assertEqual(self.expect(0, "--release"), ["a-sanitize", "check"])
+
+    def test_a_step_does_not_count_if_the_tree_changed_while_it_ran(self) -> None:
+        self.given("a", "[ -e build/once ] || echo other >product.c; touch build/once")
+        self.commit("product.c")
+        self.expect(1, "--release")
+        self.git("checkout", "product.c")
+        self.assertEqual(self.expect(0, "--release"), ["a-sanitize"])
+
+    def test_a_skip_qualifies_nothing(self) -> None:
+        self.given("a", "need absent")
+        self.commit("product.c")
+        for _ in range(2):
+            self.assertEqual(self.expect(1, "--release"), ["a-sanitize"])
+            self.assertFalse(self.result.exists())
+
+    def test_a_failed_step_keeps_its_seed_until_it_passes(self) -> None:
+        self.given("a", "echo $HOLDFAST_RUN_SEED >>build/seeds; grep repaired product.c")
+        for code, line in (1, "wrong"), (0, "repaired"), (0, "more"):
+            self.commit("product.c", line)
+            self.expect(code, "--release")
+        failed, repaired, later = (self.root / "build/seeds").read_text().split()
+        self.assertEqual(failed, repaired)
+        self.assertNotEqual(repaired, later)
+
+
+class Search(Project):
+    """A step leaves the search when it fails or is skipped. These searches end that way, and not by the clock."""
+
+    def test_it_tries_fresh_seeds_and_says_how_to_repeat_a_failure(self) -> None:
+        script = 'echo $HOLDFAST_RUN_SEED >>seeds; [ "$(sed -n 6p seeds)" != $HOLDFAST_RUN_SEED ]'
+        self.given("random", script, "sim;slow", wrapper=f'"{TESTS}/lib/seeded" 0')
+        self.given("ci", "false")
+        for name in "listed", "mutants_a":
+            self.given(name, "false", "cluster;slow")
+        (self.root / "tests/runner/gate.txt").write_text("random listed")
+        self.assertEqual(set(self.expect(1, "--search", "--for", "9h")), {"random"})
+        seeds = (self.root / "seeds").read_text().split()
+        self.assertEqual(len(set(seeds)), len(seeds))
+        self.assertIn(f"HOLDFAST_SEED={seeds[5]} tests/run --long random", self.output)
+        self.assertTrue((self.root / f"build/search-failures/random-{seeds[5]}.log").exists())
+        with mock.patch.dict(os.environ, HOLDFAST_SEED=seeds[5]):
+            self.expect(1, "--long", "random")
+
+    def test_it_begins_with_the_step_that_has_waited_longest(self) -> None:
+        for name in "a", "b":
+            self.given(name, f'[ "$(grep -c ^{name} started)" = 1 ] || skip enough', "cluster;slow", "RUN_SERIAL ON")
+        for recent, other in ("a", "b"), ("b", "a"):
+            self.expect(0, "--search", "--for", "9h", recent)
+            self.expect(0, "--search", "--for", "9h")
+            self.assertEqual((self.root / "started").read_text()[0], other)
+
+    def test_it_needs_enough_time_for_a_step(self) -> None:
+        self.given("a", labels="cluster;slow")
+        self.expect(2, "--search")
+        self.assertEqual(self.expect(3, "--search", "--for", "1s"), [])
 
 
 unittest.main()

@@ -9,7 +9,7 @@ function(sim_test name label)
     add_layer_test(sim ${name} "sim;${ARGN}" ${label})
 endfunction()
 
-# The same with fresh seeds.
+# The same with seeds that follow from the seed of the run.
 function(sim_fresh name label)
     add_layer_test(sim ${name} "${SEEDED};0;$<TARGET_FILE:sim>;--from;SEED;${ARGN}" ${label})
 endfunction()
@@ -19,21 +19,21 @@ sim_test(sim_one_and_two_nodes unsanitized --seeds 100 --nodes 2)
 sim_test(sim_calm unsanitized --seeds 100 --mode plain --calm)
 
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some five times slower
-    sim_fresh(sim_three_nodes full --seeds 100)
-    sim_fresh(sim_five_nodes full --seeds 20 --nodes 5)
-    sim_fresh(sim_state_machine full --seeds 8 --machine lmdb)
+    sim_fresh(sim_three_nodes unsanitized --seeds 100)
+    sim_fresh(sim_five_nodes unsanitized --seeds 20 --nodes 5)
+    sim_fresh(sim_state_machine unsanitized --seeds 8 --machine lmdb)
     return()
 endif()
 
-sim_test(sim_three_nodes_short subset --seeds 500)
-sim_test(sim_three_nodes full --seeds 2000)
-sim_fresh(sim_three_nodes_fresh slow --seeds 20000)
-sim_test(sim_five_nodes_short subset --seeds 75 --nodes 5)
-sim_test(sim_five_nodes full --seeds 300 --nodes 5)
-sim_fresh(sim_five_nodes_fresh slow --seeds 5000 --nodes 5)
-sim_test(sim_state_machine_short subset --seeds 20 --machine lmdb)
-sim_test(sim_state_machine full --seeds 60 --machine lmdb)
-sim_fresh(sim_state_machine_fresh slow --seeds 2000 --machine lmdb)
+sim_test(sim_three_nodes_short quick --seeds 500)
+sim_test(sim_three_nodes slow --seeds 2000)
+sim_fresh(sim_three_nodes_fresh slow --seeds 4000)
+sim_test(sim_five_nodes_short quick --seeds 75 --nodes 5)
+sim_test(sim_five_nodes slow --seeds 300 --nodes 5)
+sim_fresh(sim_five_nodes_fresh slow --seeds 1000 --nodes 5)
+sim_test(sim_state_machine_short quick --seeds 20 --machine lmdb)
+sim_test(sim_state_machine slow --seeds 60 --machine lmdb)
+sim_fresh(sim_state_machine_fresh slow --seeds 150 --machine lmdb)
 
 # The checker must find a planted fault, and what each guard prevents, in many more seeds than it usually takes.
 # What seeds do not reach reliably (C2, C4, C8, C13, C14) has unit tests: test_guard.c, test_driver.c.

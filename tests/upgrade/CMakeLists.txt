@@ -33,6 +33,9 @@ file(GLOB archives CONFIGURE_DEPENDS stored/*.tar.xz)
 foreach(archive ${archives})
     string(REGEX REPLACE ".*/(.*)\\.tar\\.xz" "upgrade_stored_\\1" name ${archive})
     add_layer_test(upgrade ${name} "upgrade_stored;${archive}")
+    if(name MATCHES "_level") # written by a commit between two releases
+        set_property(TEST ${name} APPEND PROPERTY LABELS full)
+    endif()
 endforeach()
 add_layer_test(upgrade upgrade_archives "${here}/archives.py;Stored")
 
@@ -108,6 +111,11 @@ foreach(release ${releases})
     release_test(upgrade_released_clients_${version} holdfastd,nemesis
                  "${build}/released/${version}/nemesis;--seed;21;--duration;10m" slow ${either})
 endforeach()
+# The loop has ended with the last release. Its nodes relay to current ones, and the reverse.
+set(released ${here}/released.sh ${build} ${CMAKE_C_COMPILER} --targets=holdfastd)
+add_layer_test(upgrade upgrade_nemesis_relays
+               "${SEEDED};3;${released};${build}/nemesis;--relays;--duration;8m;--seed;SEED"
+               slow HOLDFAST_RELEASE=${version} HOLDFAST_RELEASE_LEVEL=${level} ${either})
 
 # Valid requests stop all nodes of this release, and stop them again at each start.
 set(version 0.5.0)

@@ -5,15 +5,16 @@
 #
 # VERSION is listed in tests/upgrade/releases; the default is the last one. BUILD/released/VERSION becomes its build
 # folder, with the source in source/. The default targets are holdfastd and holdfast. Besides the release's own targets,
-# there are `examples`, and `replay` of this tree. The programs are optimized only for tests/run --long, where a node
-# must keep up with minutes of load. In short tests, that would cost more than it gains.
+# there are `examples`, and `replay` of this tree. Optimization pays only where a node must keep up with minutes of load.
+# For such tests, tests/run sets HOLDFAST_OPTIMIZED_RELEASES to `last` or `all`.
 #
 # In a source tree without that history (a tarball, a shallow clone) the script says what is missing and exits with 77,
 # which counts as a skipped test.
 set -euo pipefail
 
 root=$(cd "$(dirname "$0")/../.." && pwd -P)
-version=${HOLDFAST_RELEASE:-$(awk 'END {print $1}' "$root/tests/upgrade/releases")}
+last=$(awk 'END {print $1}' "$root/tests/upgrade/releases")
+version=${HOLDFAST_RELEASE:-$last}
 commit=$(awk -v version="$version" '$1 == version {print $2}' "$root/tests/upgrade/releases")
 [ -n "$commit" ] || { echo "tests/upgrade/releases does not list $version" >&2; exit 2; }
 mkdir -p "$1/released"
@@ -21,7 +22,9 @@ out=$(cd "$1/released" && pwd)/$version
 compiler=$2
 shift 2
 optimization=-O0
-[ "${HOLDFAST_TIMING:-}" != 1 ] || optimization=-O1
+case ${HOLDFAST_OPTIMIZED_RELEASES:-}:$version in
+    all:*|"last:$last") optimization=-O1 ;;
+esac
 wanted=holdfastd,holdfast
 if [[ ${1:-} == --targets=* ]]; then
     wanted=${1#*=}

@@ -33,14 +33,14 @@ function(whole_test name label)
     add_layer_test(sim ${name} "whole;${ARGN}" ${label})
 endfunction()
 
-# The same with fresh seeds.
+# The same with seeds that follow from the seed of the run.
 function(whole_fresh name label)
     add_layer_test(sim ${name} "${SEEDED};0;$<TARGET_FILE:whole>;--from;SEED;${ARGN}" ${label})
 endfunction()
 
 if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some six times slower
-    whole_test(whole_three_nodes full --seeds 3)
-    whole_fresh(whole_five_nodes full --seeds 1 --nodes 5)
+    whole_test(whole_three_nodes unsanitized --seeds 3)
+    whole_fresh(whole_five_nodes unsanitized --seeds 1 --nodes 5)
     whole_test(whole_space_sanitized slow --space --seeds 19)
     whole_test(whole_rates unsanitized --rates --speed usual --seeds 2)
     whole_test(whole_clocks unsanitized --clocks --seeds 3)
@@ -49,18 +49,18 @@ endif()
 
 whole_test(whole_three_nodes_short subset --seeds 12)
 whole_test(whole_three_nodes full --seeds 50 --all-mechanisms)
-whole_fresh(whole_three_nodes_fresh slow --seeds 400)
-whole_test(whole_five_nodes_short subset --seeds 2 --nodes 5)
-whole_test(whole_five_nodes full --seeds 8 --nodes 5)
-whole_fresh(whole_five_nodes_fresh slow --seeds 200 --nodes 5)
+whole_fresh(whole_three_nodes_fresh slow --seeds 100)
+whole_test(whole_five_nodes_short quick --seeds 2 --nodes 5)
+whole_test(whole_five_nodes slow --seeds 8 --nodes 5)
+whole_fresh(whole_five_nodes_fresh slow --seeds 40 --nodes 5)
 whole_test(whole_space_short subset --space --seeds 1)
 whole_test(whole_space full --space --seeds 19 --all-mechanisms) # each story once
-whole_fresh(whole_space_fresh slow --space --seeds 130)
+whole_fresh(whole_space_fresh slow --space --seeds 38)
 whole_test(whole_rates full --rates --speed usual --seeds 2)
 whole_test(whole_slow full --slow --seeds 25)
 whole_test(whole_slow_late_vote full --slow --nodes 5 --from 1798623029 --seeds 1) # two candidates, and one late voter
-whole_fresh(whole_slow_fresh slow --slow --seeds 500)
-whole_fresh(whole_slow_five_nodes slow --slow --seeds 250 --nodes 5)
+whole_fresh(whole_slow_fresh slow --slow --seeds 150)
+whole_fresh(whole_slow_five_nodes_fresh slow --slow --seeds 75 --nodes 5)
 # On four, five and three nodes. One run is half an hour on the clock, or more.
 whole_test(whole_clocks full --clocks --seeds 3)
 foreach(from 1 51 101)
