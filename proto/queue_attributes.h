@@ -1,6 +1,6 @@
 /* queue_attributes.h: what can be set on a queue: one table of names, types, defaults and
  * bounds, for the nodes, which check them, and the tool, which knows their units.
- * docs/semantics.md describes each; a test compares the two. */
+ * docs/attributes.md describes each; a test compares the two. */
 #ifndef HF_PROTO_QUEUE_ATTRIBUTES_H
 #define HF_PROTO_QUEUE_ATTRIBUTES_H
 

@@ -49,7 +49,7 @@ struct debt {
     uint64_t before_id; /* Only messages with a lower id are displaced for it. */
 };
 
-/* The next entry without a group, of this rank or a later one. */
+/* The ready message without a group that follows `last` in the index, or zeros if there is none. */
 static struct head next_plain(struct machine *m, const struct queue *q,
                               struct head last)
 {

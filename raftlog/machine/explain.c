@@ -125,7 +125,7 @@ static bool scan_next(struct scan *s)
     return false;
 }
 
-/* The id of the first message in a place, or 0. */
+/* The id of the first message that scan_open finds for this state and bit, or 0. */
 static uint64_t first_in(struct explaining *x, enum message_state state, uint32_t bit)
 {
     struct scan s;
@@ -134,7 +134,7 @@ static uint64_t first_in(struct explaining *x, enum message_state state, uint32_
     return scan_next(&s) ? s.id : 0;
 }
 
-/* The first one with these flags that belongs to the group. No index has this. */
+/* The group's first message with these flags. No index has that order, so this scans the state. */
 static uint64_t first_of_group(struct explaining *x, enum message_state state,
                                uint16_t flags)
 {

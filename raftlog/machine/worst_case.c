@@ -123,8 +123,8 @@ static struct cost oldest_search(void)
     return times(&one_read, LIMIT_PRIORITY + 8 + STEP(RANKS_SEARCHED));
 }
 
-/* New messages or copies. Each finds its queue full, searches twice for the oldest message, and
- * displaces it. Further ones take from the allowance. */
+/* The cost of `count` new messages or copies. At worst, each finds its queue full, searches twice
+ * for the oldest message, and displaces it. The command's allowance pays for displacing more. */
 static struct cost arrivals(uint64_t count)
 {
     struct cost each = message_entry;
@@ -781,8 +781,9 @@ struct cost worst_case_of_setting(void)
     return (struct cost){0};
 }
 
-/* A message is changed, and a receive searches for the next one. Or 8 parts of a body are deleted,
- * or COST_ALLOWANCE_BYTES of one are written. */
+/* The most work that one unit of a command's allowance pays for: a change of one message and a
+ * receive's search for the next one, the deletion of 8 parts of a body, or a write of
+ * COST_ALLOWANCE_BYTES of a body. */
 struct cost worst_case_of_allowance_unit(uint8_t type)
 {
     struct cost cost = message_change;

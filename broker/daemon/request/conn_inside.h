@@ -43,13 +43,20 @@ struct conn {
     struct frame_reader reader;
     struct op_buffer out;
     struct op_buffer sending;
-    uint64_t sent_bytes;   /* of `sending`, as the kernel took them */
-    uint64_t since_ms;     /* when the state began */
-    uint64_t read_ms;      /* last bytes in */
-    uint64_t moved_ms;     /* last progress out, or when output began to wait */
-    size_t backlog;        /* of the socket at the last sweep */
-    size_t counted;        /* its part of set->unsent */
-    size_t reader_counted; /* its part of set->readers */
+    /* How many bytes of `sending` the kernel has taken. */
+    uint64_t sent_bytes;
+    /* When the connection entered its current state. */
+    uint64_t since_ms;
+    /* When bytes last arrived. */
+    uint64_t read_ms;
+    /* When output last made progress, or when it began to wait. */
+    uint64_t moved_ms;
+    /* The socket's backlog at the last sweep of the connections. */
+    size_t backlog;
+    /* This connection's part of set->unsent. */
+    size_t counted;
+    /* This connection's part of set->readers. */
+    size_t reader_counted;
     enum conn_kind kind;
     struct conn_origin origin;
     struct tunnel *tunnel;
@@ -87,7 +94,7 @@ void conn_close(struct conn *c, const char *why);
 
 /* Returns false if there is no place. It may close another connection to make one. */
 bool conn_place_enter(struct conn *c);
-/* May the connection `ctx` settle, if its client has this rank? */
+/* Whether the limit on connections has room to keep the connection `ctx`, whose client has this rank. */
 bool conn_place_is_free(void *ctx, enum dispatch_rank rank);
 void conn_place_settle(struct conn *c);
 void conn_place_leave(struct conn *c);

@@ -6,7 +6,7 @@
 
 #include "raftlog/machine/state.h"
 
-/* Abandon, finish, cancel or forget those whose time has come, within the budget. */
+/* Abandon, finish, cancel or forget the bundles whose time has come, within the budget. */
 void bundle_chores(struct machine *m, struct queue *q, uint32_t *budget);
 
 /* Remove the bundles of a deleted queue without reading them. Returns true when none is left. */

@@ -112,7 +112,7 @@ const struct failure *recover_target(const struct raftlog *r);
 bool recover_may_lose(const struct raftlog *r, const struct failure *target);
 /* Answer the operator once the outcome of the SKIP is known. */
 void recover_tick(struct raftlog *r);
-/* The node stops, so the outcome stays unknown. */
+/* End an operator's pending request to recover, if there is one, with an unknown outcome. */
 void recover_abandon(struct raftlog *r);
 
 #endif
