@@ -1237,7 +1237,7 @@ const struct tool_command tool_commands[] = {
      "This command does not contact a cluster.",
      archive_status_flags, tool_archive_status},
     {"archive verify", "DIR", 1, 1, "check an archive by replaying it",
-     "Checks every file, replays the log from the last base but one, and compares the result with the last "
+     "Checks every file, replays the log from the second-to-last base, and compares the result with the last "
      "base. Exits with 1 and names the file if one is damaged, truncated, missing or foreign. This command "
      "needs holdfastd, and does not contact a cluster.",
      archive_verify_flags, tool_archive_verify},
