@@ -106,6 +106,7 @@
  *      with `bundle`
  *      under `fair=group`, the tenants of SQS take turns (lease/tenant.h)
  *      a receive with `after_attempt`
+ *      with `priority_aging`, a purged group does not take the age of a new one (group_head_position)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

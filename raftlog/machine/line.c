@@ -68,7 +68,7 @@ static int64_t risen(struct machine *m, const struct queue *q, const struct spot
         return one->priority;
     }
     if (is_fair(q) && one->is_head && line_group(m, q, one, copy, &name)) {
-        position_ms = group_head_position(m, q, name);
+        position_ms = group_head_position(m, q, name, one->id);
     }
     return (int64_t)rank_priority(one->priority) -
            (position_ms >= m->now_ms ? 0 : (m->now_ms - position_ms) / step);

@@ -342,12 +342,18 @@ void group_served(struct machine *m, struct queue *q, struct slice name)
     }
 }
 
-int64_t group_head_position(struct machine *m, const struct queue *q, struct slice name)
+int64_t group_head_position(struct machine *m, const struct queue *q, struct slice name,
+                            uint64_t head_id)
 {
     struct group head;
     struct group g;
 
     group_load(m, q, name, &g);
+    /* A purge has left this head behind, and a new group may have its name. It counts as the oldest,
+     * so that it is removed at once and does not hide older messages of its priority. */
+    if (m->level >= 7 && (!g.known || !g.open || g.head_id != head_id)) {
+        return 0;
+    }
     if (!g.known || !g.open || !g.in_turn) {
         return g.head_at;
     }

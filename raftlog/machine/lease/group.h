@@ -156,8 +156,9 @@ void group_plain_turn(struct queue *q);
 /* One of the group was handed out: with fair, or if it is independent, it goes to the end
  * of the line. */
 void group_served(struct machine *m, struct queue *q, struct slice name);
-/* The position of the first message of an open group. */
-int64_t group_head_position(struct machine *m, const struct queue *q, struct slice name);
+/* The position of the first message of an open group, whose entry in the line has `head_id`. */
+int64_t group_head_position(struct machine *m, const struct queue *q, struct slice name,
+                            uint64_t head_id);
 
 /* Remove what is over its retention. */
 void group_expire(struct machine *m, struct queue *q, uint32_t *budget);

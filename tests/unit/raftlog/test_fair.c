@@ -135,6 +135,33 @@ static void waiting_makes_a_group_rise(void **state)
     fail_msg("the low one never had its turn");
 }
 
+/* The purged group still has its place in the line when a new group takes its name. */
+static const char *first_after_a_purge(struct rig *r, uint32_t level)
+{
+    struct op_request purge = {.op = OP_QUEUE_PURGE, .queue_purge.queue = slice_text("q")};
+
+    rig_level(r, level);
+    assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
+    assert_int_equal(rig_set(r, "q", "priority_aging", 1000), HF_OK);
+    send_with(r, "g", "p", 8, 0);
+    assert_int_equal(rig_apply(r, &purge)->error.status, HF_OK);
+    send_with(r, "high", "h", 8, 0);
+    send_with(r, "low", "l", 16, 0);
+    r->now_ms += 20000;
+    send_with(r, "g", "n", 8, 0);
+    return take(r, 1, NULL);
+}
+
+static void a_purged_group_does_not_hide_the_age_of_others(void **state)
+{
+    assert_string_equal(first_after_a_purge(*state, 7), "h");
+}
+
+static void below_level_7_a_purged_group_hides_the_age_of_others(void **state)
+{
+    assert_string_equal(first_after_a_purge(*state, 6), "l");
+}
+
 static void put_for_tenant(struct rig *r, const char *tenant, const char *body)
 {
     (void)send_one(r, "q",
@@ -232,6 +259,8 @@ int main(void)
         T(turns_begin_when_they_are_asked_for),
         T(o12_waiting_makes_a_message_rise),
         T(waiting_makes_a_group_rise),
+        T(a_purged_group_does_not_hide_the_age_of_others),
+        T(below_level_7_a_purged_group_hides_the_age_of_others),
         T(a_quiet_tenant_passes_a_backlog),
         T(the_leader_may_offer_the_whole_backlog_of_a_tenant),
         T(below_level_7_there_are_no_tenants),
