@@ -37,6 +37,7 @@ struct runner {
     struct hf_client *client;
     struct slot *free_slots;
     unsigned busy;
+    unsigned receiving; /* The busy slots whose receive has no response yet. */
     struct tool_histogram send_us, receive_us, ack_us, whole_us, round_trip_us;
     struct backoff random;
     char *body; /* the bodies of the next request, inside the ring */
@@ -408,6 +409,7 @@ static void on_received(void *ctx, const struct hf_error *error,
     int64_t now_us = load_now_us();
     struct hf_stamp stamp;
 
+    r->receiving--;
     if (messages == NULL) {
         note_error(r->load, error, 1);
         give_slot(slot);
@@ -450,18 +452,22 @@ static void begin_receive(struct runner *r)
         receive.wait_ms = r->load->queues > 1 ? 0 : WAIT_MS; /* others may have messages */
     }
     slot->messages = NULL;
+    r->receiving++;
     if (hf_receive_begin(r->client, &receive, on_received, slot, &error) != HF_OK) {
         on_received(slot, &error, NULL);
     }
 }
 
+/* Like a worker, a consumer asks for its next messages right behind its acks, so both share a commit.
+ * The acks come first in the log, so it never has more leases than one round of receives. */
 static void consume(struct runner *r)
 {
     struct load *load = r->load;
     const unsigned receives = load->inflight * load->batch / receive_max(load);
 
     while (!atomic_load(&load->stop_receiving) || r->busy > 0) {
-        while (!atomic_load(&load->stop_receiving) && r->busy < receives) {
+        while (!atomic_load(&load->stop_receiving) && r->receiving < receives &&
+               r->busy < 2 * receives) {
             begin_receive(r);
         }
         (void)hf_poll(r->client, NULL, 0, WAIT_MS);
@@ -570,7 +576,8 @@ static struct runner *runner_new(struct load *load, enum role role)
 {
     static const char *const names[] = {"bench producer", "bench consumer",
                                         "bench round trips"};
-    struct runner *r = calloc(1, sizeof *r + load->inflight * sizeof *r->slots);
+    const unsigned slots = role == CONSUMER ? 2 * load->inflight : load->inflight;
+    struct runner *r = calloc(1, sizeof *r + slots * sizeof *r->slots);
     bool paced = role == PRODUCER && load->rate > 0;
     struct hf_options options;
     struct hf_error error;
@@ -583,7 +590,7 @@ static struct runner *runner_new(struct load *load, enum role role)
     r->timer_fd = paced ? timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC) : -1;
     backoff_init(&r->random,
                  (uint64_t)load_now_us() * 2654435761u + load->thread_count);
-    for (unsigned i = 0; i < load->inflight; i++) {
+    for (unsigned i = 0; i < slots; i++) {
         r->slots[i].runner = r;
         memcpy(r->slots[i].queue, load->queue, sizeof load->queue);
         r->slots[i].next_free = r->free_slots;
