@@ -21,15 +21,22 @@ BLKIO = Path("/sys/fs/cgroup/blkio")
 PROBE_SECONDS = 2
 
 
-def enter(build: Path) -> None:
-    """Start this program again, with slow syncs and in its own network and mount namespaces."""
+def delay_syncs(build: Path, sync_ms: int, *wrapper: str) -> None:
+    """Start this program again under the wrapper, with every sync delayed. Returns if that has happened already."""
     if os.environ.get("HOLDFAST_CLOUD_PID") == str(os.getpid()):
         return
+    output("cmake", "--build", build, "--target", "slow_sync")
+    os.environ.update(HOLDFAST_CLOUD_PID=str(os.getpid()), SLOW_SYNC_PROGRAM=sys.executable, SLOW_SYNC_MS=str(sync_ms))
+    command = [*wrapper, str(build / "slow_sync"), *sys.argv]
+    os.execvp(command[0], command)
+
+
+def enter(build: Path, sync_ms: int = SYNC_MS) -> None:
+    """Start this program again, with slow syncs and in its own network and mount namespaces."""
     if os.geteuid() != 0:
         raise Failure("--cloud needs root")
-    output("cmake", "--build", build, "--target", "slow_sync", "bench_delay")
-    os.environ.update(HOLDFAST_CLOUD_PID=str(os.getpid()), SLOW_SYNC_PROGRAM=sys.executable, SLOW_SYNC_MS=str(SYNC_MS))
-    os.execvp("unshare", ["unshare", "--net", "--mount", str(build / "slow_sync"), *sys.argv])
+    delay_syncs(build, sync_ms, "unshare", "--net", "--mount")
+    output("cmake", "--build", build, "--target", "bench_delay")
 
 
 @contextlib.contextmanager

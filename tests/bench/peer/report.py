@@ -54,6 +54,14 @@ def print_tails(rows: dict[str, list[Sample]]) -> None:
         print(f"| {name} | {' | '.join(cell(column, 0) for column in columns)} |")
 
 
+def print_slot_waits(rows: dict[str, list[Sample]]) -> None:
+    print("\n| system | one confirmed send, ms | mean wait of a slot, ms | the same in commits |\n|---|---|---|---|")
+    for name, samples in rows.items():
+        columns = [[sample.load[key] / 1000 for sample in samples] for key in ("commit_us", "slot_wait_us")]
+        columns.append([sample.load["slot_wait_us"] / sample.load["commit_us"] for sample in samples])
+        print(f"| {name} | {' | '.join(cell(column, 0) for column in columns)} |")
+
+
 def print_report(results: Results) -> None:
     print(
         *results.conditions,
@@ -70,3 +78,5 @@ def print_report(results: Results) -> None:
             print_table(results.samples[scenario.name])
             if scenario.purge:
                 print_tails(results.samples[scenario.name])
+            if scenario.slots:
+                print_slot_waits(results.samples[scenario.name])

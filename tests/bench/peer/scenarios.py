@@ -26,6 +26,7 @@ class Scenario:
     neighbour: bool = False
     purge: int = 0  # messages in another queue, which is purged during the run
     backlog: bool = False  # the run leaves gigabytes of messages, so it gets a new cluster
+    slots: int = 0  # a Python worker with this many slots drains a queue, instead of the usual load
     stretch: int = 1  # a run takes this many times --seconds
 
 
@@ -47,6 +48,11 @@ def sized(scenario: Scenario, size: int) -> Scenario:
 def in_queues(count: int) -> Scenario:
     title = f"{count:,} {'queues' if count > 1 else 'queue'} in use, 256 messages in flight over 4 connections"
     return Scenario(f"queues-{count}", title, 2, 2, 128, window=256, queues=count, connections=4)
+
+
+def with_slots(count: int) -> Scenario:
+    title = f"A Python worker with {count} {'slots' if count > 1 else 'slot'} and jobs of 2 ms"
+    return Scenario(f"slots-{count}", f"{title}; the latency is a slot's wait", 0, 1, count, slots=count)
 
 
 def with_tls(scenario: Scenario) -> Scenario:
@@ -87,6 +93,7 @@ SETS = {
         ),
     ],
     "queues": [in_queues(count) for count in (1, 100, 1000, 20000)],
+    "workers": [with_slots(count) for count in (1, 8, 64)],
     "growing": [replace(sized(GROWING, size), stretch=3) for size in (KIB, 4 * KIB, 16 * KIB)],
     "steady": [
         replace(

@@ -25,6 +25,14 @@ IDLE_LOOK_SECONDS = 0.15
 IDLE_CORES = 0.15
 
 
+def worker_command(system: str, address: str, scenario: Scenario, seconds: int) -> list[object]:
+    python = ROOT / "build/tools/peer-clients/bin/python"
+    if not python.exists():
+        raise Failure("the client libraries are missing: run tests/tools/install peer-clients")
+    program = ["env", f"PYTHONPATH={ROOT / 'proto/python'}", python, "-B", Path(__file__).with_name("worker.py")]
+    return [*program, system, address, seconds, scenario.slots]
+
+
 class System(ABC):
     """A cluster that owns a folder and PORTS_EACH ports from `port` on."""
 
@@ -150,7 +158,7 @@ class Holdfast(System):
         return self.kind == ("tls" if scenario.tls else "new" if new else "plain")
 
     def reports_setup(self, scenario: Scenario) -> bool:
-        return scenario.connections > 0
+        return scenario.connections > 0 or scenario.slots > 0
 
     def spent_by(self, scenario: Scenario) -> bool:
         return self.kind == "new"
@@ -179,6 +187,8 @@ class Holdfast(System):
             return False  # an election after the rest
 
     def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
+        if scenario.slots:
+            return worker_command("holdfast", self.addresses, scenario, seconds)
         newer = {
             "--rate": scenario.rate,
             "--window": scenario.window,
@@ -227,6 +237,8 @@ class Peer(System):
         return True
 
     def load_command(self, scenario: Scenario, seconds: int) -> list[object]:
+        if scenario.slots:
+            return worker_command(self.name, f"{HOST}:{self.port}", scenario, seconds)
         threads = [scenario.producers, scenario.consumers, scenario.inflight]
         return [self.load, self.port, seconds, *threads, scenario.rate, scenario.size, scenario.queues, scenario.window]
 
