@@ -187,7 +187,9 @@ static struct journal_config journal_config_of(const struct driver_config *confi
         .cache_bytes = config->cache_bytes,
         .segment_bytes = config->segment_bytes,
         .raft_id = config->raft_id,
-        .events = {.stored = driver_on_stored, .fatal = driver_on_fatal},
+        .events = {.stored = driver_on_stored,
+                   .overlap_due = driver_on_overlap_due,
+                   .fatal = driver_on_fatal},
         .ctx = ctx,
     };
 }

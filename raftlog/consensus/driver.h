@@ -143,6 +143,8 @@ int driver_submit_unapplied(struct driver *d, struct slice data,
                             void (*done)(void *ctx, int status), void *ctx);
 uint32_t driver_in_flight(const struct driver *d); /* submitted and not done */
 bool driver_writing(const struct driver *d); /* some entry is not on the own disk yet */
+/* Whether the write of a new entry would begin at once. If not, the disk wakes the loop later. */
+bool driver_may_write(struct driver *d);
 
 /* Entries wait to be applied because `enough` said so; apply more of them. */
 bool driver_behind(const struct driver *d);

@@ -20,6 +20,11 @@ void driver_on_stored(void *ctx)
     driver_leave(d);
 }
 
+void driver_on_overlap_due(void *ctx)
+{
+    driver_go_on(ctx);
+}
+
 void driver_on_fatal(void *ctx, const char *what, const char *why, const char *remedy)
 {
     driver_fail(ctx, what, why, remedy);

@@ -118,6 +118,7 @@ void driver_leave(struct driver *d);
 void driver_settle(struct driver *d);
 /* What the log says (struct wal_events; ctx is the driver). */
 void driver_on_stored(void *ctx);
+void driver_on_overlap_due(void *ctx);
 void driver_on_fatal(void *ctx, const char *what, const char *why, const char *remedy);
 
 /* driver_write.c */

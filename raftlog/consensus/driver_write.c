@@ -1,8 +1,9 @@
 /* driver_write.c: what the disk writes next, and the messages that wait for it.
  *
- * The disk takes one write at a time, off the loop. Term and vote go first, so that no entry is
- * newer than they are (J1). Then come the snapshot mark and the entries. A node whose disk is slow
- * or hangs therefore keeps reporting its health and redirecting its clients.
+ * All writes run off the loop, so a node whose disk is slow or hangs keeps reporting its health and
+ * redirecting its clients. Term and vote go first, so that no entry is newer than they are (J1).
+ * Then come the snapshot mark and the entries. Only writes of entries overlap each other, and none
+ * begins while a vote or a mark waits for the disk.
  *
  * No message leaves while term and vote are not durable. The newest of each type for each peer is
  * kept, and the others count as lost. */
@@ -128,23 +129,41 @@ static void on_written(struct disk_write *write, int status)
     driver_on_stored(d);
 }
 
+static bool vote_is_due(const struct driver *d)
+{
+    return driver_vote_pending(d) ||
+           (d->writer.log_begun && !d->journal.vote.log_begun);
+}
+
+static bool entries_are_next(const struct driver *d)
+{
+    return !d->failed && !d->writer.busy && !vote_is_due(d) && d->writer.mark_len == 0;
+}
+
 void driver_flush(struct driver *d)
 {
     struct driver_writer *w = &d->writer;
     const struct vote *vote = &d->journal.vote;
 
+    if (entries_are_next(d)) {
+        wal_flush(d->journal.wal);
+        return;
+    }
     if (d->failed || driver_disk_busy(d)) {
         return;
     }
-    if (driver_vote_pending(d) || (w->log_begun && !vote->log_begun)) {
+    if (vote_is_due(d)) {
         w->vote = vote_prepare(vote, w->term, w->voted_for,
                                w->log_begun || vote->log_begun, w->vote_data);
         submit_slot(d, DISK_SLOT_VOTE, vote->write_first, w->vote_data, VOTE_BYTES);
-    } else if (w->mark_len > 0) {
-        submit_slot(d, DISK_SLOT_SNAPSHOT, w->mark.copy, w->mark_data, w->mark_len);
     } else {
-        wal_flush(d->journal.wal);
+        submit_slot(d, DISK_SLOT_SNAPSHOT, w->mark.copy, w->mark_data, w->mark_len);
     }
+}
+
+bool driver_may_write(struct driver *d)
+{
+    return entries_are_next(d) && wal_may_write(d->journal.wal);
 }
 
 void driver_probe_disk(struct driver *d)

@@ -26,7 +26,7 @@ void appender_reopen(struct appender *a, int fd)
      * file grows block by block. */
     a->size = (uint64_t)lseek(fd, 0, SEEK_END);
     /* If the file system rejects O_DIRECT, writes go through the page cache. */
-    (void)fcntl(fd, F_SETFL, O_DIRECT);
+    a->direct = fcntl(fd, F_SETFL, O_DIRECT) == 0;
 }
 
 bool appender_close_file(struct appender *a)
@@ -87,10 +87,13 @@ static bool have_buffer(struct appender *a, bool large)
 /* Whether to repeat a failed read or write. EINVAL in direct mode means that nothing was done,
  * because the disk has larger blocks or a short write left part of a block. The call is then
  * repeated through the page cache, which accepts both. */
-static bool may_repeat(int fd)
+static bool may_repeat(struct appender *a)
 {
-    return errno == EINTR || (errno == EINVAL && (fcntl(fd, F_GETFL) & O_DIRECT) != 0 &&
-                              fcntl(fd, F_SETFL, 0) == 0);
+    if (errno == EINVAL && a->direct) {
+        a->direct = false;
+        return fcntl(a->fd, F_SETFL, 0) == 0;
+    }
+    return errno == EINTR;
 }
 
 /* Read the beginning of the block in which `offset` lies. */
@@ -105,14 +108,14 @@ static bool move_to(struct appender *a, uint64_t offset)
     }
     do {
         n = pread(a->fd, a->blocks, BLOCK, (off_t)(offset - head));
-    } while (n < 0 && may_repeat(a->fd));
+    } while (n < 0 && may_repeat(a));
     if (n >= 0 && (size_t)n < head) {
         errno = EIO; /* the file ends before the place where the log goes on */
     }
     return n >= (ssize_t)head;
 }
 
-static bool write_blocks(const struct appender *a, size_t len, uint64_t offset)
+static bool write_blocks(struct appender *a, size_t len, uint64_t offset)
 {
     size_t at = 0;
 
@@ -124,7 +127,7 @@ static bool write_blocks(const struct appender *a, size_t len, uint64_t offset)
         } else if (n == 0) {
             errno = EIO;
             return false;
-        } else if (!may_repeat(a->fd)) {
+        } else if (!may_repeat(a)) {
             return false;
         }
     }
@@ -157,8 +160,7 @@ static bool write_piece(struct appender *a, const uint8_t *data, size_t len)
     return true;
 }
 
-bool appender_write(struct appender *a, const uint8_t *data, size_t len,
-                    uint64_t offset)
+bool appender_put(struct appender *a, const uint8_t *data, size_t len, uint64_t offset)
 {
     if (!have_buffer(a, data != NULL && len >= APPENDER_LARGE_BYTES) ||
         (offset != a->end && !move_to(a, offset))) {
@@ -173,5 +175,16 @@ bool appender_write(struct appender *a, const uint8_t *data, size_t len,
         }
         at += piece;
     }
+    return true;
+}
+
+bool appender_sync(const struct appender *a)
+{
     return fdatasync(a->fd) == 0;
+}
+
+bool appender_write(struct appender *a, const uint8_t *data, size_t len,
+                    uint64_t offset)
+{
+    return appender_put(a, data, len, offset) && appender_sync(a);
 }

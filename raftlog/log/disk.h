@@ -3,8 +3,8 @@
  *
  * A disk holds numbered log segments (append only) and a few small slots (term and
  * vote, snapshot mark, identity; two copies each, so that a torn write of one leaves
- * the other). The production disk is disk_posix.c: files in a directory and one worker
- * thread. Every write that fails is final: nothing is retried, the node stops.
+ * the other). The production disk is disk_posix.c: files in a directory and worker
+ * threads. Every write that fails is final: nothing is retried, the node stops.
  *
  * Callbacks of the asynchronous calls run on the loop that owns the disk, never inside
  * the call itself. */
@@ -20,6 +20,9 @@
 #ifndef DISK_SEGMENT_BYTES /* tests/power builds a node with small ones */
 #define DISK_SEGMENT_BYTES (16u << 20)
 #endif
+
+/* The most appends that can be in flight together. */
+#define DISK_WRITES_MAX 8u
 
 enum disk_slot {
     DISK_SLOT_VOTE,     /* vote.h */
@@ -46,6 +49,8 @@ struct disk_write {
     const uint8_t *data;
     size_t len;
     void (*done)(struct disk_write *w, int status);
+    /* Called for a write in flight when it is worth asking `may_overlap` again. May be NULL. */
+    void (*overlap_due)(struct disk_write *w);
     void *ctx;
 };
 
@@ -83,9 +88,12 @@ struct disk_ops {
     /* Behind the last write to the newest segment there may be bytes of a segment that
      * was dropped; behind the last write to an older one there are zeros, or nothing.
      *
-     * Asynchronous. One write at a time: the log submits the next after done. Reads may
-     * overlap writes and each other. HF_OK: done will run exactly once. */
+     * Asynchronous. The log submits the next write after done, or when `may_overlap` allows it.
+     * Writes end in the order of their submission. Reads may overlap writes and each other.
+     * HF_OK: done will run exactly once. */
     int (*write)(void *ctx, struct disk_write *w);
+    /* Appends to one segment are in flight. May the next append to that segment begin now? */
+    bool (*may_overlap)(void *ctx);
     int (*read)(void *ctx, struct disk_read *r);
     /* Segments below `before` are not needed any more; removed when convenient. A write
      * to one of them may still be under way. Some may come back after a crash: the log

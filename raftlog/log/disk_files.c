@@ -363,7 +363,12 @@ int disk_files_end_segment(struct appender *segment)
 int disk_files_write(struct appender *segment, const uint8_t *data, size_t len,
                      uint64_t offset)
 {
-    return appender_write(segment, data, len, offset) ? HF_OK : disk_status(errno);
+    return appender_put(segment, data, len, offset) ? HF_OK : disk_status(errno);
+}
+
+int disk_files_sync(const struct appender *segment)
+{
+    return appender_sync(segment) ? HF_OK : disk_status(errno);
 }
 
 int disk_files_read(struct disk_files *f, const struct disk_read *r)

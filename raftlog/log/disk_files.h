@@ -49,9 +49,10 @@ void disk_files_drop(struct disk_files *f, uint32_t before);
 /* A segment to append to. A new one has its name durably when this returns: a write
  * into it would not count without. */
 int disk_files_open_segment(struct disk_files *f, uint32_t segment, int *fd);
-/* Write and sync. */
+/* A write is durable after the next sync. */
 int disk_files_write(struct appender *segment, const uint8_t *data, size_t len,
                      uint64_t offset);
+int disk_files_sync(const struct appender *segment);
 /* Nothing is written any more into a segment that ends here: zeros or nothing behind it,
  * durably, before the next one begins. */
 int disk_files_end_segment(struct appender *segment);

@@ -1,11 +1,12 @@
 /* disk_posix.c: see disk_posix.h.
  *
- * What is done to files is in disk_files.c; here are the two threads that wait for it,
+ * What is done to files is in disk_files.c; here is the work of the threads that wait for it,
  * and the way from the loop to them and back. */
 #include "raftlog/log/disk_posix.h"
 
 #include "proto/check.h"
 #include "raftlog/log/disk_files.h"
+#include "raftlog/log/writers.h"
 
 #include <errno.h>
 #include <stdatomic.h>
@@ -27,14 +28,12 @@ struct disk_posix {
     uv_loop_t *loop;
     int wake_fd; /* tells the loop that something is done */
     uv_poll_t wake;
-    uv_thread_t writer;
+    struct writers *writers;
     uv_thread_t reader;
-    bool writer_runs;
-    bool reader_runs;
     void (*closed)(void *ctx);
     void *closed_ctx;
 
-    /* Only the writing thread. */
+    /* Only the thread that is writing at the moment. */
     struct appender appender;
     uint32_t segment;
     uint64_t asked_bytes; /* of the file that the next segment takes over */
@@ -46,12 +45,8 @@ struct disk_posix {
     atomic_ullong last_write_ns;
 
     uv_mutex_t mutex; /* everything below */
-    uv_cond_t writer_wakes;
     uv_cond_t reader_wakes;
     bool stop;
-    struct disk_write *write;      /* waits for the writer */
-    struct disk_write *write_done; /* waits for the loop */
-    int write_status;
     struct disk_job *reads; /* wait for the reader, oldest first */
     struct disk_job **reads_end;
     struct disk_job *reads_done; /* wait for the loop, oldest first */
@@ -65,7 +60,7 @@ struct disk_job {
     int status;
 };
 
-/* ---- the writing thread ---- */
+/* ---- the writing threads ---- */
 
 /* Have the segment open. */
 static int disk_select(struct disk_posix *d, uint32_t segment)
@@ -117,7 +112,14 @@ static void disk_prepare_next(struct disk_posix *d)
     uv_mutex_unlock(&d->mutex);
 }
 
-static int disk_append(struct disk_posix *d, const struct disk_write *w)
+static int disk_sync(void *ctx)
+{
+    const struct disk_posix *d = ctx;
+
+    return disk_files_sync(&d->appender);
+}
+
+static int disk_append(struct disk_posix *d, const struct disk_write *w, bool *needs_sync)
 {
     int rc = disk_select(d, w->segment);
 
@@ -127,7 +129,9 @@ static int disk_append(struct disk_posix *d, const struct disk_write *w)
         d->written_bytes += w->len;
         disk_prepare_next(d);
     }
-    return rc;
+    /* Only the sync of a direct write may overlap others (appender.h). */
+    *needs_sync = d->appender.direct;
+    return rc == HF_OK && !d->appender.direct ? disk_sync(d) : rc;
 }
 
 /* The sync of an unchanged file may never reach the device, so its times are changed first. */
@@ -139,21 +143,18 @@ static int disk_probe(const struct disk_posix *d)
     return fsync(fd) == 0 || errno == ENOSPC || errno == EDQUOT ? HF_OK : HF_E_IO;
 }
 
-static int disk_do_write(struct disk_posix *d, const struct disk_write *w)
+static int disk_do_write(void *ctx, const struct disk_write *w, bool *needs_sync)
 {
-    uint64_t began_ns = uv_hrtime();
-    int rc = w->kind == DISK_WRITE_SEGMENT ? disk_append(d, w)
-             : w->kind == DISK_WRITE_PROBE
-                 ? disk_probe(d)
-                 : disk_files_slot_write(&d->files, w->slot, w->copy, w->data, w->len);
-    uint64_t took_ns = uv_hrtime() - began_ns;
+    struct disk_posix *d = ctx;
 
-    atomic_store(&d->last_write_ns, took_ns);
-    if (w->kind == DISK_WRITE_SEGMENT) {
-        atomic_fetch_add(&d->syncs, 1);
-        atomic_fetch_add(&d->sync_ns, took_ns);
+    switch (w->kind) {
+    case DISK_WRITE_SEGMENT:
+        return disk_append(d, w, needs_sync);
+    case DISK_WRITE_PROBE:
+        return disk_probe(d);
+    default:
+        return disk_files_slot_write(&d->files, w->slot, w->copy, w->data, w->len);
     }
-    return rc;
 }
 
 /* Not uv_async_send: in libuv 1.44 a loop that is woken by it before the sender has
@@ -167,34 +168,23 @@ static void disk_wake(struct disk_posix *d)
     CHECK(write(d->wake_fd, &one, sizeof one) == (ssize_t)sizeof one);
 }
 
-static void disk_writer(void *arg)
+static void disk_write_ended(void *ctx, const struct disk_write *w, uint64_t took_ns)
 {
-    struct disk_posix *d = arg;
+    struct disk_posix *d = ctx;
 
-    uv_mutex_lock(&d->mutex);
-    for (;;) {
-        struct disk_write *w;
-        int rc;
-
-        while (d->write == NULL && !d->stop) {
-            uv_cond_wait(&d->writer_wakes, &d->mutex);
-        }
-        if (d->stop) {
-            break;
-        }
-        w = d->write;
-        uv_mutex_unlock(&d->mutex);
-        rc = disk_do_write(d, w);
-        uv_mutex_lock(&d->mutex);
-        d->write = NULL;
-        d->write_done = w;
-        d->write_status = rc;
-        uv_mutex_unlock(&d->mutex);
-        disk_wake(d);
-        uv_mutex_lock(&d->mutex);
+    atomic_store(&d->last_write_ns, took_ns);
+    if (w->kind == DISK_WRITE_SEGMENT) {
+        atomic_fetch_add(&d->syncs, 1);
+        atomic_fetch_add(&d->sync_ns, took_ns);
     }
-    uv_mutex_unlock(&d->mutex);
+    disk_wake(d);
 }
+
+static const struct writers_callbacks disk_writers_callbacks = {
+    .write = disk_do_write,
+    .sync = disk_sync,
+    .ended = disk_write_ended,
+};
 
 /* ---- the reading thread ---- */
 
@@ -294,13 +284,15 @@ static int disk_write_submit(void *ctx, struct disk_write *w)
 {
     struct disk_posix *d = ctx;
 
-    uv_mutex_lock(&d->mutex);
-    CHECK(d->write == NULL);
-    CHECK(d->write_done == NULL);
-    d->write = w;
-    uv_mutex_unlock(&d->mutex);
-    uv_cond_signal(&d->writer_wakes); /* unlocked, or it would wake only to wait again */
+    writers_submit(d->writers, w);
     return HF_OK;
+}
+
+static bool disk_may_overlap(void *ctx)
+{
+    struct disk_posix *d = ctx;
+
+    return writers_may_overlap(d->writers);
 }
 
 static int disk_read_submit(void *ctx, struct disk_read *r)
@@ -335,10 +327,8 @@ static void disk_segments_drop(void *ctx, uint32_t before)
 static void disk_on_wake(uv_poll_t *handle, int poll_status, int events)
 {
     struct disk_posix *d = handle->data;
-    struct disk_write *w;
     struct disk_job *reads;
     uint64_t count;
-    int status;
 
     (void)poll_status;
     (void)events;
@@ -346,17 +336,12 @@ static void disk_on_wake(uv_poll_t *handle, int poll_status, int events)
     (void)!read(d->wake_fd, &count, sizeof count);
 
     uv_mutex_lock(&d->mutex);
-    w = d->write_done;
-    status = d->write_status;
     reads = d->reads_done;
-    d->write_done = NULL;
     d->reads_done = NULL;
     d->reads_done_end = &d->reads_done;
     uv_mutex_unlock(&d->mutex);
 
-    if (w != NULL) {
-        w->done(w, status);
-    }
+    writers_report(d->writers);
     while (reads != NULL) {
         struct disk_job *job = reads;
 
@@ -374,6 +359,7 @@ static const struct disk_ops disk_posix_ops = {
     .segment_truncate = disk_segment_truncate,
     .segment_begin = disk_segment_begin,
     .write = disk_write_submit,
+    .may_overlap = disk_may_overlap,
     .read = disk_read_submit,
     .segments_drop = disk_segments_drop,
 };
@@ -399,7 +385,6 @@ static void disk_free(struct disk_posix *d)
         (void)close(d->wake_fd); /* it holds nothing */
     }
     uv_cond_destroy(&d->reader_wakes);
-    uv_cond_destroy(&d->writer_wakes);
     uv_mutex_destroy(&d->mutex);
     free(d);
 }
@@ -408,16 +393,10 @@ static void disk_join(struct disk_posix *d)
 {
     uv_mutex_lock(&d->mutex);
     d->stop = true;
-    uv_cond_signal(&d->writer_wakes);
     uv_cond_signal(&d->reader_wakes);
     uv_mutex_unlock(&d->mutex);
-    if (d->writer_runs) {
-        (void)uv_thread_join(
-            &d->writer); /* fails only for a thread that is not there */
-    }
-    if (d->reader_runs) {
-        (void)uv_thread_join(&d->reader);
-    }
+    writers_close(d->writers);
+    (void)uv_thread_join(&d->reader); /* fails only for a thread that is not there */
 }
 
 int disk_posix_open(uv_loop_t *loop, const char *dir, struct disk_posix **out,
@@ -434,7 +413,6 @@ int disk_posix_open(uv_loop_t *loop, const char *dir, struct disk_posix **out,
     d->reads_end = &d->reads;
     d->reads_done_end = &d->reads_done;
     CHECK(uv_mutex_init(&d->mutex) == 0);
-    CHECK(uv_cond_init(&d->writer_wakes) == 0);
     CHECK(uv_cond_init(&d->reader_wakes) == 0);
 
     rc = disk_files_open(&d->files, dir, why, size);
@@ -443,17 +421,16 @@ int disk_posix_open(uv_loop_t *loop, const char *dir, struct disk_posix **out,
     }
     d->wake.data = d;
     d->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (d->wake_fd < 0 || uv_poll_init(loop, &d->wake, d->wake_fd) != 0) {
+    d->writers = d->wake_fd >= 0 ? writers_open(loop, &disk_writers_callbacks, d) : NULL;
+    if (d->writers == NULL) {
         (void)snprintf(why, size,
                        "out of file descriptors: raise the open file limit");
         rc = HF_E_MEMORY_LOW;
         goto fail_disk;
     }
+    CHECK(uv_poll_init(loop, &d->wake, d->wake_fd) == 0);
     CHECK(uv_poll_start(&d->wake, UV_READABLE, disk_on_wake) == 0);
-    CHECK(uv_thread_create(&d->writer, disk_writer, d) == 0);
-    d->writer_runs = true;
     CHECK(uv_thread_create(&d->reader, disk_reader, d) == 0);
-    d->reader_runs = true;
     *out = d;
     return HF_OK;
 

@@ -7,9 +7,9 @@
  *     dir/log/spare-0 ...         files that new ones take over (spare.h)
  *     dir/log/filling             one that is being made
  *
- * One thread writes and syncs, a second one reads, removes and prepares: a slow read
+ * The threads of writers.h write and sync. Another reads, removes and prepares: a slow read
  * never waits for a sync nor the other way round. Results come back to the loop through
- * one eventfd. Neither thread is of libuv's pool, whose four threads may all be busy
+ * one eventfd. No thread is of libuv's pool, whose four threads may all be busy
  * with checkpoints or names. */
 #ifndef HF_RAFTLOG_DISK_POSIX_H
 #define HF_RAFTLOG_DISK_POSIX_H

@@ -64,8 +64,8 @@ struct wal {
     uint64_t durable; /* everything before this position is on disk */
     struct chunk *chunks;
     struct chunk *chunks_tail;
+    struct chunk *submitted; /* The chunks up to this one are with the disk; NULL = none. */
     struct chunk *spare;
-    bool writing; /* chunks is with the disk */
     uint32_t readings;
 };
 
@@ -356,14 +356,20 @@ void wal_close(struct wal *w)
 
 bool wal_idle(const struct wal *w)
 {
-    return !w->writing && w->readings == 0;
+    return !wal_writing(w) && w->readings == 0;
 }
 
 /* ---- writing ---- */
 
 bool wal_writing(const struct wal *w)
 {
-    return w->writing;
+    return w->submitted != NULL;
+}
+
+/* The first chunk that is not with the disk yet, or NULL. */
+static struct chunk *first_waiting(const struct wal *w)
+{
+    return w->submitted != NULL ? w->submitted->next : w->chunks;
 }
 
 static void fail(struct wal *w, const char *what, const char *why, const char *remedy)
@@ -438,7 +444,7 @@ static struct chunk *chunk_add(struct wal *w)
 static uint8_t *chunk_room(struct wal *w, size_t len)
 {
     struct chunk *c = w->chunks_tail;
-    bool fits = c != NULL && !(w->writing && c == w->chunks) &&
+    bool fits = c != NULL && c != w->submitted &&
                 c->write.segment == w->end >> 32 &&
                 c->write.len + len <= WAL_WRITE_BYTES;
     size_t capacity = 0;
@@ -549,9 +555,11 @@ static void on_written(struct disk_write *write, int status)
     struct wal *w = c->wal;
     uint64_t end = record_position(write->segment, write->offset + write->len);
 
-    CHECK(w->writing);
+    CHECK(wal_writing(w));
     CHECK(w->chunks == c);
-    w->writing = false;
+    if (w->submitted == c) {
+        w->submitted = NULL;
+    }
     w->chunks = c->next;
     if (w->chunks == NULL) {
         w->chunks_tail = NULL;
@@ -576,23 +584,45 @@ static void on_written(struct disk_write *write, int status)
     w->config.events.stored(w->config.ctx);
 }
 
+static void on_overlap_due(struct disk_write *write)
+{
+    const struct wal *w = ((struct chunk *)write->ctx)->wal;
+
+    w->config.events.overlap_due(w->config.ctx);
+}
+
+/* A start takes any record of a later segment as proof that the earlier segments were synced
+ * (scan.c). So the first write to a segment waits for all others. */
+bool wal_may_write(struct wal *w)
+{
+    const struct chunk *next = first_waiting(w);
+    const uint32_t segment = next != NULL ? next->write.segment : (uint32_t)(w->end >> 32);
+
+    if (w->failed || !wal_writing(w)) {
+        return !w->failed;
+    }
+    return segment == w->submitted->write.segment &&
+           w->config.disk.ops->may_overlap(w->config.disk.ctx);
+}
+
 void wal_flush(struct wal *w)
 {
-    struct chunk *c = w->chunks;
-    int rc;
+    struct chunk *c;
 
-    if (w->failed || w->writing || c == NULL) {
-        return;
-    }
-    c->write.data = c->data;
-    c->write.done = on_written;
-    c->write.ctx = c;
-    w->writing = true;
-    rc = w->config.disk.ops->write(w->config.disk.ctx, &c->write);
-    if (rc != HF_OK) {
-        w->writing = false;
-        fail(w, "the log cannot be written", status_text(rc),
-             "check the disk, then restart the node");
+    while ((c = first_waiting(w)) != NULL && wal_may_write(w)) {
+        int rc;
+
+        c->write.data = c->data;
+        c->write.done = on_written;
+        c->write.overlap_due = on_overlap_due;
+        c->write.ctx = c;
+        rc = w->config.disk.ops->write(w->config.disk.ctx, &c->write);
+        if (rc != HF_OK) {
+            fail(w, "the log cannot be written", status_text(rc),
+                 "check the disk, then restart the node");
+            return;
+        }
+        w->submitted = c;
     }
 }
 
@@ -805,8 +835,7 @@ void wal_cut(struct wal *w, uint64_t index)
 
 int wal_reset(struct wal *w, uint32_t segment, uint64_t index)
 {
-    struct chunk *keep = w->writing ? w->chunks : NULL;
-    struct chunk *c = keep != NULL ? keep->next : w->chunks;
+    struct chunk *c = first_waiting(w);
     int rc;
 
     CHECK(segment > w->end >> 32);
@@ -816,10 +845,11 @@ int wal_reset(struct wal *w, uint32_t segment, uint64_t index)
         chunk_free(c);
         c = next;
     }
-    w->chunks = keep;
-    w->chunks_tail = keep;
-    if (keep != NULL) {
-        keep->next = NULL;
+    w->chunks_tail = w->submitted;
+    if (w->submitted != NULL) {
+        w->submitted->next = NULL;
+    } else {
+        w->chunks = NULL;
     }
     entries_truncate(w, w->first);
     w->head = 0;

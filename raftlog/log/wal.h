@@ -2,8 +2,9 @@
  *
  * Append-only segments of DISK_SEGMENT_BYTES (a record that does not fit into the rest
  * of one begins the next), records as record.h draws them. Entries are appended to
- * memory at once and written in the order of appending: one write is under way at a
- * time, and everything that waits goes into the next one, up to WAL_WRITE_BYTES. When a
+ * memory at once and written in the order of appending: everything that waits goes into the
+ * next write, up to WAL_WRITE_BYTES. That write begins when the previous ones are done, or
+ * earlier if it continues their segment and the disk allows it (writers.h). When a
  * write is done `stored` runs; wal_stored then tells the highest index up to which
  * every entry is on disk and still the current one at its place.
  *
@@ -15,7 +16,7 @@
  * Failures: a failed write is final. `fatal` runs once, nothing is written any more,
  * nothing is retried.
  *
- * What an open accepts: a last write that is torn in any way, zeros behind the end, an
+ * What an open accepts: writes in flight that are torn in any way, zeros behind the end, an
  * empty last segment. What it refuses: damage before a position that a later record
  * calls durable, a missing segment, another log's segment, records that do not follow
  * each other. */
@@ -33,6 +34,8 @@ struct wal;
 
 struct wal_events {
     void (*stored)(void *ctx);
+    /* Writes are still in flight, but wal_flush may now be able to begin another. */
+    void (*overlap_due)(void *ctx);
     void (*fatal)(void *ctx, const char *what, const char *why, const char *remedy);
 };
 
@@ -73,6 +76,8 @@ int wal_begin(struct disk disk, uint64_t log_id, uint32_t segment, uint64_t inde
 int wal_append(struct wal *w, uint64_t index, uint64_t term, enum record_type type,
                uint8_t *payload, uint32_t len);
 void wal_flush(struct wal *w);
+/* Whether wal_flush could begin a write now. If not, `stored` or `overlap_due` follows. */
+bool wal_may_write(struct wal *w);
 
 /* ---- looking ---- */
 
@@ -120,7 +125,7 @@ void wal_trim_newest(struct wal *w, uint64_t first, uint64_t last);
 /* Forget entries up to `index` and drop the segments that hold nothing else. */
 void wal_cut(struct wal *w, uint64_t index);
 /* Forget everything; the log goes on at index + 1, in a new segment, durably on return.
- * A write that is under way is let go. HF_E_IO, HF_E_NO_SPACE: final. */
+ * Writes that are under way are let go. HF_E_IO, HF_E_NO_SPACE: final. */
 int wal_reset(struct wal *w, uint32_t segment, uint64_t index);
 
 #endif

@@ -414,7 +414,8 @@ static void turn_flush(struct raftlog *r)
     } else {
         (void)uv_timer_stop(&r->linger_end); /* it cannot fail */
     }
-    if (lingers || (records < NODE_EAGER_RECORDS && driver_writing(r->driver))) {
+    if (lingers || (records > 0 && records < NODE_EAGER_RECORDS &&
+                    driver_writing(r->driver) && !driver_may_write(r->driver))) {
         propose_flush_closed(p);
     } else {
         propose_flush(p);

@@ -284,18 +284,47 @@ static int segment_begin(void *ctx, uint32_t segment, const void *data, size_t l
 
 /* ---- requests ---- */
 
+static bool may_overlap(void *ctx)
+{
+    const struct simdisk *d = ctx;
+
+    return d->later_count < d->overlaps;
+}
+
 static int request_write(void *ctx, struct disk_write *w)
 {
     struct simdisk *d = ctx;
 
-    CHECK(d->write == NULL);
     CHECK(w->len > 0 || w->kind == DISK_WRITE_PROBE);
-    d->write = w;
     d->writes += w->kind == DISK_WRITE_SEGMENT;
+    if (d->write != NULL) {
+        CHECK(may_overlap(d) && w->kind == DISK_WRITE_SEGMENT);
+        CHECK(d->write->kind == DISK_WRITE_SEGMENT && w->segment == d->write->segment);
+        d->later[d->later_count++] = w;
+        return HF_OK;
+    }
+    d->write = w;
     if (d->on_write != NULL) {
         d->on_write(d->ctx);
     }
     return HF_OK;
+}
+
+/* Remove the oldest write. The next one takes its place. */
+static struct disk_write *take_write(struct simdisk *d, bool announce_next)
+{
+    struct disk_write *w = d->write;
+
+    CHECK(w != NULL);
+    d->write = NULL;
+    if (d->later_count > 0) {
+        d->write = d->later[0];
+        memmove(d->later, d->later + 1, --d->later_count * sizeof d->later[0]);
+        if (announce_next && d->on_write != NULL) {
+            d->on_write(d->ctx);
+        }
+    }
+    return w;
 }
 
 static int request_read(void *ctx, struct disk_read *r)
@@ -327,10 +356,8 @@ static void segments_drop(void *ctx, uint32_t before)
 
 void simdisk_finish_write(struct simdisk *d, int status)
 {
-    struct disk_write *w = d->write;
+    struct disk_write *w = take_write(d, true);
 
-    CHECK(w != NULL);
-    d->write = NULL;
     if (w->kind == DISK_WRITE_SLOT) {
         status = slot_put(d, w->slot, w->copy, w->data, w->len, status != HF_OK || dies(d));
     } else if (w->kind == DISK_WRITE_PROBE) {
@@ -351,10 +378,8 @@ void simdisk_finish_write(struct simdisk *d, int status)
 
 void simdisk_lose_write(struct simdisk *d)
 {
-    struct disk_write *w = d->write;
+    struct disk_write *w = take_write(d, true);
 
-    CHECK(w != NULL);
-    d->write = NULL;
     w->done(w, HF_OK);
 }
 
@@ -426,6 +451,9 @@ static void tear_write(struct simdisk *d)
         keep_before(f, w);
     }
     file_put_part(d, w->segment, w->offset, w->data, w->len);
+    for (unsigned i = 0; i < d->later_count; i++) {
+        file_put_part(d, w->segment, d->later[i]->offset, d->later[i]->data, d->later[i]->len);
+    }
     f = simdisk_file(d, w->segment);
     if (f != NULL) {
         f->unsynced = draw(d) % 2 == 0;
@@ -461,10 +489,9 @@ void simdisk_crash(struct simdisk *d)
 
 void simdisk_abort(struct simdisk *d)
 {
-    struct disk_write *w = d->write;
+    while (d->write != NULL) {
+        struct disk_write *w = take_write(d, false);
 
-    d->write = NULL;
-    if (w != NULL) {
         w->done(w, HF_E_CLOSED);
     }
     while (d->read_count > 0) {
@@ -484,6 +511,7 @@ static const struct disk_ops simdisk_ops = {
     .segment_truncate = segment_truncate,
     .segment_begin = segment_begin,
     .write = request_write,
+    .may_overlap = may_overlap,
     .read = request_read,
     .segments_drop = segments_drop,
 };

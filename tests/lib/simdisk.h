@@ -1,7 +1,7 @@
 /* simdisk.h: a disk in memory that loses what was not synced.
  *
  * Implements struct disk_ops. Asynchronous requests wait until the test completes them.
- * A crash keeps, of the write that was under way, nothing, a prefix, or any of its
+ * A crash keeps, of each write that was under way, nothing, a prefix, or any of its
  * 512-byte sectors; of a slot or a segment that was being written synchronously
  * likewise; and segments that were dropped may come back. What is read back after a
  * crash may have come from the page cache: until it is synced, a second crash can take
@@ -41,7 +41,12 @@ struct simdisk {
     struct simdisk_file *files; /* by segment number */
     uint32_t file_count;
     struct simdisk_slot slots[DISK_SLOTS][2];
-    struct disk_write *write; /* under way */
+    struct disk_write *write; /* the oldest that is under way */
+    /* Appends that overlap it, and how many of them the disk allows (default 0). `on_write` is
+     * called for each when it becomes the oldest. */
+    struct disk_write *later[DISK_WRITES_MAX - 1];
+    unsigned later_count;
+    unsigned overlaps;
     struct disk_read *reads[64];
     unsigned read_count;
     /* New segments take over the files of dropped ones, and what is in them. */

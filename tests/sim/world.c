@@ -698,6 +698,7 @@ static int add_node(struct world *w, struct node *leader)
             n->number = i;
             simdisk_init(&n->disk, draw(w));
             n->disk.recycles = n->disk.random % 2 == 0;
+            n->disk.overlaps = (unsigned)(n->disk.random / 2 % 4);
             n->disk.on_write = on_disk_write;
             n->disk.on_read = on_disk_read;
             n->disk.ctx = n;
@@ -1123,6 +1124,7 @@ static void found(struct world *w)
         n->exists = true;
         simdisk_init(&n->disk, draw(w));
         n->disk.recycles = n->disk.random % 2 == 0;
+        n->disk.overlaps = (unsigned)(n->disk.random / 2 % 4);
         n->disk.on_write = on_disk_write;
         n->disk.on_read = on_disk_read;
         n->disk.ctx = n;

@@ -38,6 +38,7 @@ void disk_init(uint64_t seed)
     for (unsigned i = 0; i < NET_HOSTS; i++) {
         simdisk_init(&disks.disks[i], seed + i);
         disks.disks[i].recycles = true;
+        disks.disks[i].overlaps = i % 3;
     }
 }
 
@@ -60,6 +61,8 @@ void disk_delay(unsigned host, int64_t sync_ms, int64_t read_ms)
 {
     disks.sync_ms[host] = sync_ms;
     disks.read_ms[host] = read_ms;
+    /* Simulated writes take their time one after another, so overlaps would multiply the delay. */
+    disks.disks[host].overlaps = sync_ms > 0 ? 0 : host % 3;
     loop_delay_disk(host, sync_ms, read_ms);
 }
 
@@ -81,7 +84,7 @@ void disk_crash(unsigned host)
 
     simdisk_crash(s);
     s->write = NULL; /* whose they were is gone */
-    s->read_count = 0;
+    s->later_count = s->read_count = 0;
     disks.fails[host] = disks.failed[host] = false;
 }
 
@@ -195,7 +198,7 @@ static void on_closed(void *ctx)
 void disk_posix_close(struct disk_posix *d, void (*closed)(void *ctx), void *ctx)
 {
     d->disk->write = NULL;
-    d->disk->read_count = 0;
+    d->disk->later_count = d->disk->read_count = 0;
     d->disk->on_sync = NULL;
     d->closed = closed;
     d->closed_ctx = ctx;

@@ -211,6 +211,42 @@ static void one_write_for_all_that_waits(void **state)
     rig_done(&r);
 }
 
+/* A later write may reach the disk without an earlier one. That is a torn tail, and not damage. The
+ * disk itself checks that no write overlaps one of another segment. */
+static void a_crash_during_overlapping_writes_keeps_what_was_stored(void **state)
+{
+    unsigned overlapping = 0;
+
+    (void)state;
+    for (uint64_t seed = 1; seed <= 300; seed++) {
+        uint64_t stored;
+        struct rig r;
+
+        rig_init(&r, seed);
+        r.segment_bytes = 4096;
+        r.disk.overlaps = 3;
+        assert_int_equal(rig_open(&r), HF_OK);
+        for (uint64_t i = 1; i <= 4 + seed % 20; i++) {
+            append(&r, i, 1, 400);
+            wal_flush(r.wal);
+            if (i > 3) {
+                simdisk_finish_write(&r.disk, HF_OK);
+            }
+        }
+        stored = wal_stored(r.wal);
+        overlapping += r.disk.later_count;
+        simdisk_crash(&r.disk);
+        rig_close(&r);
+        assert_int_equal(rig_open(&r), HF_OK);
+        assert_true(stored > 0 && wal_last(r.wal) >= stored);
+        for (uint64_t i = 1; i <= wal_last(r.wal); i++) {
+            assert_entry(&r, i, 1, 400);
+        }
+        rig_done(&r);
+    }
+    assert_true(overlapping > 100);
+}
+
 /* One write has a bound; an entry larger than it is a write of its own. */
 static void a_write_is_bounded(void **state)
 {
@@ -954,6 +990,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(every_length_survives_a_restart),
         cmocka_unit_test(one_write_for_all_that_waits),
+        cmocka_unit_test(a_crash_during_overlapping_writes_keeps_what_was_stored),
         cmocka_unit_test(a_write_is_bounded),
         T(a_record_that_does_not_fit_begins_a_segment),
         T(a_later_record_replaces_the_tail),
