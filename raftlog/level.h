@@ -107,6 +107,7 @@
  *      under `fair=group`, the tenants of SQS take turns (lease/tenant.h)
  *      a receive with `after_attempt`
  *      with `priority_aging`, a purged group does not take the age of a new one (group_head_position)
+ *      a node's data file may have messages in fragments (store/fragments.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

@@ -34,6 +34,7 @@ struct import {
     bool path_too_long;
     struct store *store; /* NULL: the stream is only checked */
     uint64_t kept_bytes;
+    bool may_have_fragments;
     bool summarized; /* the store has not changed since its summary */
     const struct raftlog_progress *progress; /* may be NULL */
 
@@ -44,6 +45,7 @@ struct import {
     bool truncated;
     uint64_t index;
     uint64_t term;
+    uint32_t level;
     uint32_t trees; /* in the stream */
     uint32_t crc;
     uint64_t counts[STORE_TREES];
@@ -105,6 +107,7 @@ static int import_header(struct import *i)
         i->too_old = true;
         return HF_E_UNSUPPORTED;
     }
+    i->level = level;
     i->index = bytes_get_u64(at + 8);
     i->term = bytes_get_u64(at + 16);
     return HF_OK;
@@ -382,6 +385,18 @@ static int import_seal(struct import *i)
     return rc == HF_OK ? roots_sync_parent(i->dir) : rc;
 }
 
+/* An older release may open a state of a lower level, so that cannot be merged into fragments. After
+ * the failure, the next run begins with an empty store. */
+static int choose_layout(struct import *i)
+{
+    if (i->level < STORE_FRAGMENTS_LEVEL) {
+        return i->may_have_fragments ? HF_E_CONFLICT : HF_OK;
+    }
+    i->may_have_fragments = true;
+    store_allow_fragments(i->store);
+    return HF_OK;
+}
+
 static int import_stream(struct import *i, char *why, size_t size)
 {
     int rc;
@@ -394,6 +409,9 @@ static int import_stream(struct import *i, char *why, size_t size)
     rc = i->chunk != NULL ? import_header(i) : HF_E_MEMORY_LOW;
     if (rc == HF_OK && !i->merging) {
         rc = store_create(i->staging, 0, &i->store, why, size);
+    }
+    if (rc == HF_OK) {
+        rc = choose_layout(i);
     }
     if (rc == HF_OK) {
         rc = import_chunks(i);
@@ -436,6 +454,7 @@ static void close_staging(struct import *i)
     store_close(i->store);
     i->store = NULL;
     i->kept_bytes = 0;
+    i->may_have_fragments = false;
     (void)roots_remove(i->staging); /* a later import would remove it too */
 }
 

@@ -63,7 +63,7 @@ void machine_raise_level(struct machine *m, uint32_t level)
     if (level > m->level) {
         cancel_attempt_on_level(m, level);
         m->level = level;
-        machine_allow_runs(m);
+        machine_choose_layout(m);
         age_touch_queues(m);
     }
 }

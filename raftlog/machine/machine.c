@@ -135,12 +135,15 @@ static int meta_load(struct machine *m)
     return HF_OK;
 }
 
-/* Below level 5, release 0.3.0 must be able to open the file again. */
-void machine_allow_runs(struct machine *m)
+/* Every release that knows the cluster's level must be able to open the file again. */
+void machine_choose_layout(struct machine *m)
 {
     uint32_t records = m->run_records != 0 ? m->run_records : STORE_RUN_RECORDS;
 
     store_set_runs(m->store, m->level >= 5 ? records : 0);
+    if (m->level >= STORE_FRAGMENTS_LEVEL) {
+        store_allow_fragments(m->store);
+    }
 }
 
 static void meta_init(struct machine *m, uint16_t shard)
@@ -328,7 +331,7 @@ int machine_open(const struct machine_config *config, struct machine **out, char
     m->failed = config->failed;
     m->owner = config->ctx;
     store_watch(m->store, activity_on_store_failure, m);
-    machine_allow_runs(m);
+    machine_choose_layout(m);
     m->cost_exceeded = config->cost_exceeded;
     m->cost_exceeded_ctx = config->ctx;
     m->step_size = config->step_size != 0 ? config->step_size : COST_STEP_SIZE;

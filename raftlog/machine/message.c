@@ -473,7 +473,10 @@ void message_put_copy(struct store *s, uint64_t id, uint32_t queue, int64_t sent
                              at + HEADER_BYTES, ORIGINAL_BYTES + notice.len));
 }
 
-bool message_decode_header(struct slice value, struct message *m)
+_Static_assert(HEADER_BYTES + ORIGINAL_BYTES < STORE_START_BYTES, "a peek reads only the start");
+
+/* `value` is the start of a record of `len` bytes. */
+static bool decode_start(struct slice value, uint32_t len, struct message *m)
 {
     const uint8_t *at = value.data;
 
@@ -494,6 +497,7 @@ bool message_decode_header(struct slice value, struct message *m)
     m->body_bytes = bytes_get_u32(at + 36);
     m->fields_bytes = bytes_get_u32(at + 40);
     m->since_publish = bytes_get_u32(at + 44);
+    m->stored_bytes = len - HEADER_BYTES;
     m->payload = slice_of(at + HEADER_BYTES, value.len - HEADER_BYTES);
     memset(m->field, 0, sizeof m->field);
     m->body = (struct slice){NULL, 0};
@@ -510,8 +514,13 @@ bool message_decode_header(struct slice value, struct message *m)
         m->original = bytes_get_u64(m->payload.data);
         return m->original != 0;
     }
-    return m->cut ? m->payload.len == 0
-                  : m->payload.len == (uint64_t)m->body_bytes + m->fields_bytes;
+    return m->cut ? m->stored_bytes == 0
+                  : m->stored_bytes == (uint64_t)m->body_bytes + m->fields_bytes;
+}
+
+bool message_decode_header(struct slice value, struct message *m)
+{
+    return decode_start(value, value.len, m);
 }
 
 static bool get_record(struct store *s, uint64_t id, struct slice *value)
@@ -521,14 +530,43 @@ static bool get_record(struct store *s, uint64_t id, struct slice *value)
     return !removal_hides(s, id) && store_get(s, TREE_MSG, id_key(key, id), value);
 }
 
+static bool get_start(struct store *s, uint64_t id, struct slice *start, uint32_t *len)
+{
+    uint8_t key[8];
+
+    return !removal_hides(s, id) && store_get_start(s, TREE_MSG, id_key(key, id), start, len);
+}
+
+/* Get a record that stays valid while others are read: one in fragments is joined in the arena. */
+static int read_record(struct store *s, uint64_t id, struct arena *arena, struct slice *value)
+{
+    uint8_t key[8];
+    uint8_t *joined;
+    uint32_t len;
+
+    if (!get_start(s, id, value, &len)) {
+        return store_status(s) != HF_OK ? store_status(s) : HF_E_MESSAGE_NOT_FOUND;
+    }
+    if (value->len == len) {
+        return HF_OK;
+    }
+    joined = arena_reserve(arena, len);
+    if (joined == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    *value = slice_of(joined, len);
+    return store_copy(s, TREE_MSG, id_key(key, id), 0, len, joined) ? HF_OK : HF_E_CORRUPT;
+}
+
 bool message_peek(struct store *s, uint64_t id, struct message *m)
 {
-    struct slice value;
+    struct slice start;
+    uint32_t len;
 
-    if (!get_record(s, id, &value)) {
+    if (!get_start(s, id, &start, &len)) {
         return false;
     }
-    if (!message_decode_header(value, m)) {
+    if (!decode_start(start, len, m)) {
         store_fail(s, HF_E_CORRUPT);
         return false;
     }
@@ -593,10 +631,10 @@ static int read_verified(struct store *s, uint64_t id, struct arena *arena,
                          struct message *m)
 {
     struct slice value;
-    int rc;
+    int rc = read_record(s, id, arena, &value);
 
-    if (!get_record(s, id, &value)) {
-        return store_status(s) != HF_OK ? store_status(s) : HF_E_MESSAGE_NOT_FOUND;
+    if (rc != HF_OK) {
+        return rc;
     }
     if (!message_decode_header(value, m)) {
         return HF_E_CORRUPT;
@@ -639,9 +677,15 @@ static bool payload_copy(struct store *s, uint64_t id, const struct message *m,
     if (offset + len > (uint64_t)m->fields_bytes) {
         return false;
     }
-    if (!m->cut) {
+    if (!m->cut && offset + len <= m->payload.len) {
         memcpy(out, m->payload.data + offset, len);
         return true;
+    }
+    if (!m->cut) {
+        uint8_t key[8];
+
+        return store_copy(s, TREE_MSG, id_key(key, id), HEADER_BYTES + (uint32_t)offset, len,
+                          out);
     }
     while (len > 0) {
         uint32_t at = (uint32_t)(offset % PART_BYTES);

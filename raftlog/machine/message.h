@@ -162,7 +162,9 @@ struct message {
     bool is_original;
     bool grouped;
     bool unranked; /* held, and its copies get the default priority of their queues */
-    struct slice payload; /* empty when cut and only the header was read */
+    uint32_t stored_bytes; /* The length of its record, without the header. */
+    /* If only the header was read, this may be only the start of the payload, or empty. */
+    struct slice payload;
     struct slice field[FIELDS];
     struct slice body;
     struct slice notice; /* of a copy; else absent */
@@ -206,8 +208,8 @@ bool message_peek(struct store *s, uint64_t id, struct message *m);
 /* The same from the value of a record. False if it is damaged; the store does not fail. */
 bool message_decode_header(struct slice value, struct message *m);
 /* All of it, verified; slices are borrowed until the next write, or from the arena
- * when it was cut. HF_E_MESSAGE_NOT_FOUND; HF_E_CORRUPT: the checksum does not hold;
- * HF_E_MEMORY_LOW. */
+ * when it was cut or is in fragments. HF_E_MESSAGE_NOT_FOUND; HF_E_CORRUPT: the checksum does not
+ * hold; HF_E_MEMORY_LOW. */
 int message_read(struct store *s, uint64_t id, struct arena *arena, struct message *m);
 /* One field of a message, copied to `copy`; absent when it has none, HF_E_CORRUPT when
  * it is longer than `capacity`, or damaged. Unverified. */

@@ -66,9 +66,9 @@ static uint32_t remove_own(struct machine *m, uint64_t id, bool cut)
     if (!message_peek(m->store, id, &message)) {
         return 0;
     }
-    if (!message.cut && message.payload.len > COPIED_BYTES_MAX && in_transaction) {
+    if (!message.cut && message.stored_bytes > COPIED_BYTES_MAX && in_transaction) {
         mark_in_transaction(m, DEFERRED_RECORD, id,
-                            MESSAGE_HEADER_BYTES + message.payload.len);
+                            MESSAGE_HEADER_BYTES + message.stored_bytes);
         return 1;
     }
     parts = message_parts(&message);

@@ -147,8 +147,8 @@ struct machine {
     struct op_buffer scratch; /* packed attributes of an answer */
 };
 
-/* Tell the store whether the cluster's level allows sorted runs. */
-void machine_allow_runs(struct machine *m);
+/* Tell the store whether the cluster's level allows sorted runs and fragments. */
+void machine_choose_layout(struct machine *m);
 
 /* From the next command on, the cluster is at least at this level. */
 void machine_raise_level(struct machine *m, uint32_t level);

@@ -105,6 +105,18 @@ bool filed_next(struct store *s, unsigned table, struct slice *key, struct slice
     return s->status == HF_OK && cursor_go(s, table, &k, MDB_NEXT, key, value);
 }
 
+void filed_back(struct store *s, unsigned table)
+{
+    struct slice key;
+    struct slice value;
+    MDB_val k;
+
+    CHECK(s->cursor[table] != NULL);
+    if (s->status == HF_OK) {
+        store_expect(s, cursor_go(s, table, &k, MDB_PREV, &key, &value));
+    }
+}
+
 void *filed_place(struct store *s, enum store_tree tree, struct slice key)
 {
     MDB_val k = val_of(key);

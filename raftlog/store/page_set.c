@@ -52,6 +52,17 @@ void page_set_add(struct page_set *s, const struct page_file *f, uint64_t first,
     }
 }
 
+void page_set_add_if_missing(struct page_set *s, const struct page_file *f,
+                             uint64_t page)
+{
+    unsigned char cached = 0;
+
+    if (page < f->pages && (mincore(address_of(f, page), STORE_PAGE, &cached) != 0 ||
+                            (cached & 1U) == 0)) {
+        page_set_add(s, f, page, 1);
+    }
+}
+
 static int compare_runs(const void *a, const void *b)
 {
     const struct run *x = a;

@@ -16,6 +16,9 @@ struct page_set {
 
 void page_set_add(struct page_set *s, const struct page_file *f, uint64_t first,
                   uint32_t count);
+/* Add one page, unless it is in the page cache. */
+void page_set_add_if_missing(struct page_set *s, const struct page_file *f,
+                             uint64_t page);
 /* Add the pages of `s` that are not in the page cache to `missing`. */
 void page_set_find_missing(struct page_set *s, const struct page_file *f,
                            struct page_set *missing);

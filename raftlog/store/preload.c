@@ -8,14 +8,16 @@
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define RANGES_BYTES_MAX (512U << 10)
 #define FREED_VALUES_MAX 4096U
 #define VALUE_PAGES_MAX  16384U
 /* An index leaf that is half full holds at least this many records. */
 #define RECORDS_PER_LEAF 24U
-/* After a record, the store may try this many following ones before it searches again. */
-#define CURSOR_STEPS 2U
+/* If a leaf has no more records and fragments than this, a few deletes may leave it so empty that
+ * LMDB merges it with its neighbour. */
+#define FEW_RECORDS 16U
 
 struct preload {
     pthread_mutex_t lock; /* The worker holds it while it uses the store. */
@@ -121,13 +123,45 @@ static void add_values(struct reader *r, const struct preload_range *range,
     }
 }
 
-static void add_next_leaf(struct reader *r, struct slice key, struct leaf_cursor c)
+static bool has_fragment(const struct preload_range *range, const struct leaf_cursor *c,
+                         uint32_t index, struct leaf_record *record)
 {
-    struct leaf_record record;
+    return leaf_record(c->tree, c->leaf, index, record) &&
+           fragment_is_key(range->tree, record->key);
+}
 
-    if (!leaf_record(c.tree, c.leaf, leaf_find(c.tree, c.leaf, key) + CURSOR_STEPS,
-                     &record) &&
-        leaf_next(&c)) {
+/* Merges that are not committed yet can change which of the two LMDB takes. One that is cached is
+ * left out, because a request for it could also read the deleted values in between again. */
+static void add_neighbours(struct reader *r, struct leaf_cursor c)
+{
+    if (leaf_neighbour(&c) != 0) {
+        page_set_add_if_missing(&r->pages, &r->file, leaf_neighbour(&c));
+    }
+    if (leaf_next(&c)) {
+        page_set_add_if_missing(&r->pages, &r->file, c.leaf);
+    }
+}
+
+/* Add the other leaves that the store may read when it finds or deletes one record of this leaf. */
+static void add_near_leaves(struct reader *r, const struct preload_range *range,
+                            struct leaf_cursor c)
+{
+    const uint32_t first = leaf_find(c.tree, c.leaf, range->from);
+    struct leaf_record record;
+    uint32_t fragments = 0;
+    uint32_t next;
+
+    while (has_fragment(range, &c, first + fragments, &record) &&
+           is_within(range, record.key)) {
+        fragments++;
+    }
+    if (fragments > 0 && !leaf_record(c.tree, c.leaf, FEW_RECORDS, &record)) {
+        add_neighbours(r, c);
+    }
+    /* The store's cursor may go to the next record, and one further unless that is in fragments. */
+    next = first + MAX(fragments, 1);
+    if (!has_fragment(range, &c, next, &record) &&
+        !leaf_record(c.tree, c.leaf, next + 1, &record) && leaf_next(&c)) {
         page_set_add(&r->pages, &r->file, c.leaf, 1);
     }
 }
@@ -145,7 +179,10 @@ static bool open_table(struct reader *r, unsigned table)
 static void collect_table(struct reader *r, unsigned table,
                           const struct preload_range *range, bool values)
 {
-    uint32_t leaves = range->records == 1 ? 1 : 2 + range->records / RECORDS_PER_LEAF;
+    /* The search for a message may end in the leaf before its first fragment. */
+    const uint32_t record_leaves = table == TREE_MSG ? 1 + FRAGMENTS_MAX : 1;
+    uint32_t leaves =
+        range->records == 1 ? record_leaves : 2 + range->records / RECORDS_PER_LEAF;
     struct leaf_cursor c;
 
     if (!leaf_seek(&c, &r->trees[table], range->from)) {
@@ -154,10 +191,10 @@ static void collect_table(struct reader *r, unsigned table,
     if (range->depth == PRELOAD_KEYS && range->records > 1 && leaf_neighbour(&c) != 0) {
         page_set_add(&r->pages, &r->file, leaf_neighbour(&c), 1);
     }
-    if (values && range->records == 1) {
-        add_next_leaf(r, range->from, c);
-    }
     do {
+        if (values && range->records == 1) {
+            add_near_leaves(r, range, c);
+        }
         if (values) {
             add_values(r, range, &c);
         } else {

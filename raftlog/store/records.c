@@ -8,6 +8,7 @@
  *
  * A filed record is in the tree's base or in one of its runs, and a count may have a part in each
  * of these places and in memory (runs.h). Gaps, prefixes and the filed answer concern the base.
+ * A filed message may be in fragments (fragments.h), which are joined only for those who read them.
  *
  * No result depends on where a record is: nodes file at different moments. */
 #include "proto/check.h"
@@ -42,15 +43,32 @@ static bool has_queue_prefix(enum store_tree tree, struct slice key)
 
 /* Note the record that LMDB's cursor has moved to. A key that is out of order means damage, and
  * could make a walk endless. */
-static void take_answer(struct store *s, struct filed_answer *a, bool found)
+static void take_answer(struct store *s, enum store_tree tree, bool found)
 {
+    struct filed_answer *a = &s->trees[tree].filed;
+
     a->known = true;
     a->found = found;
+    a->fragment_key.len = 0;
+    if (found && fragment_is_key(tree, a->key)) {
+        a->fragment_key = a->key;
+        a->key.len = MESSAGE_KEY_BYTES;
+        store_expect(s,
+                     a->value.len >= STORE_START_BYTES &&
+                         a->value.len < fragment_rest_bytes(a->fragment_key) &&
+                         fragment_rest_bytes(a->fragment_key) <= FRAGMENTED_BYTES_MAX);
+        a->found = s->status == HF_OK;
+    }
     if (found &&
         (a->key.len > STORE_KEY_MAX || key_order(a->key, key_of(&a->from)) < 0)) {
         a->found = false;
         store_fail(s, HF_E_CORRUPT);
     }
+}
+
+static bool is_fragmented(const struct filed_answer *a)
+{
+    return a->fragment_key.len > 0;
 }
 
 /* Move the answer from its record to the next filed record. */
@@ -60,7 +78,24 @@ static void pass_filed(struct store *s, enum store_tree tree)
 
     key_keep(&a->from, a->key);
     a->from.data[a->from.len++] = 0;
-    take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
+    if (is_fragmented(a)) {
+        fragments_skip(s, a->fragment_key, a->value);
+    }
+    take_answer(s, tree, filed_next(s, tree, &a->key, &a->value));
+}
+
+static void seek_filed(struct store *s, enum store_tree tree, struct slice from)
+{
+    struct filed_answer *a = &s->trees[tree].filed;
+    bool found = filed_seek(s, tree, from, &a->key, &a->value);
+
+    /* A key that continues a message's key is behind that message, but not behind its fragments. */
+    if (found && fragment_is_key(tree, a->key) &&
+        key_order(slice_of(a->key.data, MESSAGE_KEY_BYTES), from) < 0) {
+        fragments_skip(s, a->key, a->value);
+        found = filed_next(s, tree, &a->key, &a->value);
+    }
+    take_answer(s, tree, found);
 }
 
 /* Position the tree's cached answer on LMDB's first record at or after `from`. Returns true if
@@ -68,12 +103,16 @@ static void pass_filed(struct store *s, enum store_tree tree)
 static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
 {
     struct filed_answer *a = &s->trees[tree].filed;
+    bool may_be_next = false;
 
     if (a->known) {
         int order = a->found ? key_order(from, a->key) : -1;
 
-        /* Usually the next record is wanted, and a step is cheaper than a seek. */
-        if (order > 0) {
+        /* Usually the next record is wanted, and a step is cheaper than a seek. But a step over
+         * fragments could read a leaf that no preload has brought into memory. */
+        if (order > 0 && is_fragmented(a)) {
+            may_be_next = true;
+        } else if (order > 0) {
             pass_filed(s, tree);
             order = a->found ? key_order(from, a->key) : -1;
         }
@@ -84,8 +123,10 @@ static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
     /* A longer key than any record has sorts like its beginning. */
     from.len = from.len < sizeof a->from.data ? from.len : sizeof a->from.data;
     key_keep(&a->from, from);
-    read_ahead_jumped(&s->trees[tree].ahead);
-    take_answer(s, a, filed_seek(s, tree, from, &a->key, &a->value));
+    if (!may_be_next) {
+        read_ahead_jumped(&s->trees[tree].ahead);
+    }
+    seek_filed(s, tree, from);
     return a->found && key_order(from, a->key) == 0;
 }
 
@@ -132,6 +173,34 @@ void records_note_change(struct store *s, unsigned table, struct slice key,
     c->value_bytes += value_bytes;
 }
 
+void records_drop(struct store *s, enum store_tree tree, struct slice key,
+                  struct slice value)
+{
+    if (value_has_pages(value)) {
+        preloads_note_freed(s, value);
+    } else if (tree == TREE_MSG) {
+        repack_note_removal(s, key, value);
+    }
+    records_note_change(s, tree, key, 0);
+    filed_drop(s, tree);
+}
+
+/* The length of the value on which an answer stands, with all its fragments. */
+static uint32_t answer_len(const struct filed_answer *a)
+{
+    return is_fragmented(a) ? fragment_rest_bytes(a->fragment_key) : a->value.len;
+}
+
+/* The whole value on which an answer stands. */
+static struct slice answer_value(struct store *s, const struct filed_answer *a)
+{
+    if (!is_fragmented(a)) {
+        return a->value;
+    }
+    fragments_copy(s, a->fragment_key, a->value, 0, answer_len(a), s->fragments.joined);
+    return slice_of(s->fragments.joined, answer_len(a));
+}
+
 /* Delete the LMDB record on which the tree's cached answer stands, and move the answer to the
  * next record. */
 static void drop_filed(struct store *s, enum store_tree tree)
@@ -139,23 +208,23 @@ static void drop_filed(struct store *s, enum store_tree tree)
     struct filed_answer *a = &s->trees[tree].filed;
     struct read_ahead *ahead = &s->trees[tree].ahead;
     const bool has_pages = value_has_pages(a->value);
-    const void *place = !read_ahead_wants_place(ahead, a->key.len + a->value.len) ? NULL
+    const struct slice stored_key = is_fragmented(a) ? a->fragment_key : a->key;
+    const void *place = !read_ahead_wants_place(ahead, a->key.len + answer_len(a))
+                            ? NULL
                         : has_pages ? a->value.data
-                                    : filed_place(s, tree, a->key);
+                                    : filed_place(s, tree, stored_key);
     bool by_queue = has_queue_prefix(tree, a->key);
     uint32_t prefix = by_queue ? bytes_get_u32(a->key.data) : 0;
 
     if (place != NULL) {
         read_ahead_from(ahead, place);
     }
-    if (has_pages) {
-        preloads_note_freed(s, a->value);
-    } else if (tree == TREE_MSG) {
-        repack_note_removal(s, a->key, a->value);
+    if (is_fragmented(a)) {
+        fragments_drop(s, stored_key, a->value);
+    } else {
+        records_drop(s, tree, stored_key, a->value);
     }
-    records_note_change(s, tree, a->key, 0);
-    filed_drop(s, tree);
-    take_answer(s, a, filed_next(s, tree, &a->key, &a->value));
+    take_answer(s, tree, filed_next(s, tree, &a->key, &a->value));
     if (by_queue && !(a->found && has_queue_prefix(tree, a->key) &&
                       bytes_get_u32(a->key.data) == prefix)) {
         /* That may have been the last record with this prefix. */
@@ -172,8 +241,8 @@ static uint8_t *fill(uint8_t *room, struct slice value)
     return room;
 }
 
-static uint8_t *put_filed(struct store *s, enum store_tree tree, struct slice key,
-                          struct slice value, bool append)
+/* Correct what is known of a tree's base, because this key is about to be written to it. */
+static void before_filing(struct store *s, enum store_tree tree, struct slice key)
 {
     s->trees[tree].filed.known = false;
     gaps_forget(&s->trees[tree].gaps);
@@ -181,6 +250,12 @@ static uint8_t *put_filed(struct store *s, enum store_tree tree, struct slice ke
         prefixes_set(&s->trees[tree].prefixes, bytes_get_u32(key.data),
                      PREFIX_OCCUPIED);
     }
+}
+
+static uint8_t *put_filed(struct store *s, enum store_tree tree, struct slice key,
+                          struct slice value, bool append)
+{
+    before_filing(s, tree, key);
     records_note_change(s, tree, key, value.len);
     return fill(filed_put(s, tree, key, value.len, append), value);
 }
@@ -197,7 +272,10 @@ void records_file(struct store *s, unsigned table, struct slice key, struct slic
         bytes_put_u64(sum, count_part(s, value) + count_part(s, part));
         value = slice_of(sum, sizeof sum);
     }
-    if (table < STORE_TREES) {
+    if (table == TREE_MSG && s->trees[TREE_MSG].young.may_fragment) {
+        before_filing(s, TREE_MSG, key);
+        fragments_put(s, key, value, append);
+    } else if (table < STORE_TREES) {
         (void)put_filed(s, (enum store_tree)table, key, value, append);
     } else {
         records_note_change(s, table, key, value.len);
@@ -306,7 +384,7 @@ static enum where find_outside_runs(struct store *s, enum store_tree tree,
 }
 
 /* Find a record. This leaves the young table positioned at the key, and also the cached answer or
- * the runs if they have the record. */
+ * the runs if they have the record. Of a record in fragments, `value` is only the first. */
 static enum where find(struct store *s, enum store_tree tree, struct slice key,
                        struct slice *value)
 {
@@ -323,6 +401,19 @@ static enum where find(struct store *s, enum store_tree tree, struct slice key,
                    runs_find(s, tree, key, value)
                ? IN_RUN
                : where;
+}
+
+/* As `find`, with the whole value. */
+static enum where find_whole(struct store *s, enum store_tree tree, struct slice key,
+                             struct slice *value)
+{
+    const enum where where = find(s, tree, key, value);
+
+    if (where == FILED && is_fragmented(&s->trees[tree].filed)) {
+        *value = answer_value(s, &s->trees[tree].filed);
+        return s->status == HF_OK ? FILED : NOWHERE;
+    }
+    return where;
 }
 
 /* Delete what `find` has just found. */
@@ -348,7 +439,8 @@ static enum where find_to_change(struct store *s, enum store_tree tree,
                                  struct slice key)
 {
     struct slice value = {NULL, 0};
-    enum where where = find(s, tree, key, &value);
+    enum where where =
+        s->undo.on ? find_whole(s, tree, key, &value) : find(s, tree, key, &value);
 
     if (s->undo.on && s->status == HF_OK) {
         s->work.undo_bytes += key.len + value.len;
@@ -363,7 +455,39 @@ bool store_get(struct store *s, enum store_tree tree, struct slice key,
                struct slice *value)
 {
     s->work.reads++;
-    return find(s, tree, key, value) != NOWHERE;
+    return find_whole(s, tree, key, value) != NOWHERE;
+}
+
+bool store_get_start(struct store *s, enum store_tree tree, struct slice key,
+                     struct slice *start, uint32_t *len)
+{
+    const enum where where = find(s, tree, key, start);
+
+    s->work.reads++;
+    if (where == NOWHERE) {
+        return false;
+    }
+    *len = where == FILED ? answer_len(&s->trees[tree].filed) : start->len;
+    return true;
+}
+
+bool store_copy(struct store *s, enum store_tree tree, struct slice key,
+                uint32_t offset, uint32_t len, uint8_t *out)
+{
+    const struct filed_answer *a = &s->trees[tree].filed;
+    const uint64_t end = (uint64_t)offset + len;
+    struct slice start;
+    const enum where where = find(s, tree, key, &start);
+
+    if (where != NOWHERE && end <= start.len) {
+        memcpy(out, start.data + offset, len);
+        return true;
+    }
+    if (where != FILED || end > answer_len(a)) {
+        return false;
+    }
+    fragments_copy(s, a->fragment_key, start, offset, len, out);
+    return s->status == HF_OK;
 }
 
 /* Note that this filed record is being changed, and return whether the previous change in its
@@ -396,8 +520,9 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
     CHECK(key.len <= STORE_KEY_MAX);
     s->work.writes++;
     s->work.written_bytes += key.len + value.len;
-    /* The new value replaces all parts of the count. */
-    if (tree_has_counts(tree) && where != NOWHERE) {
+    /* The new value replaces all parts of a count, and all fragments of a message. */
+    if ((tree_has_counts(tree) && where != NOWHERE) ||
+        (where == FILED && is_fragmented(&t->filed))) {
         key_keep(&kept, key);
         key = key_of(&kept);
         drop_found(s, tree, key, where);
@@ -572,7 +697,7 @@ static bool move_cursor(struct store *s, enum store_tree tree, struct slice from
     }
     if (filed || r != NULL) {
         found = filed ? t->filed.key : young_key(r);
-        found_value = filed ? t->filed.value : young_value(r);
+        found_value = filed ? answer_value(s, &t->filed) : young_value(r);
     }
     if (has_runs(s, tree)) {
         move_in_runs(s, tree, from, move, &found, &found_value);
@@ -627,7 +752,7 @@ bool store_here(struct store *s, enum store_tree tree, struct slice *key,
 {
     struct tree_records *t = &s->trees[tree];
     enum where where =
-        t->cursor.len > 0 ? find(s, tree, key_of(&t->cursor), value) : NOWHERE;
+        t->cursor.len > 0 ? find_whole(s, tree, key_of(&t->cursor), value) : NOWHERE;
 
     if (where == IN_RUN) {
         return store_seek(s, tree, key_of(&t->cursor), key, value);

@@ -2,6 +2,7 @@
  * is, never what the records are. */
 #include "raftlog/store/repack.h"
 
+#include "raftlog/store/leaf.h"
 #include "raftlog/store/store_lmdb.h"
 
 #define STRETCH_PAGES 128U
@@ -10,26 +11,6 @@
 #define SEARCH_STRETCHES 16U
 /* A pass begins once 1/64 of the tree's size was removed. */
 #define REMOVED_PART 64U
-
-#define LEAF_BYTES      (STORE_PAGE - 16U)
-#define NODE_HEAD_BYTES 10U
-
-/* With a longer value, the record would take more than half a leaf, so it gets its own pages. */
-static size_t inline_max(struct slice key)
-{
-    return LEAF_BYTES / 2 - NODE_HEAD_BYTES - key.len;
-}
-
-/* Add a record to densely filled leaves. True: it begins a new one. */
-static bool begins_leaf(size_t *left_bytes, struct slice key, struct slice value)
-{
-    const size_t in_leaf = value.len <= inline_max(key) ? value.len : sizeof(size_t);
-    const size_t bytes = (NODE_HEAD_BYTES + key.len + in_leaf + 1) / 2 * 2;
-    const bool begins = bytes > *left_bytes;
-
-    *left_bytes = (begins ? LEAF_BYTES : *left_bytes) - bytes;
-    return begins;
-}
 
 void repack_note_removal(struct store *s, struct slice key, struct slice value)
 {
@@ -97,8 +78,8 @@ static bool is_sparse(struct repack *p, MDB_cursor *cursor)
         }
         leaves += (uintptr_t)key.data / STORE_PAGE != leaf;
         leaf = (uintptr_t)key.data / STORE_PAGE;
-        dense_leaves += begins_leaf(&left_bytes, key, slice_of_val(&v));
-        if (v.mv_size > inline_max(key)) {
+        dense_leaves += leaf_add(&left_bytes, key.len, v.mv_size);
+        if (v.mv_size > leaf_value_max(key.len)) {
             large[large_count++] = slice_of_val(&v);
             large_pages += (uint32_t)(v.mv_size / STORE_PAGE) + 1;
         }
@@ -144,10 +125,10 @@ static void insert_densely(struct store *s, const struct record *records, size_t
     uint8_t *room;
 
     for (const struct record *r = records; r < records + count; r++) {
-        if (begins_leaf(&left_bytes, r->key, r->value) &&
-            (room = filed_put(s, TREE_MSG, r->key, inline_max(r->key), false)) !=
-                NULL) {
-            memset(room, 0, inline_max(r->key));
+        if (leaf_add(&left_bytes, r->key.len, r->value.len) &&
+            (room = filed_put(s, TREE_MSG, r->key, leaf_value_max(r->key.len),
+                              false)) != NULL) {
+            memset(room, 0, leaf_value_max(r->key.len));
         }
     }
     for (const struct record *r = records; r < records + count; r++) {

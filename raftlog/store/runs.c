@@ -269,6 +269,9 @@ int store_view_each(struct store_view *v, enum store_tree tree,
     struct view_merge m = {.view = v, .tree = tree, .each = each, .ctx = ctx};
     int rc = HF_OK;
 
+    if (tree == TREE_MSG) {
+        return fragments_view_each(v, each, ctx);
+    }
     if (run_tree_index(tree) == RUN_TREES) {
         return filed_view_each(v, tree, each, ctx);
     }

@@ -119,6 +119,8 @@ static int env_open(const char *dir, uint64_t map_bytes, bool create,
     s->map_bytes = map_bytes != 0 ? map_bytes : DEFAULT_MAP_BYTES;
     s->map_bytes = s->map_bytes < MAP_BYTES_MAX ? s->map_bytes : MAP_BYTES_MAX;
 
+    s->fragments.knows_surplus = create;
+
     remove_locks(dir);
     rc = env_begin_smaller(s);
     if (s->env == NULL) {

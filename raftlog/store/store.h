@@ -158,9 +158,19 @@ void store_watch(struct store *s, void (*failed)(void *ctx, int status), void *c
 /* ---- the write transaction; it begins with the first call that needs it ---- */
 
 /* Values are borrowed until the next write to the store, a trim or a commit; a count
- * (store_add) only until the next read of its tree. */
+ * (store_add) or a value of TREE_MSG only until the next read of its tree. */
 bool store_get(struct store *s, enum store_tree tree, struct slice key,
                struct slice *value);
+/* As store_get, but without the cost of joining a value that is in fragments (fragments.h). `len`
+ * becomes the length of the value. `start` is all of it, or at least its first STORE_START_BYTES,
+ * and further reads leave it valid. */
+#define STORE_START_BYTES 128u
+bool store_get_start(struct store *s, enum store_tree tree, struct slice key,
+                     struct slice *start, uint32_t *len);
+/* Copy `len` bytes from `offset` on, of a value that store_get_start has found. Returns false if it
+ * does not have them, or after a failure. */
+bool store_copy(struct store *s, enum store_tree tree, struct slice key, uint32_t offset,
+                uint32_t len, uint8_t *out);
 void store_put(struct store *s, enum store_tree tree, struct slice key,
                struct slice value);
 /* Room for a value of `len` bytes, which the caller must fill before the next call;
@@ -222,6 +232,10 @@ void store_set_runs(struct store *s, uint32_t least_records);
 uint32_t store_run_count(const struct store *s, enum store_tree tree);
 /* The values of the fifth key byte with which a record of TREE_DUE may be in a run, as bits. */
 #define STORE_SCATTERED_LANES (1u << 2 | 1u << 3)
+/* From now on, records of TREE_MSG may be filed in fragments (fragments.h). Its keys must have
+ * 8 bytes. Releases before 0.6.0 cannot read fragments, so they need this level of the cluster. */
+#define STORE_FRAGMENTS_LEVEL 7u
+void store_allow_fragments(struct store *s);
 /* Bring everything into LMDB, for a view or a checkpoint. */
 int store_commit(struct store *s);
 /* Where store_trim may be called: commit, but leave young records in memory. */
@@ -293,7 +307,7 @@ bool store_view_has(struct store_view *v, enum store_tree tree);
 /* The number of records in a tree, without the sentinel. */
 int store_view_count(struct store_view *v, enum store_tree tree, uint64_t *count);
 /* Every record of a tree in key order, without the sentinel; stops at the first result
- * other than HF_OK and returns it. */
+ * other than HF_OK and returns it. A value is borrowed until `each` returns. */
 int store_view_each(struct store_view *v, enum store_tree tree,
                     int (*each)(void *ctx, struct slice key, struct slice value),
                     void *ctx);

@@ -2,6 +2,7 @@
 #ifndef HF_RAFTLOG_STORE_INSIDE_H
 #define HF_RAFTLOG_STORE_INSIDE_H
 
+#include "raftlog/store/fragments.h"
 #include "raftlog/store/gaps.h"
 #include "raftlog/store/key_copy.h"
 #include "raftlog/store/key_order.h"
@@ -23,6 +24,9 @@ struct filed_answer {
     bool found; /* false: LMDB has nothing at or behind `from` */
     struct slice key;
     struct slice value;
+    /* If the record is in fragments, this is LMDB's key of the first one, and `value` is only that
+     * fragment. Otherwise its length is 0. */
+    struct slice fragment_key;
     struct key_copy from;
 };
 
@@ -124,6 +128,7 @@ struct store {
     uint8_t count[COUNT_BYTES];
     uint8_t found[ROOTS_BYTES]; /* the roots of the file before it was opened */
     char dir[STORE_PATH_BYTES];
+    struct fragments fragments;
 };
 
 static inline struct runs *store_runs(struct store *s, enum store_tree tree)
@@ -140,6 +145,8 @@ bool filed_seek(struct store *s, unsigned table, struct slice from, struct slice
                 struct slice *value);
 bool filed_next(struct store *s, unsigned table, struct slice *key,
                 struct slice *value);
+/* Take back a filed_next that has found a record. */
+void filed_back(struct store *s, unsigned table);
 void filed_drop(struct store *s, unsigned table);
 uint64_t filed_count(struct store *s, unsigned table);
 /* Returns the address in the map at which the last checkpoint has this record, or NULL. */
@@ -173,6 +180,9 @@ int filed_exchange(struct store *s, struct store *copy);
 /* records.c: write a record to a table. A part of a count is added to what the table has. */
 void records_file(struct store *s, unsigned table, struct slice key, struct slice value,
                   bool append);
+/* records.c: delete the record or fragment on which the cursor of a tree's base stands. */
+void records_drop(struct store *s, enum store_tree tree, struct slice key,
+                  struct slice value);
 /* records.c: tell a running compaction that a record of a table changes. */
 void records_note_change(struct store *s, unsigned table, struct slice key,
                          size_t value_bytes);

@@ -15,6 +15,9 @@ struct store_view {
     MDB_txn *txn;
     /* LMDB's handle of each table, or 0 for a run that did not exist when the view was opened. */
     MDB_dbi dbi[STORE_TABLES];
+    /* The members of struct fragments, as they were in the view's state. */
+    uint64_t surplus;
+    bool knows_surplus;
     /* The links in store->views. `prev` is NULL for the brief view of a preload, which is not
      * listed. */
     struct store_view *prev;

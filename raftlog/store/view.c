@@ -39,6 +39,8 @@ int store_view_open(struct store *s, struct store_view **out)
             table_is_committed(s, (*out)->txn, table) ? s->dbi[table] : 0;
     }
     if (rc == HF_OK) {
+        (*out)->surplus = s->fragments.surplus;
+        (*out)->knows_surplus = s->fragments.knows_surplus && s->txn_writes == 0;
         DL_APPEND(s->views, *out);
     }
     return rc;
@@ -84,12 +86,16 @@ int store_view_count(struct store_view *v, enum store_tree tree, uint64_t *count
     MDB_stat st;
     int rc;
 
-    if (run_tree_index(tree) < RUN_TREES && v->dbi[run_table(tree, 0)] != 0) {
+    if ((run_tree_index(tree) < RUN_TREES && v->dbi[run_table(tree, 0)] != 0) ||
+        (tree == TREE_MSG && !v->knows_surplus)) {
         *count = 0;
         return store_view_each(v, tree, count_record, count);
     }
     rc = mdb_stat(v->txn, v->dbi[tree], &st);
     *count = rc == 0 && st.ms_entries > 0 ? st.ms_entries - 1 : 0;
+    if (rc == 0 && tree == TREE_MSG) {
+        *count -= v->surplus;
+    }
     return lmdb_status(rc);
 }
 

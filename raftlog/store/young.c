@@ -261,9 +261,21 @@ __attribute__((flatten)) struct young_record *young_seek(struct young *y,
 
 /* ---- changes ---- */
 
-static uint64_t room_of(const struct young_record *r)
+static uint64_t room_of(const struct young *y, const struct young_record *r)
 {
-    return young_room(r->key_len + r->value_len);
+    return young_room_in(y, r->key_len + r->value_len);
+}
+
+void young_allow_fragments(struct young *y)
+{
+    bool exact;
+
+    y->may_fragment = true;
+    y->bytes = 0;
+    for (const struct young_record *r = young_seek(y, slice_text(""), &exact);
+         r != NULL; r = young_next(y)) {
+        y->bytes += room_of(y, r);
+    }
 }
 
 struct young_record *young_record_new(struct young *y, struct slice key,
@@ -350,7 +362,7 @@ bool young_insert(struct young *y, struct young_record *r)
     leaf->records[y->slot] = y->here = r;
     leaf->count++;
     y->count++;
-    y->bytes += room_of(r);
+    y->bytes += room_of(y, r);
     return true;
 }
 
@@ -359,7 +371,7 @@ void young_replace(struct young *y, struct young_record *r)
     struct young_record *former = young_here(y);
 
     CHECK(former != NULL);
-    y->bytes = y->bytes - room_of(former) + room_of(r);
+    y->bytes = y->bytes - room_of(y, former) + room_of(y, r);
     y->leaves[y->leaf]->records[y->slot] = y->here = r;
     give_memory(y, former);
 }
@@ -371,7 +383,7 @@ void young_remove(struct young *y)
 
     CHECK(r != NULL);
     y->count--;
-    y->bytes -= room_of(r);
+    y->bytes -= room_of(y, r);
     give_memory(y, r);
     leaf = y->leaves[y->leaf];
     leaf->count--;

@@ -12,6 +12,7 @@
 #ifndef HF_RAFTLOG_YOUNG_H
 #define HF_RAFTLOG_YOUNG_H
 
+#include "raftlog/store/fragments.h"
 #include "raftlog/store/store.h"
 
 struct young_record {
@@ -34,7 +35,8 @@ struct young {
     uint32_t former_leaf; /* The position before the last seek that jumped. */
     uint32_t former_slot;
     uint32_t count;              /* The number of records. */
-    uint64_t bytes;              /* The sum of young_room over all records. */
+    uint64_t bytes;              /* The sum of young_room_in over all records. */
+    bool may_fragment;           /* The records are filed by fragments_put. */
     struct young_unused *unused; /* memory of removed records, for the next ones */
 };
 
@@ -63,7 +65,15 @@ static inline uint64_t young_room(uint64_t len)
     return (len + STORE_PAGE - 1) / STORE_PAGE * STORE_PAGE;
 }
 
+/* As young_room, for a record of this table. */
+static inline uint64_t young_room_in(const struct young *y, uint64_t len)
+{
+    return y->may_fragment ? fragments_room(len) : young_room(len);
+}
+
 void young_done(struct young *y);
+/* Set `may_fragment`, and count `bytes` again. This moves the position. */
+void young_allow_fragments(struct young *y);
 
 /* Go to the first record whose key is not less than `from`. NULL at the end. A record is
  * borrowed until it is removed. `exact`: its key is `from`. */

@@ -205,6 +205,8 @@ static void leave(bool has_bug)
 
 WRAP_STORE(store_get, bool, false, (TREE, struct slice key, struct slice *value),
            (s, tree, key, value))
+WRAP_STORE(store_get_start, bool, false,
+           (TREE, struct slice key, struct slice *start, uint32_t *len), (s, tree, key, start, len))
 WRAP_STORE(store_seek, bool, false,
            (TREE, struct slice from, struct slice *key, struct slice *value),
            (s, tree, from, key, value))

@@ -61,11 +61,19 @@ static void draw_rank(struct episode *e, bool *has_rank, int64_t *rank)
     *rank = *has_rank ? ranks[below(e, sizeof ranks / sizeof ranks[0])] : 0;
 }
 
-static void draw_entry(struct episode *e, struct op_send_entry *entry)
+static uint32_t draw_body_bytes(struct episode *e)
 {
     uint32_t len = one_in(e, 300)  ? (uint32_t)below(e, BODY_MAX)
                    : one_in(e, 10) ? 0
                                    : (uint32_t)below(e, 120);
+
+    /* Some bodies have up to a little more than a page, so that they are filed in fragments. */
+    return e->model.level >= 7 && len < 120 && len % 16 == 15 ? len * 41 : len;
+}
+
+static void draw_entry(struct episode *e, struct op_send_entry *entry)
+{
+    uint32_t len = draw_body_bytes(e);
     uint8_t *body = arena_get(&e->rig.arena, len + 1);
 
     CHECK(body != NULL);

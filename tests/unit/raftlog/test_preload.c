@@ -23,6 +23,7 @@ struct shape {
     unsigned queues;
     unsigned body_bytes;
     unsigned groups;
+    unsigned level; /* 0 stands for the first level with fragments. */
     bool published;
     bool delayed;
     bool labelled; /* With the tag "a" or "b", the key "all" and a key of its own. */
@@ -151,7 +152,7 @@ static void fill(struct rig *r, const struct shape *s, unsigned messages)
     const struct op_request topic = {.op = OP_TOPIC_CREATE,
                                      .topic_create.topic = slice_text("t")};
 
-    rig_level(r, 5);
+    rig_level(r, s->level != 0 ? s->level : STORE_FRAGMENTS_LEVEL);
     assert_int_equal(rig_apply(r, &topic)->error.status, HF_OK);
     for (unsigned q = 0; q < s->queues; q++) {
         const struct op_request subscribe = {
@@ -245,8 +246,23 @@ static void one_queue_is_read_ahead_of_its_receives(void **state)
 
 static void many_queues_drain_without_faults(void **state)
 {
+    const long before = pages_read();
+
     expect_quiet_drain(*state, (struct shape){.queues = 40, .body_bytes = 10000},
                        MESSAGES);
+    assert_in_range(pages_read() - before, 0, 3 * MESSAGES); /* Each has 2.5 pages. */
+}
+
+static void messages_that_span_leaves_drain_without_faults(void **state)
+{
+    expect_quiet_drain(*state, (struct shape){.queues = 40, .body_bytes = 2100},
+                       MESSAGES);
+}
+
+static void messages_without_fragments_drain_without_faults(void **state)
+{
+    expect_quiet_drain(
+        *state, (struct shape){.queues = 40, .body_bytes = 2100, .level = 6}, MESSAGES);
 }
 
 static void small_messages_drain_without_faults(void **state)
@@ -553,7 +569,8 @@ static void a_deletion_of_parked_messages_is_preloaded(void **state)
 
 static void the_expiry_of_acked_messages_is_preloaded(void **state)
 {
-    struct rig *r = bulk(state, (struct shape){0}, SETTLE_ACK);
+    /* From level 7 on, the queue's history expires too, and that is not preloaded. */
+    struct rig *r = bulk(state, (struct shape){.level = 6}, SETTLE_ACK);
 
     r->now_ms += 3600001;
     (void)rig_fire_due(r);
@@ -659,6 +676,8 @@ int main(void)
         T(without_preloads_each_message_waits_for_the_disk),
         T(one_queue_is_read_ahead_of_its_receives),
         T(many_queues_drain_without_faults),
+        T(messages_that_span_leaves_drain_without_faults),
+        T(messages_without_fragments_drain_without_faults),
         T(small_messages_drain_without_faults),
         T(messages_in_parts_drain_without_faults),
         T(groups_drain_without_faults),
