@@ -62,8 +62,10 @@
 #define LIMIT_PUSH_REASON 1024u         /* why a gateway does not deliver a target */
 #define LIMIT_PUSH_GATEWAYS 64u         /* listed for one target */
 #define LIMIT_BUCKETS 1000u             /* of one SCHEDULE_COUNT answer */
-#define LIMIT_SUBSCRIPTIONS 256u        /* queues of one topic: a publish is one command */
+#define LIMIT_SUBSCRIBERS 1024u         /* queues of one topic: a publish is one command */
+#define LIMIT_SUBSCRIPTIONS 256u        /* those with a filter, or all below level 7; also topics of one queue */
 #define LIMIT_COPIES 16384u             /* messages times subscriptions of one publish */
+#define LIMIT_SMALL_PUBLISH (LIMIT_COPIES / LIMIT_SUBSCRIPTIONS) /* this many may exceed that: see publish.c */
 #define LIMIT_REDRIVES 256u             /* remembered, the ended ones included */
 #define LIMIT_CREDIT 10000u             /* messages a subscription may have sent ahead */
 #define LIMIT_WATCH_BYTES 310000u       /* LIMIT_CREDIT receipts */

@@ -1129,6 +1129,9 @@ struct op_topic_delete {
 
 struct op_topic_show {
     struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    /* the most subscriptions to return; 0 = all. `subscribers` tells whether the
+     * topic has more; 0..LIMIT_SUBSCRIBERS; default LIMIT_SUBSCRIPTIONS */
+    uint32_t limit;
 };
 
 struct op_topic_list {
@@ -2417,7 +2420,7 @@ struct op_topic_info {
     int64_t created_at; /* Unix ms when it was created */
     uint64_t published; /* messages published since it was created */
     uint64_t subscribers; /* number of subscribed queues */
-    /* TOPIC_SHOW only: ordered by queue name; 0..LIMIT_SUBSCRIPTIONS */
+    /* TOPIC_SHOW only: ordered by queue name; 0..LIMIT_SUBSCRIBERS */
     struct op_subscription *subscriptions;
     uint32_t subscription_count;
     /* TOPIC_SHOW only: strings that users keep with the topic; raw msgpack;

@@ -1069,6 +1069,10 @@ static const struct field op_topic_show_fields[] = {
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_topic_show, topic), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_LIMIT, .kind = KIND_U32,
+     .offset = offsetof(struct op_topic_show, limit), .high = LIMIT_SUBSCRIBERS,
+     .absent = LIMIT_SUBSCRIPTIONS,
+     .meaning = "the most subscriptions to return; 0 = all. `subscribers` tells whether the topic has more"},
 };
 
 static const struct field op_topic_list_fields[] = {
@@ -3445,7 +3449,7 @@ static const struct field op_topic_info_fields[] = {
     {.number = FIELD_SUBSCRIPTIONS, .kind = KIND_RECORDS,
      .offset = offsetof(struct op_topic_info, subscriptions),
      .offset_more = offsetof(struct op_topic_info, subscription_count),
-     .high = LIMIT_SUBSCRIPTIONS, .record = &op_subscription_record,
+     .high = LIMIT_SUBSCRIBERS, .record = &op_subscription_record,
      .meaning = "TOPIC_SHOW only: ordered by queue name"},
     {.number = FIELD_LABELS, .kind = KIND_MAP,
      .offset = offsetof(struct op_topic_info, labels), .high = LIMIT_LABELS,

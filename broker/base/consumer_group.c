@@ -18,7 +18,7 @@ const struct group_setting group_settings[] = {
     {GROUP_KEEPING, "retain_acked_bytes", NULL, 1ll << 30},
     {GROUP_KEEPING, "retain_acked_low_disk", "delete", 0},
     /* Its own limit rejects no publish. It is deleted soon, because many clients get a new id at
-     * each start, and a topic has only 256 subscriptions. */
+     * each start, and the subscribers of a topic are limited. */
     {GROUP_BROADCAST, "max_messages", NULL, 100000},
     {GROUP_BROADCAST, "max_bytes", NULL, 0},
     {GROUP_BROADCAST, "on_full", "delete_oldest", 0},

@@ -17,6 +17,8 @@
 #define GROUP_LABEL_FIFO "rocketmq.fifo" /* "yes": in order, one after the other */
 /* "keep": a message that a consumer's filter does not take stays in the queue. */
 #define GROUP_LABEL_UNMATCHED "rocketmq.unmatched"
+/* "yes": a gateway has given the queue its `delete_unused_after`, because the topic was crowded. */
+#define GROUP_LABEL_EXPIRES "rocketmq.expires"
 
 #define GROUP_RETENTION_MS (7 * 86400000ll)
 /* As in RocketMQ. */

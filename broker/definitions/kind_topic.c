@@ -79,7 +79,9 @@ static json_t *canonical_subscription(json_t *given)
 static bool add_topic(struct definitions *d, json_t *item, void *ctx)
 {
     const char *name = definitions_text(item, "name");
-    json_t *reply = remote_call(d, OP_TOPIC_SHOW, json_pack("{s:s}", "topic", name));
+    json_t *reply = remote_call(
+        d, OP_TOPIC_SHOW,
+        json_pack("{s:s, s:i}", "topic", name, "limit", (int)LIMIT_SUBSCRIBERS));
     json_t *topic = json_array_get(json_object_get(reply, "topics"), 0);
     json_t *one;
     size_t i;
@@ -297,11 +299,10 @@ static void finish_subscriptions(struct definitions *d)
         json_int_t of_topic = count_up(by_topic, o.parent);
         json_int_t of_queue = count_up(by_queue, definitions_text(value, "queue"));
 
-        if (of_topic == LIMIT_SUBSCRIPTIONS + 1 ||
-            of_queue == LIMIT_SUBSCRIPTIONS + 1) {
+        if (of_topic == LIMIT_SUBSCRIBERS + 1 || of_queue == LIMIT_SUBSCRIPTIONS + 1) {
             object_problem(d, &o, NULL,
-                           "a topic or a queue can have at most %u subscriptions",
-                           LIMIT_SUBSCRIPTIONS);
+                           "a topic can have at most %u subscriptions, and a queue %u",
+                           LIMIT_SUBSCRIBERS, LIMIT_SUBSCRIPTIONS);
         }
     }
 }

@@ -21,6 +21,7 @@ struct group {
     char held[LIMIT_QUEUE_NAME + sizeof GROUP_HELD_SUFFIX];
     struct hf_attribute given[GIVEN_MAX];
     size_t given_count;
+    bool was_expiring;
     struct hf_error error;
 };
 
@@ -130,6 +131,38 @@ static int create_queue(struct group *g, enum group_part part, int *existed)
     return rc == HF_E_QUEUE_EXISTS ? HF_OK : rc;
 }
 
+static bool has_setting(const struct hf_queue *q, const char *name, const char *text)
+{
+    for (size_t i = 0; i < q->attribute_count; i++) {
+        if (has_text(q->attributes[i].name, name)) {
+            return has_text(q->attributes[i].bytes, text);
+        }
+    }
+    return false;
+}
+
+/* An operator's group never expires, even if a gateway has created it first. */
+static int end_expiry(struct group *g)
+{
+    const struct hf_attribute defaults[] = {
+        {.name = hf_text("delete_unused_after"), .type = HF_NIL},
+        {.name = hf_text("delete_unused"), .type = HF_NIL},
+        {.name = hf_text("label." GROUP_LABEL_EXPIRES), .type = HF_NIL}};
+    struct hf_queues *shown;
+    int rc = hf_queue_show(g->client, g->queue, &shown, &g->error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    g->was_expiring = has_setting(shown->items, "label." GROUP_LABEL_EXPIRES, "yes");
+    hf_queues_free(shown);
+    if (!g->was_expiring) {
+        return HF_OK;
+    }
+    return hf_queue_set(g->client, g->queue, defaults,
+                        sizeof defaults / sizeof defaults[0], &g->error);
+}
+
 static int create_queues(struct group *g, int *existed)
 {
     int dead_existed = 0;
@@ -148,6 +181,9 @@ static int create_queues(struct group *g, int *existed)
                 "cluster level 4, and no policy that overrides it\n",
                 stderr);
         }
+    }
+    if (rc == HF_OK && *existed) {
+        rc = end_expiry(g);
     }
     if (rc == HF_OK && *existed && g->given_count > 0) {
         rc = hf_queue_set(g->client, g->queue, g->given, g->given_count, &g->error);
@@ -221,9 +257,9 @@ int tool_group_create(struct tool *t)
         tool_print(json_pack("{s:s, s:b}", "queue", g.queue, "existed", existed));
     } else {
         printf("%s %s\n", g.queue,
-               !existed            ? "created"
-               : g.given_count > 0 ? "changed"
-                                   : "already exists");
+               !existed                              ? "created"
+               : g.given_count > 0 || g.was_expiring ? "changed"
+                                                     : "already exists");
     }
     return TOOL_DONE;
 }
@@ -268,16 +304,6 @@ int tool_group_reset(struct tool *t)
  * The cluster does not report when a queue last had a receive, so absence is only inferred from
  * its backlog. That is why this command deletes nothing. */
 
-static bool keeps_unmatched(const struct hf_queue *q)
-{
-    for (size_t i = 0; i < q->attribute_count; i++) {
-        if (has_text(q->attributes[i].name, "label." GROUP_LABEL_UNMATCHED)) {
-            return has_text(q->attributes[i].bytes, "keep");
-        }
-    }
-    return false;
-}
-
 /* Could its ready messages wait although a consumer asks for them? A parked message, or one that
  * waits for a retry, holds up the rest of its message group. */
 static bool may_be_held_up(const struct hf_queues *page, size_t i)
@@ -287,7 +313,8 @@ static bool may_be_held_up(const struct hf_queues *page, size_t i)
     return q->paused != 0 || hf_queue_frozen_at(page, i) != 0 || q->parked > 0 ||
            hf_queue_retrying(page, i) > 0 ||
            hf_queue_rate_limited_until(page, i) != 0 ||
-           hf_queue_rate_limited_groups(page, i) > 0 || keeps_unmatched(q);
+           hf_queue_rate_limited_groups(page, i) > 0 ||
+           has_setting(q, "label." GROUP_LABEL_UNMATCHED, "keep");
 }
 
 static bool is_absent(const struct hf_queues *page, size_t i, size_t prefix_len,

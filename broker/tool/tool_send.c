@@ -23,9 +23,16 @@
 
 #define BATCH_BYTES (256u << 10)
 #define INFLIGHT    8u
-/* This many lines fit into one publish, however many queues subscribe. */
-#define PUBLISH_LINES (LIMIT_COPIES / LIMIT_SUBSCRIPTIONS)
 #define READ_BYTES  (64u << 10)
+
+/* This many lines fit into one publish, however many queues subscribe. */
+static size_t publish_lines(const struct hf_send_entry *entry)
+{
+    if (entry->key_count > 1 || entry->group.len > 0) {
+        return LIMIT_COPIES / LIMIT_SUBSCRIBERS;
+    }
+    return LIMIT_SMALL_PUBLISH;
+}
 
 /* Publish, not send. */
 static bool to_topic(const struct tool *t)
@@ -313,7 +320,7 @@ static bool add_line(struct lines *l, const struct text_line *line)
     bool alone = l->input.number == 1 && l->eof && l->taken + line->taken == l->len;
     struct hf_send_entry *entry;
 
-    if (l->entry_count == (to_topic(l->t) ? PUBLISH_LINES : HF_BATCH_MAX) ||
+    if (l->entry_count == (to_topic(l->t) ? publish_lines(&l->template->entry) : HF_BATCH_MAX) ||
         (l->entry_count > 0 && l->entry_bytes + line->len > BATCH_BYTES)) {
         send_batch(l);
         if (l->stopped) {

@@ -290,7 +290,8 @@ func (o Ops) TopicList(ctx context.Context, request wire.TopicListRequest) (*wir
 }
 
 // TopicSubscribe: Subscribe a queue to a topic. The queue gets a copy of each later message that matches both
-// filter and where. Subscribing again replaces them. A topic has at most 256 subscriptions.
+// filter and where. Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can
+// have a filter. Below cluster level 7, it has at most 256 in all.
 func (o Ops) TopicSubscribe(ctx context.Context, request wire.TopicSubscribeRequest) (*wire.ExistedReply, error) {
 	return ask[wire.ExistedReply](ctx, o.client, &request)
 }

@@ -172,4 +172,8 @@ static inline bool step_hit(enum step_limit limit, bool condition)
 
 #define STEP_REACHED(name, used) STEP_HIT(name, (used) >= STEP(name))
 
+/* From level 7 on, a topic can have this many subscribers, of which MOST_SUBSCRIPTIONS have a filter. */
+#define STEP_MOST_SUBSCRIBERS                                                          \
+    (STEP(MOST_SUBSCRIPTIONS) * (LIMIT_SUBSCRIBERS / LIMIT_SUBSCRIPTIONS))
+
 #endif

@@ -150,7 +150,7 @@ static struct cost audience(void)
 {
     struct cost cost = topic_record;
 
-    cost_add(&cost, &subscription_load, STEP(MOST_SUBSCRIPTIONS));
+    cost_add(&cost, &subscription_load, STEP_MOST_SUBSCRIBERS);
     return cost;
 }
 
@@ -158,7 +158,7 @@ static struct cost audience(void)
  * it must be written again, because it loses a field, the allowance pays for that. */
 static struct cost held_routing(void)
 {
-    struct cost cost = arrivals(STEP(MOST_SUBSCRIPTIONS));
+    struct cost cost = arrivals(STEP_MOST_SUBSCRIBERS);
 
     add(&cost, message_change);
     add(&cost, body_read(LARGEST_MESSAGE_BYTES));
@@ -333,7 +333,7 @@ static struct cost holding(uint64_t messages)
     add(&cost, audience()); /* Filters may be evaluated in advance. */
     add(&cost, queue_creation);
     add(&cost, arrivals(messages));
-    cost_add(&cost, &each, messages * STEP(MOST_SUBSCRIPTIONS));
+    cost_add(&cost, &each, messages * STEP_MOST_SUBSCRIBERS);
     return cost;
 }
 
@@ -558,7 +558,8 @@ static struct cost worst_bundle_close(const struct op_bundle_close *op)
 static struct cost worst_publish(const struct op_publish *op)
 {
     const uint64_t copies =
-        at_most((uint64_t)op->count * STEP(MOST_SUBSCRIPTIONS), LIMIT_COPIES);
+        at_most((uint64_t)op->count * STEP_MOST_SUBSCRIBERS,
+                op->count <= LIMIT_SMALL_PUBLISH ? UINT32_MAX : LIMIT_COPIES);
     struct cost cost = new_messages(op->entries, op->count);
 
     add(&cost, numbering(op->session));
@@ -574,7 +575,7 @@ static struct cost worst_publish(const struct op_publish *op)
 static struct cost worst_topic_delete(const struct op_topic_delete *op)
 {
     (void)op;
-    return times(&subscription_end, (uint64_t)STEP(MOST_SUBSCRIPTIONS) + 8);
+    return times(&subscription_end, (uint64_t)STEP_MOST_SUBSCRIBERS + 8);
 }
 
 /* The other subscriptions of the topic and of the queue are read. With `copy_from`, that queue has
@@ -583,7 +584,7 @@ static struct cost worst_topic_subscribe(const struct op_topic_subscribe *op)
 {
     struct cost cost = times(&topic_record, 6);
 
-    cost_add(&cost, &one_read, 3 * (uint64_t)STEP(MOST_SUBSCRIPTIONS));
+    cost_add(&cost, &one_read, 4 * (uint64_t)STEP_MOST_SUBSCRIBERS);
     add(&cost,
         label_change(op->labels, 2 * (uint64_t)LIMIT_TOPIC_LABELS_BYTES + 8 * KIB));
     if (op->copy_from.data != NULL) {

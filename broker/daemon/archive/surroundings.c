@@ -32,7 +32,8 @@ static int show_topic(struct machine *m, const char *name, struct arena *arena,
 {
     arena_init(arena, REPLAY_ARENA_BYTES);
     return replay_read(
-        m, &(struct op_request){.op = OP_TOPIC_SHOW, .topic_show = {slice_text(name)}},
+        m,
+        &(struct op_request){.op = OP_TOPIC_SHOW, .topic_show.topic = slice_text(name)},
         arena, reply);
 }
 

@@ -86,8 +86,8 @@ static bool has_exact_settings(struct slice attributes)
     return count == expected;
 }
 
-/* The topic must exist, and cannot subscribe more queues than LIMIT_SUBSCRIPTIONS. Further ones
- * would only use up the places of its team. */
+/* The topic must exist, and its readers can create only LIMIT_SUBSCRIPTIONS queues, so that they
+ * do not use up the places of its team. */
 static bool may_create(struct auth *a, struct machine *m,
                        const struct op_queue_create *op, struct arena *arena)
 {

@@ -39,7 +39,7 @@ int resend_show(struct tool *t, bool topic, const char *name,
                 struct client_answer **answer, struct hf_error *error)
 {
     const struct op_request of_topic = {.op = OP_TOPIC_SHOW,
-                                        .topic_show = {slice_text(name)}};
+                                        .topic_show.topic = slice_text(name)};
     const struct op_request of_queue = {.op = OP_QUEUE_SHOW,
                                         .queue_show = {slice_text(name)}};
 

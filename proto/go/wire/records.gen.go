@@ -2690,12 +2690,18 @@ func (r *TopicDeleteRequest) decode(d *decoder) {
 type TopicShowRequest struct {
 	// Topic: name of the topic.
 	Topic string
+	// Limit: the most subscriptions to return; 0 = all. subscribers tells whether the topic has more. Default: 256.
+	Limit *uint32
 }
 
 func (r *TopicShowRequest) encode(e *encoder) {
 	m := e.beginRecord()
 	e.field(&m, 45)
 	e.text(r.Topic)
+	if r.Limit != nil {
+		e.field(&m, 31)
+		e.uint(uint64(*r.Limit))
+	}
 	e.endRecord(m)
 }
 
@@ -2704,6 +2710,8 @@ func (r *TopicShowRequest) decode(d *decoder) {
 		switch d.field() {
 		case 45:
 			r.Topic = d.text()
+		case 31:
+			r.Limit = Ptr(uint32(d.uint()))
 		default:
 			d.skip()
 		}

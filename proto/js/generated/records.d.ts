@@ -692,6 +692,8 @@ export interface TopicDeleteInput {
 export interface TopicShowInput {
   /** name of the topic */
   topic: string;
+  /** the most subscriptions to return; 0 = all. `subscribers` tells whether the topic has more */
+  limit?: number | bigint;
 }
 
 export interface TopicListInput {
@@ -3041,7 +3043,8 @@ export interface Ops {
   topicList(request?: TopicListInput): Promise<TopicListReply>;
   /**
    * Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and
-   * `where`. Subscribing again replaces them. A topic has at most 256 subscriptions.
+   * `where`. Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a
+   * filter. Below cluster level 7, it has at most 256 in all.
    */
   topicSubscribe(request: TopicSubscribeInput): Promise<ExistedReply>;
   /** Unsubscribe a queue from a topic. Fails with NotFound if there is no such subscription. */

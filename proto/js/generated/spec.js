@@ -445,6 +445,7 @@ const topicDeleteRecord = {
 /** @type {Table} */
 const topicShowRecord = {
   topic: { number: 45, type: "text" },
+  limit: { number: 31, type: "uint" },
 };
 
 /** @type {Table} */

@@ -922,10 +922,13 @@ def topic_show(
     /,
     *,
     topic: str,
+    limit: int | None = None,
 ) -> Plan[records.TopicListReply]:
     """Show a topic and its subscriptions."""
     fields: Fields = {}
     fields[45] = topic
+    if limit is not None:
+        fields[31] = limit
     return records.TopicListReply.decode((yield Request(Op.TOPIC_SHOW, fields)).fields)
 
 
@@ -963,7 +966,8 @@ def topic_subscribe(
     copy_from: str | None = None,
 ) -> Plan[records.ExistedReply]:
     """Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and `where`.
-    Subscribing again replaces them. A topic has at most 256 subscriptions."""
+    Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a filter. Below
+    cluster level 7, it has at most 256 in all."""
     fields: Fields = {}
     fields[45] = topic
     fields[1] = queue

@@ -20,7 +20,7 @@ struct topic_subscription;
 
 /* The results for one message: a bit for each subscription, in the order of struct audience. */
 struct match_row {
-    uint64_t wanted[LIMIT_SUBSCRIPTIONS / 64];
+    uint64_t wanted[LIMIT_SUBSCRIBERS / 64];
 };
 
 struct match_ahead {

@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "proto/planted.h"
 #include "raftlog/machine/charge.h"
+#include "raftlog/machine/keys.h"
 #include "raftlog/machine/routing/skipping.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
@@ -22,6 +23,9 @@
 /* The work of routing a held message, in scheduled messages that a FIRE makes ready. */
 #define HELD_COST 3u
 #define COPY_COST 1u
+/* The records that a copy writes, and those that its group adds. Each key adds one more. */
+#define COPY_RECORDS  2u
+#define GROUP_RECORDS 2u
 /* Room for the texts of one rejection. */
 #define REJECTION_ARENA_BYTES (1u << 20)
 
@@ -33,6 +37,27 @@ static struct op_send as_send(const struct op_publish *op)
                             .sequence = op->sequence,
                             .entries = op->entries,
                             .count = op->count};
+}
+
+/* Up to level 6, every topic took LIMIT_SMALL_PUBLISH messages at once, and programs rely on that.
+ * So such a publish may exceed LIMIT_COPIES, if it writes no more records than that many copies
+ * with a group and all their keys. */
+static bool is_small(const struct op_publish *op, uint32_t subscribers)
+{
+    struct slice keys[LIMIT_KEYS];
+    uint32_t records = 0;
+
+    if (op->count > LIMIT_SMALL_PUBLISH) {
+        return false;
+    }
+    for (uint32_t i = 0; i < op->count; i++) {
+        const struct op_send_entry *e = &op->entries[i];
+
+        records += COPY_RECORDS;
+        records += e->group.data != NULL ? GROUP_RECORDS : 0;
+        records += keys_any(e->keys) ? keys_distinct(e->keys, keys) : 0;
+    }
+    return records * subscribers <= LIMIT_COPIES * (COPY_RECORDS + GROUP_RECORDS + LIMIT_KEYS);
 }
 
 int check_publish(struct machine *m, const struct op_publish *op,
@@ -53,7 +78,7 @@ int check_publish(struct machine *m, const struct op_publish *op,
         return error->status;
     }
     copies = (uint64_t)op->count * topic.subscriptions;
-    if (copies > LIMIT_COPIES) {
+    if (copies > LIMIT_COPIES && !is_small(op, topic.subscriptions)) {
         return refuse(&m->arena, error, HF_E_TOO_LARGE, "entries",
                       "%u messages to %u queues are %llu copies, and the limit for "
                       "one publish is %u: publish %u at a time",
@@ -191,7 +216,7 @@ static void publish_one(struct machine *m, struct slice topic,
                         const struct op_send_entry *e, struct op_publish_result *result)
 {
     struct op_send_entry smaller = *e;
-    struct target targets[LIMIT_SUBSCRIPTIONS];
+    struct target targets[LIMIT_SUBSCRIBERS];
     int found;
     uint64_t original;
     bool shared;
@@ -282,7 +307,7 @@ struct queue *publish_overdrawn_subscriber(struct machine *m, const struct audie
 void publish_hold(struct machine *m, struct queue *q, const struct audience *audience,
                   const struct op_send_entry *e, struct op_send_result *result)
 {
-    struct target targets[LIMIT_SUBSCRIPTIONS];
+    struct target targets[LIMIT_SUBSCRIBERS];
     struct op_send_entry copy = *e;
     struct once once;
 
@@ -364,7 +389,7 @@ uint32_t publish_held(struct machine *m, struct queue *q, const struct audience 
                       struct topic *topic, uint64_t id, const struct slot *slot,
                       uint32_t *cost)
 {
-    struct target targets[LIMIT_SUBSCRIPTIONS];
+    struct target targets[LIMIT_SUBSCRIBERS];
     struct op_send_entry e;
     struct arena arena;
     int64_t sent_ms = 0;

@@ -9,7 +9,7 @@
 struct audience {
     struct slice topic;
     uint32_t count;
-    struct topic_subscription subs[LIMIT_SUBSCRIPTIONS];
+    struct topic_subscription subs[LIMIT_SUBSCRIBERS];
 };
 
 /* False: the store has failed. */

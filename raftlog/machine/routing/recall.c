@@ -77,7 +77,7 @@ int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
                            struct slice user, struct arena *arena, struct op_tx *tx,
                            struct op_error *error)
 {
-    struct topic_subscription subscriptions[LIMIT_SUBSCRIPTIONS];
+    struct topic_subscription subscriptions[LIMIT_SUBSCRIBERS];
     struct recall r = {
         .m = m, .key = op->key, .limit = publisher_limit(m, op->topic, user), .tx = tx};
     struct topic topic;

@@ -189,7 +189,7 @@ int topic_subscriptions(struct machine *m, struct slice name, struct arena *aren
         store_seek(m->store, TREE_TOPICSUB, topic_sub_key(from, name, 0), &key, &value);
 
     where_cache_trim(&m->wheres);
-    while (more && is_sub_of(key, name) && count < LIMIT_SUBSCRIPTIONS) {
+    while (more && is_sub_of(key, name) && count < LIMIT_SUBSCRIBERS) {
         int rc = load_subscription(m, bytes_get_u32(key.data + name.len + 1), value,
                                    arena, &out[count]);
 
@@ -440,6 +440,35 @@ static int check_subscription_budget(struct machine *m, const struct op_topic_su
     return budget_check_definition(m, op->queue, more, error);
 }
 
+static uint32_t count_filtered(const struct topic_subscription *sub)
+{
+    return sub->where.len > 0 || !filter_is_open(sub->filter) ? 1 : 0;
+}
+
+/* Filters are the costliest part of routing a message, so they have a lower limit than subscribers.
+ * Below level 7, a topic has too few subscribers to exceed it. */
+static int check_filtered(struct machine *m, const struct op_topic_subscribe *op,
+                          const struct topic *topic, uint32_t queue, struct op_error *error)
+{
+    struct topic_subscription sub = {.filter = op->filter, .where = op->where};
+    uint8_t key[TOPIC_SUB_KEY_MAX];
+    struct slice value;
+
+    if (topic->subscriptions < STEP(MOST_SUBSCRIPTIONS) || count_filtered(&sub) == 0) {
+        return HF_OK;
+    }
+    if (store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, queue), &value) &&
+        topic_subscription_decode(value, &sub) == HF_OK && count_filtered(&sub) == 1) {
+        return HF_OK; /* One filter replaces another. */
+    }
+    if (STEP_REACHED(MOST_SUBSCRIPTIONS, topic_sum_subscriptions(m, op->topic, count_filtered))) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
+                      "the topic has reached the limit of %u subscriptions with a filter",
+                      STEP(MOST_SUBSCRIPTIONS));
+    }
+    return HF_OK;
+}
+
 int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op,
                           struct op_error *error)
 {
@@ -475,12 +504,16 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
     if (rc == HF_OK && op->unique_label.data != NULL) {
         rc = check_unique_label(m, op, q->number, error);
     }
+    if (rc == HF_OK && m->level >= 7) {
+        rc = check_filtered(m, op, &topic, q->number, error);
+    }
     if (rc != HF_OK ||
         store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, q->number),
                   &value)) {
         return rc;
     }
-    if (STEP_REACHED(MOST_SUBSCRIPTIONS, topic.subscriptions)) {
+    if (STEP_REACHED(MOST_SUBSCRIPTIONS, topic.subscriptions) &&
+        (m->level < 7 || topic.subscriptions >= STEP_MOST_SUBSCRIBERS)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
                       "the topic has reached the limit of %u subscriptions",
                       topic.subscriptions);
@@ -745,7 +778,7 @@ static bool keep(struct slice s, struct arena *arena, struct slice *out)
 void machine_topic_show(struct machine *m, const struct op_topic_show *op,
                         struct arena *arena, struct op_reply *reply)
 {
-    struct topic_subscription subs[LIMIT_SUBSCRIPTIONS];
+    struct topic_subscription subs[LIMIT_SUBSCRIBERS];
     struct op_topic_list_reply *list = &reply->topic_list;
     struct topic topic;
     uint32_t count;
@@ -758,6 +791,9 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
     reply->error.status = topic_subscriptions(m, op->topic, arena, subs, &count);
     if (reply->error.status != HF_OK) {
         return;
+    }
+    if (op->limit != 0 && count > op->limit) {
+        count = op->limit;
     }
     skipping_load(m, op->topic, subs, count);
     list->topics = arena_get(arena, sizeof *list->topics);

@@ -62,7 +62,7 @@ void topic_store(struct machine *m, struct slice name, const struct topic *t);
 int topic_refuse(struct machine *m, struct slice name, struct op_error *error);
 
 /* All of them, in the order of the numbers of their queues; at most
- * LIMIT_SUBSCRIPTIONS. HF_E_MEMORY_LOW: the arena is full; the store has not failed for
+ * LIMIT_SUBSCRIBERS. HF_E_MEMORY_LOW: the arena is full; the store has not failed for
  * that. `compiled` is borrowed until the next call. */
 int topic_subscriptions(struct machine *m, struct slice name, struct arena *arena,
                         struct topic_subscription *out, uint32_t *count);

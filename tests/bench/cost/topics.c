@@ -47,6 +47,19 @@ static void publish_indexed(void)
                               (struct shape){.indexed = true, .own_retry = true}));
 }
 
+static void publish_to_most_subscribers(void)
+{
+    struct op_send_entry *entries =
+        scene_messages(PUBLISH_MAX, (struct shape){.indexed = true});
+
+    for (uint32_t i = 0; i < PUBLISH_MAX; i++) {
+        entries[i].group = (struct slice){0};
+        entries[i].keys = slice_text("\x91\xa3key");
+    }
+    scene_add(REQUEST(PUBLISH, publish, .entries = entries, .count = PUBLISH_MAX,
+                      .topic = scene_topic(slice_text("t"), LIMIT_SUBSCRIBERS, plain)));
+}
+
 static void publish_searched(void)
 {
     add_full_publish(slowest_subscription(), searched_messages(PUBLISH_MAX));
@@ -203,7 +216,7 @@ static void commit_large_with_dedup_ids(void)
 
 static void commit_indexed(void)
 {
-    const struct slice topic = scene_topic(slice_text("t"), LIMIT_SUBSCRIPTIONS, plain);
+    const struct slice topic = scene_topic(slice_text("t"), LIMIT_SUBSCRIBERS, plain);
 
     while (scene_has_room()) {
         add_commit((struct op_topic_prepare){
@@ -246,7 +259,7 @@ static void check_with_filter(void)
 
 static void fire_timers_now(void)
 {
-    const struct slice topic = scene_topic(slice_text("t"), LIMIT_SUBSCRIPTIONS, plain);
+    const struct slice topic = scene_topic(slice_text("t"), LIMIT_SUBSCRIBERS, plain);
     const struct shape shape = {.indexed = true, .key = "k", .delay_ms = 60000};
 
     for (uint32_t i = 0; i < LIMIT_BATCH / PUBLISH_MAX; i++) {
@@ -272,6 +285,8 @@ const struct scenario topic_scenarios[] = {
     {OP_PUBLISH, "16,384 copies", publish_plain},
     {OP_PUBLISH, "16,384 copies with keys and groups", publish_indexed, HF_OK,
      COPIES_PROMISE},
+    {OP_PUBLISH, "65,536 copies with one key", publish_to_most_subscribers, HF_OK,
+     "one publish may have 64 messages for 1,024 subscribers"},
     {OP_PUBLISH, "16,384 slow filter expressions", publish_searched, HF_OK,
      COPIES_PROMISE},
     {OP_PUBLISH, "many topics with slow filter expressions", publish_to_many_topics},
@@ -290,7 +305,7 @@ const struct scenario topic_scenarios[] = {
     {OP_TOPIC_DECIDE, "128 commits of 4 MiB", commit_large},
     {OP_TOPIC_DECIDE, "128 commits of 4 MiB with dedup ids",
      commit_large_with_dedup_ids},
-    {OP_TOPIC_DECIDE, "256 copies with keys and groups", commit_indexed},
+    {OP_TOPIC_DECIDE, "1,024 copies with keys and groups", commit_indexed},
     {OP_TOPIC_DECIDE, "256 slow filter expressions", commit_searched, HF_OK,
      SCENE_FILTERS_PROMISE},
     {OP_TOPIC_CHECK, "skips 16,384 messages", check_with_filter},

@@ -324,6 +324,19 @@ def operators_groups(r: Run) -> None:
     r.expect(jobs(30))
 
 
+def ended_groups(r: Run) -> None:
+    """A service has named a new group at each of its starts."""
+    for number in range(260):
+        with r.connect() as c:
+            group = f"{r.topic}-{number}"
+            assert c.heartbeat({group: {r.topic: "*"}}).code == 0
+            assert c.call(remoting.UNREGISTER, {"clientID": c.client_id, "consumerGroup": group}).code == 0
+    r.start = time.time()
+    r.consume("concurrent", "billing")
+    r.send(jobs(10))
+    r.expect(jobs(10))
+
+
 Scenario = Callable[[Run], None]
 BOTH_WAYS = [reconnect_orderly, added_consumer, reconnect_concurrent, parallel_keys, failing_key, slow_jobs]
 BOTH_WAYS += [late_commits, new_topic, new_application, broadcast, poison, labelled_concurrent, labelled_late]
@@ -331,6 +344,7 @@ CASES = [(s, client, False) for s in (restarted_producer, many_retries, start_ti
 CASES += itertools.product(BOTH_WAYS, ("java", "go"), (False, True))
 CASES += itertools.product((lite_subscribe, lite_assign, lite_seek), ("java",), (False, True))
 CASES += itertools.product((operators_groups,), ("java",), (False,))
+CASES += itertools.product((ended_groups,), ("java",), (True,))
 CASES += itertools.product((mapped_poison,), ("go",), (False, True))
 
 

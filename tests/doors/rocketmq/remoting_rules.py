@@ -433,24 +433,41 @@ class Rules(unittest.TestCase):
             self.assertTrue(logged("only the first group", f"topic={topic}"))
 
     def subscribers(self) -> list[str]:
-        return [one["queue"] for one in api("topic-show", topic=self.topic)["topics"][0].get("subscriptions", [])]
+        [topic] = api("topic-show", topic=self.topic, limit=1024)["topics"]
+        return [one["queue"] for one in topic.get("subscriptions", [])]
 
-    def test_a_full_topic_warns_and_keeps_its_absent_groups(self) -> None:
-        def subscribe(number: int) -> None:
-            api("queue-create", queue=f"{self.topic}-{number}")
-            api("topic-subscribe", topic=self.topic, queue=f"{self.topic}-{number}")
+    def test_groups_that_have_ended_keep_out_no_live_one_and_expire_on_a_crowded_topic(self) -> None:
+        def expiry(queue: str) -> tuple[float, str]:
+            attributes = api("queue-show", queue=queue)["queue_infos"][0]["attributes"]
+            return attributes["delete_unused_after"] / 86_400_000, attributes["delete_unused"]
 
-        self.consumer("monthly").connection.call(remoting.UNREGISTER, {"consumerGroup": "monthly"})
-        self.assertFalse(logged("near its limit", self.topic))
+        def start_and_end(group: str) -> None:
+            with contextlib.closing(Connection(address())) as connection:
+                self.assertEqual(connection.heartbeat({group: {self.topic: "*"}}).code, 0)
+
+        start_and_end("monthly")
+        self.assertFalse(logged("is crowded", self.topic))
         with ThreadPoolExecutor(8) as pool:
-            list(pool.map(subscribe, range(254)))
-        last = self.consumer("last")
-        self.assertTrue(logged("near its limit", self.topic))
-        self.connect().heartbeat({"further": {self.topic: "*"}})
-        self.assertNotIn(self.topic + ":further", self.subscribers())
-        self.assertIn(self.topic + ":monthly", self.subscribers())
-        self.send("a")
-        self.assertEqual([bodies(c.take(1)) for c in (last, self.consumer("monthly"))], [["a"]] * 2)
+            list(pool.map(start_and_end, (f"ended-{number}" for number in range(260))))
+        self.assertTrue(logged("is crowded", self.topic))
+        billing = self.consumer("billing")
+        self.send(*"0123456789")
+        for consumer in billing, self.consumer("monthly"):
+            self.assertEqual(bodies(consumer.take(10)), list("0123456789"))
+        self.assertEqual(len(self.subscribers()), 262)
+        self.assertEqual(len(api("topic-show", topic=self.topic)["topics"][0]["subscriptions"]), 256)
+
+        self.assertEqual(expiry(f"{self.topic}:monthly"), (0, "if_empty"))
+        self.assertEqual(expiry(f"{self.topic}:billing"), (7, "with_messages"))
+        self.assertEqual(expiry("dlq:ended-259"), (7, "if_empty"))
+        cli("group", "create", self.topic, "billing")
+        self.assertEqual(expiry(f"{self.topic}:billing"), (0, "if_empty"))
+        cli("policy", "set", f"{self.topic}:by-policy", "delete_unused_after=30d")
+        start_and_end("by-policy")
+        self.assertEqual(expiry(f"{self.topic}:by-policy"), (30, "if_empty"))
+
+        cli("queue", "set", f"{self.topic}:ended-259", "delete_unused_after=1s")
+        until(lambda: f"{self.topic}:ended-259" not in self.subscribers(), "the group is deleted")
 
     def test_a_policy_deletes_groups_that_have_ended(self) -> None:
         cli("policy", "set", self.topic + ":worker-*", "delete_unused_after=1s", "delete_unused=with_messages")

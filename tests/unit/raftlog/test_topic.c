@@ -687,6 +687,49 @@ static void copies_of_one_publish_are_bounded(void **state)
     assert_int_equal(rig_stats(r, "q255")->ready, most);
 }
 
+static int subscribe_numbered(struct rig *r, uint32_t number, const char *filter)
+{
+    char queue[16];
+
+    rig_fresh(r);
+    (void)snprintf(queue, sizeof queue, "q%u", number);
+    (void)rig_create(r, queue); /* It may exist. */
+    return ask(r, OP_TOPIC_SUBSCRIBE, "t", queue, filter)->error.status;
+}
+
+static void level_7_allows_more_subscribers_but_no_more_filters(void **state)
+{
+    static struct op_send_entry entries[LIMIT_SMALL_PUBLISH];
+    const struct op_request request = {
+        .op = OP_PUBLISH,
+        .publish = {.topic = slice_text("t"), .entries = entries, .count = LIMIT_SMALL_PUBLISH}};
+    struct rig *r = *state;
+    uint32_t count = 0;
+
+    rig_level(r, 6);
+    assert_int_equal(ask(r, OP_TOPIC_CREATE, "t", NULL, NULL)->error.status, HF_OK);
+    while (count < LIMIT_SUBSCRIPTIONS) {
+        assert_int_equal(subscribe_numbered(r, count++, "a"), HF_OK);
+    }
+    assert_int_equal(subscribe_numbered(r, count, NULL), HF_E_INVALID_ARGUMENT);
+    rig_level(r, 7);
+    assert_int_equal(subscribe_numbered(r, count, "a"), HF_E_INVALID_ARGUMENT);
+    while (count < LIMIT_SUBSCRIBERS) {
+        assert_int_equal(subscribe_numbered(r, count++, NULL), HF_OK);
+    }
+    assert_int_equal(subscribe_numbered(r, count, NULL), HF_E_INVALID_ARGUMENT);
+    assert_int_equal(subscribe_numbered(r, count - 1, "a"), HF_E_INVALID_ARGUMENT);
+    assert_int_equal(subscribe_numbered(r, 0, "b"), HF_OK);
+
+    for (uint32_t i = 0; i < LIMIT_SMALL_PUBLISH; i++) {
+        entries[i] = (struct op_send_entry){.body = slice_text("x"), .keys = slice_text("\x91\xa1k")};
+    }
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
+    assert_int_equal(rig_stats(r, "q1023")->ready, LIMIT_SMALL_PUBLISH);
+    entries[0].group = slice_text("g");
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_E_TOO_LARGE);
+}
+
 static struct op_reply *subscribe_where(struct rig *r, const char *queue, const char *filter,
                                         const char *where, bool fallback)
 {
@@ -797,6 +840,7 @@ int main(void)
         T(a_repeated_publish_is_stored_once),
         T(a_repeat_is_answered_when_the_topic_is_gone),
         T(copies_of_one_publish_are_bounded),
+        T(level_7_allows_more_subscribers_but_no_more_filters),
         T(what_is_refused),
         T(lists_are_in_the_order_of_names),
         T(labels_are_kept_with_topics_and_subscriptions),

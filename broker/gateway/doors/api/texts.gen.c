@@ -475,7 +475,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Topics",
         "Subscribe a queue to a topic",
         "The queue gets a copy of each later message that matches both `filter` and `where`.\n"
-        "Subscribing again replaces them. A topic has at most 256 subscriptions.\n"
+        "Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a filter. Below\n"
+        "cluster level 7, it has at most 256 in all.\n"
         "\n"
         "Permission: `manage` on `topic`; also `manage` on `queue`, and `receive` on `copy_from`.\n",
     },

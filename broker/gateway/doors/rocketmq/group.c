@@ -15,18 +15,16 @@
 #include "broker/base/log.h"
 #include "broker/gateway/codec/pairs.h"
 #include "broker/gateway/doors/rocketmq/door.h"
+#include "broker/gateway/doors/rocketmq/expiry.h"
 #include "broker/gateway/doors/rocketmq/move.h"
 #include "broker/gateway/doors/rocketmq/topic.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/clock.h"
-#include "proto/limits.h"
 
 #include <stdio.h>
 
 #define ROUNDS_MAX 8u
 #define KNOWN_MS   60000
-/* From this number of subscribers on, each new one causes a warning. */
-#define CROWDED (LIMIT_SUBSCRIPTIONS * 3 / 4)
 
 struct finding {
     struct group group;
@@ -35,10 +33,12 @@ struct finding {
     unsigned rounds;
     enum group_part part; /* of the settings that its queue is created with */
     bool subscribed;
-    bool holds;  /* a queue holds for the first group, which may be this one */
-    bool first;  /* its subscription has GROUP_LABEL_FIRST */
-    bool claims; /* it should subscribe as the first group */
-    bool copies; /* otherwise: with copies of the first messages of a new topic */
+    bool crowded; /* Its topic has EXPIRY_CROWDED subscribers. */
+    bool renewed; /* This call has told the cluster that the group is in use. */
+    bool holds;   /* a queue holds for the first group, which may be this one */
+    bool first;   /* its subscription has GROUP_LABEL_FIRST */
+    bool claims;  /* it should subscribe as the first group */
+    bool copies;  /* otherwise: with copies of the first messages of a new topic */
 };
 
 /* ---- what was found ---- */
@@ -98,6 +98,7 @@ bool rocketmq_group_has_partitions(const struct rocketmq_call *c,
 /* ---- find and make ---- */
 
 static void look(struct rocketmq_call *c);
+static void look_at_queue(struct rocketmq_call *c);
 
 static void finish(struct rocketmq_call *c)
 {
@@ -150,6 +151,20 @@ void rocketmq_group_create_transient(struct rocketmq_call *c, struct slice queue
 
 static void create_own_queue(struct rocketmq_call *c, enum group_part part);
 
+/* For a queue that existed with other attributes, the reply is empty. */
+static bool was_created(const struct op_reply *reply)
+{
+    return reply->op == OP_QUEUE_CREATE && !reply->existed.existed;
+}
+
+/* An expiring group must be renewed with `ensure`, which old clusters lack. */
+static bool should_expire(const struct rocketmq_call *c, const struct op_reply *reply)
+{
+    const struct finding *f = c->group;
+
+    return f->crowded && was_created(reply) && rocketmq_has_level_6(c);
+}
+
 static void on_made(void *ctx, const struct op_error *error,
                     const struct op_reply *reply)
 {
@@ -158,14 +173,17 @@ static void on_made(void *ctx, const struct op_error *error,
     const struct names *names = &f->group.names;
 
     if (reply != NULL) {
-        /* For a queue that existed with other attributes, the reply is empty. */
-        if (reply->op == OP_QUEUE_CREATE && !reply->existed.existed) {
+        if (was_created(reply)) {
             log_line(LOG_INFO, "rocketmq",
                      "created a consumer group: topic=%.*s group=%.*s",
                      (int)names->topic.len, (const char *)names->topic.data,
                      (int)names->group.len, (const char *)names->group.data);
         }
-        look(c);
+        if (should_expire(c, reply)) {
+            rocketmq_expiry_begin(c, names, true, look);
+        } else {
+            look(c);
+        }
     } else if (f->part == GROUP_KEEPING && (error->status == HF_E_UNSUPPORTED ||
                                             error->status == HF_E_INVALID_ARGUMENT)) {
         create_own_queue(c, GROUP_RETRYING); /* an older cluster */
@@ -174,29 +192,73 @@ static void on_made(void *ctx, const struct op_error *error,
     }
 }
 
+static void add_own_settings(struct pairs *attributes, const struct names *names,
+                             enum group_part part)
+{
+    add_settings(attributes, GROUP_RETRYING);
+    if (part == GROUP_KEEPING) {
+        add_settings(attributes, GROUP_KEEPING);
+    }
+    pairs_text(attributes, "dead_letter", names->dead);
+}
+
 static void create_own_queue(struct rocketmq_call *c, enum group_part part)
 {
     struct finding *f = c->group;
     struct pairs attributes = {0}, labels = {0};
 
     f->part = part;
-    add_settings(&attributes, GROUP_RETRYING);
-    if (part == GROUP_KEEPING) {
-        add_settings(&attributes, GROUP_KEEPING);
-    }
-    pairs_text(&attributes, "dead_letter", f->group.names.dead);
+    add_own_settings(&attributes, &f->group.names, part);
     rocketmq_group_create_queue(c, f->group.names.queue, &attributes, &labels, on_made);
+}
+
+static void create_keeping_queue(struct rocketmq_call *c)
+{
+    create_own_queue(c, GROUP_KEEPING);
 }
 
 static void on_dead_made(void *ctx, const struct op_error *error,
                          const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
+    const struct finding *f = c->group;
 
     if (reply == NULL) {
         call_refuse(&c->call, error);
+    } else if (should_expire(c, reply)) {
+        rocketmq_expiry_begin(c, &f->group.names, false, create_keeping_queue);
     } else {
-        create_own_queue(c, GROUP_KEEPING);
+        create_keeping_queue(c);
+    }
+}
+
+/* A renewal that fails must not stop the consumer. The next lookup tries again. */
+static void on_renewed(void *ctx, const struct op_error *error,
+                       const struct op_reply *reply)
+{
+    (void)error;
+    if (reply != NULL && was_created(reply)) {
+        look(ctx);
+    } else {
+        look_at_queue(ctx);
+    }
+}
+
+/* An `ensure` counts as a use of the queue, and needs only the permission `receive`. The settings
+ * matter only if the queue has just been deleted. */
+static void renew(struct rocketmq_call *c)
+{
+    struct finding *f = c->group;
+    struct op_request request = {
+        .op = OP_QUEUE_CREATE,
+        .queue_create = {.queue = f->group.names.queue, .ensure = true}};
+    struct pairs attributes = {0};
+
+    f->renewed = true;
+    add_settings(&attributes, GROUP_ANY_QUEUE);
+    add_own_settings(&attributes, &f->group.names, GROUP_KEEPING);
+    if (call_keep_pairs(&c->call, &attributes, &request.queue_create.attributes)) {
+        call_try(&c->call, &request, on_renewed, c);
     }
 }
 
@@ -441,6 +503,10 @@ static void on_queue(void *ctx, const struct op_reply *reply)
     } else if (f->group.names.topic.data != NULL && !f->subscribed) {
         f->copies = f->copies && reply->queue_list.queues[0].sent == 0;
         subscribe(c);
+    } else if (f->subscribed && !f->renewed &&
+               pairs_has_text(reply->queue_list.queues[0].labels, GROUP_LABEL_EXPIRES,
+                              "yes")) {
+        renew(c);
     } else {
         const struct op_queue_info *queue = &reply->queue_list.queues[0];
 
@@ -502,8 +568,10 @@ static void read_subscriptions(const struct rocketmq_call *c,
     f->claims =
         rocketmq_has_level_6(c) && may_be_first && (f->holds || (is_new && !has_group));
     f->copies = is_new && names->since_ms <= topic->created_at;
-    if (!f->subscribed && topic->subscription_count >= CROWDED) {
-        rocketmq_warn(c->door, "a topic is near its limit of subscribers",
+    f->crowded = topic->subscription_count >= EXPIRY_CROWDED;
+    if (!f->subscribed && f->crowded) {
+        rocketmq_warn(c->door,
+                      "a topic is crowded, so its new groups expire when unused",
                       "find the groups that have ended with 'holdfast group absent'",
                       names->topic, (struct slice){0});
     }

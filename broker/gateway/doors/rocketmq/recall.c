@@ -187,7 +187,7 @@ void rocketmq_recall_message(struct rocketmq_call *c)
                         "messages");
         return;
     }
-    r->queues = arena_get(c->call.arena, (LIMIT_SUBSCRIPTIONS + 1) * sizeof *r->queues);
+    r->queues = arena_get(c->call.arena, (LIMIT_SUBSCRIBERS + 1) * sizeof *r->queues);
     if (r->queues == NULL) {
         call_refuse_memory(&c->call);
         return;

@@ -14,7 +14,7 @@
 
 #include <stdio.h>
 
-#define SHORT_RUN (LIMIT_COPIES / LIMIT_SUBSCRIPTIONS)
+#define SHORT_RUN (LIMIT_COPIES / LIMIT_SUBSCRIBERS)
 
 struct sending {
     struct names names;

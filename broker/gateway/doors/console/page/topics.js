@@ -11,7 +11,7 @@ import { badge, button, card, cards, filter, link, notice, PAGE_ROWS, pager, sof
 import { go } from "./route.js";
 
 const SEARCHED_TOPICS = 200; // for one page of a queue's subscriptions
-const show = (name) => call("topic-show", { topic: name });
+const show = (name) => call("topic-show", { topic: name, limit: 0 });
 const rate = ({ rates }) => (rates ? count(rates.published) : "…");
 
 function create() {

@@ -361,7 +361,8 @@ public final class Ops {
 
     /**
      * Subscribe a queue to a topic. The queue gets a copy of each later message that matches both filter and
-     * where. Subscribing again replaces them. A topic has at most 256 subscriptions.
+     * where. Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a
+     * filter. Below cluster level 7, it has at most 256 in all.
      */
     public Wire.ExistedReply topicSubscribe(Wire.TopicSubscribeRequest request) {
         return caller.call(request);

@@ -3929,6 +3929,11 @@ public final class Wire {
         public String topic() { return topic == null ? "" : topic; }
         public TopicShowRequest topic(String value) { topic = value; return this; }
 
+        Long limit;
+        /** The most subscriptions to return; 0 = all. subscribers tells whether the topic has more. */
+        public long limit() { return limit == null ? 256L : limit; }
+        public TopicShowRequest limit(long value) { limit = value; return this; }
+
         @Override public int operation() { return 52; }
         @Override public TopicListReply newReply() { return new TopicListReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -3937,13 +3942,15 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic});
+            out.begin(new Object[] {topic, limit});
             out.text(45, topic);
+            out.unsigned(31, limit);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
             switch (field) {
                 case 45 -> topic = in.text();
+                case 31 -> limit = in.unsigned();
                 default -> in.skip();
             }
         }
