@@ -8,6 +8,8 @@
 #include "broker/base/units.h"
 #include "broker/gateway/doors/rocketmq/remoting/remoting.h"
 #include "broker/gateway/net/http_cors.h"
+#include "proto/host_port.h"
+#include "proto/limits.h"
 #include "proto/status.h"
 
 #include <errno.h>
@@ -225,6 +227,25 @@ static bool is_advertise_valid(const struct gateway_options *o)
     return false;
 }
 
+static bool read_vip_port(struct gateway_options *o)
+{
+    char host[LIMIT_ADDRESS + 1];
+    uint16_t port;
+
+    if (!o->remoting_vip_channel) {
+        return true;
+    }
+    if (!host_port_split(o->remoting_listen, 0, host, sizeof host, &port) ||
+        port <= REMOTING_VIP_DISTANCE) {
+        log_fatal("option remoting-vip-channel",
+                  "there is no port 2 below remoting-listen",
+                  "set remoting-listen, for example to 127.0.0.1:9876");
+        return false;
+    }
+    o->vip_port = (uint16_t)(port - REMOTING_VIP_DISTANCE);
+    return true;
+}
+
 static bool read_delay_levels(struct gateway_options *o)
 {
     struct delay_levels *levels = &o->delay_levels;
@@ -288,7 +309,7 @@ enum options_result options_read(struct gateway_options *o, int argc, char **arg
                                o->push_secret) &&
                    is_safe(o, o->http_listen) && is_safe(o, o->grpc_listen) &&
                    is_safe(o, o->remoting_listen) && is_advertise_valid(o) &&
-                   read_delay_levels(o) && is_beanstalk_safe(o) &&
+                   read_vip_port(o) && read_delay_levels(o) && is_beanstalk_safe(o) &&
                    are_origins_safe(o) && read_proxy(o)
                ? OPTIONS_RUN
                : OPTIONS_WRONG;

@@ -32,6 +32,10 @@
       "address for clients of RocketMQ's remoting protocol, with or without TLS; "     \
       "they use it as their name server",                                              \
       .placeholder = "HOST:PORT", .initial = "off", .may_be_off = true)                \
+    X(bool, remoting_vip_channel, "remoting-vip-channel", FLAG,                        \
+      "also listen at the port of remoting-listen minus 2, to which Java "             \
+      "producers up to release 4.4 send",                                              \
+      .initial = "no")                                                                 \
     X(const char *, remoting_advertise, "remoting-advertise", TEXT,                    \
       "the broker addresses that remoting clients are given: all gateways, or their "  \
       "load balancer; without it, the address at which the client arrived",            \
@@ -141,6 +145,7 @@ struct gateway_options {
     char push_secret[OPTION_SECRET_BYTES]; /* and of push_secret_file */
     bool drain_time_given, grpc_listen_given, beanstalk_listen_given;
     struct delay_levels delay_levels; /* from remoting_delay_levels */
+    uint16_t vip_port;                /* from remoting_vip_channel; 0 = none */
     struct proxy_config proxy;        /* from public_url and trusted_proxies */
 };
 

@@ -10,6 +10,7 @@
 #include "broker/gateway/health.h"
 #include "broker/gateway/net/deferred.h"
 #include "broker/gateway/routes.h"
+#include "proto/limits.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -96,6 +97,7 @@ static void *open_remoting(struct port *port)
         &(struct remoting_config){.listener = &port->listener,
                                   .door = g->rocketmq,
                                   .advertise = g->options.remoting_advertise,
+                                  .vip_port = g->options.vip_port,
                                   .answered = count_request,
                                   .ctx = port});
 }
@@ -144,6 +146,22 @@ static bool is_optional(const struct gateway_options *o, enum port_id port)
            (port == PORT_BEANSTALK && !o->beanstalk_listen_given);
 }
 
+static bool add_vip_channel(struct port *port, const char *address)
+{
+    const int host_len = (int)(strrchr(address, ':') - address);
+    char vip[LIMIT_ADDRESS + 1];
+    char why[256];
+
+    (void)snprintf(vip, sizeof vip, "%.*s:%u", host_len, address,
+                   port->gateway->options.vip_port);
+    if (listener_add(&port->listener, vip, why, sizeof why) != HF_OK) {
+        log_fatal("the gateway cannot listen for the VIP channel", why,
+                  "choose another --remoting-listen");
+        return false;
+    }
+    return true;
+}
+
 static int port_open(struct port *port, const struct port_row *row)
 {
     struct gateway *g = port->gateway;
@@ -161,6 +179,10 @@ static int port_open(struct port *port, const struct port_row *row)
     port->listener.name = row->name;
     port->listener.connections_max = row->connections_max;
     if (listener_open(&port->listener, &g->net, address, why, sizeof why) == HF_OK) {
+        if (row == &rows[PORT_REMOTING] && g->options.vip_port != 0 &&
+            !add_vip_channel(port, address)) {
+            return HF_E_IO;
+        }
         port->server = row->open(port);
     } else if (is_optional(&g->options, (enum port_id)(row - rows))) {
         log_line(LOG_WARN, "gateway", "not listening for %s: %s", row->name, why);

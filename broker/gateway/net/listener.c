@@ -153,29 +153,49 @@ static void set_socket_options(int fd, int64_t timeout_ms)
     }
 }
 
-int listener_open(struct listener *l, struct net *net, const char *address, char *why,
-                  size_t size)
+int listener_add(struct listener *l, const char *address, char *why, size_t size)
 {
-    int rc = address_bind(address, &l->sockets, why, size);
+    struct sockets added = {0};
+    int rc = address_bind(address, &added, why, size);
 
+    CHECK(l->accepted == NULL);
     if (rc != HF_OK) {
         return rc;
     }
-    for (unsigned i = 0; i < l->sockets.count; i++) {
-        set_socket_options(l->sockets.fd[i], net->timeout_ms);
-        if (listen(l->sockets.fd[i], BACKLOG) != 0) {
+    if (l->sockets.count + added.count > NAMES_ADDRESSES_MAX) {
+        (void)snprintf(why, size, "%s has too many addresses", address);
+        sockets_close(&added);
+        return HF_E_IO;
+    }
+    for (unsigned i = 0; i < added.count; i++) {
+        set_socket_options(added.fd[i], l->net->timeout_ms);
+        if (listen(added.fd[i], BACKLOG) != 0) {
             (void)snprintf(why, size, "%s", strerror(errno));
-            sockets_close(&l->sockets);
+            sockets_close(&added);
             return HF_E_IO;
         }
     }
-    for (unsigned i = 0; i < l->sockets.count; i++) {
-        CHECK(uv_poll_init(net->loop, &l->polls[i], l->sockets.fd[i]) == 0);
-        l->polls[i].data = l;
+    for (unsigned i = 0; i < added.count; i++) {
+        const unsigned place = l->sockets.count++;
+
+        l->sockets.fd[place] = added.fd[i];
+        CHECK(uv_poll_init(l->net->loop, &l->polls[place], added.fd[i]) == 0);
+        l->polls[place].data = l;
     }
-    l->net = net;
-    LL_PREPEND(net->listeners, l);
     return HF_OK;
+}
+
+int listener_open(struct listener *l, struct net *net, const char *address, char *why,
+                  size_t size)
+{
+    int rc;
+
+    l->net = net;
+    rc = listener_add(l, address, why, size);
+    if (rc == HF_OK) {
+        LL_PREPEND(net->listeners, l);
+    }
+    return rc;
 }
 
 void listener_start(struct listener *l, bool (*accepted)(void *ctx, int fd), void *ctx)

@@ -84,6 +84,8 @@ void net_done(struct net *net);
 /* Listen on HOST:PORT. HF_E_IO: `why` has the system's reason. */
 int listener_open(struct listener *l, struct net *net, const char *address, char *why,
                   size_t size);
+/* The same for a further address of an open listener, before listener_start. */
+int listener_add(struct listener *l, const char *address, char *why, size_t size);
 /* Begin to accept. `accepted` gets each new socket, which is non-blocking, and returns
  * whether it has taken it. Otherwise the listener closes it. */
 void listener_start(struct listener *l, bool (*accepted)(void *ctx, int fd), void *ctx);

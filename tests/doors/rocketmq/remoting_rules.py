@@ -433,7 +433,7 @@ class Rules(unittest.TestCase):
             self.assertTrue(logged("only the first group", f"topic={topic}"))
 
     def subscribers(self) -> list[str]:
-        [topic] = api("topic-show", topic=self.topic, limit=1024)["topics"]
+        [topic] = api("topic-show", topic=self.topic, limit=0)["topics"]
         return [one["queue"] for one in topic.get("subscriptions", [])]
 
     def test_groups_that_have_ended_keep_out_no_live_one_and_expire_on_a_crowded_topic(self) -> None:
@@ -563,6 +563,23 @@ class Rules(unittest.TestCase):
         self.assertEqual(subprocess.run(["holdfast-gateway", *ports, *taken], capture_output=True).returncode, 1)
         with support.Gateway(*taken, "--optional-ports") as gateway:
             self.assertIn("remoting=off", gateway.log())
+
+    def test_the_vip_channel_serves_producers_and_tells_consumers_what_to_set(self) -> None:
+        consumer = self.consumer()
+        with (
+            support.Gateway("--remoting-listen", address(6), "--remoting-vip-channel") as gateway,
+            contextlib.closing(Connection(address(4))) as vip,
+        ):
+            self.assertEqual(vip.produce(self.topic, b"a").code, 0)
+            self.assertEqual(bodies(consumer.take(1)), ["a"])
+            self.assertNotEqual(vip.call(remoting.QUERY_OFFSET, consumer.lane).code, 0)
+            until(lambda: "sendMessageWithVIPChannel=false" in gateway.log(), "the advice")
+        ports = ["--http-listen", address(4), "--grpc-listen", "off", "--beanstalk-listen", "off"]
+        for listen, text in ("off", "no port 2 below"), (address(5), "cannot listen for the VIP channel"):
+            command = ["holdfast-gateway", *ports, "--remoting-listen", listen, "--remoting-vip-channel"]
+            ended = subprocess.run(command, capture_output=True, text=True, timeout=support.PATIENCE)
+            self.assertIn(text, ended.stderr)
+            self.assertGreater(ended.returncode, 0)
 
     # ---- lanes ----
 

@@ -5,6 +5,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* Old Java clients send to the "VIP channel", which is this far below a broker's port. */
+#define REMOTING_VIP_DISTANCE 2
+
 struct listener;
 struct remoting;
 struct rocketmq;
@@ -13,6 +16,7 @@ struct remoting_config {
     struct listener *listener;
     struct rocketmq *door; /* shared with the gRPC port */
     const char *advertise; /* HOST:PORT,...; NULL: the address of each connection */
+    uint16_t vip_port;     /* a further port of the listener; 0 = none */
     /* As in struct rocketmq_config. */
     void (*answered)(void *ctx, unsigned code, bool waited, bool gone, uint64_t us);
     void *ctx;

@@ -324,6 +324,18 @@ static bool has_valid_fields(const struct frame *f)
     return true;
 }
 
+/* A consumer that uses the VIP channel pulls on one connection and commits on another. A commit does
+ * not name its client, so it could ack the messages of another consumer on the same host. */
+static bool is_served_at_port(const struct remoting_connection *connection,
+                              const struct operation *op)
+{
+    const uint16_t vip_port = connection->server->config.vip_port;
+
+    return vip_port == 0 || connection->local.port != vip_port ||
+           op->run == remoting_send || op->run == remoting_end_transaction ||
+           op->run == remoting_create_topic || op->run == remoting_update_group;
+}
+
 void remoting_dispatch(struct remoting_request *r, enum remoting_body body)
 {
     const struct remoting_config *config = &r->connection->server->config;
@@ -359,6 +371,10 @@ void remoting_dispatch(struct remoting_request *r, enum remoting_body body)
             "the gateway has too much data buffered: try again in a moment");
     } else if (op->run == NULL) {
         rocketmq_refuse(c, CODE_NOT_IMPLEMENTED, "%s", op->rejection);
+    } else if (!is_served_at_port(r->connection, op)) {
+        rocketmq_refuse(c, CODE_NOT_IMPLEMENTED,
+                        "the VIP channel serves only producers: start this client with "
+                        "-Dcom.rocketmq.sendMessageWithVIPChannel=false");
     } else if (!has_valid_fields(&r->frame)) {
         rocketmq_refuse(
             c, CODE_ILLEGAL_PROPERTY,
