@@ -390,6 +390,8 @@
     X(ADVICE, 663, "advice", "text") \
     X(ALL_QUEUES, 664, "all_queues", "bool") \
     X(ACCEPT_LOSS, 665, "accept_loss", "bool") \
+    X(RESERVE, 674, "reserve", "bool") \
+    X(OVERFILL, 675, "overfill", "bool") \
     X(SECURITY, 680, "security", "uint") \
     X(STREAM, 700, "stream", "bytes") \
     X(AFTER_ATTEMPT, 701, "after_attempt", "bytes")

@@ -1862,6 +1862,12 @@ HF_API void hf_grants_free(struct hf_grants *grants);
 HF_API int hf_topic_skip(struct hf_client *client, const char *topic,
                          const char *queue, int off, struct hf_error *error);
 
+/* Create a topic. It is not an error if the topic exists. reserve (0 to leave it
+ * out): for workers: use the reserve of a full cluster or budget. *existed (may be
+ * NULL): it already existed. */
+HF_API int hf_topic_create_with(struct hf_client *client, const char *topic,
+                                int reserve, int *existed, struct hf_error *error);
+
 /* Change the settings of a topic. A setting that is absent stays as it is.
  * check_after (NULL to leave it out): time from a prepare to its first check; 6 s at
  * first. check_interval_ms (0 to leave it out): time from one check to the next; 30

@@ -508,6 +508,7 @@ struct op_queue_create {
     /* internal to the cluster; rejected in a request (with `ensure`: the leader saw
      * the queue, so do not create it even if it has been deleted since) */
     bool existed;
+    bool reserve; /* for workers: use the reserve of a full cluster or budget */
 };
 
 struct op_queue_set {
@@ -686,6 +687,9 @@ struct op_send {
     /* store the messages as parked, except those that are delayed or have a
      * `dedup_id` */
     bool park;
+    bool reserve; /* for workers: use the reserve of a full cluster or budget */
+    /* for workers: exceed `max_messages` and `max_bytes` of a full queue */
+    bool overfill;
 };
 
 struct op_receive {
@@ -1001,6 +1005,9 @@ struct op_publish {
     /* only in the log: the publisher, if the messages are to store it; 1..LIMIT_USER
      * bytes */
     struct slice user;
+    bool reserve; /* for workers: use the reserve of a full cluster or budget */
+    /* for workers: exceed `max_messages` and `max_bytes` of a full queue */
+    bool overfill;
 };
 
 /* The one request with several replies: each has its id, and `more` but the last. */
@@ -1120,6 +1127,7 @@ struct op_log_read {
 /* A topic's name has the form of a queue's; the two do not get in each other's way. */
 struct op_topic_create {
     struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    bool reserve; /* for workers: use the reserve of a full cluster or budget */
 };
 
 struct op_topic_delete {
@@ -1168,6 +1176,7 @@ struct op_topic_subscribe {
      * the newest 16 MiB. Copies that `queue` rejects are left out;
      * 1..LIMIT_QUEUE_NAME bytes */
     struct slice copy_from;
+    bool reserve; /* for workers: use the reserve of a full cluster or budget */
 };
 
 struct op_topic_unsubscribe {

@@ -233,6 +233,9 @@ static const struct field op_queue_create_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_queue_create, existed), .high = 1,
      .meaning = "internal to the cluster; rejected in a request"},
+    {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_queue_create, reserve), .high = 1,
+     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static const struct field op_queue_set_fields[] = {
@@ -482,6 +485,12 @@ static const struct field op_send_fields[] = {
     {.number = FIELD_PARK, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_send, park), .high = 1,
      .meaning = "store the messages as parked, except those that are delayed or have a `dedup_id`"},
+    {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_send, reserve), .high = 1,
+     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
+    {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_send, overfill), .high = 1,
+     .meaning = "for workers: [exceed](semantics.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
 };
 
 static const struct field op_receive_fields[] = {
@@ -894,6 +903,12 @@ static const struct field op_publish_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(5),
      .offset = offsetof(struct op_publish, user), .low = 1, .high = LIMIT_USER,
      .meaning = "only in the log: the publisher, if the messages are to store it"},
+    {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_publish, reserve), .high = 1,
+     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
+    {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_publish, overfill), .high = 1,
+     .meaning = "for workers: [exceed](semantics.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
 };
 
 static const struct field op_subscribe_fields[] = {
@@ -1052,6 +1067,9 @@ static const struct field op_topic_create_fields[] = {
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_topic_create, topic), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_topic_create, reserve), .high = 1,
+     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static const struct field op_topic_delete_fields[] = {
@@ -1123,6 +1141,9 @@ static const struct field op_topic_subscribe_fields[] = {
      .offset = offsetof(struct op_topic_subscribe, copy_from), .low = 1,
      .high = LIMIT_QUEUE_NAME,
      .meaning = "for gateways: if the subscription is new, send `queue` copies of this queue's ready messages in the same step, whatever the filters: of the first 16,384, the newest 16 MiB. Copies that `queue` rejects are left out"},
+    {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
+     .offset = offsetof(struct op_topic_subscribe, reserve), .high = 1,
+     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static const struct field op_topic_unsubscribe_fields[] = {

@@ -75,6 +75,49 @@ bool command_needs_room(const struct op_request *request)
     }
 }
 
+bool command_uses_reserve(const struct op_request *request)
+{
+    switch (request->op) {
+    case OP_SEND:
+        return request->send.reserve;
+    case OP_PUBLISH:
+        return request->publish.reserve;
+    case OP_QUEUE_CREATE:
+        return request->queue_create.reserve;
+    case OP_TOPIC_CREATE:
+        return request->topic_create.reserve;
+    case OP_TOPIC_SUBSCRIBE:
+        return request->topic_subscribe.reserve;
+    default:
+        return false;
+    }
+}
+
+bool command_clear_reserve(struct op_request *request)
+{
+    switch (request->op) {
+    case OP_SEND:
+        request->send.reserve = false;
+        request->send.overfill = false;
+        return true;
+    case OP_PUBLISH:
+        request->publish.reserve = false;
+        request->publish.overfill = false;
+        return true;
+    case OP_QUEUE_CREATE:
+        request->queue_create.reserve = false;
+        return true;
+    case OP_TOPIC_CREATE:
+        request->topic_create.reserve = false;
+        return true;
+    case OP_TOPIC_SUBSCRIBE:
+        request->topic_subscribe.reserve = false;
+        return true;
+    default:
+        return false;
+    }
+}
+
 const char *command_name(uint8_t type)
 {
     switch (type) {

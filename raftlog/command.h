@@ -69,6 +69,10 @@ struct command {
  * request by machine_records, which adds what depends on the state. */
 uint32_t command_records(const struct op_request *request);
 bool command_needs_room(const struct op_request *request);
+/* Whether the request has `reserve` (machine/reserve.h). */
+bool command_uses_reserve(const struct op_request *request);
+/* Remove `reserve` and `overfill` from the request. Returns whether it can have them. */
+bool command_clear_reserve(struct op_request *request);
 
 /* The name of an operation, or FIRE, GRACE, LEVEL or SKIP. NULL for an unknown type. */
 const char *command_name(uint8_t type);

@@ -109,6 +109,7 @@
  *      with `priority_aging`, a purged group does not take the age of a new one (group_head_position)
  *      a node's data file may have messages in fragments (store/fragments.h)
  *      a topic can have LIMIT_SUBSCRIBERS subscribers, of which LIMIT_SUBSCRIPTIONS have a filter
+ *      requests with `reserve` or `overfill` (reserve.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

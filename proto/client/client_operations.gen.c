@@ -304,8 +304,8 @@ int hf_cluster_upgrade(struct hf_client *client, struct hf_error *error)
     return rc;
 }
 
-int hf_topic_create(struct hf_client *client, const char *topic, int *existed,
-                    struct hf_error *error)
+int hf_topic_create_with(struct hf_client *client, const char *topic, int reserve,
+                         int *existed, struct hf_error *error)
 {
     struct client_call *call;
     struct op_reply reply;
@@ -320,6 +320,7 @@ int hf_topic_create(struct hf_client *client, const char *topic, int *existed,
         return client_out_of_memory(error);
     }
     call->request.topic_create.topic = slice_text(topic);
+    call->request.topic_create.reserve = reserve != 0;
     rc = client_ask_numbers(client, call, &reply, error);
     if (rc == HF_OK && existed != NULL) {
         *existed = reply.existed.existed;

@@ -81,6 +81,11 @@ static int subscribe(struct hf_client *c, const char *topic, const char *queue,
     return run(c, call, existed, error);
 }
 
+int hf_topic_create(struct hf_client *c, const char *topic, int *existed, struct hf_error *error)
+{
+    return hf_topic_create_with(c, topic, 0, existed, error);
+}
+
 int hf_topic_subscribe(struct hf_client *c, const char *topic, const char *queue,
                        const char *filter, int *existed, struct hf_error *error)
 {

@@ -22,7 +22,8 @@ struct activity {
     /* The request creates its queue or topic, or deletes one that is already frozen. */
     bool has_nothing_to_freeze;
     uint8_t type; /* Of the command or the request; 0 = none is running. */
-    const struct op_request *request; /* NULL until it is decoded. */
+    /* NULL until it is decoded. The checks for room also read it (reserve.h). */
+    const struct op_request *request;
     uint32_t queue;    /* The number from the innermost BLAME; 0 = none. */
     const char *timer; /* The name of the running timer (frozen.h), or NULL. */
 };

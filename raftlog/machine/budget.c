@@ -262,9 +262,14 @@ void budget_table_done(struct budget_table *t)
 
 /* ---- asking ---- */
 
-static bool has_room(const struct budget *b, uint64_t bytes)
+static bool has_room(const struct machine *m, const struct budget *b, uint64_t bytes)
 {
-    return b->use.bytes + b->reserved_bytes + bytes <= b->max_bytes &&
+    uint64_t most = b->max_bytes;
+
+    if (m->activity.request != NULL && command_uses_reserve(m->activity.request)) {
+        most += b->max_bytes / OVERDRAFT_DIVISOR;
+    }
+    return b->use.bytes + b->reserved_bytes + bytes <= most &&
            b->use.unswept_bytes <= b->max_bytes;
 }
 
@@ -325,7 +330,7 @@ static int check_definition(struct machine *m, const struct budget *b,
                       (int)b->pattern.len, (const char *)b->pattern.data,
                       b->max_queues);
     }
-    if (more.bytes > 0 && !has_room(b, more.bytes)) {
+    if (more.bytes > 0 && !has_room(m, b, more.bytes)) {
         return refuse_bytes(m, b, HF_E_INVALID_ARGUMENT, error);
     }
     return check_shares(m, b, more, error);
@@ -355,7 +360,7 @@ int budget_check_message(struct machine *m, struct queue *q, uint64_t bytes,
     }
     budget_book(m);
     for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
-        if (!has_room(b, bytes)) {
+        if (!has_room(m, b, bytes)) {
             return refuse_bytes(m, b, HF_E_QUEUE_FULL, error);
         }
     }
@@ -387,7 +392,7 @@ bool budget_admits_move(struct machine *m, const struct queue *from,
 
     budget_book(m);
     for (uint32_t place = 0; (b = next_of(m, to, &place)) != NULL;) {
-        if (!has_bit(from, place - 1) && !has_room(b, bytes)) {
+        if (!has_bit(from, place - 1) && !has_room(m, b, bytes)) {
             return false;
         }
     }

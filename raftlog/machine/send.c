@@ -10,6 +10,7 @@
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/removal.h"
+#include "raftlog/machine/reserve.h"
 #include "raftlog/store/undo.h"
 #include "raftlog/machine/steps.h"
 #include "raftlog/rules/refuse.h"
@@ -103,6 +104,7 @@ int check_send(struct machine *m, const struct op_send *op, struct op_error *err
                                   CHARGE_MESSAGE_BYTES, error);
     }
     if (rc == HF_OK && is_at_limit(queue_find(&m->queues, op->queue), op) &&
+        !reserve_overfills(m, queue_find(&m->queues, op->queue), 0) &&
         queue_find(&m->queues, op->queue)->config.value[QUEUE_on_full] == FULL_REFUSES) {
         return refuse(
             &m->arena, error, HF_E_QUEUE_FULL, "queue",
@@ -417,7 +419,7 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
                               &result->error) != HF_OK)) {
         return;
     }
-    if (is_full_for(q, &once, bytes)) {
+    if (is_full_for(q, &once, bytes) && !reserve_overfills(m, q, bytes)) {
         if (once.kind == ONCE_REPLACE || !displace_is_possible(m, q, bytes)) {
             (void)refuse_full(m, q, &result->error);
             return;
@@ -462,7 +464,8 @@ int send_check_copy(struct machine *m, struct queue *q,
     if (rc == HF_OK && q->has_budget) {
         rc = budget_check_message(m, q, charge_of_entry(e), error);
     }
-    return rc == HF_OK && queue_is_full(q, bytes) && !displace_is_possible(m, q, bytes)
+    return rc == HF_OK && queue_is_full(q, bytes) && !reserve_overfills(m, q, bytes) &&
+                   !displace_is_possible(m, q, bytes)
                ? refuse_full(m, q, error)
                : rc;
 }

@@ -183,6 +183,8 @@ void draw_send(struct episode *e, struct op_request *q)
     }
     op->in_order = e->model.level >= 4 && one_in(e, 2);
     op->park = e->model.level >= 5 && one_in(e, 12);
+    op->reserve = e->model.level >= 7 && one_in(e, 8);
+    op->overfill = op->reserve && one_in(e, 2);
 }
 
 struct slice draw_filter(struct episode *e)
@@ -643,6 +645,7 @@ static void draw_any(struct episode *e, struct op_request *q, struct model_confi
         }
         q->queue_create.ensure = e->model.level >= 5 && one_in(e, 3);
         q->queue_create.existed = q->queue_create.ensure && one_in(e, 4);
+        q->queue_create.reserve = e->model.level >= 7 && one_in(e, 8);
     } else if (dice < 932 && e->model.level >= 2) {
         draw_policy(e, q, config);
     } else if (dice < 950) {

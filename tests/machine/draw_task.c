@@ -95,6 +95,7 @@ void draw_topic(struct episode *e, struct op_request *q)
 
     if (dice < 5) {
         q->op = OP_TOPIC_CREATE;
+        q->topic_create.reserve = e->model.level >= 7 && one_in(e, 8);
         q->topic_create.topic = slice_text(topic_names[below(e, MODEL_TOPICS)]);
     } else if (dice < 6) {
         q->op = OP_TOPIC_DELETE;
@@ -102,6 +103,7 @@ void draw_topic(struct episode *e, struct op_request *q)
         q->topic_delete.force = one_in(e, 2);
     } else if (dice < 16) {
         q->op = OP_TOPIC_SUBSCRIBE;
+        q->topic_subscribe.reserve = e->model.level >= 7 && one_in(e, 8);
         q->topic_subscribe.topic = topic_name(e);
         q->topic_subscribe.queue = draw_queue_name(e);
         q->topic_subscribe.fallback = e->model.level >= 2 && one_in(e, 3);
@@ -160,6 +162,8 @@ void draw_publish(struct episode *e, struct op_request *q)
     q->publish.session = send.send.session;
     q->publish.epoch = send.send.epoch;
     q->publish.sequence = send.send.sequence;
+    q->publish.reserve = send.send.reserve;
+    q->publish.overfill = send.send.overfill;
     for (uint32_t i = 0; i < q->publish.count; i++) {
         if (!one_in(e, 20)) {
             q->publish.entries[i].dedup_id = (struct slice){NULL, 0};

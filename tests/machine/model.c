@@ -246,6 +246,18 @@ bool model_is_full(const struct model *m, int queue, uint64_t bytes)
             model_count_bytes(m, queue) + bytes > (uint64_t)c->max_bytes);
 }
 
+static bool send_or_publish(struct model *m, const struct op_request *request,
+                            const struct op_reply *reply)
+{
+    const bool sends = request->op == OP_SEND;
+    bool agrees;
+
+    m->overfills = sends ? request->send.overfill : request->publish.overfill;
+    agrees = sends ? model_send(m, &request->send, reply) : model_publish(m, &request->publish, reply);
+    m->overfills = false;
+    return agrees;
+}
+
 bool model_apply(struct model *m, const struct op_request *request,
                  const struct model_config *config, const struct op_reply *reply)
 {
@@ -264,7 +276,8 @@ bool model_apply(struct model *m, const struct op_request *request,
     case OP_SESSION_OPEN:
         return model_session_open(m, &request->session_open, reply);
     case OP_SEND:
-        return model_send(m, &request->send, reply);
+    case OP_PUBLISH:
+        return send_or_publish(m, request, reply);
     case OP_RECEIVE:
         return model_receive(m, &request->receive, reply);
     case OP_HEARTBEAT:
@@ -290,8 +303,6 @@ bool model_apply(struct model *m, const struct op_request *request,
     case OP_TOPIC_SKIP:
     case OP_TOPIC_UNSUBSCRIBE:
         return model_topic(m, request, reply);
-    case OP_PUBLISH:
-        return model_publish(m, &request->publish, reply);
     case OP_TOPIC_PREPARE:
     case OP_TOPIC_DECIDE:
     case OP_TOPIC_CHECK:

@@ -385,6 +385,8 @@ struct model_attempt {
 
 struct model {
     uint32_t level;
+    /* The running request has `overfill`. Its bound is never reached: test_budget has that. */
+    bool overfills;
     struct model_recovery {
         char name[LIMIT_QUEUE_NAME + 1]; /* "" = unused */
         struct op_recover_reply progress;

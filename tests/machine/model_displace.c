@@ -1,8 +1,6 @@
 /* model_displace.c: the oldest ready messages of a full queue make room. */
 #include "tests/machine/model_inside.h"
 
-enum { REFUSES, DEAD_LETTERS, DELETES };
-
 static bool is_older(const struct model_message *a, const struct model_message *b)
 {
     return a->position_ms != b->position_ms ? a->position_ms < b->position_ms

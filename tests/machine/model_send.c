@@ -83,6 +83,9 @@ int model_send_verdict(const struct model *m, int queue, const struct op_send_en
     if (model_paused(m, queue, PAUSE_SEND)) {
         return HF_E_PAUSED;
     }
+    if (m->overfills && m->queues[queue].config.on_full == REFUSES) {
+        return HF_OK;
+    }
     if (model_is_full(m, queue, bytes) && !model_can_displace(m, queue, bytes)) {
         return HF_E_QUEUE_FULL;
     }

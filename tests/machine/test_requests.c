@@ -189,6 +189,12 @@ enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
     return FIRE_ALL;
 }
 
+bool raftlog_reserve_is_used_up(const struct raftlog *r)
+{
+    (void)r;
+    return false;
+}
+
 bool raftlog_disk_critical(const struct raftlog *r)
 {
     (void)r;

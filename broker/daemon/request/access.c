@@ -165,6 +165,9 @@ static int send_needs(const struct asking *q, const struct op_send *send)
 {
     int rc = send->park ? needs(q, RIGHT_MANAGE, send->queue) : HF_OK;
 
+    if (rc == HF_OK && send->overfill) {
+        rc = needs(q, RIGHT_RECEIVE, send->queue);
+    }
     for (uint32_t i = 0; rc == HF_OK && i < send->count; i++) {
         /* The parts of one request usually join the same bundle. */
         if (i == 0 || !slice_equal(send->entries[i].bundle_queue,

@@ -7,6 +7,7 @@
 #define AUDIT_ROWS \
     {OP_QUEUE_CREATE, 4, "{}", ""}, \
     {OP_QUEUE_CREATE, 557, "ensure", ""}, \
+    {OP_QUEUE_CREATE, 674, "reserve", ""}, \
     {OP_QUEUE_CREATE, 230, "labels.{}", ""}, \
     {OP_QUEUE_SET, 4, "{}", ""}, \
     {OP_QUEUE_SET, 230, "labels.{}", ""}, \
@@ -45,6 +46,7 @@
     {OP_TOPIC_SKIP, 1, "{}", ""}, \
     {OP_TOPIC_SKIP, 279, "off", ""}, \
     {OP_BACKUP, 212, "at_least={}", ""}, \
+    {OP_TOPIC_CREATE, 674, "reserve", ""}, \
     {OP_TOPIC_DELETE, 34, "force", ""}, \
     {OP_TOPIC_SUBSCRIBE, 1, "{}", ""}, \
     {OP_TOPIC_SUBSCRIBE, 22, "filter={}", ""}, \
@@ -53,6 +55,7 @@
     {OP_TOPIC_SUBSCRIBE, 252, "unique_label={}", ""}, \
     {OP_TOPIC_SUBSCRIBE, 565, "replaces={}", ""}, \
     {OP_TOPIC_SUBSCRIBE, 566, "copy_from={}", ""}, \
+    {OP_TOPIC_SUBSCRIBE, 674, "reserve", ""}, \
     {OP_TOPIC_SUBSCRIBE, 230, "labels.{}", ""}, \
     {OP_TOPIC_UNSUBSCRIBE, 1, "{}", ""}, \
     {OP_REDRIVE_START, 145, "{}", ""}, \

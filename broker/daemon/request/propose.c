@@ -183,6 +183,9 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
     if (request->op == OP_MODIFY && request->modify.kind != MODIFY_CANCEL) {
         return raftlog_limits_leases(d->log);
     }
+    if (command_uses_reserve(request)) {
+        return command_needs_room(request) && raftlog_reserve_is_used_up(d->log);
+    }
     return routes ? raftlog_disk_critical(d->log)
                   : command_needs_room(request) && raftlog_disk_low(d->log);
 }

@@ -239,6 +239,15 @@ static void skip_early_outputs(struct dispatch *d, struct op_request *request)
     request->skipped = true;
 }
 
+/* Workers ask for the reserve whatever the level. Below level 7 that is skipped, as older nodes do. */
+static void skip_early_reserve(struct dispatch *d, struct op_request *request)
+{
+    if (request->level >= 7 && dispatch_leads(d) &&
+        machine_level(raftlog_machine(d->log)) < 7 && command_clear_reserve(request)) {
+        request->skipped = true;
+    }
+}
+
 int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
                             struct slice *fields, struct op_error *error)
 {
@@ -250,6 +259,7 @@ int rewrite_without_unknown(struct dispatch *d, struct op_request *request,
     skip_early_fields(d, request);
     skip_early_partial(d, request);
     skip_early_outputs(d, request);
+    skip_early_reserve(d, request);
     if (!request->skipped || !op_is_logged(op)) {
         return HF_OK;
     }

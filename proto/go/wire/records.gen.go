@@ -401,6 +401,8 @@ type QueueCreateRequest struct {
 	Labels map[string]any
 	// Ensure: succeed without a change if the queue exists, whatever its attributes. send or receive is then enough.
 	Ensure bool
+	// Reserve: for workers: use the reserve of a full cluster or budget.
+	Reserve bool
 }
 
 func (r *QueueCreateRequest) encode(e *encoder) {
@@ -419,6 +421,10 @@ func (r *QueueCreateRequest) encode(e *encoder) {
 		e.field(&m, 557)
 		e.bool(r.Ensure)
 	}
+	if r.Reserve {
+		e.field(&m, 674)
+		e.bool(r.Reserve)
+	}
 	e.endRecord(m)
 }
 
@@ -433,6 +439,8 @@ func (r *QueueCreateRequest) decode(d *decoder) {
 			r.Labels = d.values()
 		case 557:
 			r.Ensure = d.bool()
+		case 674:
+			r.Reserve = d.bool()
 		default:
 			d.skip()
 		}
@@ -1034,6 +1042,10 @@ type SendRequest struct {
 	InOrder bool
 	// Park: store the messages as parked, except those that are delayed or have a dedup_id.
 	Park bool
+	// Reserve: for workers: use the reserve of a full cluster or budget.
+	Reserve bool
+	// Overfill: for workers: exceed max_messages and max_bytes of a full queue.
+	Overfill bool
 }
 
 func (r *SendRequest) encode(e *encoder) {
@@ -1062,6 +1074,14 @@ func (r *SendRequest) encode(e *encoder) {
 		e.field(&m, 642)
 		e.bool(r.Park)
 	}
+	if r.Reserve {
+		e.field(&m, 674)
+		e.bool(r.Reserve)
+	}
+	if r.Overfill {
+		e.field(&m, 675)
+		e.bool(r.Overfill)
+	}
 	e.endRecord(m)
 }
 
@@ -1082,6 +1102,10 @@ func (r *SendRequest) decode(d *decoder) {
 			r.InOrder = d.bool()
 		case 642:
 			r.Park = d.bool()
+		case 674:
+			r.Reserve = d.bool()
+		case 675:
+			r.Overfill = d.bool()
 		default:
 			d.skip()
 		}
@@ -2096,6 +2120,10 @@ type PublishRequest struct {
 	Sequence uint64
 	// RouteWhenDue: choose the subscribers when a message is due, not when it is published.
 	RouteWhenDue bool
+	// Reserve: for workers: use the reserve of a full cluster or budget.
+	Reserve bool
+	// Overfill: for workers: exceed max_messages and max_bytes of a full queue.
+	Overfill bool
 }
 
 func (r *PublishRequest) encode(e *encoder) {
@@ -2120,6 +2148,14 @@ func (r *PublishRequest) encode(e *encoder) {
 		e.field(&m, 450)
 		e.bool(r.RouteWhenDue)
 	}
+	if r.Reserve {
+		e.field(&m, 674)
+		e.bool(r.Reserve)
+	}
+	if r.Overfill {
+		e.field(&m, 675)
+		e.bool(r.Overfill)
+	}
 	e.endRecord(m)
 }
 
@@ -2138,6 +2174,10 @@ func (r *PublishRequest) decode(d *decoder) {
 			r.Sequence = d.uint()
 		case 450:
 			r.RouteWhenDue = d.bool()
+		case 674:
+			r.Reserve = d.bool()
+		case 675:
+			r.Overfill = d.bool()
 		default:
 			d.skip()
 		}
@@ -2634,12 +2674,18 @@ func (r *LogReadRequest) decode(d *decoder) {
 type TopicCreateRequest struct {
 	// Topic: name of the topic.
 	Topic string
+	// Reserve: for workers: use the reserve of a full cluster or budget.
+	Reserve bool
 }
 
 func (r *TopicCreateRequest) encode(e *encoder) {
 	m := e.beginRecord()
 	e.field(&m, 45)
 	e.text(r.Topic)
+	if r.Reserve {
+		e.field(&m, 674)
+		e.bool(r.Reserve)
+	}
 	e.endRecord(m)
 }
 
@@ -2648,6 +2694,8 @@ func (r *TopicCreateRequest) decode(d *decoder) {
 		switch d.field() {
 		case 45:
 			r.Topic = d.text()
+		case 674:
+			r.Reserve = d.bool()
 		default:
 			d.skip()
 		}
@@ -2783,6 +2831,8 @@ type TopicSubscribeRequest struct {
 	// same step, whatever the filters: of the first 16,384, the newest 16 MiB. Copies that queue rejects are left
 	// out.
 	CopyFrom string
+	// Reserve: for workers: use the reserve of a full cluster or budget.
+	Reserve bool
 }
 
 func (r *TopicSubscribeRequest) encode(e *encoder) {
@@ -2819,6 +2869,10 @@ func (r *TopicSubscribeRequest) encode(e *encoder) {
 		e.field(&m, 566)
 		e.text(r.CopyFrom)
 	}
+	if r.Reserve {
+		e.field(&m, 674)
+		e.bool(r.Reserve)
+	}
 	e.endRecord(m)
 }
 
@@ -2843,6 +2897,8 @@ func (r *TopicSubscribeRequest) decode(d *decoder) {
 			r.Replaces = d.text()
 		case 566:
 			r.CopyFrom = d.text()
+		case 674:
+			r.Reserve = d.bool()
 		default:
 			d.skip()
 		}

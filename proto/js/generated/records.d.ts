@@ -136,6 +136,8 @@ export interface QueueCreateInput {
   labels?: Readonly<Record<string, unknown>>;
   /** succeed without a change if the queue exists, whatever its attributes. `send` or `receive` is then enough */
   ensure?: boolean;
+  /** for workers: use the reserve of a full cluster or budget */
+  reserve?: boolean;
 }
 
 export interface QueueSetInput {
@@ -301,6 +303,10 @@ export interface SendInput {
   inOrder?: boolean;
   /** store the messages as parked, except those that are delayed or have a `dedup_id` */
   park?: boolean;
+  /** for workers: use the reserve of a full cluster or budget */
+  reserve?: boolean;
+  /** for workers: exceed `max_messages` and `max_bytes` of a full queue */
+  overfill?: boolean;
 }
 
 export interface ReceiveInput {
@@ -607,6 +613,10 @@ export interface PublishInput {
   sequence?: number | bigint;
   /** choose the subscribers when a message is due, not when it is published */
   routeWhenDue?: boolean;
+  /** for workers: use the reserve of a full cluster or budget */
+  reserve?: boolean;
+  /** for workers: exceed `max_messages` and `max_bytes` of a full queue */
+  overfill?: boolean;
 }
 
 export interface ReclaimInput {
@@ -680,6 +690,8 @@ export interface LogReadInput {
 export interface TopicCreateInput {
   /** name of the topic */
   topic: string;
+  /** for workers: use the reserve of a full cluster or budget */
+  reserve?: boolean;
 }
 
 export interface TopicDeleteInput {
@@ -730,6 +742,8 @@ export interface TopicSubscribeInput {
    * whatever the filters: of the first 16,384, the newest 16 MiB. Copies that `queue` rejects are left out
    */
   copyFrom?: string;
+  /** for workers: use the reserve of a full cluster or budget */
+  reserve?: boolean;
 }
 
 export interface TopicUnsubscribeInput {

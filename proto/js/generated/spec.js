@@ -79,6 +79,7 @@ const queueCreateRecord = {
   attributes: { number: 4, type: "map" },
   labels: { number: 230, type: "map" },
   ensure: { number: 557, type: "bool" },
+  reserve: { number: 674, type: "bool" },
 };
 
 /** @type {Table} */
@@ -183,6 +184,8 @@ const sendRecord = {
   sequence: { number: 16, type: "uint" },
   inOrder: { number: 260, type: "bool" },
   park: { number: 642, type: "bool" },
+  reserve: { number: 674, type: "bool" },
+  overfill: { number: 675, type: "bool" },
 };
 
 /** @type {Table} */
@@ -343,6 +346,8 @@ const publishRecord = {
   epoch: { number: 15, type: "uint" },
   sequence: { number: 16, type: "uint" },
   routeWhenDue: { number: 450, type: "bool" },
+  reserve: { number: 674, type: "bool" },
+  overfill: { number: 675, type: "bool" },
 };
 
 /** @type {Table} */
@@ -434,6 +439,7 @@ const logReadRecord = {
 /** @type {Table} */
 const topicCreateRecord = {
   topic: { number: 45, type: "text" },
+  reserve: { number: 674, type: "bool" },
 };
 
 /** @type {Table} */
@@ -466,6 +472,7 @@ const topicSubscribeRecord = {
   uniqueLabel: { number: 252, type: "text" },
   replaces: { number: 565, type: "text" },
   copyFrom: { number: 566, type: "text" },
+  reserve: { number: 674, type: "bool" },
 };
 
 /** @type {Table} */

@@ -81,6 +81,7 @@ def queue_create(
     attributes: dict[str, Any] | None = None,
     labels: dict[str, Any] | None = None,
     ensure: bool | None = None,
+    reserve: bool | None = None,
 ) -> Plan[records.QueueCreateReply]:
     """Create a queue. If it already exists with the same attributes, the response has `existed`. With other attributes
     the request fails with QueueExists, and `element` names the first attribute that differs."""
@@ -92,6 +93,8 @@ def queue_create(
         fields[230] = labels
     if ensure is not None:
         fields[557] = ensure
+    if reserve is not None:
+        fields[674] = reserve
     return records.QueueCreateReply.decode((yield Request(Op.QUEUE_CREATE, fields)).fields)
 
 
@@ -307,6 +310,8 @@ def send(
     sequence: int | None = None,
     in_order: bool | None = None,
     park: bool | None = None,
+    reserve: bool | None = None,
+    overfill: bool | None = None,
 ) -> Plan[records.SendReply]:
     """Send a batch of messages to a queue. The response comes when a majority of the nodes has stored them. An invalid
     field rejects the whole request, and nothing is stored. Errors that depend on the queue, such as its size limit, its
@@ -324,6 +329,10 @@ def send(
         fields[260] = in_order
     if park is not None:
         fields[642] = park
+    if reserve is not None:
+        fields[674] = reserve
+    if overfill is not None:
+        fields[675] = overfill
     return records.SendReply.decode((yield Request(Op.SEND, fields)).fields)
 
 
@@ -693,6 +702,8 @@ def publish(
     epoch: int | None = None,
     sequence: int | None = None,
     route_when_due: bool | None = None,
+    reserve: bool | None = None,
+    overfill: bool | None = None,
 ) -> Plan[records.PublishReply]:
     """Publish a batch of messages to a topic. Each subscribed queue whose filter matches gets a copy, atomically. The
     copies have their own ids and share a `topic_message_id`. Size limits and idempotence are as for SEND, but
@@ -710,6 +721,10 @@ def publish(
         fields[16] = sequence
     if route_when_due is not None:
         fields[450] = route_when_due
+    if reserve is not None:
+        fields[674] = reserve
+    if overfill is not None:
+        fields[675] = overfill
     return records.PublishReply.decode((yield Request(Op.PUBLISH, fields)).fields)
 
 
@@ -894,10 +909,13 @@ def topic_create(
     /,
     *,
     topic: str,
+    reserve: bool | None = None,
 ) -> Plan[records.ExistedReply]:
     """Create a topic. It is not an error if the topic exists."""
     fields: Fields = {}
     fields[45] = topic
+    if reserve is not None:
+        fields[674] = reserve
     return records.ExistedReply.decode((yield Request(Op.TOPIC_CREATE, fields)).fields)
 
 
@@ -964,6 +982,7 @@ def topic_subscribe(
     unique_label: str | None = None,
     replaces: str | None = None,
     copy_from: str | None = None,
+    reserve: bool | None = None,
 ) -> Plan[records.ExistedReply]:
     """Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and `where`.
     Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a filter. Below
@@ -985,6 +1004,8 @@ def topic_subscribe(
         fields[565] = replaces
     if copy_from is not None:
         fields[566] = copy_from
+    if reserve is not None:
+        fields[674] = reserve
     return records.ExistedReply.decode((yield Request(Op.TOPIC_SUBSCRIBE, fields)).fields)
 
 

@@ -504,6 +504,8 @@ class Field:
     ADVICE: Final = 663
     ALL_QUEUES: Final = 664
     ACCEPT_LOSS: Final = 665
+    RESERVE: Final = 674
+    OVERFILL: Final = 675
     SECURITY: Final = 680
     STREAM: Final = 700
     AFTER_ATTEMPT: Final = 701

@@ -141,6 +141,23 @@ bool raftlog_disk_critical(const struct raftlog *r)
                                    map_is_below(r, r->space.facts.store.map_bytes, 8));
 }
 
+bool raftlog_reserve_is_used_up(const struct raftlog *r)
+{
+    const struct space *s = &r->space;
+
+    if (!raftlog_disk_low(r)) {
+        return false;
+    }
+    if (r->machine == NULL || machine_quota_reserve_is_used_up(r->machine) ||
+        (r->disk_low && raftlog_disk_critical(r))) {
+        return true;
+    }
+    /* Other nodes do not report how full they are, so the state may grow only a little after they
+     * have become full. */
+    return bytes_above(machine_store_bytes(r->machine), s->accepted_bytes) >
+           space_floor_bytes(&s->facts, 1) - s->facts.stop_bytes;
+}
+
 bool raftlog_disk_exhausted(const struct raftlog *r)
 {
     const struct space *s = &r->space;

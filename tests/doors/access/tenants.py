@@ -57,6 +57,15 @@ class DeniedConsumer(unittest.TestCase):
         self.assertTrue(is_left())
 
 
+class Overfill(unittest.TestCase):
+    def test_only_a_consumer_of_the_queue_may_overfill_it(self):
+        token = new_user("overfiller")["secret"]
+        root("QUEUE_CREATE", queue="overfilled")
+        for pattern, permission, status in ("overfilled", "send", "AccessDenied"), ("overfilled*", "receive", "OK"):
+            grant("overfiller", pattern, permission)
+            self.assertEqual(api("SEND", token, queue="overfilled", entries=[{"body": "x"}], overfill=True)[0], status)
+
+
 class Tenant(unittest.TestCase):
     """The user `a` manages the names that self.a gives. Those of self.b are another tenant's."""
 

@@ -464,6 +464,28 @@ static void commits_are_rejected_later_than_sends(void **state)
     assert_int_not_equal(decide(DECISION_ROLLBACK, 7), HF_E_DISK_LOW);
 }
 
+static int create_with_reserve(uint64_t id)
+{
+    struct op_request request = {.op = OP_TOPIC_CREATE,
+                                 .topic_create = {.topic = slice_text("t"), .reserve = true}};
+
+    ask(&clients[0], &request, id);
+    settle();
+    return clients[0].status;
+}
+
+static void the_reserve_begins_at_level_7_and_has_an_end(void **state)
+{
+    (void)state;
+    fake.disk_low = true;
+    fake.level = 6;
+    assert_int_equal(create_with_reserve(5), HF_E_DISK_LOW);
+    fake.level = 7;
+    assert_int_equal(create_with_reserve(6), HF_OK);
+    fake.disk_critical = true;
+    assert_int_equal(create_with_reserve(7), HF_E_DISK_LOW);
+}
+
 static void refused_proposal_is_answered_at_once(void **state)
 {
     (void)state;
@@ -1332,6 +1354,7 @@ int main(void)
         TEST(what_the_machine_refuses_is_not_proposed),
         TEST(full_disk_refuses_sends_but_not_acks),
         TEST(commits_are_rejected_later_than_sends),
+        TEST(the_reserve_begins_at_level_7_and_has_an_end),
         TEST(refused_proposal_is_answered_at_once),
         TEST(unknown_outcome_is_told_as_such),
         TEST(membership_conflict_carries_its_reason),

@@ -2,6 +2,7 @@
  * The model checks the sums under random commands, and tests/doors/access/teams.py a whole cluster. */
 #include "proto/bytes.h"
 #include "raftlog/machine/charge.h"
+#include "raftlog/machine/reserve.h"
 #include "raftlog/machine/session_share.h"
 #include "tests/lib/rig.h"
 #include "tests/lib/test.h"
@@ -509,10 +510,56 @@ static void a_user_with_too_many_results_gets_a_shorter_window(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
 
+/* Returns how many messages the queue took before it rejected one. */
+static uint32_t fill_as_worker(struct rig *r, const char *queue, bool reserve,
+                               bool overfill)
+{
+    struct op_send_entry e = {.body = T("x")};
+
+    for (uint32_t count = 0;; count++) {
+        const struct op_reply *reply =
+            APPLY(r, SEND, send, .queue = T(queue), .entries = &e, .count = 1,
+                  .reserve = reserve, .overfill = overfill);
+
+        if (reply->send.results[0].error.status == HF_E_QUEUE_FULL) {
+            return count;
+        }
+        assert_true(count < BUDGET);
+        rig_fresh(r);
+    }
+}
+
+static void workers_exceed_a_budget_by_an_eighth(void **state)
+{
+    struct rig *r = begin(state);
+
+    (void)fill(r, "a-q");
+    assert_int_equal(fill_as_worker(r, "a-q", false, true), 0);
+    assert_int_equal(STATUS(r, QUEUE_CREATE, queue_create, .queue = T("a-results")),
+                     HF_E_INVALID_ARGUMENT);
+    MUST(r, QUEUE_CREATE, queue_create, .queue = T("a-results"), .reserve = true);
+    assert_true(fill_as_worker(r, "a-results", true, false) > 0);
+    assert_in_range(used(r), BUDGET + BUDGET / 8 - KIB, BUDGET + BUDGET / 8);
+    restart(r);
+}
+
+static void workers_overfill_a_queue_within_a_bound(void **state)
+{
+    struct rig *r = begin(state);
+
+    MUST(r, QUEUE_SET, queue_set, .queue = T("b-q"),
+         .attributes = T("\x81\xacmax_messages\x04"));
+    assert_int_equal(fill_as_worker(r, "b-q", true, false), 4);
+    assert_int_equal(fill_as_worker(r, "b-q", false, true), RESERVE_MESSAGES);
+    restart(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(empty_messages_fill_a_budget_and_an_ack_makes_room),
+        TEST(workers_exceed_a_budget_by_an_eighth),
+        TEST(workers_overfill_a_queue_within_a_bound),
         TEST(a_full_budget_rejects_definitions_but_not_their_repeats),
         TEST(a_dedup_id_counts_until_it_is_forgotten),
         TEST(the_dedup_ids_of_a_deleted_queue_do_not_block_its_team),

@@ -180,7 +180,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "that number or session, and with InvalidArgument for the element `epoch` if another producer has taken over the\n"
         "session.\n"
         "\n"
-        "Permission: `send` on `queue`; also `manage` on `queue` with `park`.\n",
+        "Permission: `send` on `queue`; also `manage` on `queue` with `park`, and `receive` with `overfill`.\n",
     },
     [OP_RECEIVE] = {
         "Consuming",

@@ -1618,6 +1618,11 @@ public final class Wire {
         public boolean ensure() { return ensure == null ? false : ensure; }
         public QueueCreateRequest ensure(boolean value) { ensure = value; return this; }
 
+        Boolean reserve;
+        /** For workers: use the reserve of a full cluster or budget. */
+        public boolean reserve() { return reserve == null ? false : reserve; }
+        public QueueCreateRequest reserve(boolean value) { reserve = value; return this; }
+
         @Override public int operation() { return 10; }
         @Override public QueueCreateReply newReply() { return new QueueCreateReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -1626,11 +1631,12 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, attributes, labels, ensure});
+            out.begin(new Object[] {queue, attributes, labels, ensure, reserve});
             out.text(1, queue);
             out.values(4, attributes);
             out.values(230, labels);
             out.bool(557, ensure);
+            out.bool(674, reserve);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1639,6 +1645,7 @@ public final class Wire {
                 case 4 -> attributes = in.values();
                 case 230 -> labels = in.values();
                 case 557 -> ensure = in.bool();
+                case 674 -> reserve = in.bool();
                 default -> in.skip();
             }
         }
@@ -2261,6 +2268,16 @@ public final class Wire {
         public boolean park() { return park == null ? false : park; }
         public SendRequest park(boolean value) { park = value; return this; }
 
+        Boolean reserve;
+        /** For workers: use the reserve of a full cluster or budget. */
+        public boolean reserve() { return reserve == null ? false : reserve; }
+        public SendRequest reserve(boolean value) { reserve = value; return this; }
+
+        Boolean overfill;
+        /** For workers: exceed max_messages and max_bytes of a full queue. */
+        public boolean overfill() { return overfill == null ? false : overfill; }
+        public SendRequest overfill(boolean value) { overfill = value; return this; }
+
         @Override public int operation() { return 21; }
         @Override public SendReply newReply() { return new SendReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -2269,7 +2286,7 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, entries, session, epoch, sequence, inOrder, park});
+            out.begin(new Object[] {queue, entries, session, epoch, sequence, inOrder, park, reserve, overfill});
             out.text(1, queue);
             out.records(2, entries);
             out.bytes(14, session);
@@ -2277,6 +2294,8 @@ public final class Wire {
             out.unsigned(16, sequence);
             out.bool(260, inOrder);
             out.bool(642, park);
+            out.bool(674, reserve);
+            out.bool(675, overfill);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2288,6 +2307,8 @@ public final class Wire {
                 case 16 -> sequence = in.unsigned();
                 case 260 -> inOrder = in.bool();
                 case 642 -> park = in.bool();
+                case 674 -> reserve = in.bool();
+                case 675 -> overfill = in.bool();
                 default -> in.skip();
             }
         }
@@ -3314,6 +3335,16 @@ public final class Wire {
         public boolean routeWhenDue() { return routeWhenDue == null ? false : routeWhenDue; }
         public PublishRequest routeWhenDue(boolean value) { routeWhenDue = value; return this; }
 
+        Boolean reserve;
+        /** For workers: use the reserve of a full cluster or budget. */
+        public boolean reserve() { return reserve == null ? false : reserve; }
+        public PublishRequest reserve(boolean value) { reserve = value; return this; }
+
+        Boolean overfill;
+        /** For workers: exceed max_messages and max_bytes of a full queue. */
+        public boolean overfill() { return overfill == null ? false : overfill; }
+        public PublishRequest overfill(boolean value) { overfill = value; return this; }
+
         @Override public int operation() { return 33; }
         @Override public PublishReply newReply() { return new PublishReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3322,13 +3353,15 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, entries, session, epoch, sequence, routeWhenDue});
+            out.begin(new Object[] {topic, entries, session, epoch, sequence, routeWhenDue, reserve, overfill});
             out.text(45, topic);
             out.records(2, entries);
             out.bytes(14, session);
             out.unsigned(15, epoch);
             out.unsigned(16, sequence);
             out.bool(450, routeWhenDue);
+            out.bool(674, reserve);
+            out.bool(675, overfill);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -3339,6 +3372,8 @@ public final class Wire {
                 case 15 -> epoch = in.unsigned();
                 case 16 -> sequence = in.unsigned();
                 case 450 -> routeWhenDue = in.bool();
+                case 674 -> reserve = in.bool();
+                case 675 -> overfill = in.bool();
                 default -> in.skip();
             }
         }
@@ -3868,6 +3903,11 @@ public final class Wire {
         public String topic() { return topic == null ? "" : topic; }
         public TopicCreateRequest topic(String value) { topic = value; return this; }
 
+        Boolean reserve;
+        /** For workers: use the reserve of a full cluster or budget. */
+        public boolean reserve() { return reserve == null ? false : reserve; }
+        public TopicCreateRequest reserve(boolean value) { reserve = value; return this; }
+
         @Override public int operation() { return 50; }
         @Override public ExistedReply newReply() { return new ExistedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3876,13 +3916,15 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic});
+            out.begin(new Object[] {topic, reserve});
             out.text(45, topic);
+            out.bool(674, reserve);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
             switch (field) {
                 case 45 -> topic = in.text();
+                case 674 -> reserve = in.bool();
                 default -> in.skip();
             }
         }
@@ -4051,6 +4093,11 @@ public final class Wire {
         public String copyFrom() { return copyFrom == null ? "" : copyFrom; }
         public TopicSubscribeRequest copyFrom(String value) { copyFrom = value; return this; }
 
+        Boolean reserve;
+        /** For workers: use the reserve of a full cluster or budget. */
+        public boolean reserve() { return reserve == null ? false : reserve; }
+        public TopicSubscribeRequest reserve(boolean value) { reserve = value; return this; }
+
         @Override public int operation() { return 54; }
         @Override public ExistedReply newReply() { return new ExistedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -4059,8 +4106,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, queue, filter, fallback, labels, where, uniqueLabel, replaces,
-                copyFrom});
+            out.begin(new Object[] {topic, queue, filter, fallback, labels, where, uniqueLabel, replaces, copyFrom,
+                reserve});
             out.text(45, topic);
             out.text(1, queue);
             out.text(22, filter);
@@ -4070,6 +4117,7 @@ public final class Wire {
             out.text(252, uniqueLabel);
             out.text(565, replaces);
             out.text(566, copyFrom);
+            out.bool(674, reserve);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -4083,6 +4131,7 @@ public final class Wire {
                 case 252 -> uniqueLabel = in.text();
                 case 565 -> replaces = in.text();
                 case 566 -> copyFrom = in.text();
+                case 674 -> reserve = in.bool();
                 default -> in.skip();
             }
         }
