@@ -56,9 +56,9 @@ def send(self: Named, body: Body | None = None, **options: Unpack[SendOptions]) 
     return SendResult.decode((yield from produce(self, Op.SEND, {Field.QUEUE: self.name}, [entry(body, options)]))[0])
 
 
-def store(self: Named, body: Body, options: SendOptions, waits_for_room: bool = True) -> Plan[object]:
-    """`send` for the adapters, which do not need its result decoded."""
-    return produce(self, Op.SEND, {Field.QUEUE: self.name}, [entry(body, options)], waits_for_room)
+def store(self: Named, body: Body, options: SendOptions, fields: Fields | None = None) -> Plan[object]:
+    """`send` for the adapters, which do not need its result decoded. `fields` are added to the request."""
+    return produce(self, Op.SEND, {Field.QUEUE: self.name, **(fields or {})}, [entry(body, options)])
 
 
 def send_batch(self: Named, messages: Iterable[Outgoing | Body]) -> Plan[list[SendResult | HoldfastError]]:
@@ -92,7 +92,16 @@ def create(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
 
 def ensure(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
     """Create the queue with these attributes if it is missing. Otherwise change nothing, and return False."""
-    fields = {**_with_attributes(self, attributes), Field.ENSURE: True}
+    return _ensure(_with_attributes(self, attributes))
+
+
+def ensure_with_reserve(self: Named, attributes: QueueAttributes) -> Plan[bool]:
+    """`ensure` for the adapters, whose workers need their queues in a full cluster too."""
+    return _ensure({**_with_attributes(self, attributes), Field.RESERVE: True})
+
+
+def _ensure(queue: Fields) -> Plan[bool]:
+    fields = {**queue, Field.ENSURE: True}
     try:
         return not (yield Request(Op.QUEUE_CREATE, fields)).fields.get(Field.EXISTED)
     except QueueExists:  # a node of release 0.3.0 ignores `ensure`

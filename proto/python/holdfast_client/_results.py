@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
 from functools import partial
 
-from ._calls import produce
+from ._calls import ensure_with_reserve, produce
 from ._core.call import Outcome, Reply, Request
 from ._error import HoldfastError
 from ._outgoing import entry
@@ -47,6 +47,9 @@ def find_all(client: Client, requests: list[Request]) -> Iterator[tuple[str, Fie
 class ResultStore:
     """The console and deploy/monitoring/alerts.yml recognize the queue by its name."""
 
+    uses_reserve = False
+    """A worker sets this for its process, so that it can finish its tasks in a full cluster."""
+
     def __init__(self, client: Client, prefix: str, framework: str) -> None:
         self.name = f"{prefix}results/{framework}"
         self._client, self._queue = client, client.queue(self.name)
@@ -65,12 +68,15 @@ class ResultStore:
         entries = [
             entry(value, {"keys": some, "dedup_id": name, "delay": life, "ttl": 0.001}) for name, some in keys.items()
         ]
-        send = partial(blocking(produce), self._queue, Op.SEND, {Field.QUEUE: self.name}, entries, waits_for_room)
+        fields: Fields = {Field.QUEUE: self.name}
+        if self.uses_reserve:
+            fields[Field.RESERVE] = True
+        send = partial(blocking(produce), self._queue, Op.SEND, fields, entries, waits_for_room)
         try:
             results = send() if entries else []
         except QueueNotFound:
             attributes: QueueAttributes = {**LARGEST_LIMITS, "dedup_mode": "replace", "on_expire": "delete"}
-            self._queue.ensure(**attributes)
+            blocking(ensure_with_reserve)(self._queue, attributes)
             results = send()
         for result in results:
             if isinstance(result, HoldfastError):

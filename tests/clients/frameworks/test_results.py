@@ -3,7 +3,6 @@
 import os
 import pickle
 import re
-import threading
 import time
 import uuid
 from contextlib import contextmanager, suppress
@@ -19,8 +18,8 @@ from celery.app.task import Context
 from celery.exceptions import ChordError, TimeoutError, WorkerLostError
 from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
 from holdfast_client import Outgoing
-from holdfast_client.celery import _outbox
-from holdfast_client.errors import AccessDenied, DiskLow, Paused, QueueFull
+from holdfast_client.celery._reserve import RESERVE, count_send, room_for
+from holdfast_client.errors import AccessDenied
 from holdfast_client.records import ModifyKind, PauseMode
 from kombu.exceptions import EncodeError, OperationalError
 from support import PATIENCE, TIMING, local_cluster, node_metrics, until
@@ -207,47 +206,6 @@ def test_a_producer_that_may_not_store_results_starts_a_chord(app, programs, que
     assert result.get(PATIENCE) == 1
 
 
-@pytest.fixture
-def outbox(monkeypatch):
-    """As in a task of a worker, but without the first wait for room."""
-    monkeypatch.setattr(_outbox, "PATIENCE", 0)
-    monkeypatch.setattr(_outbox, "running_task", lambda: True)
-    for name in "outbox", "overflow":
-        monkeypatch.setattr(_outbox, name, _outbox.Outbox(name), raising=False)
-        getattr(_outbox, name).enabled = True
-    return _outbox.outbox
-
-
-@pytest.mark.parametrize("obstacle", [Paused, QueueFull])
-def test_a_task_waits_while_a_kept_write_lacks_more_than_room(outbox, obstacle):
-    send, result = Mock(side_effect=DiskLow("full")), Mock()
-    outbox.submit(send, no_room=(DiskLow,))
-    send.side_effect = obstacle("the queue of another worker")
-
-    def await_attempts():
-        before = send.call_count
-        until(lambda: send.call_count >= before + 2)
-
-    await_attempts()
-    task = threading.Thread(target=outbox.submit, args=[result], daemon=True)
-    task.start()
-    await_attempts()
-    assert task.is_alive() and not result.called
-    send.side_effect = None
-    task.join(PATIENCE)
-    result.assert_called_once()
-
-
-def test_results_pass_a_task_that_is_kept_for_the_workers_own_full_queue(outbox):
-    send, result, later = Mock(side_effect=QueueFull("full")), Mock(), Mock()
-    _outbox.submit_in_order(send)
-    _outbox.submit_in_order(later)
-    outbox.submit(result)
-    assert result.called and not later.called
-    send.side_effect = None
-    until(lambda: later.called)
-
-
 @pytest.mark.slow
 def test_a_chord_whose_member_is_lost_fails_in_the_end(app, programs, monkeypatch):
     long_ago = time.time() - 31 * 86400
@@ -329,21 +287,43 @@ def quota(client, size):
 
 
 @pytest.mark.slow
-def test_a_chain_continues_after_the_cluster_was_full(app, programs, queue, client):
-    """Its worker is told to stop in between, and must not exit with the next step in its memory."""
-    configure(programs, "broker_transport_options={'timeout': 3}")
-    gated, last = (app.signature("note", [text], {"gate": "open"}, immutable=True) for text in ("first", "last"))
-    [worker] = start_workers(programs, "prefork")
-    (gated | last)()
-    programs.notes(1)
-    with quota(client, 1):
-        (programs.folder / "open").touch()
+def test_a_worker_that_is_killed_in_a_full_cluster_loses_no_result_and_no_next_step(app, programs, queue, client):
+    result = (app.signature("add", [1]) | app.signature("add", [2], queue="next"))()
+    with quota(client, max(until(store_bytes) - (8 << 20), 1)):
+        [worker] = start_workers(programs, "prefork")
         await_stats(queue, acked_total=1)
-        worker.terminate()
-        programs.await_log(worker, "exits when there is room")
-    assert worker.wait(PATIENCE) == 0
-    start_workers(programs, "solo")
-    assert programs.notes(2) == ["first", "last"]
+        programs.kill(worker)
+        assert result.parent.state == "SUCCESS"
+        start_workers(programs, "solo", options=("--without-mingle", "-Qnext"))
+        assert result.get(PATIENCE) == 3
+
+
+@pytest.mark.slow
+def test_a_task_waits_unacked_when_the_reserve_is_used_up(app, programs, queue, client, prefix):
+    configure(programs, "broker_transport_options={'timeout': 1}")
+    ballast = client.queue(f"{prefix}/ballast")
+    ballast.create(max_message_bytes=1 << 20)
+    before = until(store_bytes)
+    for _ in range(40):  # more than the reserve of a small quota
+        ballast.send(bytes(1 << 20))
+    result = (app.signature("note", ["began"], {"gate": "open"}) | app.signature("add", [3], immutable=True))()
+    [worker] = start_workers(programs, "prefork")
+    programs.notes(1)
+    with quota(client, before):
+        (programs.folder / "open").touch()
+        until(lambda: re.search(rf"{result.parent.id}\] waits.*quota-bytes", worker.log()), "the rejection")
+        assert queue.stats().acked_total == 0
+        client.ops.queue_delete(queue=ballast.name, force=True)
+        assert result.get(PATIENCE) == 3
+        until(lambda: store_bytes() < before + (4 << 20), "the sweep")
+
+
+def test_a_task_that_sends_many_others_leaves_the_reserve_to_the_rest():
+    request, granted = Context(), 0
+    while granted < 100 and room_for(request, "", "other", 100_000, set()) == RESERVE:
+        count_send(request, 100_000)
+        granted += 1
+    assert granted == 16
 
 
 @pytest.mark.slow
@@ -358,11 +338,10 @@ def test_a_new_worker_drains_the_workflows_that_filled_the_cluster(app, programs
             while True:
                 results.append((app.signature("length", [text]) | app.signature("add", [1]))())
         [worker] = start_workers(programs, pool, options=("-E",))
-        assert "keeps declarations" in worker.log()
+        until(lambda: app.control.ping(limit=1))
         client.ops.pause(queue=queue.name, mode=PauseMode.NONE)
         assert {result.get(PATIENCE) for result in results} == {len(text) + 1}
         assert total.get(PATIENCE) == 10 * len(text)
-        until(lambda: app.control.ping(limit=1))
         programs.stop(worker)
 
 

@@ -23,7 +23,6 @@ from ..errors import TooLarge
 from ._chords import Chords, is_chord_check, token_key
 from ._names import Broker, mask_login, shorten
 from ._options import client_options, shared_client, warn_of_ignored
-from ._outbox import outbox
 from ._transport import is_broker_of
 from ._waiting import retry_in_task
 
@@ -104,9 +103,9 @@ class Backend(KeyValueStoreBackend):
         name = bytes_to_str(key)
         dedup_id = shorten(f"retry/{name}") if state == states.RETRY else ""
         seconds = self.chord_seconds if name.endswith(CHORD_COPY) else self.expires
-        put = partial(self._store.put, shorten(name), value, seconds, not outbox.enabled, dedup_id)
+        put = partial(self._store.put, shorten(name), value, seconds, dedup_id=dedup_id)
         try:
-            self._call(partial(outbox.submit, put, len(value)))
+            self._call(put)
         except TooLarge as error:  # Celery fails a task whose result it cannot encode
             raise EncodeError(f"the result is too large to store: {error}") from None
 

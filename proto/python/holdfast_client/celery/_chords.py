@@ -36,7 +36,6 @@ from ..errors import AccessDenied, InFlight, InvalidArgument, MessageNotFound, Q
 from ..records import MessageState, ModifyKind
 from ._envelope import CHORD, CHORD_CHECK
 from ._names import digest, shorten
-from ._outbox import outbox, submit_in_order
 from ._transport import Channel
 from ._waiting import retry_in_task, running_task
 
@@ -138,8 +137,6 @@ class Chords:
             queue=body.options.get("queue") or queue,
             **{name: value for name, value in route.items() if value is not None and name not in stamps},
         )
-        if outbox.enabled:  # if this process keeps the check, all members may end before they can wake it
-            retry_in_task(partial(submit_in_order, partial(self._release, _chord_key(header.id), queue, [])))
 
     def _queue_of(self, body: Any) -> str:
         """Like Celery, this sends the check to the queue of the body."""
@@ -151,7 +148,7 @@ class Chords:
     def _channel(self) -> Iterator[Channel]:
         try:
             connection = self._app.pool.acquire(block=False)
-        except LimitExceeded:  # the tasks that hold all connections may be waiting for the outbox, which calls this
+        except LimitExceeded:  # the tasks that hold all connections may be waiting for room
             connection = self._app.connection_for_write()
         with connection:
             yield connection.default_channel
@@ -169,8 +166,7 @@ class Chords:
         key = _chord_key(group_id)
         token = json.dumps({"chord": key, "queue": queue})
         names = {digest(f"{key}/{member}"): [key, token_key(member)] for member in members}
-        put = partial(self._store.put_all, names, token, self._longest_wait, waits_for_room=not outbox.enabled)
-        outbox.submit(put)
+        self._store.put_all(names, token, self._longest_wait)
 
     # The members.
 
@@ -178,7 +174,7 @@ class Chords:
         """Call this after the member's result is stored."""
         try:
             for token in map(json.loads, tokens):
-                retry_in_task(partial(outbox.submit, partial(self._release, token["chord"], token["queue"], [task_id])))
+                retry_in_task(partial(self._release, token["chord"], token["queue"], [task_id]))
         except (HoldfastError, OperationalError) as error:
             logging.getLogger("holdfast").warning("the chord of %s will notice its end late: %s", task_id, error)
 
@@ -226,7 +222,7 @@ class Chords:
             **({"exchange_type": "topic"} if request.delivery_info.get("exchange") else {}),  # keeps the exchange
         )
         members = list(_member_ids(request.kwargs["result"]))
-        retry_in_task(partial(submit_in_order, partial(self._look_again, key, queue, members)))
+        retry_in_task(partial(self._look_again, key, queue, members))
         raise retry
 
     def _look_again(self, key: str, queue: str, members: list[str]) -> None:
@@ -251,9 +247,9 @@ class Chords:
         seconds = self._backend.expires and max(self._backend.expires, SHORTEST_MARKER_LIFE)
 
         def clean_up() -> None:
-            self._store.put(_ended_key(check.id), b"", seconds, waits_for_room=not outbox.enabled)
+            self._store.put(_ended_key(check.id), b"", seconds)
             self._backend.delete_copies(members)
             while self._store.has(key := _chord_key(check.args[0])):
                 self._store.delete([key])
 
-        retry_in_task(partial(outbox.submit, clean_up))
+        retry_in_task(clean_up)

@@ -24,8 +24,6 @@ REVOKED = "holdfast_revoked"
 """Marks the copy of a revoked task, which a worker only reports."""
 DEDUP_ID = "holdfast_dedup_id"
 """A property of the tasks that a running task sends."""
-MAY_BE_KEPT = "holdfast_may_be_kept"
-"""A property of the tasks whose sender would wait for room. The outbox can keep them instead."""
 CHORD_CHECK = "celery.chord_unlock"
 CHORD = "holdfast_chord"
 """A header of a chord's check, with further keys for its message and the time at which the chord started."""
@@ -52,7 +50,6 @@ class Message(virtual.Message):
     def __init__(self, envelope: Envelope, channel: Any, received: BaseMessage | records.Message) -> None:
         headers, properties = envelope.get("headers") or {}, envelope["properties"]
         properties.pop(DEDUP_ID, None)  # or a copy that the consumer publishes would be dropped
-        properties.pop(MAY_BE_KEPT, None)
         properties["delivery_tag"] = received.receipt.hex()
         properties["delivery_info"]["redelivered"] = received.deliveries > 1
         if (rule := envelope.get(RECURRING)) is not None:

@@ -14,11 +14,12 @@ from .._outgoing import SendOptions, entry
 from .._plan import blocking
 from .._spec import Field, Op
 from .._sync import Client
+from .._values import Fields
 from ..errors import NotFound
 from ..records import TopicInfo
 from ._names import Broker, digest, tag
 
-SUBSCRIBERS = 256  # the limit of a topic
+SUBSCRIBERS = 256  # a topic allows this many with a filter
 LABEL = "kombu."
 
 
@@ -53,13 +54,15 @@ class Exchanges:
         self._client, self._broker = client, broker
         self._known: dict[tuple[str, str], set[str]] = {}
 
-    def publish(self, exchange: str, routing_key: str, body: str, options: SendOptions, waits_for_room: bool) -> None:
+    def publish(
+        self, exchange: str, routing_key: str, body: str, options: SendOptions, room: Fields, waits_for_room: bool
+    ) -> None:
         """Nothing is written if no queue is bound, which is usual for the workers' heartbeats."""
         options = {**options, "tag": tag(routing_key)}
         for topic in self._topics(exchange):
             if topic.subscribers:
                 target, entries = self._client.topic(topic.name), [entry(body, options)]
-                blocking(produce)(target, Op.PUBLISH, {Field.TOPIC: topic.name}, entries, waits_for_room)
+                blocking(produce)(target, Op.PUBLISH, {Field.TOPIC: topic.name, **room}, entries, waits_for_room)
 
     def bind(self, exchange: str, queue: str, new: str) -> None:
         # Read again after each change, because another process may have replaced the filter at the same time.
@@ -71,7 +74,7 @@ class Exchanges:
             labels = {LABEL + digest(new): new}
             try:
                 self._client.ops.topic_subscribe(
-                    topic=target, queue=queue, filter=_filter(bindings | {new}), labels=labels
+                    topic=target, queue=queue, filter=_filter(bindings | {new}), labels=labels, reserve=True
                 )
             except HoldfastError:
                 if topic or self._topic_with_room(exchange) == target:  # otherwise others have just filled it
@@ -107,13 +110,13 @@ class Exchanges:
         names = (f"{self._broker.topics(exchange)}{number}" for number in range(len(taken) + 1))
         name = next(name for name in names if taken.get(name, 0) < SUBSCRIBERS)
         if name not in taken:
-            self._client.topic(name).create()
+            self._client.ops.topic_create(topic=name, reserve=True)
         return name
 
     def _subscription(self, exchange: str, queue: str) -> tuple[str | None, set[str], str]:
         """The queue's topic, bindings and tag filter."""
         for topic in self._topics(exchange):
-            for found in self._client.ops.topic_show(topic=topic.name).topics[0].subscriptions:
+            for found in self._client.ops.topic_show(topic=topic.name, limit=0).topics[0].subscriptions:
                 if found.queue == queue:
                     bindings = {value for name, value in found.labels.items() if name.startswith(LABEL)}
                     self._known[exchange, queue] = bindings

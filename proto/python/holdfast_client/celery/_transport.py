@@ -21,7 +21,7 @@ from kombu.exceptions import ChannelError
 from kombu.transport import virtual
 from kombu.utils import json
 
-from .._calls import ensure
+from .._calls import ensure_with_reserve
 from .._core.call import Request
 from .._error import HoldfastError
 from .._message import BaseMessage, _settle
@@ -31,18 +31,19 @@ from .._results import LARGEST_LIMITS
 from .._settings import ClientOptions
 from .._spec import Field, Op
 from .._sync import Client, Queue
+from .._values import Fields
 from .._verdict import Later, Reject, verdict
-from ..errors import AuthFailed, DiskLow, QueueNotFound
+from ..errors import AuthFailed, DiskLow, QueueFull, QueueNotFound
 from ..records import MessageState, QueueAttributes, QueueInfo
-from ._envelope import CHORD, CHORD_CHECK, DEDUP_ID, MALFORMED, MAY_BE_KEPT, Envelope, Message, Settle, eta
+from ._envelope import CHORD, CHORD_CHECK, DEDUP_ID, MALFORMED, Envelope, Message, Settle, eta
 from ._exchanges import Exchanges, binding
 from ._feed import Feed, Wakeup
 from ._names import Broker, login, mask_login, shorten, without_login
 from ._options import client_options, forget_clients, shared_client, warn_of_ignored, warn_once
-from ._outbox import NO_ROOM, outbox, postponed, submit_in_order
 from ._prefetch import Prefetch
+from ._reserve import RESERVE, count_send, room_for
 from ._revoke import revoke, revoked_ids
-from ._waiting import running_task
+from ._waiting import retry_in_task, running_task
 
 TASK_QUEUE: QueueAttributes = {**LARGEST_LIMITS, "max_failures": 20}
 AUTO_DELETE_QUEUE: QueueAttributes = {**TASK_QUEUE, "delete_unused": "if_empty", "delete_unused_after": 60}
@@ -53,7 +54,6 @@ KOMBU_OPTIONS = {
 }
 NO_ACK_PREFETCH = 256
 LONGEST_RETENTION = 365 * 86400
-PROBE_SECONDS = 0.5  # for a request that should not be retried
 
 _encode = json.JSONEncoder(separators=(",", ":")).encode
 
@@ -87,8 +87,6 @@ class Declaration:
     attributes: QueueAttributes
     exclusive: bool = False
     max_priority: int = 0
-    postponed: bool = False
-    """The cluster had no room to create the queue."""
     bindings: set[tuple[str, str]] = field(default_factory=set)
 
 
@@ -131,33 +129,16 @@ class Channel(virtual.Channel):
 
     def queue_declare(self, queue: str | None = None, passive: bool = False, **options: Any) -> Any:
         queue = queue or f"amq.gen-{uuid.uuid4()}"
-        if not passive and not self._create(queue, self.describe(queue, options)):
-            return queue_declare_ok_t(queue, 0, 0)
+        if not passive:
+            self._create(queue, self.describe(queue, options))
         try:
             return queue_declare_ok_t(queue, self._queue(queue).stats().ready, 0)
         except QueueNotFound as error:
             raise ChannelError(f"NOT_FOUND - {error}", (50, 10), "Channel.queue_declare", "404") from error
 
-    def _create(self, queue: str, declaration: Declaration) -> bool:
-        """False if the cluster is full and this is a worker, which must start anyway. It creates the queue later."""
-        if postponed.enabled and not running_task():
-            request = next(ensure(self._queue(queue), **declaration.attributes))
-            request.timeout = PROBE_SECONDS
-            if not isinstance(outcome := self.holdfast._runner.call(request), HoldfastError):
-                return True
-            if isinstance(outcome, NO_ROOM):
-                declaration.postponed = True
-                postponed.keep(partial(self._if_declared, queue, partial(self.redeclare, queue)), outcome)
-                return False
-        self._queue(queue).ensure(**declaration.attributes)
-        return True
-
-    def _if_declared(self, queue: str, step: Callable[[], object]) -> None:
-        if queue in self._transport.declared:
-            step()
-
-    def _is_postponed(self, queue: str) -> bool:
-        return bool((declaration := self._transport.declared.get(queue)) and declaration.postponed)
+    def _create(self, queue: str, declaration: Declaration) -> None:
+        """This uses the reserve, because workers and remote control must start in a full cluster too."""
+        blocking(ensure_with_reserve)(self._queue(queue), declaration.attributes)
 
     def describe(self, queue: str, options: dict[str, Any]) -> Declaration:
         arguments, exclusive = options.get("arguments") or {}, bool(options.get("exclusive"))
@@ -174,19 +155,14 @@ class Channel(virtual.Channel):
 
     def redeclare(self, queue: str) -> None:
         declaration = self._transport.declared.get(queue) or Declaration(TASK_QUEUE)
-        self._queue(queue).ensure(**declaration.attributes)
+        self._create(queue, declaration)
         for exchange, key in tuple(declaration.bindings):
             self._exchanges.bind(exchange, self.broker.queue(queue), key)
-        declaration.postponed = False
 
     def queue_bind(self, queue: str, exchange: str | None = None, routing_key: str = "", **_: Any) -> None:
         if exchange:
             key = binding(self.typeof(exchange).type, routing_key or "")
-            bind = partial(self._exchanges.bind, exchange, self.broker.queue(queue), key)
-            if self._is_postponed(queue):
-                postponed.submit(partial(self._if_declared, queue, bind))
-            else:
-                bind()
+            self._exchanges.bind(exchange, self.broker.queue(queue), key)
             self._transport.declared.setdefault(queue, Declaration(TASK_QUEUE)).bindings.add((exchange, key))
 
     def queue_unbind(self, queue: str, exchange: str | None = None, routing_key: str = "", **_: Any) -> None:
@@ -244,36 +220,39 @@ class Channel(virtual.Channel):
         if not exchange and (dedup_id := message["properties"].get(DEDUP_ID)):  # a topic would reject it
             options["dedup_id"] = shorten(dedup_id)
         store = partial(self._store, exchange, routing_key or "", body, options, is_task)
-        if task and message["properties"].get(MAY_BE_KEPT):
-            send, source = partial(store, waits_for_room=False), task.request.delivery_info.get("routing_key")
-            if exchange or routing_key in self.worker_queues or routing_key == source:  # it may reach this worker
-                submit_in_order(send, len(body))
-            else:  # room in the full queue of another worker does not depend on this task, so it waits for that
-                outbox.submit(send, len(body), (DiskLow,))
-        elif task and not exchange and not is_task and routing_key == task.request.reply_to:  # a result of rpc://
-            outbox.submit(partial(store, waits_for_room=not outbox.enabled), len(body))
-        elif self.event_exchange and exchange and (exchange == self.event_exchange or exchange.endswith(".pidbox")):
+        is_control = bool(exchange) and exchange.endswith(".pidbox")
+        if self.event_exchange and (is_control or exchange == self.event_exchange):
             try:
-                store(waits_for_room=False)
-            except NO_ROOM:
-                warn_once("while the cluster is full, this worker drops its events and control messages")
-        else:
-            store(waits_for_room=True)
+                store(RESERVE if is_control else {}, waits_for_room=False)
+            except (DiskLow, QueueFull):
+                warn_once(f"while the cluster is full, this worker drops its messages for {exchange}")
+        elif task and is_task:
+            store(room_for(task.request, exchange, routing_key, len(body), self.worker_queues))
+            count_send(task.request, len(body))
+        elif task and not exchange and routing_key == task.request.reply_to:  # a result of rpc://
+            retry_in_task(partial(store, RESERVE))
+        else:  # outside a task, a worker sends only the results and errbacks of tasks that it has lost or revoked
+            store(RESERVE if is_control or (self.event_exchange and not task) else {})
 
     def _store(
-        self, exchange: str, routing_key: str, body: str, options: SendOptions, is_task: bool, waits_for_room: bool
+        self,
+        exchange: str,
+        routing_key: str,
+        body: str,
+        options: SendOptions,
+        is_task: bool,
+        room: Fields,
+        waits_for_room: bool = True,
     ) -> None:
         if exchange:
-            for queue in filter(self._is_postponed, tuple(self._transport.declared) if is_task else ()):
-                self.redeclare(queue)  # or the task could reach no queue
-            return self._exchanges.publish(exchange, routing_key, body, options, waits_for_room)
+            return self._exchanges.publish(exchange, routing_key, body, options, room, waits_for_room)
         try:
-            self._queue(routing_key)._store(body, options, waits_for_room)
+            self._queue(routing_key)._store(body, options, room)
         except QueueNotFound:
             # Anything else is a reply to a client that is gone.
             if is_task or routing_key in self._transport.declared:
                 self.redeclare(routing_key)
-                self._queue(routing_key)._store(body, options, waits_for_room)
+                self._queue(routing_key)._store(body, options, room)
 
     def send_options(self, message: Envelope) -> SendOptions:
         """A task's id is no dedup id, because a retry reuses it. Its `expires` is no ttl: the worker records that."""
@@ -336,9 +315,7 @@ class Channel(virtual.Channel):
         self._feeds[:] = [other for other in self._feeds if other.running] + [feed]
         self._by_tag[consumer_tag] = consumer = Consumer(self, queue, feed, no_ack, callback)
         self._transport.consumers.insert(0 if no_ack else len(self._transport.consumers), consumer)
-        if self._is_postponed(queue):
-            postponed.submit(lambda: _start([feed]) if self._by_tag.get(consumer_tag) is consumer else None)
-        elif no_ack:
+        if no_ack:
             _start([feed])
         else:
             self._starting.append(feed)  # not before kombu has named all queues

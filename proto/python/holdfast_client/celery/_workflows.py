@@ -6,11 +6,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, TypeVar
 
-from celery import signals
-
+from .._results import ResultStore
 from ._chords import is_chord_check, run_check
-from ._envelope import CHORD_CHECK, DEDUP_ID, MAY_BE_KEPT
-from ._outbox import PATIENCE, outbox, overflow, postponed
+from ._envelope import CHORD_CHECK, DEDUP_ID
 from ._transport import Channel, Transport, is_broker_of
 from ._waiting import retry_in_task, running_task
 
@@ -32,11 +30,9 @@ def protect_workflows(app: Any) -> None:
     if "send_task_message" in vars(amqp):
         amqp.send_task_message = partial(_send, amqp.send_task_message)
     _protect_check(app, app.tasks[CHORD_CHECK])
-    outbox.enabled = overflow.enabled = postponed.enabled = True
+    ResultStore.uses_reserve = True
     Channel.event_exchange = app.conf.event_exchange
     Channel.worker_queues = frozenset(amqp.queues.consume_from)  # Celery 5.5 later adds each queue that it sends to
-    signals.worker_process_shutdown.connect(_flush_outbox)
-    signals.worker_shutdown.connect(_flush_outbox)
 
 
 def _protect_check(app: Any, check: Any) -> None:
@@ -48,12 +44,6 @@ def _protect_check(app: Any, check: Any) -> None:
         check.run = partial(run_check, check, check.run)
 
 
-def _flush_outbox(exitcode: int | None = None, **_: object) -> None:
-    """The exit code of a process of the pool is negative if a signal ends it, as in a cold shutdown."""
-    for one in outbox, overflow:  # the first one can add to the second
-        one.flush(PATIENCE if isinstance(exitcode, int) and exitcode < 0 else None)
-
-
 def _send(send: Callable[..., T], producer: Any, name: str, message: Any, **options: Any) -> T:
     call = partial(send, producer, name, message, **options)
     if not (task := running_task()) or not isinstance(producer.connection.transport, Transport):
@@ -63,7 +53,6 @@ def _send(send: Callable[..., T], producer: Any, name: str, message: Any, **opti
     retry = task.app.conf.task_publish_retry if options.get("retry") is None else options["retry"]
     if not retry or options.get("retry_policy"):
         return call()
-    properties[MAY_BE_KEPT] = True
     return retry_in_task(call)
 
 
