@@ -1,7 +1,8 @@
 // The lease thread's half of a worker: it starts handlers, renews their leases, settles their outcomes, and stops.
 //
-// A job keeps its place from its delivery until its settle is answered. Only then does its credit go back to the node. A job
-// that waits behind another of its run takes no place, so that other groups can fill the free slots.
+// A job keeps its place from its delivery until its settle is answered. The settle carries the credit for that place,
+// so the node leases the next message in the same commit. A job that waits behind another of its run takes no place, so
+// that other groups can fill the free slots.
 
 "use strict";
 
@@ -100,10 +101,9 @@ class Consumer {
     this.#executor = executor;
     this.#freeTickets = executor.slots.firstTickets();
     this.#leaseTimer = setInterval(() => this.#watch(), tick);
-    this.#settler = new Settler(dispatcher, queue, () => this.#advance());
     /** @type {import("./subscription.js").Receiver} */
     const receiver = {
-      room: () => this.#room(),
+      room: (freed) => this.#room(freed),
       deliver: (reply) => this.#deliver(reply),
       listens: () => !this.#stopping && !this.#blocked,
       cancelled: (ids) => this.#cancelled(new Set(ids)),
@@ -113,6 +113,7 @@ class Consumer {
       refused: (error) => this.stop(error),
     };
     this.#subscription = new Subscription(dispatcher, { queue, filter, lease, isolate, maxRun }, receiver);
+    this.#settler = new Settler(dispatcher, queue, this.#subscription, () => this.#advance());
     /** @type {import("./isolation.js").Host} */
     const host = {
       isDrained: (suspect, patient) => this.#isDrained(suspect, patient),
@@ -188,12 +189,13 @@ class Consumer {
     return this.#stopping || this.#blocked || this.#isolation.suspect !== undefined;
   }
 
-  #room() {
+  /** @param {number} freed */
+  #room(freed) {
     if (this.#holdsBack) {
       return 0;
     }
     const capacity = this.#policy.concurrency + (this.#subscription.mayPrefetch ? this.#policy.ahead : 0);
-    const held = this.#jobs.size;
+    const held = this.#jobs.size - freed;
     const room = Math.min(capacity - (held - this.#following), HELD_PER_PLACE * capacity - held);
     return this.#isolation.probing ? Math.min(room, 1) : room;
   }
@@ -368,7 +370,9 @@ class Consumer {
     };
     job.state = "settling";
     this.#stopFollowing(job);
-    this.#settler.add({ kind, untouched, entry: { receipt, delay, reason, result: jobResult }, done });
+    // A follower takes the place of its job, and an untouched release may need a second request.
+    const freesPlace = !job.follower && !untouched && !this.#isolation.probing;
+    this.#settler.add({ kind, untouched, freesPlace, entry: { receipt, delay, reason, result: jobResult }, done });
   }
 
   /**

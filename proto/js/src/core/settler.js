@@ -8,7 +8,15 @@ const { Call, rejection } = require("./call.js");
 
 /** @import { Done, Outcome } from "./call.js" */
 /** @import { Fields } from "../codec.js" */
-/** @typedef {{ kind: number, untouched: boolean, isolation?: number, entry: Fields, done: Done }} Settle */
+/**
+ * @typedef {object} Settle
+ * @property {number} kind
+ * @property {boolean} untouched
+ * @property {number} [isolation]
+ * @property {boolean} [freesPlace] The request may carry credit for one more message.
+ * @property {Fields} entry
+ * @property {Done} done
+ */
 
 /**
  * How many of the first settles fit into one request.
@@ -28,16 +36,19 @@ class Settler {
   #waiting = new Map();
   #dispatcher;
   #queue;
+  #subscription;
   #afterReplies;
 
   /**
    * @param {import("./dispatcher.js").Dispatcher} dispatcher
    * @param {string} queue
+   * @param {import("./subscription.js").Subscription} subscription
    * @param {() => void} afterReplies
    */
-  constructor(dispatcher, queue, afterReplies) {
+  constructor(dispatcher, queue, subscription, afterReplies) {
     this.#dispatcher = dispatcher;
     this.#queue = queue;
+    this.#subscription = subscription;
     this.#afterReplies = afterReplies;
   }
 
@@ -61,9 +72,10 @@ class Settler {
         const { kind, untouched, isolation } = batch[0];
         const entries = batch.map(({ entry }) => entry);
         const fields = { queue: this.#queue, kind, entries, untouched: untouched || null, isolation };
+        const offered = this.#subscription.offer(fields, batch.filter(({ freesPlace }) => freesPlace).length);
         const request = { op: Op.SETTLE, fields };
         this.#dispatcher.start(
-          new Call(request, (outcome) => this.#answered(batch, outcome), this.#dispatcher.deadline()),
+          new Call(request, (outcome) => this.#answered(batch, offered, outcome), this.#dispatcher.deadline()),
         );
       }
     }
@@ -71,9 +83,10 @@ class Settler {
 
   /**
    * @param {Settle[]} batch
+   * @param {number} offered
    * @param {Outcome} outcome
    */
-  #answered(batch, outcome) {
+  #answered(batch, offered, outcome) {
     batch.forEach(({ done }, index) => {
       if (outcome instanceof HoldfastError) {
         done(outcome);
@@ -82,6 +95,9 @@ class Settler {
         done(fields.status ? rejection(fields.status, fields) : { fields, clockOffset: outcome.clockOffset });
       }
     });
+    if (offered > 0) {
+      this.#subscription.closeOffer(offered, outcome);
+    }
     this.#afterReplies();
   }
 }

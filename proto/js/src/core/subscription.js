@@ -1,6 +1,10 @@
 // A stream of messages from one queue, which continues across failovers and errors.
 //
 // The stream also reports cancelled jobs. So a receiver without room subscribes too, with no credit.
+//
+// Credit goes to the node in a CREDIT request, or as an offer in a settle. An offer counts only when the settle's
+// response reports it, which happens before any message uses it. The next stream begins only when no offer is open, so
+// that it has the credit to get a lost delivery again.
 
 "use strict";
 
@@ -15,7 +19,7 @@ const { Lost } = require("./link.js");
 /** @import { Operation, Outcome, Reply } from "./call.js" */
 /**
  * @typedef {object} Receiver
- * @property {() => number} room How many more messages it can hold.
+ * @property {(freed: number) => number} room How many more messages it can hold, once `freed` places have become free.
  * @property {(reply: Reply) => void} deliver Takes messages, which use up room.
  * @property {() => boolean} listens Whether it wants to hear of cancels, even without room.
  * @property {(ids: string[]) => void} cancelled These messages were cancelled. Other receivers may hold some of them.
@@ -40,6 +44,7 @@ class Subscription {
   #everConfirmed = false;
   #needsCredit = false; // The leader is of release 0.5.0 or earlier, and reports no cancels.
   #credit = 0; // given, and not yet seen to be used
+  #offered = 0; // Credit in settles that have no response yet.
   #failures = 0;
   // Each delivery is an attempt. Subscribing with the first unseen one brings back what was lost on the way.
   #attemptPrefix = randomBytes(8);
@@ -61,12 +66,12 @@ class Subscription {
 
   /** Gives credit for all of the receiver's room, subscribing first if necessary. */
   refill() {
-    const credit = Math.max(this.#receiver.room() - this.#credit, 0);
+    const credit = Math.max(this.#receiver.room(0) - this.#credit, 0);
     const beginsToListen = !this.#call && !this.#needsCredit && this.#receiver.listens();
     if ((credit === 0 && !beginsToListen) || this.#ending || this.#timer) {
       return;
     }
-    if (!this.#call) {
+    if (!this.#call && this.#offered === 0) {
       const attempt = Buffer.concat([this.#attemptPrefix], 16);
       attempt.writeBigUInt64BE(this.#attempt, 8);
       const fields = { ...this.#fields, credit, attempt, reportCancels: true };
@@ -82,9 +87,39 @@ class Subscription {
     }
   }
 
+  /**
+   * Adds credit to a settle, and returns the amount. Unless that is 0, `closeOffer` must follow.
+   * @param {Fields} settle
+   * @param {number} places How many places the settle frees.
+   */
+  offer(settle, places) {
+    const credit = Math.min(places, this.#receiver.room(places) - this.#credit);
+    if (credit <= 0 || !this.#confirmed || this.#ending) {
+      return 0;
+    }
+    this.#offered += credit;
+    settle.stream = this.#attemptPrefix;
+    settle.credit = credit;
+    return credit;
+  }
+
+  /**
+   * Call this when the receiver has dropped the settled messages, and before the next `refill`.
+   * @param {number} offered
+   * @param {Outcome} outcome
+   */
+  closeOffer(offered, outcome) {
+    this.#offered -= offered;
+    if (!(outcome instanceof HoldfastError)) {
+      this.#credit += outcome.fields.credit;
+    } else if (outcome.category === "unknown") {
+      this.end(); // The node may have added the credit, so only a new stream has a known amount.
+    }
+  }
+
   /** Whether no message can arrive until the next `refill`. */
   get drained() {
-    return this.#credit <= 0 && !this.#ending;
+    return !this.#call || (this.#credit <= 0 && this.#offered === 0 && !this.#ending);
   }
 
   /** Ends the stream. Messages may still be delivered until it is drained. */
