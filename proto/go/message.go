@@ -152,12 +152,21 @@ func (m *Message) settle(ctx context.Context, o outcome) settled {
 }
 
 func (c *Client) settleAll(ctx context.Context, g *gate, key settleKey, entries []wire.SettleEntry) ([]settled, error) {
+	return c.settleWithOffer(ctx, g, key, entries, &offer{})
+}
+
+func (c *Client) settleWithOffer(
+	ctx context.Context, g *gate, key settleKey, entries []wire.SettleEntry, o *offer,
+) ([]settled, error) {
 	var reply wire.SettleReply
 	request := &wire.SettleRequest{
 		Queue: key.queue, Kind: key.kind, Untouched: key.untouched, Isolation: key.isolation, Entries: entries,
+		Stream: o.prefix, Credit: uint32(o.credit),
 	}
 	call := &call{request: request, reply: &reply, gate: g}
-	if err := c.run(ctx, call); err != nil {
+	err := c.run(ctx, call)
+	o.record(&reply, err)
+	if err != nil {
 		return nil, err
 	}
 	results := make([]settled, len(reply.Results))

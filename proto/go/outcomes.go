@@ -8,6 +8,15 @@ import (
 
 var notStarted = outcome{kind: wire.SettleRelease, untouched: true}
 
+// settleRequests returns how many requests with outcomes may be unanswered. A slot is idle until its response, so each
+// may have a request of its own, unless prefetched messages keep the slots busy.
+func (o workOptions) settleRequests() int {
+	if o.ahead >= o.concurrency {
+		return flightsPerKey
+	}
+	return max(flightsPerKey, o.concurrency)
+}
+
 // settle queues the outcome of a job. Outcomes that are ready together share a request. w.mu is held.
 func (w *worker) settle(j *job, o outcome) {
 	if ending := j.message.ending.Load(); ending != nil {
@@ -30,9 +39,11 @@ func (w *worker) sendOutcomes() {
 		if len(w.unsettled) > 0 {
 			w.settlers.grow(w.sendOutcomes)
 		}
+		credit := w.openOffer(jobs)
 		w.mu.Unlock()
-		results := w.requestSettles(key, jobs)
+		results := w.requestSettles(key, jobs, &credit)
 		w.mu.Lock()
+		w.closeOffer(credit)
 		for i, j := range jobs {
 			w.settleAnswered(j, &results[i])
 		}
@@ -60,21 +71,21 @@ func (w *worker) nextOutcomes() (key settleKey, jobs []*job) {
 }
 
 // requestSettles returns one result for each job.
-func (w *worker) requestSettles(key settleKey, jobs []*job) []settled {
+func (w *worker) requestSettles(key settleKey, jobs []*job, credit *offer) []settled {
 	entries := make([]wire.SettleEntry, len(jobs))
 	for i, j := range jobs {
 		entries[i] = j.outcome.entry(j.message)
 	}
 	ctx, cancel := context.WithTimeout(w.alive, w.client.options.Timeout)
 	defer cancel()
-	results, err := w.client.settleAll(ctx, nil, key, entries)
+	results, err := w.client.settleWithOffer(ctx, nil, key, entries, credit)
 	if err == nil {
 		return results
 	}
 	results = make([]settled, len(jobs))
 	for i := range jobs {
 		if results[i].err = err; len(jobs) > 1 && blamesOneEntry(err) {
-			results[i] = w.requestSettles(key, jobs[i:i+1])[0]
+			results[i] = w.requestSettles(key, jobs[i:i+1], &offer{})[0]
 		}
 	}
 	return results

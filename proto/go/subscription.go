@@ -16,6 +16,7 @@ type subscription struct {
 	credit    int // given and not yet used
 	begun     bool
 	abandoned bool
+	uncertain bool // its credit is unknown, so it must end
 	ended     chan error
 }
 
@@ -48,11 +49,12 @@ func (w *worker) keepSubscribed() error {
 
 // subscribe runs one subscription to its end, and reports whether the leader had accepted it.
 func (w *worker) subscribe(needsCredit bool) (begun bool, err error) {
-	// All free credit is at least what a lost subscription had left, which a repeated delivery needs.
+	// All free credit is at least what a lost subscription had left, which a repeated delivery needs. That
+	// includes the places of open offers, so the worker waits for those.
 	s := &subscription{ended: make(chan error, 1)}
 	w.setStream(s)
 	defer w.setStream(nil)
-	for w.addCredit(s) == 0 && needsCredit {
+	for w.hasOpenOffers() || w.addCredit(s) == 0 && needsCredit {
 		select {
 		case <-w.freed:
 		case <-w.accepting.Done():
@@ -132,17 +134,20 @@ func (w *worker) setStream(s *subscription) {
 	w.announce()
 }
 
-// mustEnd reports whether the subscription could deliver a message beside a suspect.
+// mustEnd reports whether the subscription has unknown credit, or could deliver a message beside a suspect.
 func (w *worker) mustEnd(s *subscription) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.suspect != nil && s.credit > 0
+	return s.uncertain || w.suspect != nil && s.credit+w.offered > 0
 }
 
 // addCredit assigns all free places to the subscription, and returns their number.
 func (w *worker) addCredit(s *subscription) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if s.uncertain || w.isolating() && w.offered > 0 {
+		return 0
+	}
 	free := max(w.room()-s.credit, 0)
 	s.credit += free
 	return free

@@ -26,6 +26,9 @@ type isolation struct {
 	lastSuspect time.Time
 }
 
+// isolating reports whether suspects limit the worker's room.
+func (i *isolation) isolating() bool { return i.suspect != nil || i.oneAtATime }
+
 // enqueue takes a job whose turn has come, and isolates it if necessary. w.mu is held.
 func (w *worker) enqueue(j *job) {
 	needsIsolation := j.message.Suspect != wire.SuspectNone && w.needsIsolation(j)
@@ -128,7 +131,7 @@ func (w *worker) isQuiet(patient bool) bool {
 			return false
 		}
 	}
-	return len(w.jobs) <= w.concurrency && (w.stream == nil || w.stream.credit == 0)
+	return len(w.jobs) <= w.concurrency && (w.stream == nil || w.stream.credit == 0 && !w.stream.uncertain)
 }
 
 // runAlone returns when the suspect is settled or no longer isolated. w.mu is held, except meanwhile.

@@ -60,6 +60,7 @@ type worker struct {
 	nextCheck time.Time     // when the renewer wakes by itself
 	stream    *subscription // nil between subscriptions
 	attempt   []byte        // of the first delivery that has not arrived
+	offered   int           // credit in settles that have no response yet
 	prefetch  bool          // the leader has said that the queue has no rate limit
 	overdue   int           // handlers that are past their time limit, but not yet abandoned
 	abandoned int
@@ -108,7 +109,7 @@ func (q *Queue) Work(ctx context.Context, handler Handler, options ...WorkOption
 	w := &worker{
 		workOptions: settings, queue: q, client: c, handler: handler, log: log,
 		accepting: accepting, stop: stop, values: values, alive: alive,
-		handlers: pool{limit: settings.concurrency}, settlers: pool{limit: flightsPerKey},
+		handlers: pool{limit: settings.concurrency}, settlers: pool{limit: settings.settleRequests()},
 		freed: make(chan struct{}, 1), reschedule: make(chan struct{}, 1),
 		jobs: map[*job]struct{}{}, attempt: randomID(), isolation: isolation{changed: make(chan struct{}, 1)},
 	}
