@@ -5,10 +5,8 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 
@@ -22,7 +20,6 @@ final class Gatherer<K, E, R> {
     private final class Batch {
         final List<E> entries = new ArrayList<>();
         final List<CompletableFuture<R>> results = new ArrayList<>();
-        final Set<Runnable> afterwards = new HashSet<>();
         final long deadline = caller.deadline();
         long bytes;
     }
@@ -50,11 +47,6 @@ final class Gatherer<K, E, R> {
 
     /** The future is completed on the sending thread, so what depends on it must not block. */
     CompletableFuture<R> submit(K key, E entry, long bytes) {
-        return submit(key, entry, bytes, () -> {});
-    }
-
-    /** {@code afterRequest} runs when all futures of the request are complete, once for all entries that name it. */
-    CompletableFuture<R> submit(K key, E entry, long bytes, Runnable afterRequest) {
         CompletableFuture<R> result = new CompletableFuture<>();
         Lane lane;
         synchronized (this) {
@@ -69,7 +61,6 @@ final class Gatherer<K, E, R> {
             }
             batch.entries.add(entry);
             batch.results.add(result);
-            batch.afterwards.add(afterRequest);
             batch.bytes += bytes;
             if (joins || lane.senders == sendersPerKey) {
                 return result;
@@ -112,7 +103,6 @@ final class Gatherer<K, E, R> {
             } catch (RuntimeException | Error e) { // such as OutOfMemoryError, which must not leave callers waiting
                 batch.results.forEach(result -> result.completeExceptionally(e));
             }
-            batch.afterwards.forEach(Runnable::run);
         }
     }
 

@@ -4,6 +4,7 @@ import example.holdfast.wire.Wire.Status;
 import example.holdfast.wire.Wire;
 import java.lang.System.Logger.Level;
 import java.util.ArrayDeque;
+import java.util.Collections;
 import java.util.Deque;
 import java.util.HashSet;
 import java.util.List;
@@ -19,16 +20,22 @@ final class Jobs {
     private static final long CANCELLED_HANDLER_WAIT = 5000;
     private static final Settler.Result LOST = new Settler.Result(Errors.of(Status.TIMEOUT, "the lease is lost"));
 
+    private record Ending(Job job, Outcome outcome, Wire.SettleEntry entry) {
+        /** A follower takes the place of its job, and an untouched release may need a second request. */
+        boolean freesPlace() {
+            return job.next == null && !outcome.untouched();
+        }
+    }
+
     final Leases leases;
-    /** What the subscription was given and has not yet used. */
-    int credit;
+    final Credit credit = new Credit();
 
     private final Holdfast client;
     private final WorkerBuilder.Options options;
     private final Threads handlers = Threads.growing("holdfast-handler");
     private final Set<Job> held = new HashSet<>();
     private final Deque<Job> waiting = new ArrayDeque<>();
-    private final Runnable announcer = this::announce;
+    private final Gatherer<Settler.Key, Ending, Settler.Result> endings;
     private final Overdue overdue = new Overdue();
     private final Suspects suspects;
     private int followers; // jobs that wait behind another of their run
@@ -42,6 +49,9 @@ final class Jobs {
     Jobs(Holdfast client, WorkerBuilder.Options options) {
         this.client = client;
         this.options = options;
+        // A slot is idle until its response, so each may have a request of its own, unless prefetching keeps it busy.
+        int idleSlots = options.ahead() >= options.concurrency() ? 0 : options.concurrency();
+        endings = new Gatherer<>(client.caller, Math.max(Settler.USUAL_REQUESTS, idleSlots), this::send);
         leases = new Leases(client, options, this, held);
         suspects = new Suspects(client, this, held, options.concurrency());
     }
@@ -60,9 +70,20 @@ final class Jobs {
         return suspects.current != null ? 0 : suspects.oneAtATime ? Math.min(free, 1) : free;
     }
 
-    /** False if the subscription must end: the worker stops, or a message could arrive beside a suspect. */
+    /** The free places for which the subscription has no credit yet. */
+    synchronized int missingCredit() {
+        if (suspects.limitPlaces() && credit.hasOpenOffers()) {
+            return 0;
+        }
+        return Math.max(freePlaces() - credit.unused, 0);
+    }
+
+    /**
+     * False if the subscription must end: the worker stops, its credit is unknown, or a message could arrive beside a
+     * suspect.
+     */
     synchronized boolean mayReceive() {
-        return !stopping && (suspects.current == null || credit == 0);
+        return !stopping && !credit.isUncertain() && (suspects.current == null || credit.isUsedUp());
     }
 
     synchronized void setPrefetch(boolean allowed) {
@@ -326,31 +347,57 @@ final class Jobs {
             notifyAll();
             return;
         }
-        client.settler.settleAsync(job.message, outcome, announcer).thenAccept(result -> {
-            HoldfastException error = result.error();
-            // The cluster does not take back a delivery that it has repeated after a lost connection.
-            if (outcome.untouched() && Errors.has(error, Status.STALE_RECEIPT)
-                    && error.detail().messageState() == Wire.MessageState.LEASED) {
-                settle(job, Outcome.release(null));
-                return;
-            }
-            if (error != null && !job.message.isCancelled() && !Errors.jobWasCancelled(error)) {
-                Holdfast.LOG.log(Level.WARNING, "cannot settle " + job.message + ": " + error.getMessage());
-            }
-            if (!stopping && (Errors.isRetriable(error) || Errors.isLost(error))) {
-                client.caller.threads().execute(() -> {
-                    Time.sleep(5 * Time.TICK);
-                    settle(job, outcome);
-                });
-            } else {
-                settled(job, result);
-            }
-        });
+        Wire.SettleEntry entry = Settler.entry(job.message, outcome);
+        endings.submit(Settler.key(job.message, outcome), new Ending(job, outcome, entry), Settler.bytes(entry));
     }
 
-    /** Runs once for all results of a request, so that their credit shares a request too. */
-    private synchronized void announce() {
-        notifyAll();
+    /** Settles jobs in one request, which also carries the credit for their places. */
+    private List<Settler.Result> send(Settler.Key key, List<Ending> batch, long deadline) {
+        Credit.Offer offer = openOffer(batch);
+        List<Settler.Result> results;
+        try {
+            results = client.settler.request(key, batch.stream().map(Ending::entry).toList(), deadline, offer);
+        } catch (RuntimeException | Error crash) { // such as OutOfMemoryError, which must not cost the places
+            offer.uncertain = true;
+            results = Collections.nCopies(batch.size(), new Settler.Result(Errors.unknownOutcome(crash)));
+        }
+        synchronized (this) {
+            credit.close(offer);
+            for (int i = 0; i < batch.size(); i++) {
+                answered(batch.get(i).job(), batch.get(i).outcome(), results.get(i));
+            }
+            notifyAll();
+        }
+        return results;
+    }
+
+    private synchronized Credit.Offer openOffer(List<Ending> batch) {
+        if (stopping || suspects.limitPlaces()) {
+            return Credit.Offer.none();
+        }
+        return credit.open((int) batch.stream().filter(Ending::freesPlace).count(), freePlaces());
+    }
+
+    private void answered(Job job, Outcome outcome, Settler.Result result) {
+        HoldfastException error = result.error();
+        // The cluster does not take back a delivery that it has repeated after a lost connection.
+        if (outcome.untouched() && Errors.has(error, Status.STALE_RECEIPT)
+                && error.detail().messageState() == Wire.MessageState.LEASED) {
+            settle(job, Outcome.release(null));
+            return;
+        }
+        if (error != null && !job.message.isCancelled() && !Errors.jobWasCancelled(error)) {
+            client.caller.threads().execute(
+                    () -> Holdfast.LOG.log(Level.WARNING, "cannot settle " + job.message + ": " + error.getMessage()));
+        }
+        if (!stopping && (Errors.isRetriable(error) || Errors.isLost(error))) {
+            client.caller.threads().execute(() -> {
+                Time.sleep(5 * Time.TICK);
+                settle(job, outcome);
+            });
+        } else {
+            settled(job, result);
+        }
     }
 
     /** Frees the job's place. Its run goes on only if the cluster has confirmed that the message is gone. */

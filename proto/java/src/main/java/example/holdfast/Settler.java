@@ -6,7 +6,6 @@ import java.lang.System.Logger.Level;
 import java.util.Collections;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 
 /** Settles messages. Those that are ready together share a request. */
@@ -22,7 +21,10 @@ final class Settler {
         }
     }
 
-    private record Key(String queue, Wire.SettleKind kind, boolean untouched, Wire.Isolation isolation) {}
+    record Key(String queue, Wire.SettleKind kind, boolean untouched, Wire.Isolation isolation) {}
+
+    /** While this many requests of one kind are unanswered, further settles collect for the next one. */
+    static final int USUAL_REQUESTS = 4;
 
     private final Caller caller;
     private final Gatherer<Key, Wire.SettleEntry, Result> gatherer;
@@ -31,7 +33,7 @@ final class Settler {
 
     Settler(Caller caller) {
         this.caller = caller;
-        gatherer = new Gatherer<>(caller, 4, this::request);
+        gatherer = new Gatherer<>(caller, USUAL_REQUESTS, this::request);
     }
 
     Result settle(Message message, Outcome outcome) {
@@ -39,19 +41,12 @@ final class Settler {
         return gatherer.call(key(message, outcome), entry, bytes(entry));
     }
 
-    /** For {@code afterRequest}, see {@link Gatherer#submit(Object, Object, long, Runnable)}. */
-    CompletableFuture<Result> settleAsync(Message message, Outcome outcome, Runnable afterRequest) {
-        Wire.SettleEntry entry = entry(message, outcome);
-        return gatherer.submit(key(message, outcome), entry, bytes(entry), afterRequest)
-                .exceptionally(crash -> new Result(Errors.unknownOutcome(crash)));
-    }
-
     /** Extends the leases of one queue in one request. {@code isolation} may be null. */
     List<Result> extend(String queue, Wire.Isolation isolation, List<Wire.SettleEntry> entries) {
         return request(new Key(queue, Wire.SettleKind.EXTEND, false, isolation), entries, caller.deadline());
     }
 
-    private static Key key(Message message, Outcome outcome) {
+    static Key key(Message message, Outcome outcome) {
         return new Key(message.queue(), outcome.kind(), outcome.untouched(), null);
     }
 
@@ -62,18 +57,28 @@ final class Settler {
                 .progress(outcome.kind() == Wire.SettleKind.EXTEND ? message.unsentProgress.get() : null);
     }
 
-    private static long bytes(Wire.SettleEntry entry) {
+    static long bytes(Wire.SettleEntry entry) {
         return entry.reason().length() + entry.result().length;
     }
 
     private List<Result> request(Key key, List<Wire.SettleEntry> entries, long deadline) {
+        return request(key, entries, deadline, Credit.Offer.none());
+    }
+
+    /** Sends one request, and records in the offer what became of its credit. */
+    List<Result> request(Key key, List<Wire.SettleEntry> entries, long deadline, Credit.Offer offer) {
         var request = new Wire.SettleRequest().queue(key.queue).kind(key.kind).entries(entries);
         if (key.isolation != null) {
             request.isolation(key.isolation);
         }
+        if (offer.amount > 0) {
+            request.stream(offer.stream).credit(offer.amount);
+        }
         var call = new Call<>(caller, key.untouched ? request.untouched(true) : request, deadline);
         try {
-            List<Wire.SettleResult> results = call.run().results();
+            Wire.SettleReply reply = call.run();
+            offer.granted = (int) reply.credit();
+            List<Wire.SettleResult> results = reply.results();
             Errors.checkCount(results.size(), entries.size());
             if (results.stream().anyMatch(Wire.SettleResult::resultDropped) && withoutHistory.add(key.queue)) {
                 Holdfast.LOG.log(Level.WARNING, "the results of jobs in " + key.queue
@@ -81,6 +86,7 @@ final class Settler {
             }
             return results.stream().map(result -> interpret(result, key.kind, call)).toList();
         } catch (HoldfastException e) {
+            offer.uncertain = call.doubt;
             if (entries.size() > 1 && Errors.blamesOneEntry(e)) {
                 return entries.stream().map(entry -> request(key, List.of(entry), deadline).get(0)).toList();
             }

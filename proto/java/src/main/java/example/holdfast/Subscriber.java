@@ -6,6 +6,7 @@ import example.holdfast.wire.Wire;
 import java.lang.System.Logger.Level;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.Arrays;
 
 /**
  * Keeps a worker subscribed to its queue, and gives the leader credit for each free place. A subscription also reports
@@ -66,7 +67,7 @@ final class Subscriber {
 
         /** Returns why the subscription ended, or null. */
         HoldfastException run() {
-            jobs.waitUntil(() -> jobs.isStopping() || !needsCredit || jobs.freePlaces() > 0, Time.FOREVER);
+            jobs.waitUntil(() -> jobs.isStopping() || maySubscribe(), Time.FOREVER);
             try {
                 if (!jobs.isStopping()) {
                     connection = caller.finder().leader(caller.deadline(), jobs::isStopping);
@@ -84,31 +85,37 @@ final class Subscriber {
             return error;
         }
 
+        /** A lost delivery may need the places of the open offers. */
+        private boolean maySubscribe() {
+            return !jobs.credit.hasOpenOffers() && (!needsCredit || jobs.freePlaces() > 0);
+        }
+
         private void feed() {
             synchronized (jobs) {
                 // All free places are at least the credit that a lost subscription had left, which a repeat needs.
-                jobs.credit = Math.max(jobs.freePlaces(), 0);
+                jobs.credit.unused = jobs.missingCredit();
                 try {
-                    if (jobs.credit > 0 || !needsCredit) { // a suspect may have taken its turn meanwhile
+                    if (jobs.credit.unused > 0 || !needsCredit) { // a suspect may have taken its turn meanwhile
                         stream();
                     }
                 } finally {
-                    jobs.credit = 0;
+                    jobs.credit.end();
                     jobs.notifyAll();
                 }
             }
         }
 
         private void stream() {
-            var request = new Wire.SubscribeRequest().queue(options.queue()).credit(jobs.credit).reportCancels(true)
+            var request = new Wire.SubscribeRequest().queue(options.queue()).credit(jobs.credit.unused)
+                    .reportCancels(true)
                     .filter(options.filter()).attempt(attempt.array()).isolate(options.isolateSuspects())
                     .maxRun(Math.min(Wire.LIMIT_BATCH, Math.max(Jobs.USUAL_RUN, 1 + options.ahead())))
                     .lease(options.lease() == 0 ? null : Duration.ofMillis(options.lease()));
             long id = connection.start(request, Connection.encode(request), this);
             while (!ended && jobs.mayReceive()) {
-                int free = jobs.freePlaces() - jobs.credit;
+                int free = jobs.missingCredit();
                 if (free > 0) {
-                    jobs.credit += free;
+                    jobs.credit.unused += free;
                     connection.post(new Wire.CreditRequest().subscription(id).credit(free));
                 }
                 Time.waitOn(jobs, Time.FOREVER);
@@ -142,13 +149,14 @@ final class Subscriber {
                 }
                 if (!begun) {
                     jobs.leases.verifyAll();
+                    jobs.credit.begin(Arrays.copyOf(attempt.array(), 8));
                 }
                 begun = true;
                 if (delivery.more()) {
                     jobs.setPrefetch(!delivery.rateLimited());
                 }
                 if (!delivery.messages().isEmpty()) {
-                    jobs.credit -= delivery.messages().size();
+                    jobs.credit.unused -= delivery.messages().size();
                     attempt.putLong(8, attempt.getLong(8) + 1);
                     jobs.accept(delivery.messages(), reply.clusterMillis(), connection);
                 }

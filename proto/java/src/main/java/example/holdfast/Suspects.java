@@ -35,6 +35,11 @@ final class Suspects {
         this.concurrency = concurrency;
     }
 
+    /** Whether suspects limit the worker's free places. */
+    boolean limitPlaces() {
+        return current != null || oneAtATime;
+    }
+
     /** Looks at a job whose turn has come. Returns true if it will run alone, and is taken care of. */
     boolean take(Job job) {
         boolean needed = job.isSuspect() && needsIsolation(job);
@@ -114,7 +119,7 @@ final class Suspects {
      * of ordinary messages may remain if they leave a slot free.
      */
     private boolean isQuiet(boolean patient) {
-        return jobs.credit == 0 && held.size() <= concurrency
+        return jobs.credit.isUsedUp() && held.size() <= concurrency
                 && held.stream().allMatch(job -> job == current || !patient && job.thread != null && !job.isSuspect());
     }
 
