@@ -120,7 +120,8 @@ static void write_waiting(struct hf_client *c, int64_t now_ms)
         if (call->node < 0 && c->flying_count >= c->inflight_max) {
             break;
         }
-        if (call->gathers && c->session_state == SESSION_OPEN && !PLANTED(client_never_gathers)) {
+        if (call->gathers && (!client_is_send(call) || c->session_state == SESSION_OPEN) &&
+            !PLANTED(client_never_gathers)) {
             call = client_gather(c, call);
             next = call->next;
         }

@@ -201,6 +201,8 @@ struct client_settle_flags {
     enum isolation isolation; /* 0 = absent */
     /* For each entry, the result of an ack or the progress of an extend. May be NULL. */
     const struct hf_bytes *outputs;
+    /* Offer this subscription one credit for each entry. It must outlive the call. May be NULL. */
+    struct client_subscription *offer_to;
 };
 
 /* As hf_settle_begin, with these fields. */
@@ -293,6 +295,12 @@ bool client_subscription_is_needed(const struct client_subscription *s, uint32_t
 /* When client_subscription_step should be called, if it is needed. */
 int64_t client_subscription_wake_ms(const struct hf_client *c,
                                     const struct client_subscription *s);
+/* Add one credit for each entry to a settle that has not been written. */
+void client_subscription_offer(struct client_subscription *s, struct client_call *settle);
+/* That settle has ended. `reply` is NULL if it has failed. */
+void client_subscription_close_offer(const struct client_call *settle, const struct op_reply *reply);
+/* That settle has no response on a live link, so the credit is unknown. Ends the subscription. */
+void client_subscription_offer_timed_out(struct hf_client *c, const struct client_call *settle);
 /* The client is closed: they have ended. */
 void client_drop_subscriptions(struct hf_client *c);
 /* Both, for those that are `kept`. */

@@ -278,6 +278,9 @@ void client_end(struct hf_client *c, struct client_call *call,
     c->pending--;
     c->background -= call->background;
     c->ended++;
+    if (call->offered_to != NULL) {
+        client_subscription_close_offer(call, reply);
+    }
     c->in_callback = true;
     call->done(call, error, reply, kept);
     c->in_callback = nested;
@@ -375,6 +378,9 @@ void client_end_late(struct hf_client *c, struct client_call *call)
 
     if (call->link >= 0 && client_is_send(call)) {
         admission_measure(&c->admission, call->open_sends, call->deadline_ms - call->written_ms, false);
+    }
+    if (call->link >= 0 && call->offered_to != NULL) {
+        client_subscription_offer_timed_out(c, call);
     }
     if (((call->doubt && !call->unstored) || call->link >= 0) && !call->read &&
         !PLANTED(client_timeout_is_certain)) {

@@ -191,7 +191,8 @@ static void give_back_following(struct hf_consumer *c)
 static void hold_back(struct hf_consumer *c)
 {
     if (c->closing ? !PLANTED(client_stays_subscribed)
-                   : c->subscription.credit > 0 || hf_consumer_is_stuck(c)) {
+                   : c->subscription.credit + c->subscription.offered > 0 ||
+                         hf_consumer_is_stuck(c)) {
         client_subscription_end(c->client, &c->subscription);
     }
     begin_waiting(c);
@@ -283,18 +284,35 @@ static void on_refused(void *ctx, const struct hf_error *error)
     }
 }
 
+static unsigned ahead_of(const struct hf_consumer *c)
+{
+    return c->subscription.may_prefetch ? c->ahead : 0;
+}
+
+/* A settle that carries credit keeps its place until the response. */
+static uint32_t room_of(const struct hf_consumer *c)
+{
+    return run_room(c->options.concurrency + ahead_of(c) + PLANTED(client_extra_credit),
+                    c->count[HELD_BEGUN] + c->handing_over + c->count[HELD_WAITING] +
+                        c->subscription.offered,
+                    c->count[HELD_FOLLOWING]);
+}
+
+/* A consumer that prefetches gives its credit in bulk instead, before its slots are idle. */
+bool client_consumer_may_offer(const struct hf_consumer *c)
+{
+    return c->subscription.state == SUBSCRIPTION_ON && !holds_back(c) && !c->isolation.probing &&
+           ahead_of(c) == 0 && room_of(c) > c->subscription.credit;
+}
+
 /* How many messages may come that have not come yet. */
 static uint32_t wanted(const struct hf_consumer *c)
 {
-    unsigned ahead = c->subscription.may_prefetch ? c->ahead : 0;
-    uint32_t room;
+    const uint32_t room = room_of(c);
 
-    if (holds_back(c) || c->count[HELD_WAITING] > ahead / 2) {
+    if (holds_back(c) || c->count[HELD_WAITING] > ahead_of(c) / 2) {
         return 0; /* ahead: many at once, when there is room for many */
     }
-    room = run_room(c->options.concurrency + ahead + PLANTED(client_extra_credit),
-                    c->count[HELD_BEGUN] + c->handing_over + c->count[HELD_WAITING],
-                    c->count[HELD_FOLLOWING]);
     return c->isolation.probing && room > 1 ? 1 : room;
 }
 

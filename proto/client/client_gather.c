@@ -2,13 +2,18 @@
  *
  * The batch is a call of its own, with one number of the session. It takes the place of its
  * members, which are in no list until it ends. Then each member ends with its part of the
- * answer. A member that was refused for now, while others were not, begins again alone. */
+ * answer. A member that was refused for now, while others were not, begins again alone.
+ *
+ * The acks that offer credit to one subscription are gathered in the same way, so that the node
+ * leases their successors with one receive. */
 #include "proto/client/client.h"
 
 #include <stdlib.h>
 
 #define GATHER_CALLS 64u
 #define GATHER_BYTES (64u << 10)
+/* A batch has the deadline of its first ack, so the others lose up to this much time. */
+#define GATHER_ACKS_MS 10
 
 void hf_client_gather_sends(struct hf_client *c, int on)
 {
@@ -34,7 +39,14 @@ static bool is_readable(struct hf_client *c, const struct op_request *request)
 
 static bool belongs_to(const struct client_call *first, const struct client_call *call)
 {
-    return call != NULL && call->gathers && call->deadline_ms == first->deadline_ms &&
+    if (call == NULL || !call->gathers || call->request.op != first->request.op) {
+        return false;
+    }
+    if (call->request.op == OP_SETTLE) {
+        return call->offered_to == first->offered_to &&
+               call->deadline_ms - first->deadline_ms <= GATHER_ACKS_MS;
+    }
+    return call->deadline_ms == first->deadline_ms &&
            slice_equal(call->request.send.queue, first->request.send.queue);
 }
 
@@ -126,11 +138,64 @@ static struct client_call *batch_new(const struct client_call *first, uint32_t c
     return batch;
 }
 
+static void on_acks(struct client_call *batch, const struct hf_error *error,
+                    const struct op_reply *reply, struct client_answer *kept)
+{
+    struct hf_client *c = batch->ctx;
+    struct client_call *next = batch->members;
+    bool matches = reply != NULL && reply->settle.count == batch->request.settle.count;
+    /* Without a result a member ends with an unknown outcome. */
+    struct op_reply part = {.op = OP_SETTLE, .settle.count = matches ? 1 : 0};
+
+    (void)kept; /* not asked for */
+    c->gathered -= batch->request.settle.count - 1;
+    for (uint32_t i = 0; next != NULL; i++) {
+        struct client_call *member = next;
+
+        next = member->next;
+        part.settle.results = matches ? &reply->settle.results[i] : NULL;
+        member->done(member, error, reply != NULL ? &part : NULL, NULL);
+        client_call_free(member);
+    }
+}
+
+/* As batch_new, for acks. The batch takes over the offers of its members. */
+static struct client_call *acks_new(const struct client_call *first, uint32_t count)
+{
+    struct client_call *batch = client_call_new(OP_SETTLE);
+    struct op_settle_entry *entries = calloc(count, sizeof *entries);
+    const struct client_call *call = first;
+
+    if (batch == NULL || entries == NULL) {
+        free(entries);
+        free(batch);
+        return NULL;
+    }
+    for (uint32_t i = 0; i < count; i++, call = call->next) {
+        entries[i] = call->request.settle.entries[0];
+    }
+    batch->array = entries;
+    batch->request = first->request;
+    batch->request.settle.entries = entries;
+    batch->request.settle.count = count;
+    batch->request.settle.credit = count;
+    batch->offered_to = first->offered_to;
+    batch->began_ms = first->began_ms;
+    batch->deadline_ms = first->deadline_ms;
+    batch->done = on_acks;
+    return batch;
+}
+
 struct client_call *client_gather(struct hf_client *c, struct client_call *first)
 {
     uint32_t count = choose_members(first);
-    struct client_call *batch = count > 1 ? batch_new(first, count) : NULL;
+    struct client_call *batch;
 
+    if (count <= 1) {
+        return first;
+    }
+    batch = first->request.op == OP_SETTLE ? acks_new(first, count)
+                                           : batch_new(first, count);
     if (batch == NULL) {
         return first;
     }

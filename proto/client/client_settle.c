@@ -158,7 +158,14 @@ int client_settle_begin(struct hf_client *c, const char *queue, enum hf_settle_k
     if (rc != HF_OK) {
         return rc;
     }
-    return client_begin_for(c, call, (void (*)(void))done, ctx, error);
+    rc = client_begin_for(c, call, (void (*)(void))done, ctx, error);
+    if (rc == HF_OK && flags.offer_to != NULL) {
+        client_subscription_offer(flags.offer_to, call);
+        /* An ack with a delay or a reason is invalid, and must fail alone. */
+        call->gathers = kind == HF_ACK && count == 1 && !entries->has_delay &&
+                        entries->reason.data == NULL;
+    }
+    return rc;
 }
 
 int hf_settle_begin(struct hf_client *c, const char *queue, enum hf_settle_kind kind,

@@ -10,6 +10,9 @@
  * first one that was not seen. A refusal that the owner should know of is told, and
  * tried again after a pause.
  *
+ * Credit goes to the node in a CREDIT request, or as an offer in a settle. An offer counts only
+ * when the settle's response reports it, which happens before any message uses it.
+ *
  * S1: credit = what the node may still send; it was given that much and has not sent
  * it. */
 #include "proto/client/client.h"
@@ -137,6 +140,9 @@ static void seek_leader(struct hf_client *c, struct client_subscription *s,
 
 bool client_subscription_is_needed(const struct client_subscription *s, uint32_t wanted)
 {
+    if (s->offered > 0) {
+        return false; /* A lost delivery may need the places of the open offers. */
+    }
     return wanted > 0 || s->held > 0 || (s->listens && !s->needs_credit);
 }
 
@@ -180,6 +186,37 @@ void client_subscription_end(struct hf_client *c, struct client_subscription *s)
         finder_owed(&c->finder, client_now_ms());
     } else {
         switch_off(s);
+    }
+}
+
+/* ---- offers ---- */
+
+void client_subscription_offer(struct client_subscription *s, struct client_call *settle)
+{
+    settle->offered_to = s;
+    settle->request.settle.stream = slice_of(s->attempt, 8);
+    settle->request.settle.credit = settle->request.settle.count;
+    s->offered += settle->request.settle.credit;
+}
+
+void client_subscription_close_offer(const struct client_call *settle, const struct op_reply *reply)
+{
+    struct client_subscription *s = settle->offered_to;
+
+    CHECK(s->offered >= settle->request.settle.credit);
+    s->offered -= settle->request.settle.credit;
+    if (reply != NULL && s->state != SUBSCRIPTION_OFF) {
+        s->credit += reply->settle.credit;
+    }
+}
+
+void client_subscription_offer_timed_out(struct hf_client *c, const struct client_call *settle)
+{
+    struct client_subscription *s = settle->offered_to;
+
+    if (s->state != SUBSCRIPTION_OFF) {
+        s->credit += settle->request.settle.credit; /* Messages may use it until the end. */
+        client_subscription_end(c, s);
     }
 }
 

@@ -120,6 +120,8 @@ void client_consumer_promote(struct held *h);
 /* The delivery that was begun with this receipt and is not being settled, or NULL. */
 struct held *client_consumer_find(const struct hf_consumer *c, struct hf_bytes receipt);
 void client_consumer_move(struct held *h, enum held_state state);
+/* Whether a settle that has just freed a place should carry the credit for it. */
+bool client_consumer_may_offer(const struct hf_consumer *c);
 /* These call the owner's functions of the same names. */
 void client_consumer_on_lost(struct hf_consumer *c, struct hf_id id,
                              struct hf_bytes receipt, const struct hf_error *why);

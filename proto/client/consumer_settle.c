@@ -207,10 +207,14 @@ static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
     };
     struct hf_consumer *c = h->consumer;
     const struct hf_bytes result = hf_data(h->result, h->result_len);
+    /* An untouched release may need a second request. */
+    const bool frees_place = h->state == HELD_BEGUN && !h->untouched && !h->hands_over;
+    const bool offers = frees_place && client_consumer_may_offer(c);
     const struct client_settle_flags flags = {
         .outputs = h->outcome == HF_OUTCOME_ACK ? &result : NULL,
         .untouched = (h->state != HELD_BEGUN || h->untouched) && !h->plainly &&
                      !PLANTED(client_counts_unstarted),
+        .offer_to = offers ? &c->subscription : NULL,
         .backoff = h->backoff};
 
     return client_settle_begin(c->client, c->queue, kinds[h->outcome], entry, 1, flags,

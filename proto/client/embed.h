@@ -43,7 +43,9 @@ struct client_call {
     bool heap;                   /* free it when it has ended */
     bool gathers;                /* it may still become a member of a batch */
     struct client_call *members; /* of such a batch, linked by `next` */
-    bool forwarded;              /* begun by client_forward */
+    /* The subscription to which this settle offers credit, or NULL. */
+    struct client_subscription *offered_to;
+    bool forwarded;  /* begun by client_forward */
     bool background; /* of the library itself: hf_pending does not count it */
     bool doubt;
     int retry_status; /* the rejection of a retry, if the call ends as unknown for it */
@@ -176,6 +178,8 @@ struct client_subscription {
     uint64_t id;       /* of its request, 0 while it is off */
     unsigned node;
     uint32_t credit;
+    /* Credit in settles that have no response yet. */
+    uint32_t offered;
     uint8_t attempt[CLIENT_SESSION_BYTES]; /* of the next reply with messages */
     unsigned tries;                        /* refused since it was last on */
     int64_t retry_ms;                      /* ask no sooner */
