@@ -108,7 +108,7 @@ def rejected_retries(t):
 
 
 @contextlib.contextmanager
-def gateway(t):
+def gateway(t, *flags):
     """Yields a function that sends a message over HTTP."""
 
     def listens():
@@ -122,7 +122,7 @@ def gateway(t):
     port = next(ports)
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     command = [BUILD / "holdfast-gateway", "--cluster", ",".join(t.cluster.addresses.values())]
-    command += ["--http-listen", f"{HOST}:{port}", "--grpc-listen", "off", "--beanstalk-listen", "off"]
+    command += ["--http-listen", f"{HOST}:{port}", "--grpc-listen", "off", "--beanstalk-listen", "off", *flags]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as process:
         try:
             until(listens, "the gateway")

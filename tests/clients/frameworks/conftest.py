@@ -36,6 +36,14 @@ def await_stats(queue, **expected):
         assert counts() == expected
 
 
+def expect_one_entry_for_each_job(client, queue, jobs, resume):
+    """`resume` lets a worker with one slot drain the queue. An ack and the next lease must share a log entry."""
+    before = client.ops.node_status().last_index
+    resume()
+    await_stats(queue, acked_total=jobs)
+    assert client.ops.node_status().last_index - before < 1.5 * jobs
+
+
 def kill_leader():
     """The node restarts once another has taken over."""
     leader = local_cluster("leader")

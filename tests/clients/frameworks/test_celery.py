@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from celery import Celery, chord
 from celery.exceptions import ChordError
-from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
+from conftest import CELERY, await_stats, blocks, expect_one_entry_for_each_job, kill_leader, start_workers
 from support import PATIENCE, until
 
 
@@ -97,6 +97,17 @@ def test_revoking_fails_a_chord_and_does_not_alarm_a_worker(app, programs, queue
         until(lambda: running.state == "REVOKED")
     programs.stop(worker)
     assert programs.notes() == ["kept", "running"] and "not confirmed" not in worker.log()
+
+
+@pytest.mark.parametrize(("late", "queues"), [(False, "celery"), (True, "celery"), (True, "celery,other")])
+def test_a_task_costs_one_log_entry(app, programs, queue, client, late, queues):
+    (programs.folder / "settings").write_text(f"app.conf.update(task_acks_late={late}, worker_prefetch_multiplier=1)")
+    for _ in range(60):
+        app.send_task("note", ["x"], {"gate": "open"}, ignore_result=True)
+    quiet = "--without-mingle", "--without-gossip", "--without-heartbeat"
+    start_workers(programs, "prefork", options=("-c1", "-Q", queues, *quiet))
+    programs.notes(1)
+    expect_one_entry_for_each_job(client, queue, 60, (programs.folder / "open").touch)
 
 
 def test_a_failover_is_invisible(app, programs, queue, client, prefix):

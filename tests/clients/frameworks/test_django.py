@@ -4,7 +4,7 @@ import os
 import sysconfig
 
 import pytest
-from conftest import await_stats, blocks
+from conftest import await_stats, blocks, expect_one_entry_for_each_job
 from holdfast_client.records import MessageState
 from support import PATIENCE, local_cluster, until
 
@@ -114,6 +114,15 @@ def test_the_page(project, programs, queue):
     programs.await_log(worker, "confirmed order 17")
     programs.stop(worker)
     await_stats(queue, acked_total=1, sent=1)
+
+
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+def test_a_task_costs_one_log_entry(project, programs, queue, client):
+    project.configure(result_ttl=0)  # A result is stored before the ack, in an entry of its own.
+    project.shell("for _ in range(60): gated.enqueue()")
+    project.worker()
+    programs.notes(1)
+    expect_one_entry_for_each_job(client, queue, 60, (programs.folder / "open").touch)
 
 
 def test_priorities_delays_and_failures(project, programs, queue, client):
