@@ -172,6 +172,14 @@ func (w *worker) checkLeases() (due []*job, next time.Time) {
 	return due, next
 }
 
+// flushProgress sends the last progress of a handler that has ended. w.mu is held, except meanwhile.
+func (w *worker) flushProgress(j *job) {
+	j.settling = true
+	w.mu.Unlock()
+	defer w.mu.Lock()
+	w.extend([]*job{j}, 0)
+}
+
 func (w *worker) extend(jobs []*job, isolation wire.Isolation) {
 	entries := make([]wire.SettleEntry, len(jobs))
 	progress, sentAt := make([]*string, len(jobs)), time.Now()

@@ -254,13 +254,15 @@ func (w *worker) handle(j *job, hasSlot *bool) {
 			}
 		}
 		o := w.judge(j, err, context.Cause(ctx))
-		if o.kind != wire.SettleAck && ctx.Err() == nil && j.message.unsentProgress.Load() != nil {
-			w.extend([]*job{j}, 0) // the message stays in the queue, so its status shows how far it got
-		}
+		// Unless it is acked, the message stays in the queue, so its status shows how far it got.
+		flush := o.kind != wire.SettleAck && ctx.Err() == nil && j.message.unsentProgress.Load() != nil
 		cancel(nil)
 		w.mu.Lock()
 		if *hasSlot = j.running; j.running {
-			j.running = false
+			j.running = false // The time limit no longer applies, however long the flush takes.
+			if flush {
+				w.flushProgress(j)
+			}
 			w.settle(j, o)
 		} else {
 			w.returnedLate(j)

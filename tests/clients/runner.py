@@ -55,7 +55,7 @@ def main():
         importlib.import_module("cases." + file.stem)
     if unknown := set(chosen) - set(CASES):
         sys.exit(f"no such case: {' '.join(unknown)}")
-    lacks = LACKS[driver] | ({"c", "js"} - {driver})  # what only that library offers or promises
+    lacks = LACKS[driver] | ({"c", "go", "js"} - {driver})  # what only that library offers or promises
     lacks |= {"direct"} if RELAY else set()  # cases that choose their own routes
     names = chosen or [name for name, (_, needs) in CASES.items() if not needs & (lacks | {"by name"})]
     if not (chosen or driver == "c" or os.environ.get("HOLDFAST_LONG")):

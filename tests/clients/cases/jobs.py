@@ -6,7 +6,7 @@ import time
 from typing import Any
 
 from cases.relay import reach_only
-from context import Context, case
+from context import LEASE_MS, Context, case
 from driver import Driver, body_of, message
 from proxy import CUT, Passing
 from support import PATIENCE, until
@@ -313,3 +313,28 @@ def latency_of_waits_and_cancels(t: Context) -> None:
     measure("at first")
     t.cluster.kill(t.cluster.leader())
     measure("after a failover")
+
+
+@case("go")
+def time_limit_ends_when_the_handler_returns(t: Context) -> None:
+    """The last progress is held up, as by a failover, until a later handler has exceeded the time limit."""
+    t.create(retry="fixed", retry_initial=HOUR, retry_max=HOUR)
+    t.put("postponed")
+    client = t.worker(2, give_up_after_ms=LEASE_MS)
+    received, overdue = client.begun(), threading.Event()
+
+    def hold_up(passing: Passing) -> None:
+        if passing.is_request("SETTLE"):
+            assert overdue.wait(PATIENCE)
+
+    t.put("hanging")
+    hanging = client.begun()
+    t.network.add(hold_up)
+    client.do("progress", receipt=received["receipt"], progress="first")
+    until(lambda: t.requests("SETTLE"), "the first progress")
+    client.do("progress", receipt=received["receipt"], progress="last")
+    client.finish(received, "later", delay_ms=HOUR)
+    assert client.next("cancelled")["receipt"] == hanging["receipt"]
+    overdue.set()
+    t.await_stats(scheduled=2)
+    t.expect_stats(failed=1)
