@@ -55,7 +55,8 @@ class Jobs:
 
 class Holdfast:
     def __init__(self, address):
-        self.queue = holdfast_client.Client(address).queue(QUEUE)
+        self.client = holdfast_client.Client(address)
+        self.queue = self.client.queue(QUEUE)
         self.queue.ensure()
 
     def send(self):
@@ -70,7 +71,7 @@ class Holdfast:
         worker.stop()
 
     def delete(self):
-        self.queue.delete()
+        self.client.ops.queue_delete(queue=QUEUE)
 
 
 class RabbitMQ:
