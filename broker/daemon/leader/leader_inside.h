@@ -4,62 +4,88 @@
 
 #include "broker/daemon/leader/leader.h"
 
-#define LEADER_FIRES   4u
-#define LEADER_BUSY_MS 10  /* the log takes nothing at the moment: fire again after */
-#define LEADER_IDLE_MS 100 /* no queue was used for so long: nothing gives way */
-
-#define LEADER_NO_SPACE_MS 200   /* between two looks at what waits for space */
-#define LEADER_WARN_MS     60000 /* between two warnings about it */
+/* The most FIRE commands that are in flight together. */
+#define LEADER_FIRES 4u
+/* If the log rejects a FIRE, the leader tries again after this time. */
+#define LEADER_BUSY_MS 10
+/* If no queue was used for this long, sweeps and timers no longer slow down for other queues. */
+#define LEADER_IDLE_MS 100
+/* Deliveries and timers that wait for disk space are tried again at this interval. */
+#define LEADER_NO_SPACE_MS 200
+/* The shortest time between two warnings that they wait. */
+#define LEADER_WARN_MS 60000
 
 #define OWNER(item, type, member)                                                      \
     ((type *)(void *)((char *)(item)-offsetof(type, member)))
 
+/* What the leader knows about one queue during its term. A member that also exists in struct
+ * machine_queue is a copy of that one, as of the last change that the leader has seen. */
 struct leader_queue {
     struct leader *leader;
     uint32_t number;
     bool deleted;
     bool frozen;
-    bool only_sweeps; /* deleted, or purged and still empty */
-    bool firing;      /* in a FIRE that is not applied yet */
-    bool pending;     /* in the list of queues to look at after the next apply */
-    bool routes;      /* see machine_queue */
-    bool single;      /* single, held, stalled and active: see machine_queue */
+    /* The queue is deleted, or purged and still empty, so its FIREs only remove old records. */
+    bool only_sweeps;
+    /* A FIRE that is not applied yet names this queue. */
+    bool firing;
+    /* The queue is in the leader's list `pending`. */
+    bool pending;
+    bool routes;
+    bool single;
     bool held;
     bool stalled;
-    bool yields; /* the active consumer is stalled, and another one waits */
-    bool kept;   /* the active consumer is here: in line, or aside */
+    /* The active consumer is stalled and another one waits, so the active one gets no messages. */
+    bool yields;
+    /* The active consumer is in `line` or `aside`, so no other may take over. */
+    bool kept;
     uint64_t active;
-    uint64_t ready; /* ready, rate and bucket: see machine_queue */
+    uint64_t ready;
     struct bucket_rule rate;
     struct bucket bucket;
     struct wheel_item rate_wake;
-    struct {                      /* FULL DISKS in leader_wake_receives.c */
-        uint64_t received, acked; /* see machine_queue */
-        uint64_t deliveries;      /* that are allowed now */
-        int64_t probe_ms;         /* when one is allowed without an ack */
+    /* This limits deliveries while disks are nearly full: see FULL DISKS in leader_wake_receives.c. */
+    struct {
+        uint64_t received, acked;
+        /* How many deliveries are allowed now. */
+        uint64_t deliveries;
+        /* The cluster time from which one delivery is allowed without an ack. */
+        int64_t probe_ms;
     } allowance;
+    /* How many messages are reserved for receives that have been proposed but not applied. */
     uint64_t claimed;
     int64_t next_due_ms;
-    int64_t fired_ms; /* when it was put into a FIRE last */
+    /* When a FIRE last named this queue. */
+    int64_t fired_ms;
+    /* The receives and subscriptions that wait for messages. */
     struct waiter_line line;
-    struct waiter_line aside; /* they want nothing now */
-    struct turn_waiter turn;  /* PASSES in leader_wake_receives.c */
-    uint32_t pass_left; /* offers that a pass may still make; 0 = none was cut short */
-    bool changed;       /* during that pass: line.version rises after it */
+    /* The subscriptions without credit, which must still be told when the queue or the term ends. */
+    struct waiter_line aside;
+    /* A pass through a long line takes several turns of the loop: see PASSES in leader_wake_receives.c. */
+    struct turn_waiter turn;
+    /* How many offers an interrupted pass may still make, or 0 if there is no such pass. */
+    uint32_t pass_left;
+    /* The queue has changed during that pass, so line.version rises when it ends. */
+    bool changed;
     struct wheel_item due;
-    bool asked;              /* for messages, since leader_unused.c looked last */
-    uint64_t use_mark;       /* machine_use, at that look */
-    int64_t unused_since_ms; /* by the node's own clock */
+    /* A consumer has asked for messages since leader_unused.c last checked the queue. */
+    bool asked;
+    /* The mark of struct machine_use at that check. A different mark means that the queue was used. */
+    uint64_t use_mark;
+    /* Since when the queue has been unused, by this node's monotonic clock. */
+    int64_t unused_since_ms;
     struct wheel_item look;
     struct leader_queue *hash_next;
     struct leader_queue *pending_next;
 };
 
+/* One FIRE command, with the `count` queues that it names and their deadlines. */
 struct leader_fire {
     struct leader *leader;
     uint64_t generation;
     bool in_flight;
-    uint32_t limit; /* of the messages it moves */
+    /* The most messages that the command may move. */
+    uint32_t limit;
     uint32_t count;
     uint32_t records;
     uint32_t queues[LIMIT_FIRE];
@@ -68,53 +94,72 @@ struct leader_fire {
 
 struct leader {
     uv_timer_t timer;
-    struct raftlog *log; /* NULL between terms */
+    /* This is NULL while the node is not the leader. */
+    struct raftlog *log;
     struct metrics *metrics;
     struct turn *turn;
     struct turn_waiter timeouts_turn;
     const struct leader_callbacks *callbacks;
     void *ctx;
     struct random random;
-    uint64_t generation; /* of terms: what an older one proposed is ignored */
+    /* This differs for each term, so that outcomes from an earlier term can be ignored. */
+    uint64_t generation;
     uint64_t tickets;
+    /* A hash table of the queues by number. Its size is a power of two. */
     struct leader_queue **table;
-    size_t table_size; /* a power of two */
+    size_t table_size;
     size_t queue_count;
+    /* The queues whose timers and waiting receives are checked after the next apply. */
     struct leader_queue *pending;
-    struct waiter_line last_look;  /* their time is over: see leader_wake_receives.c */
-    bool incomplete;               /* a record could not be made */
-    const struct waiter *newcomer; /* whom leader_wait is about; NULL once it has been
-                                      offered something */
-    int64_t timer_ms;              /* cluster time for which the timer is set */
-    int64_t timer_wake_ms;         /* when it runs, by the monotonic clock */
-    int64_t timers_warn_ms;        /* the next warning that timers wait for space */
-    int64_t leases_warn_ms;        /* the same for deliveries */
-    int64_t released_ms; /* the stamp of the last FIRE that was applied; 0 = long ago */
-    int64_t wake_ms;     /* cluster time at which paused answers may leave */
-    int64_t used_ms;     /* when a queue that does not only sweep was touched last */
-    int64_t shared_ms;   /* the same, if another queue had been touched before it */
-    uint32_t used_queue; /* the number of the last one */
+    /* Receives whose wait is over, but which may still get a message that another has reserved: see
+     * LAST LOOK in leader_wake_receives.c. */
+    struct waiter_line last_look;
+    /* There was no memory for a queue's record, so the timer loads all queues again. */
+    bool incomplete;
+    /* The waiter for which leader_wait is running, or NULL once it has been offered messages. */
+    const struct waiter *newcomer;
+    /* When `timer` fires, in cluster time and by the monotonic clock. */
+    int64_t timer_ms;
+    int64_t timer_wake_ms;
+    /* The earliest times of the next warnings that timers, and deliveries, wait for disk space. */
+    int64_t timers_warn_ms;
+    int64_t leases_warn_ms;
+    /* The timestamp of the last FIRE that was applied, or 0 if that was long ago. */
+    int64_t released_ms;
+    /* The cluster time at which responses may leave that were held back (leader_just_fired). */
+    int64_t wake_ms;
+    /* When a queue last changed, not counting those with `only_sweeps`. */
+    int64_t used_ms;
+    /* When such a change last followed that of another queue, which shows that several are in use. */
+    int64_t shared_ms;
+    /* The number of the queue that changed at used_ms. */
+    uint32_t used_queue;
+    /* The state of leader_space.c, which removes expendable data when space is short. */
     struct {
-        int64_t look_ms; /* not before then, by the node's own clock */
+        /* The earliest time of the next check, by this node's monotonic clock. */
+        int64_t look_ms;
         int64_t logged_ms;
         int64_t history_logged_ms;
-        uint64_t left_bytes; /* to remove after the purge that is in flight */
+        /* How much must still be removed after the purge that is in flight. */
+        uint64_t left_bytes;
         bool purging;
     } space;
     struct wheel due;
     struct wheel timeouts;
-    struct wheel rate_wakes; /* queues whose waiters wait for the rate limit */
-    struct wheel looks;      /* at queues that are deleted when unused */
+    /* The queues whose receives wait for the rate limit or for disk space. */
+    struct wheel rate_wakes;
+    /* The next checks of the queues that are deleted when unused. */
+    struct wheel looks;
     struct leader_fire fires[LEADER_FIRES];
 };
 
 /* ---- leader.c ---- */
 
-/* NULL: the queue has no record. */
+/* Returns NULL if the leader has no record of the queue. */
 struct leader_queue *leader_find(const struct leader *l, uint32_t number);
-/* Makes the record if there is none. NULL: no memory. */
+/* Creates the record if it is missing. Returns NULL if memory is short. */
 struct leader_queue *leader_get(struct leader *l, uint32_t number);
-/* Arm and serve the queue after the next apply. */
+/* After the next apply, set the queue's timer and offer its messages to waiting receives. */
 void leader_look_later(struct leader *l, struct leader_queue *q);
 void leader_set_timer(struct leader *l);
 /* Does the queue only sweep, and give way to others? See SWEEPS in leader.c. */
@@ -128,7 +173,7 @@ int leader_propose_request(struct leader *l, const struct op_request *request,
 /* ---- leader_wake_receives.c ---- */
 
 void leader_update_allowance(struct leader_queue *q, const struct machine_queue *seen);
-/* Something may have become ready that those in its line have not looked at. */
+/* New messages may be ready, so receives that have found nothing get another offer. */
 void leader_note_change(struct leader_queue *q);
 /* Offer the ready messages of the queue to its line, or dismiss the line if it is deleted or frozen. What
  * finds no time in this turn of the loop follows in later ones. */
@@ -140,13 +185,13 @@ bool leader_dismiss(struct leader *l, struct leader_queue *q, int status);
 
 /* ---- leader_fire.c ---- */
 
-/* NULL: all FIREs are in flight. */
+/* Returns an unused element of `fires`, or NULL if all are in flight. */
 struct leader_fire *leader_idle_fire(struct leader *l);
 void leader_fire_due(struct leader *l, int64_t now_ms);
 
 /* ---- leader_unused.c ---- */
 
-/* Look at the queues of `looks` that are due. */
+/* Check the queues that are due in `looks`, and delete those that have been unused for long enough. */
 void leader_delete_unused(struct leader *l, int64_t now_ms);
 
 #endif
