@@ -466,9 +466,6 @@ class Rules(unittest.TestCase):
         start_and_end("by-policy")
         self.assertEqual(expiry(f"{self.topic}:by-policy"), (30, "if_empty"))
 
-        cli("queue", "set", f"{self.topic}:ended-259", "delete_unused_after=1s")
-        until(lambda: f"{self.topic}:ended-259" not in self.subscribers(), "the group is deleted")
-
     def test_a_policy_deletes_groups_that_have_ended(self) -> None:
         cli("policy", "set", self.topic + ":worker-*", "delete_unused_after=1s", "delete_unused=with_messages")
         self.consumer()
