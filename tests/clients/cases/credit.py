@@ -40,6 +40,7 @@ def one_entry_for_each_job(t: Context, **attributes: int) -> Iterator[None]:
     t.await_stats(acked_total=JOBS)
     entries = t.cluster.call("NODE_STATUS")["last_index"] - before
     assert entries < 1.5 * JOBS, f"{JOBS} jobs took {entries} log entries"
+    assert sum(request.get("credit", 0) for request in t.requests("SETTLE")) >= JOBS
 
 
 def expect_full(t: Context, client: Driver, slots: int, acked: int) -> None:
@@ -62,7 +63,6 @@ def expect_whole_credit(t: Context, client: Driver, acked: int) -> None:
 def job_costs_one_entry(t: Context) -> None:
     with one_entry_for_each_job(t):
         t.worker(auto=True)
-    assert not t.network.requests("CREDIT")
 
 
 @case("c")
@@ -71,7 +71,6 @@ def command_of_the_cli_costs_one_entry(t: Context) -> None:
     command = [BUILD / "holdfast", "--cluster", ",".join(t.cluster.addresses.values()), "worker", t.queue]
     with one_entry_for_each_job(t, rate=10_000, rate_burst=10_000):
         subprocess.run([*command, "--until-empty", "--", "true"], check=True, timeout=PATIENCE, capture_output=True)
-    assert not t.network.requests("CREDIT")
 
 
 class Endpoint(http.server.BaseHTTPRequestHandler):
@@ -91,7 +90,6 @@ def push_costs_one_entry(t: Context) -> None:
         with one_entry_for_each_job(t, max_inflight=1):
             t.cluster.call("PUSH_SET", queue=t.queue, attributes={"url": url, "unsigned": True})
             stack.enter_context(gateway(t, "--push-allow", allowed))
-    assert not t.network.requests("CREDIT")
 
 
 @case()
