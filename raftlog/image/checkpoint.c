@@ -39,9 +39,9 @@ int machine_checkpoint_begin(struct machine *m, struct checkpoint **out)
     return HF_OK;
 }
 
-int checkpoint_write_out(const struct checkpoint *c, const atomic_bool *hurry)
+int checkpoint_write_out(const struct checkpoint *c, const struct writeout_pace *pace)
 {
-    return store_write_out(c->pin, hurry);
+    return store_write_out(c->pin, pace);
 }
 
 int checkpoint_run(struct checkpoint *c)

@@ -499,6 +499,7 @@ void machine_observe_purges(struct machine *m, machine_purged_fn on_purged, void
 /* ---- checkpoint: make the applied state durable without stopping ---- */
 
 struct checkpoint;
+struct writeout_pace;
 
 /* Loop: commit, pin the tree, copy the meta pages. The checkpoint covers
  * machine_applied(m) at this moment. */
@@ -506,7 +507,7 @@ int machine_checkpoint_begin(struct machine *m, struct checkpoint **out);
 /* Any thread, before checkpoint_run, if it is not urgent: most of the work, in small
  * steps, so that the log's syncs need not wait for it (writeout.h). An error is as one
  * of checkpoint_run. */
-int checkpoint_write_out(const struct checkpoint *c, const atomic_bool *hurry);
+int checkpoint_write_out(const struct checkpoint *c, const struct writeout_pace *pace);
 /* Any thread: sync and write the record. An error must end the process; it is never
  * retried. */
 int checkpoint_run(struct checkpoint *c);

@@ -48,6 +48,7 @@
 #include "raftlog/node/space/space.h"
 #include "raftlog/node/statedir.h"
 #include "raftlog/node/members/witness.h"
+#include "raftlog/store/writeout.h"
 
 #include <sys/queue.h>
 
@@ -246,13 +247,18 @@ struct raftlog {
     /* applier.c */
     struct checkpoint *checkpoint;
     uv_work_t checkpoint_work;
-    atomic_bool checkpoint_hurry; /* somebody waits for it */
+    struct writeout_pace checkpoint_pace;
     bool checkpoint_seals;        /* it is the first one of a shrunk file */
     int checkpoint_status;
     int64_t checkpoint_ms;
     bool checkpoint_due; /* the next one, since checkpoint_due_ms */
     int64_t checkpoint_due_ms;
     uint64_t checkpoint_hurry_bytes; /* of the log */
+    /* When the last checkpoint began: the sizes of the state and its file, and whether a backlog
+     * was growing. */
+    uint64_t checkpoint_file_bytes;
+    uint64_t checkpoint_state_bytes;
+    bool checkpoint_saw_backlog;
     bool apply_stalled;              /* A committed entry waits for free pages. */
     bool entry_end_awaited;          /* The entry after the unfinished one waits for a tick. */
     int64_t before_entry_ms;         /* Cluster time before the last entry began. */

@@ -39,12 +39,12 @@ int store_pin(struct store *s, struct store_pin **out)
     return HF_OK;
 }
 
-int store_write_out(const struct store_pin *p, const atomic_bool *hurry)
+int store_write_out(const struct store_pin *p, const struct writeout_pace *pace)
 {
     char path[STORE_PATH_BYTES + sizeof "/data.mdb"];
 
     (void)snprintf(path, sizeof path, "%s/data.mdb", p->store->dir);
-    return lmdb_status(writeout(path, hurry));
+    return lmdb_status(writeout(path, pace));
 }
 
 int store_checkpoint(struct store_pin *p, uint64_t index, uint64_t term)

@@ -315,12 +315,13 @@ int store_view_each(struct store_view *v, enum store_tree tree,
 /* ---- checkpoints ---- */
 
 struct store_pin;
+struct writeout_pace;
 
 /* Loop: nothing may be uncommitted. */
 int store_pin(struct store *s, struct store_pin **out);
 /* Leave store_checkpoint less to do, gently (writeout.h). A failure is one of the
  * checkpoint. Any thread. */
-int store_write_out(const struct store_pin *p, const atomic_bool *hurry);
+int store_write_out(const struct store_pin *p, const struct writeout_pace *pace);
 /* Any thread. */
 int store_checkpoint(struct store_pin *p, uint64_t index, uint64_t term);
 /* Loop: from now on this is the state to come back to; the former pin is released.

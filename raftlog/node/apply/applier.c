@@ -13,6 +13,7 @@
 #include "raftlog/store/store.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #define STALL_WARN_MS 60000
 #define COST_WARN_MS  60000
@@ -110,6 +111,9 @@ bool applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slic
     r->due.applied = true;
     if (!machine_is_in_entry(r->machine)) {
         compare_applied(r, r->before_entry_ms);
+    }
+    if (finished) {
+        r->checkpoint_pace.log_bytes += data.len;
     }
     space_applied(r, finished ? data.len : 0);
     return finished;
@@ -222,7 +226,7 @@ static void checkpoint_work(uv_work_t *work)
 {
     struct raftlog *r = work->data;
 
-    r->checkpoint_status = checkpoint_write_out(r->checkpoint, &r->checkpoint_hurry);
+    r->checkpoint_status = checkpoint_write_out(r->checkpoint, &r->checkpoint_pace);
     if (r->checkpoint_status == HF_OK) {
         r->checkpoint_status = checkpoint_run(r->checkpoint);
     }
@@ -260,7 +264,7 @@ static void hurry_when_awaited(struct raftlog *r)
         (r->space.verdict.pressure >= PRESSURE_READERS || replica_staged(r) ||
          r->pace.facts.checkpoint_age_ms >= PACE_STUCK_CHECKPOINT_MS / 2 ||
          driver_log_bytes(r->driver) > r->checkpoint_hurry_bytes)) {
-        r->checkpoint_hurry = true;
+        r->checkpoint_pace.hurry = true;
     }
 }
 
@@ -301,25 +305,49 @@ static bool checkpoint_is_due(const struct raftlog *r, int64_t now)
             now - r->checkpoint_ms >= NODE_SECOND_MS / 4);
 }
 
-static bool checkpoint_waits(struct raftlog *r, int64_t now)
+static struct checkpoint_facts gather_facts(const struct raftlog *r, int64_t now)
 {
     const struct store *store = machine_store(r->machine);
+    const uint64_t state_bytes = store_used_bytes(store);
+
+    return (struct checkpoint_facts){
+        .buffered_bytes = store_buffered_bytes(store),
+        .spilled_bytes = store_spilled_bytes(store),
+        .log_bytes = driver_bytes_above(r->driver, machine_durable(r->machine)),
+        .grown_bytes = state_bytes - MIN(state_bytes, r->checkpoint_state_bytes),
+        .was_backlog = r->checkpoint_saw_backlog,
+        .waited_ms = now - r->checkpoint_due_ms,
+        .checkpoint_bytes = r->config.checkpoint_bytes,
+        .checkpoint_ms = r->config.checkpoint_ms,
+    };
+}
+
+static bool may_take_time(const struct raftlog *r)
+{
+    return r->shrink.phase != SHRINK_EXCHANGED && !space_needs_checkpoint(r) && may_buffer(r);
+}
+
+static void note_backlog(struct raftlog *r, int64_t now)
+{
+    const struct checkpoint_facts facts = gather_facts(r, now);
+
+    r->checkpoint_saw_backlog = checkpoint_sees_backlog(&facts);
+    r->checkpoint_pace.follows_log = may_take_time(r) && checkpoint_may_follow_log(&facts);
+    r->checkpoint_pace.former_file_bytes = r->checkpoint_file_bytes;
+    r->checkpoint_file_bytes = store_file_bytes(machine_store(r->machine));
+    r->checkpoint_state_bytes = machine_store_bytes(r->machine);
+}
+
+static bool checkpoint_waits(struct raftlog *r, int64_t now)
+{
     struct checkpoint_facts facts;
 
     if (!r->checkpoint_due) {
         r->checkpoint_due = true;
         r->checkpoint_due_ms = now;
     }
-    facts = (struct checkpoint_facts){
-        .buffered_bytes = store_buffered_bytes(store),
-        .spilled_bytes = store_spilled_bytes(store),
-        .log_bytes = driver_bytes_above(r->driver, machine_durable(r->machine)),
-        .waited_ms = now - r->checkpoint_due_ms,
-        .checkpoint_bytes = r->config.checkpoint_bytes,
-        .checkpoint_ms = r->config.checkpoint_ms,
-    };
-    return r->shrink.phase != SHRINK_EXCHANGED && !space_needs_checkpoint(r) &&
-           may_buffer(r) && checkpoint_should_wait(&facts);
+    facts = gather_facts(r, now);
+    return may_take_time(r) && checkpoint_should_wait(&facts);
 }
 
 /* The length of the log at which the checkpoint that begins now must hurry. */
@@ -352,6 +380,7 @@ static void checkpoint_tick(struct raftlog *r)
     if (!may_split_entry(r) && awaits_entry_end(r)) {
         return;
     }
+    note_backlog(r, now);
     r->checkpoint_ms = now;
     r->checkpoint_due = false;
     r->checkpoint_hurry_bytes = hurry_bytes(r);
@@ -361,7 +390,7 @@ static void checkpoint_tick(struct raftlog *r)
         return;
     }
     witness_begin(r);
-    r->checkpoint_hurry = node_is_stopping(r);
+    r->checkpoint_pace.hurry = node_is_stopping(r);
     r->checkpoint_seals = r->shrink.phase == SHRINK_EXCHANGED;
     r->checkpoint_work.data = r;
     CHECK(uv_queue_work(r->loop, &r->checkpoint_work, checkpoint_work,
@@ -418,5 +447,5 @@ bool applier_busy(const struct raftlog *r)
 void applier_yield(struct raftlog *r, enum yield_reason why)
 {
     (void)why;
-    r->checkpoint_hurry = true;
+    r->checkpoint_pace.hurry = true;
 }

@@ -17,11 +17,18 @@ struct checkpoint_facts {
     /* What has overflowed the write buffer since the last checkpoint. */
     uint64_t spilled_bytes;
     uint64_t log_bytes; /* The length of the log since the last checkpoint. */
-    int64_t waited_ms;  /* The time since the checkpoint became due. */
+    uint64_t
+        grown_bytes;   /* How much larger the state is than at the last checkpoint. */
+    bool was_backlog;  /* checkpoint_sees_backlog was true at the last checkpoint. */
+    int64_t waited_ms; /* The time since the checkpoint became due. */
     uint64_t checkpoint_bytes;
     uint32_t checkpoint_ms;
 };
 
+/* In a growing backlog the messages reach the data file anyway, so waiting saves nothing. */
+bool checkpoint_sees_backlog(const struct checkpoint_facts *f);
+/* Whether the checkpoint can be written at the pace of the log (writeout.h). */
+bool checkpoint_may_follow_log(const struct checkpoint_facts *f);
 bool checkpoint_should_wait(const struct checkpoint_facts *f);
 
 #endif

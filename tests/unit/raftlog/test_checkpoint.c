@@ -1,5 +1,6 @@
 /* test_checkpoint.c: opening, checkpoints, and what a restart finds. Power losses are
  * in tests/machine. */
+#include "raftlog/store/writeout.h"
 #include "tests/lib/rig.h"
 
 #include <dlfcn.h>
@@ -103,7 +104,7 @@ static void a_failed_write_out_is_told(void **state)
                  {EINVAL, HF_OK},    {EDQUOT, HF_E_NO_SPACE}, {ENOSYS, HF_OK},
                  {EOPNOTSUPP, HF_OK}};
     struct rig *r = *state;
-    atomic_bool hurry = false;
+    struct writeout_pace pace = {.hurry = false};
 
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct checkpoint *c;
@@ -112,7 +113,7 @@ static void a_failed_write_out_is_told(void **state)
         assert_int_equal(machine_checkpoint_begin(r->machine, &c), HF_OK);
         write_outs = 0;
         write_out_error = cases[i].error;
-        assert_int_equal(checkpoint_write_out(c, &hurry), cases[i].status);
+        assert_int_equal(checkpoint_write_out(c, &pace), cases[i].status);
         assert_true(write_outs > 0);
         write_out_error = 0;
         machine_checkpoint_end(r->machine, c, false);

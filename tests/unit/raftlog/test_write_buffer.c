@@ -179,6 +179,27 @@ static void a_checkpoint_waits_only_while_that_saves_writes(void **state)
     assert_false(checkpoint_should_wait(&f));
 }
 
+static void a_backlog_need_not_overflow_the_buffer_again(void **state)
+{
+    struct checkpoint_facts f = {.buffered_bytes = 32 * MIB,
+                                 .log_bytes = 32 * MIB,
+                                 .grown_bytes = 32 * MIB,
+                                 .checkpoint_bytes = 128 * MIB,
+                                 .checkpoint_ms = 5000};
+
+    (void)state;
+    assert_true(
+        checkpoint_should_wait(&f)); /* This may be a burst that fits the buffer. */
+    f.was_backlog = true;
+    assert_false(checkpoint_should_wait(&f));
+    assert_true(checkpoint_may_follow_log(&f));
+    f.grown_bytes = 64 * MIB;
+    assert_false(checkpoint_may_follow_log(&f));
+    f.grown_bytes = MIB; /* Consumers keep up again. */
+    assert_true(checkpoint_should_wait(&f));
+    assert_false(checkpoint_sees_backlog(&f));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +209,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(draining_ends_under_load_in_short_steps, setup,
                                         teardown),
         cmocka_unit_test(a_checkpoint_waits_only_while_that_saves_writes),
+        cmocka_unit_test(a_backlog_need_not_overflow_the_buffer_again),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -18,23 +18,26 @@ static uv_mutex_t mutex;
 static uv_cond_t changed;
 static const atomic_bool *blocked; /* Identifies the node whose checkpoints hang. */
 
-int __real_checkpoint_write_out(const struct checkpoint *c, const atomic_bool *hurry);
-int __wrap_checkpoint_write_out(const struct checkpoint *c, const atomic_bool *hurry);
+int __real_checkpoint_write_out(const struct checkpoint *c,
+                                const struct writeout_pace *pace);
+int __wrap_checkpoint_write_out(const struct checkpoint *c,
+                                const struct writeout_pace *pace);
 
-int __wrap_checkpoint_write_out(const struct checkpoint *c, const atomic_bool *hurry)
+int __wrap_checkpoint_write_out(const struct checkpoint *c,
+                                const struct writeout_pace *pace)
 {
     uv_mutex_lock(&mutex);
-    while (blocked == hurry) {
+    while (blocked == &pace->hurry) {
         uv_cond_wait(&changed, &mutex);
     }
     uv_mutex_unlock(&mutex);
-    return __real_checkpoint_write_out(c, hurry);
+    return __real_checkpoint_write_out(c, pace);
 }
 
 static void block_checkpoints(const struct raftlog *r)
 {
     uv_mutex_lock(&mutex);
-    blocked = r != NULL ? &r->checkpoint_hurry : NULL;
+    blocked = r != NULL ? &r->checkpoint_pace.hurry : NULL;
     uv_cond_signal(&changed);
     uv_mutex_unlock(&mutex);
 }
@@ -105,9 +108,9 @@ static void a_long_checkpoint_hurries_before_it_counts_as_stuck(void **state)
     nodes_fill(&nodes, 1U << 20);
     nodes_wait_ms(&nodes, PATIENCE_MS,
                   r->checkpoint != NULL && r->pace.checkpoint_ms == r->checkpoint_ms);
-    assert_false(r->checkpoint_hurry);
+    assert_false(r->checkpoint_pace.hurry);
     r->pace.facts.checkpoint_age_ms = PACE_STUCK_CHECKPOINT_MS / 2;
-    nodes_wait_ms(&nodes, PATIENCE_MS, r->checkpoint_hurry);
+    nodes_wait_ms(&nodes, PATIENCE_MS, r->checkpoint_pace.hurry);
     assert_int_not_equal(r->pace.condition, CONDITION_STUCK_CHECKPOINT);
 }
 
