@@ -148,6 +148,10 @@ void dispatch_session_close(struct dispatch *d, struct dispatch_session *s)
             r->session = NULL;
             r->prev = NULL;
             r->next = NULL;
+            if (next != NULL) {
+                next->prev =
+                    NULL; /* Otherwise unlinking it would link this request again. */
+            }
         }
         r = next;
     }

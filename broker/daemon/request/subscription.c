@@ -346,7 +346,7 @@ static void join(struct subscription *sub)
     if (sub->credit == 0) {
         return;
     }
-    if (sub->check_ms != 0 && raftlog_now_ms(d->log) >= sub->check_ms) {
+    if (sub->check_ms != 0 && sub->in_flight == 0 && raftlog_now_ms(d->log) >= sub->check_ms) {
         sub->check_ms = 0;
         resume_if_claimed(sub);
     }
@@ -494,7 +494,7 @@ static void take_outcome(const struct subscription_claim *claim, const struct op
 {
     struct subscription *sub = claim->sub;
     const bool empty = outcome->receive.count == 0;
-    /* A claim can overtake an earlier one that waits for the disk (preloader.h). */
+    /* A claim can overtake an earlier one that the preloader has failed to propose. */
     const bool is_next = memcmp(claim->attempt, sub->bytes, sub->wanted.attempt.len) == 0;
 
     if (!sub->discarding && (empty || !is_next)) {
@@ -575,6 +575,7 @@ static int propose_claim(struct subscription_claim *claim)
     command =
         command_for_consumer(d, sub->request.session, OP_RECEIVE, fields, sub->wanted.consumer);
     command.records = machine_records(raftlog_machine(d->log), &request);
+    command.order_bits = UINT64_C(1) << claim->want.queue % 64;
     return raftlog_propose(d->log, &command, on_claimed, claim);
 }
 

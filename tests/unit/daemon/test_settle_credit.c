@@ -1,4 +1,5 @@
 /* test_settle_credit.c: settles that carry credit, and several claims of one subscription in flight. */
+#include "broker/daemon/request/dispatch_inside.h"
 #include "tests/unit/daemon/fake_client.h"
 
 #define STREAM       "a stream"
@@ -198,6 +199,24 @@ static void a_closed_connection_releases_all_claims(void **state)
     assert_int_equal(leader_waiters(leader), 0);
 }
 
+/* The first settle is freed before the second has its outcome, so no link may lead to it. */
+static void a_close_detaches_settles_around_a_waiting_receive(void **state)
+{
+    const struct request *second;
+
+    (void)state;
+    start_worker(2, 10);
+    finish_jobs(1);
+    receive(worker, "b", 1, 10000, 7);
+    finish_jobs(1);
+    second = worker->session.requests;
+    dispatch_session_close(dispatch, &worker->session);
+    assert_null(second->next);
+    settle();
+    assert_int_equal(fake.queues[0].ready, 10);
+    assert_int_equal(dispatch_in_flight(dispatch), 0);
+}
+
 static void claims_in_flight_outlive_the_term(void **state)
 {
     (void)state;
@@ -235,6 +254,7 @@ int main(void)
         TEST(the_next_message_of_a_group_comes_with_the_ack),
         TEST(an_unsubscribe_releases_all_claims_first),
         TEST(a_closed_connection_releases_all_claims),
+        TEST(a_close_detaches_settles_around_a_waiting_receive),
         TEST(claims_in_flight_outlive_the_term),
         TEST(lost_claims_end_the_subscription),
     };
