@@ -129,7 +129,7 @@ struct metrics {
     X(entries, "log_entries_total", "Entries proposed here")                           \
     X(commands, "log_commands_total", "Commands proposed here")                        \
     X(log_writes, "log_writes_total", "Synced writes of the log")                      \
-    X(log_write_us, "log_write_microseconds_total", "Time spent on those writes")      \
+    X(log_write_us, "log_write_microseconds_total", "Sum of the durations of those writes, which can overlap")      \
     X(peer_in, "peer_received_bytes_total", "Bytes read from other nodes")             \
     X(peer_out, "peer_sent_bytes_total", "Bytes written to other nodes")               \
     X(store_writes, "store_writes_total",                                              \

@@ -26,7 +26,7 @@ void appender_reopen(struct appender *a, int fd)
      * file grows block by block. */
     a->size = (uint64_t)lseek(fd, 0, SEEK_END);
     /* If the file system rejects O_DIRECT, writes go through the page cache. */
-    a->direct = fcntl(fd, F_SETFL, O_DIRECT) == 0;
+    (void)fcntl(fd, F_SETFL, O_DIRECT);
 }
 
 bool appender_close_file(struct appender *a)
@@ -87,13 +87,10 @@ static bool have_buffer(struct appender *a, bool large)
 /* Whether to repeat a failed read or write. EINVAL in direct mode means that nothing was done,
  * because the disk has larger blocks or a short write left part of a block. The call is then
  * repeated through the page cache, which accepts both. */
-static bool may_repeat(struct appender *a)
+static bool may_repeat(int fd)
 {
-    if (errno == EINVAL && a->direct) {
-        a->direct = false;
-        return fcntl(a->fd, F_SETFL, 0) == 0;
-    }
-    return errno == EINTR;
+    return errno == EINTR || (errno == EINVAL && (fcntl(fd, F_GETFL) & O_DIRECT) != 0 &&
+                              fcntl(fd, F_SETFL, 0) == 0);
 }
 
 /* Read the beginning of the block in which `offset` lies. */
@@ -108,14 +105,14 @@ static bool move_to(struct appender *a, uint64_t offset)
     }
     do {
         n = pread(a->fd, a->blocks, BLOCK, (off_t)(offset - head));
-    } while (n < 0 && may_repeat(a));
+    } while (n < 0 && may_repeat(a->fd));
     if (n >= 0 && (size_t)n < head) {
         errno = EIO; /* the file ends before the place where the log goes on */
     }
     return n >= (ssize_t)head;
 }
 
-static bool write_blocks(struct appender *a, size_t len, uint64_t offset)
+static bool write_blocks(const struct appender *a, size_t len, uint64_t offset)
 {
     size_t at = 0;
 
@@ -127,7 +124,7 @@ static bool write_blocks(struct appender *a, size_t len, uint64_t offset)
         } else if (n == 0) {
             errno = EIO;
             return false;
-        } else if (!may_repeat(a)) {
+        } else if (!may_repeat(a->fd)) {
             return false;
         }
     }
@@ -178,13 +175,8 @@ bool appender_put(struct appender *a, const uint8_t *data, size_t len, uint64_t 
     return true;
 }
 
-bool appender_sync(const struct appender *a)
-{
-    return fdatasync(a->fd) == 0;
-}
-
 bool appender_write(struct appender *a, const uint8_t *data, size_t len,
                     uint64_t offset)
 {
-    return appender_put(a, data, len, offset) && appender_sync(a);
+    return appender_put(a, data, len, offset) && fdatasync(a->fd) == 0;
 }

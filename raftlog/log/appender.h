@@ -5,8 +5,7 @@
  * blocks: it repeats the beginning of its first block, and ends with zeros. Where the file
  * system refuses direct writes, the same blocks go through the cache.
  *
- * Everything here waits for the disk. One thread at a time may use an appender, except for
- * appender_sync. */
+ * Everything here waits for the disk. One thread at a time may use an appender. */
 #ifndef HF_RAFTLOG_APPENDER_H
 #define HF_RAFTLOG_APPENDER_H
 
@@ -30,8 +29,7 @@ struct appender {
     uint64_t size; /* The size of the file. */
     /* The write buffer. It begins with the partly filled block that contains `end`. */
     uint8_t *blocks;
-    bool direct; /* Writes bypass the page cache. */
-    bool huge;   /* a huge page was requested for `blocks` */
+    bool huge; /* a huge page was requested for `blocks` */
 };
 
 /* Takes fd, which is open for reading and writing. */
@@ -47,10 +45,7 @@ void appender_reopen(struct appender *a, int fd);
  * be closed. */
 bool appender_write(struct appender *a, const uint8_t *data, size_t len,
                     uint64_t offset);
-/* The two halves of appender_write. If the appender is `direct`, further puts and syncs may run
- * during a sync. Otherwise they must not, because a failed write-back of the page cache is reported
- * to only one sync, which need not be the one whose data was lost. */
+/* The same without the sync. */
 bool appender_put(struct appender *a, const uint8_t *data, size_t len, uint64_t offset);
-bool appender_sync(const struct appender *a);
 
 #endif

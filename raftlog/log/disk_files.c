@@ -366,9 +366,17 @@ int disk_files_write(struct appender *segment, const uint8_t *data, size_t len,
     return appender_put(segment, data, len, offset) ? HF_OK : disk_status(errno);
 }
 
-int disk_files_sync(const struct appender *segment)
+int disk_files_open_for_sync(struct disk_files *f, uint32_t segment)
 {
-    return appender_sync(segment) ? HF_OK : disk_status(errno);
+    char name[DISK_NAME_BYTES];
+
+    segment_name(segment, name);
+    return openat(f->log_fd, name, O_WRONLY | O_CLOEXEC);
+}
+
+int disk_files_sync(int fd)
+{
+    return fdatasync(fd) == 0 ? HF_OK : disk_status(errno);
 }
 
 int disk_files_read(struct disk_files *f, const struct disk_read *r)

@@ -52,7 +52,9 @@ int disk_files_open_segment(struct disk_files *f, uint32_t segment, int *fd);
 /* A write is durable after the next sync. */
 int disk_files_write(struct appender *segment, const uint8_t *data, size_t len,
                      uint64_t offset);
-int disk_files_sync(const struct appender *segment);
+/* Gives a further descriptor of an existing segment, or -1. */
+int disk_files_open_for_sync(struct disk_files *f, uint32_t segment);
+int disk_files_sync(int fd);
 /* Nothing is written any more into a segment that ends here: zeros or nothing behind it,
  * durably, before the next one begins. */
 int disk_files_end_segment(struct appender *segment);

@@ -39,6 +39,9 @@ struct disk_posix {
     uint64_t asked_bytes; /* of the file that the next segment takes over */
     uint64_t writes;      /* to this segment */
     uint64_t written_bytes;
+    /* Each thread syncs the segment through its own descriptor, or has -1. The kernel reports a failed
+     * write-back once to each descriptor, so with a shared one the wrong sync could get the error. */
+    int sync_fds[DISK_WRITES_MAX];
 
     atomic_ullong syncs;
     atomic_ullong sync_ns;
@@ -62,6 +65,17 @@ struct disk_job {
 
 /* ---- the writing threads ---- */
 
+/* No sync may be running. */
+static void close_sync_fds(struct disk_posix *d)
+{
+    for (unsigned i = 0; i < DISK_WRITES_MAX; i++) {
+        if (d->sync_fds[i] >= 0) {
+            (void)close(d->sync_fds[i]); /* Nothing was written through it. */
+            d->sync_fds[i] = -1;
+        }
+    }
+}
+
 /* Have the segment open. */
 static int disk_select(struct disk_posix *d, uint32_t segment)
 {
@@ -72,6 +86,7 @@ static int disk_select(struct disk_posix *d, uint32_t segment)
         return HF_OK;
     }
     d->segment = 0;
+    close_sync_fds(d);
     if (d->appender.fd >= 0) {
         rc = disk_files_end_segment(&d->appender);
         if (!appender_close_file(&d->appender) && rc == HF_OK) {
@@ -112,26 +127,32 @@ static void disk_prepare_next(struct disk_posix *d)
     uv_mutex_unlock(&d->mutex);
 }
 
-static int disk_sync(void *ctx)
+static int disk_sync(void *ctx, unsigned thread)
 {
     const struct disk_posix *d = ctx;
 
-    return disk_files_sync(&d->appender);
+    return disk_files_sync(d->sync_fds[thread]);
 }
 
-static int disk_append(struct disk_posix *d, const struct disk_write *w, bool *needs_sync)
+static int disk_append(struct disk_posix *d, unsigned thread, const struct disk_write *w,
+                       bool *needs_sync)
 {
     int rc = disk_select(d, w->segment);
 
-    if (rc == HF_OK) {
-        rc = disk_files_write(&d->appender, w->data, w->len, w->offset);
-        d->writes++;
-        d->written_bytes += w->len;
-        disk_prepare_next(d);
+    if (rc != HF_OK) {
+        return rc;
     }
-    /* Only the sync of a direct write may overlap others (appender.h). */
-    *needs_sync = d->appender.direct;
-    return rc == HF_OK && !d->appender.direct ? disk_sync(d) : rc;
+    /* A descriptor can miss the errors from before it was opened, so this precedes the write. */
+    if (d->sync_fds[thread] < 0) {
+        d->sync_fds[thread] = disk_files_open_for_sync(&d->files, w->segment);
+    }
+    rc = disk_files_write(&d->appender, w->data, w->len, w->offset);
+    d->writes++;
+    d->written_bytes += w->len;
+    disk_prepare_next(d);
+    /* A thread that got no descriptor syncs here, where no other uses that of the appender. */
+    *needs_sync = d->sync_fds[thread] >= 0;
+    return rc == HF_OK && !*needs_sync ? disk_files_sync(d->appender.fd) : rc;
 }
 
 /* The sync of an unchanged file may never reach the device, so its times are changed first. */
@@ -143,13 +164,14 @@ static int disk_probe(const struct disk_posix *d)
     return fsync(fd) == 0 || errno == ENOSPC || errno == EDQUOT ? HF_OK : HF_E_IO;
 }
 
-static int disk_do_write(void *ctx, const struct disk_write *w, bool *needs_sync)
+static int disk_do_write(void *ctx, unsigned thread, const struct disk_write *w,
+                         bool *needs_sync)
 {
     struct disk_posix *d = ctx;
 
     switch (w->kind) {
     case DISK_WRITE_SEGMENT:
-        return disk_append(d, w, needs_sync);
+        return disk_append(d, thread, w, needs_sync);
     case DISK_WRITE_PROBE:
         return disk_probe(d);
     default:
@@ -374,6 +396,7 @@ struct disk disk_posix_disk(struct disk_posix *d)
 /* The lock is given back here: the folder may be opened again at once. */
 static void close_files(struct disk_posix *d)
 {
+    close_sync_fds(d);
     (void)appender_close(&d->appender); /* every write was synced */
     disk_files_close(&d->files);
 }
@@ -409,6 +432,9 @@ int disk_posix_open(uv_loop_t *loop, const char *dir, struct disk_posix **out,
         return HF_E_MEMORY_LOW;
     }
     d->appender.fd = d->wake_fd = -1;
+    for (unsigned i = 0; i < DISK_WRITES_MAX; i++) {
+        d->sync_fds[i] = -1;
+    }
     d->loop = loop;
     d->reads_end = &d->reads;
     d->reads_done_end = &d->reads_done;

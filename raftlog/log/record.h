@@ -22,7 +22,7 @@
  * `durable` tells a torn tail from damage. Bytes at or behind the newest position that
  * anybody was promised may be torn: they are cut. If any later record says that the bad
  * place had been durable, stored data was lost, and the log is refused. Nothing
- * testifies for the very last write.
+ * testifies for the last writes, which were in flight together.
  *
  * RECORD_SEGMENT: index = the first index that will follow; payload u64 log id. Another
  * layout gets another version; readers keep the old one, because logs outlive programs.

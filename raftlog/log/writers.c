@@ -77,14 +77,15 @@ static void write_and_sync(struct writer *self)
     /* The loop may free the original as soon as it is marked as ended. */
     const struct disk_write write = *self->write;
     const uint64_t began_ns = uv_hrtime();
+    const unsigned thread = (unsigned)(self - ws->threads);
     bool needs_sync = false;
-    int rc = ws->callbacks->write(ws->ctx, &write, &needs_sync);
+    int rc = ws->callbacks->write(ws->ctx, thread, &write, &needs_sync);
     const uint64_t written_ns = uv_hrtime();
     uint64_t ended_ns = written_ns;
 
     if (rc == HF_OK && needs_sync) {
         allow_next_write(ws);
-        rc = ws->callbacks->sync(ws->ctx);
+        rc = ws->callbacks->sync(ws->ctx, thread);
         ended_ns = uv_hrtime();
     }
     uv_mutex_lock(&ws->mutex);

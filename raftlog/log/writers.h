@@ -11,7 +11,7 @@
  * gets one write at a time, and needs only one thread.
  *
  * Writes are reported in the order of their submission. If one fails, all that have not been
- * reported fail with it, because the kernel may tell only one of several concurrent syncs. */
+ * reported fail with it, because a disk that fails one sync may have dropped their data too. */
 #ifndef HF_RAFTLOG_WRITERS_H
 #define HF_RAFTLOG_WRITERS_H
 
@@ -24,12 +24,13 @@
 
 struct writers;
 
-/* All three are called on a writing thread. */
+/* All three are called on a writing thread. `thread` is its number, below DISK_WRITES_MAX. */
 struct writers_callbacks {
     /* Do the write; never runs twice at a time. If it sets `*needs_sync`, `sync` follows. */
-    int (*write)(void *ctx, const struct disk_write *w, bool *needs_sync);
+    int (*write)(void *ctx, unsigned thread, const struct disk_write *w,
+                 bool *needs_sync);
     /* Sync the current segment. Later appends to it may run meanwhile. */
-    int (*sync)(void *ctx);
+    int (*sync)(void *ctx, unsigned thread);
     /* A write has ended after this long. The loop must now call writers_report. */
     void (*ended)(void *ctx, const struct disk_write *w, uint64_t took_ns);
 };

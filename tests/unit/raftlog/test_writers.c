@@ -15,26 +15,27 @@ static struct {
     bool due;
 } rig;
 
-/* The offset of a write is its number. */
-static _Thread_local uint64_t current;
+/* The number of the write that each thread has. A write carries it as its offset. */
+static uint64_t current[DISK_WRITES_MAX];
 
-static int do_write(void *ctx, const struct disk_write *w, bool *needs_sync)
+static int do_write(void *ctx, unsigned thread, const struct disk_write *w,
+                    bool *needs_sync)
 {
     (void)ctx;
-    current = w->offset;
+    current[thread] = w->offset;
     *needs_sync = true;
     uv_sem_wait(&rig.may_write);
     return HF_OK;
 }
 
 /* Every sync is long enough to be worth overlapping. */
-static int do_sync(void *ctx)
+static int do_sync(void *ctx, unsigned thread)
 {
     (void)ctx;
     uv_sem_post(&rig.written);
     usleep(2 * WRITERS_DISTANCE_MIN_NS / 1000);
-    uv_sem_wait(&rig.may_sync[current]);
-    return rig.sync_status[current];
+    uv_sem_wait(&rig.may_sync[current[thread]]);
+    return rig.sync_status[current[thread]];
 }
 
 static void on_ended(void *ctx, const struct disk_write *w, uint64_t took_ns)
