@@ -105,7 +105,7 @@ room_of()
 
 # The libuv half of raftlog: everything else must run on a simulator's loop.
 uv_half=' raftlog/raftlog.h raftlog/node/node.c raftlog/node/node.h raftlog/peer/peer.c raftlog/peer/peer.h
-    raftlog/node/apply/preloader.h raftlog/log/disk_posix.c
+    raftlog/node/apply/preloader.h raftlog/log/disk_posix.c raftlog/log/writers.h
     raftlog/log/disk_posix.h raftlog/node/refill/transfer.c raftlog/node/refill/transfer.h '
 
 folders=()
