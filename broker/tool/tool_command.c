@@ -522,6 +522,9 @@ static const struct tool_flag bench_flags[] = {
     {"receive", "N", false,
      "messages per receive request, for lifecycle; a consumer still holds at most "
      "--batch times --inflight (default: --batch)"},
+    {"slots", "N", false,
+     "for lifecycle, make each consumer a worker of the client library with this "
+     "concurrency, 1 to 256, instead of sending receive requests"},
     {"size", "BYTES", false,
      "body size, such as 64KiB; bodies are random (default: 100)"},
     {"batch", "N", false,

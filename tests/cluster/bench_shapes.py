@@ -99,6 +99,11 @@ class Bench(unittest.TestCase):
             self.assertEqual((result["queues"], result["window"]), (queues, 256))
             self.assertEqual(result["round_trip_us"]["count"], result["sent"])
 
+    def test_workers_ack_every_message_without_receive_requests(self):
+        result = self.bench("--batch 1 --inflight 64 --slots 8")
+        self.assertEqual((result["slots"], result["acked"]), (8, result["sent"]))
+        self.assertEqual(result["receive_us"]["count"], 0)
+
     def test_large_receives_leave_sends_and_acks_single(self):
         result = self.bench("--batch 1 --inflight 64 --receive 64 --consumers 1")
         self.assertEqual([result[f"{call}_us"]["count"] for call in ("send", "ack")], [result["sent"]] * 2)

@@ -154,9 +154,9 @@ json_t *bench_begin_result(const struct bench *b, int64_t took_us)
 
 static void put_shape(json_t *object, const struct bench *b)
 {
-    const char *const names[] = {"connections", "queues", "groups", "window", "receive"};
+    const char *const names[] = {"connections", "queues", "groups", "window", "receive", "slots"};
     const int64_t values[] = {b->connections, b->queues, b->groups, b->window,
-                              b->receive};
+                              b->receive, b->slots};
 
     for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
         if (values[i] > 0) {
@@ -809,7 +809,11 @@ static int read_shape_flags(struct tool *t, struct bench *b)
     if (!lifecycle && tool_flag(t, "receive") != NULL) {
         return tool_usage(t, "--receive needs the scenario lifecycle");
     }
-    if (!tool_flag_number(t, "receive", b->batch, HF_BATCH_MAX, &has, &b->receive)) {
+    if (tool_flag(t, "slots") != NULL && (!lifecycle || tool_flag(t, "receive") != NULL)) {
+        return tool_usage(t, "--slots needs the scenario lifecycle, without --receive");
+    }
+    if (!tool_flag_number(t, "slots", 1, HF_BATCH_MAX, &has, &b->slots) ||
+        !tool_flag_number(t, "receive", b->batch, HF_BATCH_MAX, &has, &b->receive)) {
         return TOOL_USAGE;
     }
     if (b->receive > b->batch * b->inflight) {
@@ -938,6 +942,7 @@ int tool_bench(struct tool *t)
         b->load.batch = (unsigned)b->batch;
         b->load.inflight = (unsigned)b->inflight;
         b->load.receive_max = (unsigned)b->receive;
+        b->load.slots = (unsigned)b->slots;
         b->load.groups = (unsigned)b->groups;
         b->load.gather = tool_flag(t, "gather") != NULL;
         pthread_mutex_init(&b->load.lock, NULL);

@@ -16,9 +16,10 @@ struct bench {
     int64_t connections, queues; /* 0 unless the scenario has several */
     int64_t groups, window;      /* 0 = none */
     int64_t receive;             /* 0 = batch */
-    int64_t spread_ms;           /* of the delays of schedule */
-    uint64_t backlog;            /* messages sent before the measurement */
-    int64_t fill_us;             /* how long that took */
+    int64_t slots;
+    int64_t spread_ms; /* of the delays of schedule */
+    uint64_t backlog;  /* messages sent before the measurement */
+    int64_t fill_us;   /* how long that took */
     struct load load;
     struct scrape nodes[NODES_MAX]; /* those of --http, before the load */
 };

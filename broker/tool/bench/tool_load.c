@@ -474,6 +474,61 @@ static void consume(struct runner *r)
     }
 }
 
+/* ---- workers ---- */
+
+static enum hf_outcome on_job(void *ctx, struct hf_consumer *consumer,
+                              const struct hf_message *message)
+{
+    struct runner *r = ctx;
+
+    (void)consumer;
+    look_at(r, message, 0, load_now_us());
+    atomic_fetch_add(&r->load->received, 1);
+    return HF_OUTCOME_ACK;
+}
+
+static void on_job_end(void *ctx, struct hf_id id, struct hf_bytes receipt,
+                       enum hf_outcome outcome, const struct hf_error *error)
+{
+    struct runner *r = ctx;
+
+    (void)id;
+    (void)receipt;
+    if (outcome != HF_OUTCOME_ACK) {
+        return; /* The message was released before it began, and is delivered again. */
+    }
+    if (error->status == HF_OK) {
+        atomic_fetch_add(&r->load->acked, 1);
+    } else {
+        note_error(r->load, error, 1);
+    }
+}
+
+static void on_worker_error(void *ctx, const struct hf_error *error)
+{
+    note_error(((struct runner *)ctx)->load, error, 1);
+}
+
+static void work(struct runner *r)
+{
+    const struct hf_consumer_options options = {.concurrency = r->load->slots,
+                                                .on_message = on_job,
+                                                .on_end = on_job_end,
+                                                .on_error = on_worker_error,
+                                                .ctx = r};
+    struct hf_consumer *consumer;
+    struct hf_error error;
+
+    if (hf_consumer_open(r->client, r->load->queue, &options, &consumer, &error) != HF_OK) {
+        note_error(r->load, &error, 1);
+        return;
+    }
+    while (!atomic_load(&r->load->stop_receiving)) {
+        (void)hf_poll(r->client, NULL, 0, WAIT_MS);
+    }
+    (void)hf_consumer_close(consumer, WAIT_MS); /* Unfinished acks are missing from the count. */
+}
+
 /* ---- round trips ---- */
 
 static void connect_and_wait(struct runner *r)
@@ -540,6 +595,8 @@ static void *run(void *arg)
     } else if (r->role == ROUND_TRIPPER) {
         connect_and_wait(r);
         make_round_trips(r);
+    } else if (load->slots > 0) {
+        work(r);
     } else {
         consume(r);
     }

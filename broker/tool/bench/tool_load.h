@@ -38,6 +38,7 @@ struct load {
     unsigned size;         /* bytes of a body */
     unsigned batch;        /* messages of a request */
     unsigned receive_max;  /* of a consumer's receive, if it differs from `batch`; else 0 */
+    unsigned slots;        /* Consumers are workers with this concurrency; 0 = they receive. */
     unsigned inflight;     /* requests of a thread on the wire */
     bool gather;           /* hf_client_gather_sends */
     bool noop;             /* send commands without effect instead */

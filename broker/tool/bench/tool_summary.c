@@ -45,6 +45,7 @@ static const struct row settings[] = {
     {"size", "Body size", BYTES},
     {"batch", "Messages per request", COUNT},
     {"receive", "Messages per receive", COUNT},
+    {"slots", "Slots of each worker", COUNT},
     {"inflight", "Requests per connection", COUNT},
     {"window", "Most messages in flight", COUNT},
     {"backlog", "Backlog", COUNT},

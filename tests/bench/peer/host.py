@@ -80,7 +80,8 @@ def own_memory_mib(pid: int) -> float:
 
 
 def live_processes(groups: list[int]) -> int:
-    return sum(fields[0] != "Z" for fields in group_members(groups))
+    """A zombie with further threads still has its sockets."""
+    return sum(fields[0] != "Z" or int(fields[17]) > 1 for fields in group_members(groups))
 
 
 def steal_meter() -> Callable[[], float]:

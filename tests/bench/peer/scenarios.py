@@ -17,6 +17,7 @@ class Scenario:
     rate: int = 0  # messages a second; 0 is full speed
     gather: bool = False  # Holdfast's library may put sends into one request
     receive: int = 0  # Holdfast receives this many in one request, as the others always do; 0 is `batch`
+    streams: bool = False  # Holdfast's consumers are workers of the C library, with `inflight` slots each
     size: int = 100
     window: int = 0  # messages from the start of the send to the ack; 0 bounds only confirmed messages
     queues: int = 1
@@ -63,6 +64,7 @@ LIVES = Scenario("lives", "Messages at full speed; senders pause at 1,024 confir
 BATCHES = Scenario("batches", "`holdfast bench`: messages in batches of 32", 2, 2, 16, batch=32)
 SINGLE = Scenario("size", "one message per request, 1,024 in flight", 2, 2, 128, window=1024)
 PREFETCHED = replace(SINGLE, name="prefetch", title="single sends and acks, receives of 64", receive=64)
+STREAMED = replace(SINGLE, name="streamed", title="single sends, two workers with 128 slots each", streams=True)
 BATCHED = Scenario("batches", "`holdfast bench --size`: batches of 32, or of 1 MiB", 2, 2, 16, batch=0)
 GROWING = Scenario("growing", "sends into a backlog, 4 connections with 256 outstanding each", 4, 0, 256, backlog=True)
 TLS_PAIRS = [BATCHES, LIVES, sized(BATCHED, 4 * KIB)]
@@ -77,6 +79,7 @@ SETS = {
     ],
     "sizes": [sized(SINGLE, size) for size in SIZES],
     "prefetched": [sized(PREFETCHED, size) for size in (100, 4 * KIB)],
+    "streamed": [sized(STREAMED, size) for size in (100, 4 * KIB)],
     "batched": [BATCHES] + [sized(BATCHED, size) for size in SIZES[1:]],
     "tls": TLS_PAIRS + [with_tls(scenario) for scenario in TLS_PAIRS],
     "others": [

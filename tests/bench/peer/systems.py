@@ -193,6 +193,7 @@ class Holdfast(System):
             "--rate": scenario.rate,
             "--window": scenario.window,
             "--receive": scenario.receive,
+            "--slots": scenario.inflight if scenario.streams else 0,
             "--groups": scenario.groups,
             "--connections": scenario.connections,
         }

@@ -66,9 +66,8 @@ class Holdfast:
         self.queue.send_batch([BODY] * FILL_BATCH)
 
     def work(self, jobs, slots):
-        worker = self.queue.worker(jobs.run, concurrency=slots)
-        jobs.finished.wait()
-        worker.stop()
+        with self.queue.worker(jobs.run, concurrency=slots):
+            jobs.finished.wait()
 
     def delete(self):
         self.client.ops.queue_delete(queue=QUEUE)
