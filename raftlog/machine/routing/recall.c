@@ -2,7 +2,8 @@
  *
  * The caller has a permission on the topic only, and a message does not record its topic. In a
  * queue with one subscription every copy is of that topic. In a queue with several, a copy
- * counts only if the same publish was found in a queue of the first kind. */
+ * counts only if the same publish was found in a queue of the first kind. If the copies need
+ * several requests, those of the first kind therefore go last. */
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/rules/refuse.h"
@@ -15,7 +16,11 @@ struct recall {
     struct slice limit; /* publisher.h */
     struct op_tx *tx;
     struct op_cancel *cancels;
-    uint64_t publishes[LIMIT_BATCH]; /* of each cancel */
+    /* The publishes of the first copies in queues with one subscription. */
+    uint64_t publishes[LIMIT_BATCH];
+    uint32_t publish_count;
+    /* How many of their cancels have given way to cancels in shared queues. */
+    uint32_t replaced;
 };
 
 /* The id of the publish that made a copy that can be recalled, and the copy's own; else 0. */
@@ -43,7 +48,7 @@ static uint64_t publish_of(struct machine *m, struct queue *q, uint64_t id,
 
 static bool was_found(const struct recall *r, uint64_t publish)
 {
-    for (uint32_t i = 0; i < r->tx->count; i++) {
+    for (uint32_t i = 0; i < r->publish_count; i++) {
         if (r->publishes[i] == publish) {
             return true;
         }
@@ -51,25 +56,36 @@ static bool was_found(const struct recall *r, uint64_t publish)
     return false;
 }
 
+/* Whether the transaction has room for a cancel. One in a shared queue may replace one of the others. */
+static bool has_room(const struct recall *r, bool shared)
+{
+    return r->tx->count < LIMIT_BATCH || (shared && r->replaced < r->publish_count);
+}
+
 static void add_copies(struct recall *r, struct queue *q, bool shared)
 {
     uint64_t id = 0;
 
-    for (uint32_t seen = 0; seen < LIMIT_BATCH && r->tx->count < LIMIT_BATCH &&
+    for (uint32_t seen = 0; seen < LIMIT_BATCH && has_room(r, shared) &&
                             keys_next(r->m, q->number, r->key, &id);
          seen++) {
-        struct op_cancel *cancel = &r->cancels[r->tx->count];
-        uint64_t publish = publish_of(r->m, q, id, &cancel->id);
+        struct op_cancel cancel = {.has_id = true};
+        const uint64_t publish = publish_of(r->m, q, id, &cancel.id);
+        uint32_t place;
 
-        if (publish != 0 && (!shared || was_found(r, publish)) &&
-            publisher_admits(r->m, r->limit, id)) {
-            cancel->has_id = true;
-            r->publishes[r->tx->count] = publish;
-            r->tx->items[r->tx->count++] =
-                (struct op_tx_item){.queue = slice_of(q->name, q->name_len),
-                                    .kind = TX_CANCEL,
-                                    .cancel = cancel};
+        if (publish == 0 || (shared && !was_found(r, publish)) ||
+            !publisher_admits(r->m, r->limit, id)) {
+            continue;
         }
+        if (!shared) {
+            r->publishes[r->publish_count++] = publish;
+        }
+        place = r->tx->count < LIMIT_BATCH ? r->tx->count++ : r->replaced++;
+        r->cancels[place] = cancel;
+        r->tx->items[place] =
+            (struct op_tx_item){.queue = slice_of(q->name, q->name_len),
+                                .kind = TX_CANCEL,
+                                .cancel = &r->cancels[place]};
     }
 }
 

@@ -574,6 +574,48 @@ static void a_recall_reads_no_body(void **state)
                     COPIES * 3 / 2);
 }
 
+/* Only the copy in "q" proves that those in the shared queues are of this topic. */
+static void a_recall_in_several_requests_leaves_no_copy(void **state)
+{
+    enum { SHARED = 300 };
+    struct rig *r = *state;
+    struct op_send_entry entry = {
+        .body = slice_text("p"), .delay = {true, 60000}, .keys = KEY_K};
+    const struct op_topic_recall recall = {.topic = TOPIC, .key = slice_text("k")};
+    struct op_request cancels = {.op = OP_TX};
+    struct op_error error = {0};
+    struct arena arena;
+
+    rig_level(r, 7);
+    create_topic(r, "other");
+    subscribe(r, "q", false);
+    for (int i = 0; i < SHARED; i++) {
+        char name[32];
+
+        (void)snprintf(name, sizeof name, "shared-%d", i);
+        subscribe(r, name, false);
+        assert_int_equal(
+            apply(r,
+                  (struct op_request){.op = OP_TOPIC_SUBSCRIBE,
+                                      .topic_subscribe = {.topic = slice_text("other"),
+                                                          .queue = slice_text(name)}}),
+            HF_OK);
+    }
+    assert_int_equal(apply(r, (struct op_request){.op = OP_PUBLISH,
+                                                  .publish = {.topic = TOPIC,
+                                                              .entries = &entry,
+                                                              .count = 1}}),
+                     HF_OK);
+    arena_init(&arena, 8U << 20);
+    assert_int_equal(machine_recall_cancels(r->machine, &recall, (struct slice){0},
+                                            &arena, &cancels.tx, &error),
+                     HF_OK);
+    assert_int_equal(cancels.tx.count, LIMIT_BATCH);
+    assert_int_equal(apply(r, cancels), HF_OK);
+    arena_done(&arena);
+    assert_int_equal(recallable(r, (struct slice){0}), SHARED + 1 - LIMIT_BATCH);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
 
 int main(void)
@@ -594,6 +636,7 @@ int main(void)
         T(a_filtered_check_passes_each_message_of_its_publisher_once),
         T(a_committed_message_keeps_its_publisher),
         T(a_recall_reads_no_body),
+        T(a_recall_in_several_requests_leaves_no_copy),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
