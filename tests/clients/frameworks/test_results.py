@@ -17,9 +17,9 @@ from celery import chord, group
 from celery.app.task import Context
 from celery.exceptions import ChordError, TimeoutError, WorkerLostError
 from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
-from holdfast_client import Outgoing
-from holdfast_client.celery._reserve import RESERVE, count_send, room_for
-from holdfast_client.errors import AccessDenied
+from holdfast_client import Client, Outgoing
+from holdfast_client.celery._reserve import RESERVE, room_for, send_counted
+from holdfast_client.errors import AccessDenied, QueueFull
 from holdfast_client.records import ModifyKind, PauseMode
 from kombu.exceptions import EncodeError, OperationalError
 from support import PATIENCE, TIMING, local_cluster, node_metrics, until
@@ -321,9 +321,19 @@ def test_a_task_waits_unacked_when_the_reserve_is_used_up(app, programs, queue, 
 def test_a_task_that_sends_many_others_leaves_the_reserve_to_the_rest():
     request, granted = Context(), 0
     while granted < 100 and room_for(request, "", "other", 100_000, set()) == RESERVE:
-        count_send(request, 100_000)
+        send_counted(request, 100_000, lambda: None)
         granted += 1
     assert granted == 16
+
+
+def test_a_task_that_has_waited_in_vain_gets_the_reserve_again(client, prefix):
+    full, request = client.queue(f"{prefix}/full"), Context(holdfast_sent=(100, 1 << 30))
+    full.create(max_messages=1)
+    full.send("first")
+    assert room_for(request, "", "other", 1, set()) == {}
+    with Client(timeout=1) as impatient, pytest.raises(QueueFull):
+        send_counted(request, 1, lambda: impatient.queue(full.name).send("second"))
+    assert room_for(request, "", "other", 1, set()) == RESERVE
 
 
 @pytest.mark.slow

@@ -2,14 +2,16 @@
 
 Only acks make room in a cluster that a backlog has filled, and a task is acked only after its result and its successor
 are stored. So these writes ask for the reserve. A task that sends many others may be the cause of the backlog, and
-would leave no reserve for the rest. After its first sends, it therefore waits for room like any producer.
+would leave no reserve for the rest. After its first sends, it therefore waits for room like any producer. If such
+tasks occupied all slots, no room would come, so a task whose wait has timed out may use the reserve again.
 """
 
-from collections.abc import Set
+from collections.abc import Callable, Set
 from typing import Any
 
 from .._spec import Field
 from .._values import Fields
+from ..errors import DiskLow, QueueFull
 
 RESERVE: Fields = {Field.RESERVE: True}
 # A run of a task may use the reserve until it has reached both of these.
@@ -29,6 +31,12 @@ def room_for(request: Any, exchange: str, routing_key: str, size: int, worker_qu
     return fields
 
 
-def count_send(request: Any, size: int) -> None:
+def send_counted(request: Any, size: int, send: Callable[[], None]) -> None:
+    """Run a send of the task that has this `request`, and count it."""
+    try:
+        send()
+    except (DiskLow, QueueFull):
+        request.holdfast_sent = 0, 0
+        raise
     sends, sent_bytes = getattr(request, "holdfast_sent", (0, 0))
     request.holdfast_sent = sends + 1, sent_bytes + size

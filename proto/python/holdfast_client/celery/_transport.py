@@ -41,7 +41,7 @@ from ._feed import Feed, Wakeup
 from ._names import Broker, login, mask_login, shorten, without_login
 from ._options import client_options, forget_clients, shared_client, warn_of_ignored, warn_once
 from ._prefetch import Prefetch
-from ._reserve import RESERVE, count_send, room_for
+from ._reserve import RESERVE, room_for, send_counted
 from ._revoke import revoke, revoked_ids
 from ._waiting import retry_in_task, running_task
 
@@ -227,8 +227,8 @@ class Channel(virtual.Channel):
             except (DiskLow, QueueFull):
                 warn_once(f"while the cluster is full, this worker drops its messages for {exchange}")
         elif task and is_task:
-            store(room_for(task.request, exchange, routing_key, len(body), self.worker_queues))
-            count_send(task.request, len(body))
+            room = room_for(task.request, exchange, routing_key, len(body), self.worker_queues)
+            send_counted(task.request, len(body), partial(store, room))
         elif task and not exchange and routing_key == task.request.reply_to:  # a result of rpc://
             retry_in_task(partial(store, RESERVE))
         else:  # outside a task, a worker sends only the results and errbacks of tasks that it has lost or revoked
