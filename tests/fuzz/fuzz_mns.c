@@ -148,7 +148,8 @@ static void answer(const struct op_request *request, call_done_fn done, void *ct
         reply.publish = (struct op_publish_reply){&published, 1};
         break;
     case OP_SETTLE:
-        reply.settle = (struct op_settle_reply){settled, request->settle.count};
+        reply.settle = (struct op_settle_reply){.results = settled,
+                                                .count = request->settle.count};
         break;
     case OP_RECEIVE:
     case OP_PEEK:

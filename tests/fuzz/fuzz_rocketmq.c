@@ -178,7 +178,8 @@ static void fill(struct op_reply *reply)
         reply->publish = (struct op_publish_reply){world.published, RESULTS};
         break;
     case OP_SETTLE:
-        reply->settle = (struct op_settle_reply){world.settled, RESULTS};
+        reply->settle =
+            (struct op_settle_reply){.results = world.settled, .count = RESULTS};
         break;
     case OP_RECEIVE:
     case OP_GET:

@@ -158,7 +158,7 @@ static void fill(struct op_reply *reply, struct op_buffer *map,
         reply->send = (struct op_send_reply){sent, 10};
         break;
     case OP_SETTLE:
-        reply->settle = (struct op_settle_reply){settled, 10};
+        reply->settle = (struct op_settle_reply){.results = settled, .count = 10};
         break;
     case OP_RECEIVE:
     case OP_PEEK:

@@ -353,6 +353,30 @@ static void unsafe_call_ends_as_unknown(void **state)
     assert_int_equal(fake_seen(bed->b), 0);
 }
 
+/* The response says in `existed` whether the request asked for the reserve. */
+static enum act echo_reserve(struct fake *f, const struct op_request *request,
+                             struct op_reply *reply)
+{
+    const enum act act = answer_ok(f, request, reply);
+
+    if (request->op == OP_TOPIC_CREATE) {
+        reply->existed.existed = request->topic_create.reserve;
+    }
+    return act;
+}
+
+static void a_new_topic_uses_the_reserve_only_on_request(void **state)
+{
+    struct bed *bed = *state;
+    int reserve = -1;
+
+    fake_script(bed->a, echo_reserve);
+    assert_int_equal(hf_topic_create(bed->client, "t", &reserve, &bed->error), HF_OK);
+    assert_int_equal(reserve, 0);
+    assert_int_equal(hf_topic_create_with(bed->client, "t", 1, &reserve, &bed->error), HF_OK);
+    assert_int_equal(reserve, 1);
+}
+
 /* Two pages of a key: 256 and then 3; a fire is refused. */
 static enum act answer_changes(struct fake *f, const struct op_request *request,
                                struct op_reply *reply)
@@ -1591,6 +1615,7 @@ int main(void)
         T(refused_tx_names_its_item),
         T(lost_heartbeat_is_the_same_attempt),
         T(unsafe_call_ends_as_unknown),
+        T(a_new_topic_uses_the_reserve_only_on_request),
         T(unnumbered_send_ends_as_unknown),
         T(change_by_key_goes_through_all_pages),
         cmocka_unit_test(refused_repeat_of_a_change_is_unknown),
