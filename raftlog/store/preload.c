@@ -17,7 +17,8 @@
 #define RECORDS_PER_LEAF 24U
 /* If a leaf has no more records and fragments than this, a few deletes may leave it so empty that
  * LMDB merges it with its neighbour. */
-#define FEW_RECORDS 16U
+#define FEW_RECORDS    16U
+#define CHECKED_LEAVES 61U
 
 struct preload {
     pthread_mutex_t lock; /* The worker holds it while it uses the store. */
@@ -30,6 +31,8 @@ struct preload {
 
 /* What the worker uses while it runs. */
 struct reader {
+    /* The neighbours that were looked up in the page cache last, each at its page number's remainder. */
+    uint64_t checked[CHECKED_LEAVES];
     struct store_view *view;
     struct page_tree trees[STORE_TABLES];
     bool is_open[STORE_TABLES];
@@ -130,15 +133,24 @@ static bool has_fragment(const struct preload_range *range, const struct leaf_cu
            fragment_is_key(range->tree, record->key);
 }
 
+/* Consecutive messages have the same neighbours, and each lookup costs a system call. */
+static void add_neighbour(struct reader *r, uint64_t leaf)
+{
+    if (r->checked[leaf % CHECKED_LEAVES] != leaf) {
+        r->checked[leaf % CHECKED_LEAVES] = leaf;
+        page_set_add_if_missing(&r->pages, &r->file, leaf);
+    }
+}
+
 /* Merges that are not committed yet can change which of the two LMDB takes. One that is cached is
  * left out, because a request for it could also read the deleted values in between again. */
 static void add_neighbours(struct reader *r, struct leaf_cursor c)
 {
     if (leaf_neighbour(&c) != 0) {
-        page_set_add_if_missing(&r->pages, &r->file, leaf_neighbour(&c));
+        add_neighbour(r, leaf_neighbour(&c));
     }
     if (leaf_next(&c)) {
-        page_set_add_if_missing(&r->pages, &r->file, c.leaf);
+        add_neighbour(r, c.leaf);
     }
 }
 
