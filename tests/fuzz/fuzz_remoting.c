@@ -130,9 +130,11 @@ static void run(const uint8_t *data, size_t size, size_t arena_bytes)
     static struct rocketmq door = {
         .config = {.key_secret = "secret", .delay_levels = {1, {1000}}}, .level = 6};
     unsigned asked = 0, answered = 0;
-    struct remoting server = {
-        .config = {&listener, &door, NULL, on_answered, &answered},
-        .paused_until_ms = INT64_MAX};
+    struct remoting server = {.config = {.listener = &listener,
+                                         .door = &door,
+                                         .answered = on_answered,
+                                         .ctx = &answered},
+                              .paused_until_ms = INT64_MAX};
     struct remoting_connection c = {.server = &server, .local.text = "127.0.0.1:9876"};
     struct frame_sizes sizes;
 
