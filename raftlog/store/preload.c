@@ -7,6 +7,7 @@
 #include "raftlog/store/store_inside.h"
 
 #include <pthread.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -17,27 +18,47 @@
 #define RECORDS_PER_LEAF 24U
 /* If a leaf has no more records and fragments than this, a few deletes may leave it so empty that
  * LMDB merges it with its neighbour. */
-#define FEW_RECORDS    16U
-#define CHECKED_LEAVES 61U
+#define FEW_RECORDS 16U
+/* Messages with consecutive ids are usually filed together, so their leaves and their large values
+ * alternate in the file. Reading the leaves alone, or evicting the values alone, would take a system
+ * call for every few pages. So the pages between two such leaves are read with them, and those between
+ * two such values are evicted with them, if there are no more than this many. */
+#define PAGES_BETWEEN_LEAVES 16U
+#define PAGES_BETWEEN_VALUES 2U
+
+/* A range as a preload keeps it. Its keys follow it in the buffer. */
+struct listed_range {
+    struct preload_range range;
+    /* For the record of one message: the preload also reads the previous id, or the next one. */
+    bool has_previous;
+    bool has_next;
+};
+
+struct freed_value {
+    struct slice value;
+    uint64_t message_id; /* 0 in other tables than that of messages. */
+};
 
 struct preload {
     pthread_mutex_t lock; /* The worker holds it while it uses the store. */
     struct store *store;  /* NULL after preloads_detach. */
     struct preload *next;
     uint64_t since_id;       /* Its view is not older than this transaction. */
-    struct op_buffer ranges; /* Each is a struct preload_range, followed by its keys. */
-    struct op_buffer freed;  /* Slices of deleted values, whose pages are dropped. */
+    struct op_buffer ranges; /* Of struct listed_range. */
+    struct op_buffer freed;  /* Of struct freed_value, whose pages are dropped. */
+    /* The message that was added last, or 0, and the offset of its range in `ranges`. */
+    uint64_t last_message_id;
+    size_t last_message_at;
 };
 
 /* What the worker uses while it runs. */
 struct reader {
-    /* The neighbours that were looked up in the page cache last, each at its page number's remainder. */
-    uint64_t checked[CHECKED_LEAVES];
     struct store_view *view;
     struct page_tree trees[STORE_TABLES];
     bool is_open[STORE_TABLES];
     struct page_file file;
     struct page_set pages;
+    uint64_t message_leaf; /* The leaf of messages that was collected last. */
 };
 
 static bool may_be_in_runs(const struct preload_range *range)
@@ -61,10 +82,25 @@ bool preload_is_useful(struct store *s, const struct preload_range *range)
                 PREFIX_VACANT);
 }
 
-void preloads_note_freed(struct store *s, struct slice value)
+/* The id of the message to which a record belongs, or 0 if it is in another table. */
+static uint64_t message_id_of(enum store_tree tree, struct slice key)
 {
-    if (s->freed.len < FREED_VALUES_MAX * sizeof value) {
-        op_buffer_append(&s->freed, &value, sizeof value);
+    return tree == TREE_MSG && key.len >= MESSAGE_KEY_BYTES ? bytes_get_u64(key.data)
+                                                            : 0;
+}
+
+static bool are_consecutive(uint64_t id, uint64_t next_id)
+{
+    return id != 0 && next_id == id + 1;
+}
+
+void preloads_note_freed(struct store *s, enum store_tree tree, struct slice key,
+                         struct slice value)
+{
+    const struct freed_value freed = {value, message_id_of(tree, key)};
+
+    if (s->freed.len < FREED_VALUES_MAX * sizeof freed) {
+        op_buffer_append(&s->freed, &freed, sizeof freed);
     }
 }
 
@@ -87,20 +123,33 @@ struct preload *preload_new(struct store *s)
 bool preload_add(struct preload *p, const struct preload_range *range)
 {
     const size_t before = p->ranges.len;
+    const uint64_t id =
+        range->records == 1 ? message_id_of(range->tree, range->from) : 0;
+    const struct listed_range listed = {
+        .range = *range, .has_previous = are_consecutive(p->last_message_id, id)};
 
     CHECK(range->prefix_bytes <= range->from.len);
     if (before >= RANGES_BYTES_MAX) {
         return false;
     }
-    op_buffer_append(&p->ranges, range, sizeof *range);
+    op_buffer_append(&p->ranges, &listed, sizeof listed);
     op_buffer_append(&p->ranges, range->from.data, range->from.len);
     if (range->until.len > 0) {
         op_buffer_append(&p->ranges, range->until.data, range->until.len);
     }
     if (p->ranges.failed) {
         p->ranges.len = before;
+        return false;
     }
-    return !p->ranges.failed;
+    if (listed.has_previous) {
+        p->ranges.data[p->last_message_at + offsetof(struct listed_range, has_next)] =
+            true;
+    }
+    if (id != 0) {
+        p->last_message_id = id;
+        p->last_message_at = before;
+    }
+    return true;
 }
 
 static bool is_within(const struct preload_range *range, struct slice key)
@@ -133,24 +182,15 @@ static bool has_fragment(const struct preload_range *range, const struct leaf_cu
            fragment_is_key(range->tree, record->key);
 }
 
-/* Consecutive messages have the same neighbours, and each lookup costs a system call. */
-static void add_neighbour(struct reader *r, uint64_t leaf)
-{
-    if (r->checked[leaf % CHECKED_LEAVES] != leaf) {
-        r->checked[leaf % CHECKED_LEAVES] = leaf;
-        page_set_add_if_missing(&r->pages, &r->file, leaf);
-    }
-}
-
 /* Merges that are not committed yet can change which of the two LMDB takes. One that is cached is
  * left out, because a request for it could also read the deleted values in between again. */
 static void add_neighbours(struct reader *r, struct leaf_cursor c)
 {
     if (leaf_neighbour(&c) != 0) {
-        add_neighbour(r, leaf_neighbour(&c));
+        page_set_add_if_missing(&r->pages, &r->file, leaf_neighbour(&c));
     }
     if (leaf_next(&c)) {
-        add_neighbour(r, c.leaf);
+        page_set_add_if_missing(&r->pages, &r->file, c.leaf);
     }
 }
 
@@ -178,6 +218,26 @@ static void add_near_leaves(struct reader *r, const struct preload_range *range,
     }
 }
 
+/* Add the pages from `first` up to, but without, `end`, unless they are more than `limit`. */
+static void add_gap(struct page_set *pages, const struct page_file *file,
+                    uint64_t first, uint64_t end, uint32_t limit)
+{
+    if (first < end && end - first <= limit) {
+        page_set_add(pages, file, first, (uint32_t)(end - first));
+    }
+}
+
+static void add_leaf(struct reader *r, const struct listed_range *listed, uint64_t leaf)
+{
+    if (listed->has_previous) {
+        add_gap(&r->pages, &r->file, r->message_leaf + 1, leaf, PAGES_BETWEEN_LEAVES);
+    }
+    if (listed->range.tree == TREE_MSG) {
+        r->message_leaf = leaf;
+    }
+    page_set_add(&r->pages, &r->file, leaf, 1);
+}
+
 static bool open_table(struct reader *r, unsigned table)
 {
     if (!r->is_open[table] && filed_page_tree(r->view, table, &r->trees[table])) {
@@ -189,8 +249,9 @@ static bool open_table(struct reader *r, unsigned table)
 
 /* Collect the leaves that one table has of a range, or the values in them. */
 static void collect_table(struct reader *r, unsigned table,
-                          const struct preload_range *range, bool values)
+                          const struct listed_range *listed, bool values)
 {
+    const struct preload_range *range = &listed->range;
     /* The search for a message may end in the leaf before its first fragment. */
     const uint32_t record_leaves = table == TREE_MSG ? 1 + FRAGMENTS_MAX : 1;
     uint32_t leaves =
@@ -204,41 +265,46 @@ static void collect_table(struct reader *r, unsigned table,
         page_set_add(&r->pages, &r->file, leaf_neighbour(&c), 1);
     }
     do {
-        if (values && range->records == 1) {
+        /* The leaves around a message are read anyway if both of its neighbours are. */
+        if (values && range->records == 1 &&
+            !(listed->has_previous && listed->has_next)) {
             add_near_leaves(r, range, c);
         }
         if (values) {
             add_values(r, range, &c);
         } else {
-            page_set_add(&r->pages, &r->file, c.leaf, 1);
+            add_leaf(r, listed, c.leaf);
         }
     } while (--leaves > 0 && leaf_next(&c) && is_within(range, c.low));
 }
 
-static void collect(struct reader *r, const struct preload_range *range, bool values)
+static void collect(struct reader *r, const struct listed_range *listed, bool values)
 {
+    const struct preload_range *range = &listed->range;
+
     if ((values && range->depth == PRELOAD_KEYS) || !open_table(r, range->tree)) {
         return;
     }
-    collect_table(r, range->tree, range, values);
+    collect_table(r, range->tree, listed, values);
     for (unsigned run = 0; may_be_in_runs(range) && run < RUNS_MAX &&
                            open_table(r, run_table(range->tree, run));
          run++) {
-        collect_table(r, run_table(range->tree, run), range, values);
+        collect_table(r, run_table(range->tree, run), listed, values);
     }
 }
 
 static void request_ranges(struct reader *r, const struct op_buffer *ranges,
                            bool values)
 {
-    struct preload_range range;
+    struct listed_range listed;
+    struct preload_range *range = &listed.range;
 
     for (size_t at = 0; at < ranges->len;
-         at += sizeof range + range.from.len + range.until.len) {
-        memcpy(&range, ranges->data + at, sizeof range);
-        range.from.data = ranges->data + at + sizeof range;
-        range.until.data = range.from.data + range.from.len;
-        collect(r, &range, values);
+         at += sizeof listed + range->from.len + range->until.len) {
+        memcpy(&listed, ranges->data + at, sizeof listed);
+        range->from.data = ranges->data + at + sizeof listed;
+        range->until.data = range->from.data + range->from.len;
+        collect(r, &listed, values);
     }
     page_set_request(&r->pages, &r->file);
 }
@@ -252,17 +318,25 @@ static void wait_for_pages(struct reader *r)
 static void evict_freed(const struct page_file *file, const struct op_buffer *freed)
 {
     struct page_set pages = {.pages = 0};
-    struct slice value;
+    struct freed_value one;
+    uint64_t previous_id = 0;
+    uint64_t end = 0;
 
-    for (size_t at = 0; at < freed->len; at += sizeof value) {
+    for (size_t at = 0; at < freed->len; at += sizeof one) {
         uintptr_t offset;
+        uint64_t first;
 
-        memcpy(&value, freed->data + at, sizeof value);
+        memcpy(&one, freed->data + at, sizeof one);
         /* page_set_add ignores an offset that is outside the file. */
-        offset = (uintptr_t)value.data - (uintptr_t)file->map;
-        page_set_add(&pages, file, offset / STORE_PAGE,
-                     (uint32_t)((offset % STORE_PAGE + value.len + STORE_PAGE - 1) /
-                                STORE_PAGE));
+        offset = (uintptr_t)one.value.data - (uintptr_t)file->map;
+        first = offset / STORE_PAGE;
+        /* LMDB has copied the leaves of the deleted messages, so their old pages are free too. */
+        if (are_consecutive(previous_id, one.message_id)) {
+            add_gap(&pages, file, end, first, PAGES_BETWEEN_VALUES);
+        }
+        end = first + howmany(offset % STORE_PAGE + one.value.len, STORE_PAGE);
+        page_set_add(&pages, file, first, (uint32_t)(end - first));
+        previous_id = one.message_id;
     }
     page_set_evict(&pages, file);
     page_set_done(&pages);

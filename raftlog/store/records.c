@@ -177,7 +177,7 @@ void records_drop(struct store *s, enum store_tree tree, struct slice key,
                   struct slice value)
 {
     if (value_has_pages(value)) {
-        preloads_note_freed(s, value);
+        preloads_note_freed(s, tree, key, value);
     } else if (tree == TREE_MSG) {
         repack_note_removal(s, key, value);
     }

@@ -192,7 +192,8 @@ void records_file_batch(struct store *s, enum store_tree tree);
 void repack_note_removal(struct store *s, struct slice key, struct slice value);
 
 /* preload.c: a large value is deleted, so the next preload may drop its pages from the cache. */
-void preloads_note_freed(struct store *s, struct slice value);
+void preloads_note_freed(struct store *s, enum store_tree tree, struct slice key,
+                         struct slice value);
 /* preload.c: the lower of `id` and the oldest transaction that a preload may be reading. */
 uint64_t preloads_oldest(const struct store *s, uint64_t id);
 /* preload.c: wait for the preloads that are running. None uses the store afterwards. */
