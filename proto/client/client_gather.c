@@ -112,27 +112,41 @@ static void on_batch(struct client_call *batch, const struct hf_error *error,
     }
 }
 
-/* Its request borrows the bytes of the members. NULL: no memory. */
-static struct client_call *batch_new(const struct client_call *first, uint32_t count)
+/* Create a batch with the request and the deadline of `first`, and room for its entries. The entries
+ * will borrow the bytes of the members. Returns NULL if memory is short. */
+static struct client_call *batch_new(const struct client_call *first, uint32_t count,
+                                     size_t entry_bytes)
 {
-    struct client_call *batch = client_call_new(OP_SEND);
-    struct op_send_entry *entries = calloc(count, sizeof *entries);
-    const struct client_call *call = first;
+    struct client_call *batch = client_call_new(first->request.op);
+    void *entries = calloc(count, entry_bytes);
 
     if (batch == NULL || entries == NULL) {
         free(entries);
         free(batch);
         return NULL;
     }
+    batch->array = entries;
+    batch->request = first->request;
+    batch->began_ms = first->began_ms;
+    batch->deadline_ms = first->deadline_ms;
+    return batch;
+}
+
+static struct client_call *sends_new(const struct client_call *first, uint32_t count)
+{
+    struct op_send_entry *entries;
+    struct client_call *batch = batch_new(first, count, sizeof *entries);
+    const struct client_call *call = first;
+
+    if (batch == NULL) {
+        return NULL;
+    }
+    entries = batch->array;
     for (uint32_t i = 0; i < count; i++, call = call->next) {
         entries[i] = call->request.send.entries[0];
     }
-    batch->array = entries;
-    batch->request = first->request;
     batch->request.send.entries = entries;
     batch->request.send.count = count;
-    batch->began_ms = first->began_ms;
-    batch->deadline_ms = first->deadline_ms;
     batch->numbered = batch->whole = true;
     batch->done = on_batch;
     return batch;
@@ -159,29 +173,24 @@ static void on_acks(struct client_call *batch, const struct hf_error *error,
     }
 }
 
-/* As batch_new, for acks. The batch takes over the offers of its members. */
+/* The batch takes over the credit that its members offer to their subscription. */
 static struct client_call *acks_new(const struct client_call *first, uint32_t count)
 {
-    struct client_call *batch = client_call_new(OP_SETTLE);
-    struct op_settle_entry *entries = calloc(count, sizeof *entries);
+    struct op_settle_entry *entries;
+    struct client_call *batch = batch_new(first, count, sizeof *entries);
     const struct client_call *call = first;
 
-    if (batch == NULL || entries == NULL) {
-        free(entries);
-        free(batch);
+    if (batch == NULL) {
         return NULL;
     }
+    entries = batch->array;
     for (uint32_t i = 0; i < count; i++, call = call->next) {
         entries[i] = call->request.settle.entries[0];
     }
-    batch->array = entries;
-    batch->request = first->request;
     batch->request.settle.entries = entries;
     batch->request.settle.count = count;
     batch->request.settle.credit = count;
     batch->offered_to = first->offered_to;
-    batch->began_ms = first->began_ms;
-    batch->deadline_ms = first->deadline_ms;
     batch->done = on_acks;
     return batch;
 }
@@ -195,7 +204,7 @@ struct client_call *client_gather(struct hf_client *c, struct client_call *first
         return first;
     }
     batch = first->request.op == OP_SETTLE ? acks_new(first, count)
-                                           : batch_new(first, count);
+                                           : sends_new(first, count);
     if (batch == NULL) {
         return first;
     }
