@@ -86,6 +86,8 @@ struct record {
     const struct field *fields;
     uint32_t count; /* at most 32 */
     uint32_t bytes; /* sizeof the struct */
+    /* Bit i is set if fields[i] is required or has a default, so that its absence needs handling. */
+    uint64_t required_or_default;
 };
 
 /* The record of the request or of the reply's answer; NULL when `op` is no operation.

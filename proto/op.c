@@ -961,12 +961,10 @@ static const struct field *record_find(const struct record *record, uint64_t num
 static int decode_missing(struct decode *d, const struct record *record, uint64_t seen,
                           uint8_t *base)
 {
-    for (uint32_t i = 0; i < record->count; i++) {
-        const struct field *f = &record->fields[i];
+    for (uint64_t missing = record->required_or_default & ~seen; missing != 0;
+         missing &= missing - 1) {
+        const struct field *f = &record->fields[__builtin_ctzll(missing)];
 
-        if ((seen >> i & 1u) != 0) {
-            continue;
-        }
         if ((f->flags & FIELD_REQUIRED) != 0) {
             return refuse(d, HF_E_INVALID_ARGUMENT, field_name(f->number),
                           "is missing: this operation requires it");

@@ -83,9 +83,9 @@ static const struct enumeration attempt_outcome_names = {"attempt_outcome",
 static const struct enumeration bundle_state_names = {"bundle_state",
                                                       "|open|closed|finished|cancelled|abandoned"};
 
-#define RECORD(s) \
+#define RECORD(s, mask) \
     {.name = #s, .fields = s##_fields, .count = sizeof s##_fields / sizeof s##_fields[0], \
-     .bytes = sizeof(struct s)}
+     .bytes = sizeof(struct s), .required_or_default = mask}
 
 static const struct field op_error_fields[] = {
     {.number = FIELD_MESSAGE, .kind = KIND_TEXT,
@@ -131,7 +131,7 @@ static const struct field op_error_fields[] = {
      .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
-static const struct record op_error_record = RECORD(op_error);
+static const struct record op_error_record = RECORD(op_error, 0x0U);
 
 static const struct field op_hello_fields[] = {
     {.number = FIELD_VERSION_LOW, .kind = KIND_U32, .flags = FIELD_REQUIRED,
@@ -458,7 +458,7 @@ static const struct field op_send_entry_fields[] = {
      .meaning = "the queue of that bundle, on which the sender needs `send`; absent = the message's own queue"},
 };
 
-static const struct record op_send_entry_record = RECORD(op_send_entry);
+static const struct record op_send_entry_record = RECORD(op_send_entry, 0x1U);
 
 static const struct field op_send_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -587,7 +587,7 @@ static const struct field op_settle_entry_fields[] = {
      .meaning = "a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. Ignored below cluster level 7"},
 };
 
-static const struct record op_settle_entry_record = RECORD(op_settle_entry);
+static const struct record op_settle_entry_record = RECORD(op_settle_entry, 0x1U);
 
 static const struct field op_settle_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -796,7 +796,7 @@ static const struct field op_cancel_fields[] = {
      .meaning = "fail with VersionMismatch unless the message has this version"},
 };
 
-static const struct record op_cancel_record = RECORD(op_cancel);
+static const struct record op_cancel_record = RECORD(op_cancel, 0x0U);
 
 static const struct field op_tx_item_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -819,7 +819,7 @@ static const struct field op_tx_item_fields[] = {
      .meaning = "kind 8: the messages to cancel"},
 };
 
-static const struct record op_tx_item_record = RECORD(op_tx_item);
+static const struct record op_tx_item_record = RECORD(op_tx_item, 0x3U);
 
 static const struct field op_tx_fields[] = {
     {.number = FIELD_ITEMS, .kind = KIND_RECORDS,
@@ -1596,7 +1596,7 @@ static const struct field op_push_report_entry_fields[] = {
      .meaning = "with `reason`: the gateway may deliver the target, but cannot connect to its endpoint"},
 };
 
-static const struct record op_push_report_entry_record = RECORD(op_push_report_entry);
+static const struct record op_push_report_entry_record = RECORD(op_push_report_entry, 0x3U);
 
 static const struct field op_push_report_fields[] = {
     {.number = FIELD_GATEWAY, .kind = KIND_TEXT, .flags = FIELD_REQUIRED | FIELD_CUT,
@@ -1831,7 +1831,7 @@ static const struct field op_failed_entry_fields[] = {
      .high = INT64_MAX, .meaning = "id of the message"},
 };
 
-static const struct record op_failed_entry_record = RECORD(op_failed_entry);
+static const struct record op_failed_entry_record = RECORD(op_failed_entry, 0x1U);
 
 static const struct field op_failed_retry_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -2242,7 +2242,7 @@ static const struct field op_member_fields[] = {
      .meaning = "of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it requires client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave it with a certificate that cannot be used"},
 };
 
-static const struct record op_member_record = RECORD(op_member);
+static const struct record op_member_record = RECORD(op_member, 0x0U);
 
 static const struct field op_node_sample_fields[] = {
     {.number = FIELD_CLUSTER_MS, .kind = KIND_I64,
@@ -2315,7 +2315,7 @@ static const struct field op_node_sample_fields[] = {
      .meaning = "resident bytes of mapped files: the store and the program"},
 };
 
-static const struct record op_node_sample_record = RECORD(op_node_sample);
+static const struct record op_node_sample_record = RECORD(op_node_sample, 0x0U);
 
 static const struct field op_node_status_reply_fields[] = {
     {.number = FIELD_NODE, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
@@ -2476,7 +2476,7 @@ static const struct field op_connection_use_fields[] = {
      .meaning = "the queue has `single_active_consumer`, and this connection was the last active consumer"},
 };
 
-static const struct record op_connection_use_record = RECORD(op_connection_use);
+static const struct record op_connection_use_record = RECORD(op_connection_use, 0x0U);
 
 static const struct field op_connection_info_fields[] = {
     {.number = FIELD_CONNECTION, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
@@ -2516,7 +2516,7 @@ static const struct field op_connection_info_fields[] = {
      .meaning = "bytes written to it"},
 };
 
-static const struct record op_connection_info_record = RECORD(op_connection_info);
+static const struct record op_connection_info_record = RECORD(op_connection_info, 0x0U);
 
 static const struct field op_connection_list_reply_fields[] = {
     {.number = FIELD_CONNECTIONS, .kind = KIND_RECORDS,
@@ -2667,7 +2667,7 @@ static const struct field op_queue_info_fields[] = {
      .meaning = "number of its [bundles](bundles.md) that are open or closed"},
 };
 
-static const struct record op_queue_info_record = RECORD(op_queue_info);
+static const struct record op_queue_info_record = RECORD(op_queue_info, 0x0U);
 
 static const struct field op_queue_list_reply_fields[] = {
     {.number = FIELD_QUEUE_INFOS, .kind = KIND_RECORDS,
@@ -2743,7 +2743,7 @@ static const struct field op_sample_fields[] = {
      .meaning = "the sum of their run times, in ms from the delivery to its end"},
 };
 
-static const struct record op_sample_record = RECORD(op_sample);
+static const struct record op_sample_record = RECORD(op_sample, 0x0U);
 
 static const struct field op_queue_history_reply_fields[] = {
     {.number = FIELD_SAMPLES, .kind = KIND_RECORDS,
@@ -2770,7 +2770,7 @@ static const struct field op_priority_count_fields[] = {
      .meaning = "how many of them have been delivered before"},
 };
 
-static const struct record op_priority_count_record = RECORD(op_priority_count);
+static const struct record op_priority_count_record = RECORD(op_priority_count, 0x0U);
 
 static const struct field op_queue_contents_reply_fields[] = {
     {.number = FIELD_PRIORITIES, .kind = KIND_RECORDS,
@@ -2859,7 +2859,7 @@ static const struct field op_send_result_fields[] = {
      .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
-static const struct record op_send_result_record = RECORD(op_send_result);
+static const struct record op_send_result_record = RECORD(op_send_result, 0x0U);
 
 static const struct field op_send_reply_fields[] = {
     {.number = FIELD_RESULTS, .kind = KIND_RECORDS,
@@ -2893,7 +2893,7 @@ static const struct field op_dead_letter_fields[] = {
      .high = INT64_MAX, .meaning = "Unix ms of the move"},
 };
 
-static const struct record op_dead_letter_record = RECORD(op_dead_letter);
+static const struct record op_dead_letter_record = RECORD(op_dead_letter, 0x0U);
 
 static const struct field op_message_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -3005,7 +3005,7 @@ static const struct field op_message_fields[] = {
      .meaning = "the queue of that bundle"},
 };
 
-static const struct record op_message_record = RECORD(op_message);
+static const struct record op_message_record = RECORD(op_message, 0x0U);
 
 static const struct field op_receive_reply_fields[] = {
     {.number = FIELD_MESSAGES, .kind = KIND_RECORDS,
@@ -3095,7 +3095,7 @@ static const struct field op_settle_result_fields[] = {
      .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
-static const struct record op_settle_result_record = RECORD(op_settle_result);
+static const struct record op_settle_result_record = RECORD(op_settle_result, 0x0U);
 
 static const struct field op_settle_reply_fields[] = {
     {.number = FIELD_RESULTS, .kind = KIND_RECORDS,
@@ -3156,7 +3156,7 @@ static const struct field op_bucket_fields[] = {
      .meaning = "messages due in the interval"},
 };
 
-static const struct record op_bucket_record = RECORD(op_bucket);
+static const struct record op_bucket_record = RECORD(op_bucket, 0x0U);
 
 static const struct field op_schedule_count_reply_fields[] = {
     {.number = FIELD_TOTAL, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
@@ -3216,7 +3216,7 @@ static const struct field op_tx_result_fields[] = {
      .meaning = "cancel by key: number of its messages that were left"},
 };
 
-static const struct record op_tx_result_record = RECORD(op_tx_result);
+static const struct record op_tx_result_record = RECORD(op_tx_result, 0x0U);
 
 static const struct field op_tx_reply_fields[] = {
     {.number = FIELD_RESULTS, .kind = KIND_RECORDS,
@@ -3241,7 +3241,7 @@ static const struct field op_lost_fields[] = {
      .meaning = "the [reason](#why-a-message-is-gone) if the message is gone, such as `cancelled`"},
 };
 
-static const struct record op_lost_record = RECORD(op_lost);
+static const struct record op_lost_record = RECORD(op_lost, 0x0U);
 
 static const struct field op_heartbeat_reply_fields[] = {
     {.number = FIELD_EXTENDED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
@@ -3326,7 +3326,7 @@ static const struct field op_publish_result_fields[] = {
      .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
-static const struct record op_publish_result_record = RECORD(op_publish_result);
+static const struct record op_publish_result_record = RECORD(op_publish_result, 0x0U);
 
 static const struct field op_publish_reply_fields[] = {
     {.number = FIELD_RESULTS, .kind = KIND_RECORDS,
@@ -3342,7 +3342,7 @@ static const struct field op_cancelled_job_fields[] = {
      .meaning = "[id](#message-ids) of the message"},
 };
 
-static const struct record op_cancelled_job_record = RECORD(op_cancelled_job);
+static const struct record op_cancelled_job_record = RECORD(op_cancelled_job, 0x0U);
 
 static const struct field op_subscribe_reply_fields[] = {
     {.number = FIELD_MESSAGES, .kind = KIND_RECORDS,
@@ -3452,7 +3452,7 @@ static const struct field op_subscription_fields[] = {
      .meaning = "the number of messages that it has missed for that reason"},
 };
 
-static const struct record op_subscription_record = RECORD(op_subscription);
+static const struct record op_subscription_record = RECORD(op_subscription, 0x0U);
 
 static const struct field op_topic_info_fields[] = {
     {.number = FIELD_NAME, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -3517,7 +3517,7 @@ static const struct field op_topic_info_fields[] = {
      .high = LIMIT_FRAME_BYTES, .meaning = "the reason that was given to FREEZE"},
 };
 
-static const struct record op_topic_info_record = RECORD(op_topic_info);
+static const struct record op_topic_info_record = RECORD(op_topic_info, 0x0U);
 
 static const struct field op_topic_list_reply_fields[] = {
     {.number = FIELD_TOPICS, .kind = KIND_RECORDS,
@@ -3577,7 +3577,7 @@ static const struct field op_redrive_info_fields[] = {
      .meaning = "why the last message was not moved, or why the redrive failed"},
 };
 
-static const struct record op_redrive_info_record = RECORD(op_redrive_info);
+static const struct record op_redrive_info_record = RECORD(op_redrive_info, 0x0U);
 
 static const struct field op_redrive_list_reply_fields[] = {
     {.number = FIELD_REDRIVES, .kind = KIND_RECORDS,
@@ -3640,7 +3640,7 @@ static const struct field op_recur_info_fields[] = {
      .meaning = "Unix ms of the next firing; 0 or absent = the rule has ended"},
 };
 
-static const struct record op_recur_info_record = RECORD(op_recur_info);
+static const struct record op_recur_info_record = RECORD(op_recur_info, 0x0U);
 
 static const struct field op_recur_list_reply_fields[] = {
     {.number = FIELD_RECURS, .kind = KIND_RECORDS,
@@ -3692,7 +3692,7 @@ static const struct field op_policy_info_fields[] = {
      .meaning = "with a budget: the queues and topics that count towards `limit`"},
 };
 
-static const struct record op_policy_info_record = RECORD(op_policy_info);
+static const struct record op_policy_info_record = RECORD(op_policy_info, 0x0U);
 
 static const struct field op_policy_list_reply_fields[] = {
     {.number = FIELD_POLICIES, .kind = KIND_RECORDS,
@@ -3720,7 +3720,7 @@ static const struct field op_user_info_fields[] = {
      .meaning = "the connection limit set by USER_LIMIT; 0 = the node's default"},
 };
 
-static const struct record op_user_info_record = RECORD(op_user_info);
+static const struct record op_user_info_record = RECORD(op_user_info, 0x0U);
 
 static const struct field op_user_list_reply_fields[] = {
     {.number = FIELD_USERS, .kind = KIND_RECORDS,
@@ -3745,7 +3745,7 @@ static const struct field op_token_info_fields[] = {
      .meaning = "Unix ms when the token expires; 0 or absent = never"},
 };
 
-static const struct record op_token_info_record = RECORD(op_token_info);
+static const struct record op_token_info_record = RECORD(op_token_info, 0x0U);
 
 static const struct field op_token_list_reply_fields[] = {
     {.number = FIELD_TOKENS, .kind = KIND_RECORDS,
@@ -3767,7 +3767,7 @@ static const struct field op_grant_info_fields[] = {
      .meaning = "sum of the permissions"},
 };
 
-static const struct record op_grant_info_record = RECORD(op_grant_info);
+static const struct record op_grant_info_record = RECORD(op_grant_info, 0x0U);
 
 static const struct field op_grant_list_reply_fields[] = {
     {.number = FIELD_GRANTS, .kind = KIND_RECORDS,
@@ -3795,7 +3795,7 @@ static const struct field op_dependent_fields[] = {
      .meaning = "number of the redrive"},
 };
 
-static const struct record op_dependent_record = RECORD(op_dependent);
+static const struct record op_dependent_record = RECORD(op_dependent, 0x0U);
 
 static const struct field op_grant_dependents_reply_fields[] = {
     {.number = FIELD_DEPENDENTS, .kind = KIND_RECORDS,
@@ -3849,7 +3849,7 @@ static const struct field op_push_gateway_fields[] = {
      .meaning = "the signing secret, if a development gateway reported it and the cluster has no authentication"},
 };
 
-static const struct record op_push_gateway_record = RECORD(op_push_gateway);
+static const struct record op_push_gateway_record = RECORD(op_push_gateway, 0x0U);
 
 static const struct field op_push_target_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -3918,7 +3918,7 @@ static const struct field op_push_target_fields[] = {
      .meaning = "only if the request has `queue`: the gateways that report to the leader"},
 };
 
-static const struct record op_push_target_record = RECORD(op_push_target);
+static const struct record op_push_target_record = RECORD(op_push_target, 0x0U);
 
 static const struct field op_push_list_reply_fields[] = {
     {.number = FIELD_TARGETS, .kind = KIND_RECORDS,
@@ -4021,7 +4021,7 @@ static const struct field op_error_count_fields[] = {
      .meaning = "Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last delivery"},
 };
 
-static const struct record op_error_count_record = RECORD(op_error_count);
+static const struct record op_error_count_record = RECORD(op_error_count, 0x0U);
 
 static const struct field op_failed_list_reply_fields[] = {
     {.number = FIELD_MESSAGES, .kind = KIND_RECORDS,
@@ -4097,7 +4097,7 @@ static const struct field op_frozen_info_fields[] = {
      .meaning = "of a feature: a sentence that says what does not happen while it is frozen"},
 };
 
-static const struct record op_frozen_info_record = RECORD(op_frozen_info);
+static const struct record op_frozen_info_record = RECORD(op_frozen_info, 0x0U);
 
 static const struct field op_frozen_list_reply_fields[] = {
     {.number = FIELD_FROZEN, .kind = KIND_RECORDS,
@@ -4161,7 +4161,7 @@ static const struct field op_job_attempt_fields[] = {
      .meaning = "the error that it reported, without its middle if it is longer than 512 bytes"},
 };
 
-static const struct record op_job_attempt_record = RECORD(op_job_attempt);
+static const struct record op_job_attempt_record = RECORD(op_job_attempt, 0x0U);
 
 static const struct field op_job_fields[] = {
     {.number = FIELD_ID, .kind = KIND_ID, .offset = offsetof(struct op_job, id),
@@ -4220,7 +4220,7 @@ static const struct field op_job_fields[] = {
      .meaning = "what the ack of a job that is done has carried; absent if there is none"},
 };
 
-static const struct record op_job_record = RECORD(op_job);
+static const struct record op_job_record = RECORD(op_job, 0x0U);
 
 static const struct field op_job_reply_fields[] = {
     {.number = FIELD_JOB, .kind = KIND_RECORD, .flags = FIELD_IN_JSON,
@@ -4284,7 +4284,7 @@ static const struct field op_bundle_info_fields[] = {
      .meaning = "[id](#message-ids) of the final job, once that was sent"},
 };
 
-static const struct record op_bundle_info_record = RECORD(op_bundle_info);
+static const struct record op_bundle_info_record = RECORD(op_bundle_info, 0x0U);
 
 static const struct field op_bundle_part_fields[] = {
     {.number = FIELD_ID, .kind = KIND_ID, .flags = FIELD_IN_JSON,
@@ -4298,7 +4298,7 @@ static const struct field op_bundle_part_fields[] = {
      .meaning = "it is parked or in a dead-letter queue"},
 };
 
-static const struct record op_bundle_part_record = RECORD(op_bundle_part);
+static const struct record op_bundle_part_record = RECORD(op_bundle_part, 0x0U);
 
 static const struct field op_bundle_reply_fields[] = {
     {.number = FIELD_BUNDLE_INFO, .kind = KIND_RECORD, .flags = FIELD_IN_JSON,
@@ -4325,153 +4325,153 @@ static const struct field op_bundle_list_reply_fields[] = {
 };
 
 static const struct record requests[OP_NUMBERS] = {
-    [OP_HELLO] = RECORD(op_hello),
+    [OP_HELLO] = RECORD(op_hello, 0x3U),
     [OP_PING] = {.name = "ping"},
-    [OP_NODE_STATUS] = RECORD(op_node_status),
-    [OP_AUTH_START] = RECORD(op_auth_start),
-    [OP_AUTH_CONTINUE] = RECORD(op_auth_continue),
-    [OP_AUTH_TOKEN] = RECORD(op_auth_token),
-    [OP_CONNECTION_LIST] = RECORD(op_connection_list),
-    [OP_CONNECTION_CLOSE] = RECORD(op_connection_close),
-    [OP_QUEUE_CREATE] = RECORD(op_queue_create),
-    [OP_QUEUE_SET] = RECORD(op_queue_set),
-    [OP_QUEUE_SHOW] = RECORD(op_queue_show),
-    [OP_QUEUE_LIST] = RECORD(op_queue_list),
-    [OP_QUEUE_DELETE] = RECORD(op_queue_delete),
-    [OP_QUEUE_PURGE] = RECORD(op_queue_purge),
-    [OP_PAUSE] = RECORD(op_pause),
-    [OP_QUEUE_HISTORY] = RECORD(op_queue_history),
-    [OP_QUEUE_SEARCH] = RECORD(op_queue_search),
-    [OP_QUEUE_CONTENTS] = RECORD(op_queue_contents),
-    [OP_SESSION_OPEN] = RECORD(op_session_open),
-    [OP_SEND] = RECORD(op_send),
-    [OP_RECEIVE] = RECORD(op_receive),
-    [OP_SETTLE] = RECORD(op_settle),
-    [OP_KICK] = RECORD(op_kick),
-    [OP_PEEK] = RECORD(op_peek),
-    [OP_STATS] = RECORD(op_stats),
-    [OP_MODIFY] = RECORD(op_modify),
-    [OP_GET] = RECORD(op_get),
-    [OP_SCHEDULE_COUNT] = RECORD(op_schedule_count),
-    [OP_TX] = RECORD(op_tx),
-    [OP_HEARTBEAT] = RECORD(op_heartbeat),
-    [OP_REPLAY] = RECORD(op_replay),
-    [OP_PUBLISH] = RECORD(op_publish),
-    [OP_SUBSCRIBE] = RECORD(op_subscribe),
-    [OP_CREDIT] = RECORD(op_credit),
-    [OP_UNSUBSCRIBE] = RECORD(op_unsubscribe),
-    [OP_RECLAIM] = RECORD(op_reclaim),
-    [OP_TOPIC_SKIP] = RECORD(op_topic_skip),
-    [OP_MEMBER_ADD] = RECORD(op_member_add),
-    [OP_MEMBER_REMOVE] = RECORD(op_member_remove),
-    [OP_MEMBER_PROMOTE] = RECORD(op_member_promote),
-    [OP_TRANSFER] = RECORD(op_transfer),
+    [OP_NODE_STATUS] = RECORD(op_node_status, 0x0U),
+    [OP_AUTH_START] = RECORD(op_auth_start, 0x2U),
+    [OP_AUTH_CONTINUE] = RECORD(op_auth_continue, 0x1U),
+    [OP_AUTH_TOKEN] = RECORD(op_auth_token, 0x1U),
+    [OP_CONNECTION_LIST] = RECORD(op_connection_list, 0x2U),
+    [OP_CONNECTION_CLOSE] = RECORD(op_connection_close, 0x1U),
+    [OP_QUEUE_CREATE] = RECORD(op_queue_create, 0x1U),
+    [OP_QUEUE_SET] = RECORD(op_queue_set, 0x3U),
+    [OP_QUEUE_SHOW] = RECORD(op_queue_show, 0x1U),
+    [OP_QUEUE_LIST] = RECORD(op_queue_list, 0x4U),
+    [OP_QUEUE_DELETE] = RECORD(op_queue_delete, 0x1U),
+    [OP_QUEUE_PURGE] = RECORD(op_queue_purge, 0x1U),
+    [OP_PAUSE] = RECORD(op_pause, 0x3U),
+    [OP_QUEUE_HISTORY] = RECORD(op_queue_history, 0x0U),
+    [OP_QUEUE_SEARCH] = RECORD(op_queue_search, 0x10U),
+    [OP_QUEUE_CONTENTS] = RECORD(op_queue_contents, 0x3U),
+    [OP_SESSION_OPEN] = RECORD(op_session_open, 0x1U),
+    [OP_SEND] = RECORD(op_send, 0x3U),
+    [OP_RECEIVE] = RECORD(op_receive, 0x7U),
+    [OP_SETTLE] = RECORD(op_settle, 0x7U),
+    [OP_KICK] = RECORD(op_kick, 0x1U),
+    [OP_PEEK] = RECORD(op_peek, 0xbU),
+    [OP_STATS] = RECORD(op_stats, 0x4U),
+    [OP_MODIFY] = RECORD(op_modify, 0x3U),
+    [OP_GET] = RECORD(op_get, 0x11U),
+    [OP_SCHEDULE_COUNT] = RECORD(op_schedule_count, 0x1U),
+    [OP_TX] = RECORD(op_tx, 0x1U),
+    [OP_HEARTBEAT] = RECORD(op_heartbeat, 0x1U),
+    [OP_REPLAY] = RECORD(op_replay, 0x1U),
+    [OP_PUBLISH] = RECORD(op_publish, 0x3U),
+    [OP_SUBSCRIBE] = RECORD(op_subscribe, 0x3U),
+    [OP_CREDIT] = RECORD(op_credit, 0x3U),
+    [OP_UNSUBSCRIBE] = RECORD(op_unsubscribe, 0x1U),
+    [OP_RECLAIM] = RECORD(op_reclaim, 0x1U),
+    [OP_TOPIC_SKIP] = RECORD(op_topic_skip, 0x3U),
+    [OP_MEMBER_ADD] = RECORD(op_member_add, 0x1U),
+    [OP_MEMBER_REMOVE] = RECORD(op_member_remove, 0x1U),
+    [OP_MEMBER_PROMOTE] = RECORD(op_member_promote, 0x1U),
+    [OP_TRANSFER] = RECORD(op_transfer, 0x0U),
     [OP_CLUSTER_UPGRADE] = {.name = "cluster_upgrade"},
-    [OP_NOOP] = RECORD(op_noop),
-    [OP_BACKUP] = RECORD(op_backup),
-    [OP_BACKUP_READ] = RECORD(op_backup_read),
-    [OP_LOG_READ] = RECORD(op_log_read),
-    [OP_TOPIC_CREATE] = RECORD(op_topic_create),
-    [OP_TOPIC_DELETE] = RECORD(op_topic_delete),
-    [OP_TOPIC_SHOW] = RECORD(op_topic_show),
-    [OP_TOPIC_LIST] = RECORD(op_topic_list),
-    [OP_TOPIC_SUBSCRIBE] = RECORD(op_topic_subscribe),
-    [OP_TOPIC_UNSUBSCRIBE] = RECORD(op_topic_unsubscribe),
-    [OP_REDRIVE_START] = RECORD(op_redrive_start),
-    [OP_REDRIVE_CONTROL] = RECORD(op_redrive_control),
-    [OP_REDRIVE_LIST] = RECORD(op_redrive_list),
-    [OP_TOPIC_LABEL] = RECORD(op_topic_label),
-    [OP_RECUR_SET] = RECORD(op_recur_set),
-    [OP_RECUR_REMOVE] = RECORD(op_recur_remove),
-    [OP_RECUR_LIST] = RECORD(op_recur_list),
-    [OP_POLICY_SET] = RECORD(op_policy_set),
-    [OP_POLICY_LIST] = RECORD(op_policy_list),
-    [OP_SESSION_CLOSE] = RECORD(op_session_close),
-    [OP_RECEIVE_CANCEL] = RECORD(op_receive_cancel),
-    [OP_USER_SET] = RECORD(op_user_set),
-    [OP_USER_REMOVE] = RECORD(op_user_remove),
-    [OP_USER_LIST] = RECORD(op_user_list),
-    [OP_TOKEN_CREATE] = RECORD(op_token_create),
-    [OP_TOKEN_REVOKE] = RECORD(op_token_revoke),
-    [OP_TOKEN_LIST] = RECORD(op_token_list),
-    [OP_GRANT_SET] = RECORD(op_grant_set),
-    [OP_GRANT_LIST] = RECORD(op_grant_list),
-    [OP_USER_LIMIT] = RECORD(op_user_limit),
-    [OP_GRANT_DEPENDENTS] = RECORD(op_grant_dependents),
-    [OP_TOPIC_RECALL] = RECORD(op_topic_recall),
-    [OP_SIGN_IN_SET] = RECORD(op_sign_in_set),
-    [OP_PUSH_SET] = RECORD(op_push_set),
-    [OP_PUSH_REMOVE] = RECORD(op_push_remove),
-    [OP_PUSH_CONTROL] = RECORD(op_push_control),
-    [OP_PUSH_LIST] = RECORD(op_push_list),
-    [OP_PUSH_REPORT] = RECORD(op_push_report),
-    [OP_TOPIC_PREPARE] = RECORD(op_topic_prepare),
-    [OP_TOPIC_DECIDE] = RECORD(op_topic_decide),
-    [OP_TOPIC_CHECK] = RECORD(op_topic_check),
-    [OP_TOPIC_PEEK] = RECORD(op_topic_peek),
-    [OP_TOPIC_MODIFY] = RECORD(op_topic_modify),
-    [OP_TOPIC_SET] = RECORD(op_topic_set),
-    [OP_EXPLAIN] = RECORD(op_explain),
-    [OP_FAILED_LIST] = RECORD(op_failed_list),
-    [OP_FAILED_RETRY] = RECORD(op_failed_retry),
-    [OP_FAILED_DELETE] = RECORD(op_failed_delete),
-    [OP_FREEZE] = RECORD(op_freeze),
-    [OP_THAW] = RECORD(op_thaw),
-    [OP_CLUSTER_RECOVER] = RECORD(op_cluster_recover),
-    [OP_RETRYING_LIST] = RECORD(op_retrying_list),
-    [OP_RETRYING_CHANGE] = RECORD(op_retrying_change),
-    [OP_RECUR_RUN] = RECORD(op_recur_run),
-    [OP_FROZEN_LIST] = RECORD(op_frozen_list),
-    [OP_FROZEN_EXPORT] = RECORD(op_frozen_export),
-    [OP_RECOVER] = RECORD(op_recover),
-    [OP_JOB_STATUS] = RECORD(op_job_status),
-    [OP_JOB_WAIT] = RECORD(op_job_wait),
-    [OP_JOB_LIST] = RECORD(op_job_list),
-    [OP_BUNDLE_OPEN] = RECORD(op_bundle_open),
-    [OP_BUNDLE_CLOSE] = RECORD(op_bundle_close),
-    [OP_BUNDLE_CANCEL] = RECORD(op_bundle_cancel),
-    [OP_BUNDLE_SHOW] = RECORD(op_bundle_show),
-    [OP_BUNDLE_LIST] = RECORD(op_bundle_list),
-    [OP_RECEIVE_WITHDRAW] = RECORD(op_receive_withdraw),
+    [OP_NOOP] = RECORD(op_noop, 0x0U),
+    [OP_BACKUP] = RECORD(op_backup, 0x0U),
+    [OP_BACKUP_READ] = RECORD(op_backup_read, 0x5U),
+    [OP_LOG_READ] = RECORD(op_log_read, 0x3U),
+    [OP_TOPIC_CREATE] = RECORD(op_topic_create, 0x1U),
+    [OP_TOPIC_DELETE] = RECORD(op_topic_delete, 0x1U),
+    [OP_TOPIC_SHOW] = RECORD(op_topic_show, 0x3U),
+    [OP_TOPIC_LIST] = RECORD(op_topic_list, 0x4U),
+    [OP_TOPIC_SUBSCRIBE] = RECORD(op_topic_subscribe, 0x3U),
+    [OP_TOPIC_UNSUBSCRIBE] = RECORD(op_topic_unsubscribe, 0x3U),
+    [OP_REDRIVE_START] = RECORD(op_redrive_start, 0x1U),
+    [OP_REDRIVE_CONTROL] = RECORD(op_redrive_control, 0x3U),
+    [OP_REDRIVE_LIST] = RECORD(op_redrive_list, 0x0U),
+    [OP_TOPIC_LABEL] = RECORD(op_topic_label, 0x5U),
+    [OP_RECUR_SET] = RECORD(op_recur_set, 0x187U),
+    [OP_RECUR_REMOVE] = RECORD(op_recur_remove, 0x3U),
+    [OP_RECUR_LIST] = RECORD(op_recur_list, 0x5U),
+    [OP_POLICY_SET] = RECORD(op_policy_set, 0x3U),
+    [OP_POLICY_LIST] = RECORD(op_policy_list, 0x0U),
+    [OP_SESSION_CLOSE] = RECORD(op_session_close, 0x3U),
+    [OP_RECEIVE_CANCEL] = RECORD(op_receive_cancel, 0x3U),
+    [OP_USER_SET] = RECORD(op_user_set, 0x1U),
+    [OP_USER_REMOVE] = RECORD(op_user_remove, 0x1U),
+    [OP_USER_LIST] = RECORD(op_user_list, 0x2U),
+    [OP_TOKEN_CREATE] = RECORD(op_token_create, 0x7U),
+    [OP_TOKEN_REVOKE] = RECORD(op_token_revoke, 0x3U),
+    [OP_TOKEN_LIST] = RECORD(op_token_list, 0x5U),
+    [OP_GRANT_SET] = RECORD(op_grant_set, 0x7U),
+    [OP_GRANT_LIST] = RECORD(op_grant_list, 0x5U),
+    [OP_USER_LIMIT] = RECORD(op_user_limit, 0x3U),
+    [OP_GRANT_DEPENDENTS] = RECORD(op_grant_dependents, 0x3U),
+    [OP_TOPIC_RECALL] = RECORD(op_topic_recall, 0x3U),
+    [OP_SIGN_IN_SET] = RECORD(op_sign_in_set, 0x3U),
+    [OP_PUSH_SET] = RECORD(op_push_set, 0x1U),
+    [OP_PUSH_REMOVE] = RECORD(op_push_remove, 0x1U),
+    [OP_PUSH_CONTROL] = RECORD(op_push_control, 0x23U),
+    [OP_PUSH_LIST] = RECORD(op_push_list, 0x8U),
+    [OP_PUSH_REPORT] = RECORD(op_push_report, 0x1U),
+    [OP_TOPIC_PREPARE] = RECORD(op_topic_prepare, 0x3U),
+    [OP_TOPIC_DECIDE] = RECORD(op_topic_decide, 0x7U),
+    [OP_TOPIC_CHECK] = RECORD(op_topic_check, 0x3U),
+    [OP_TOPIC_PEEK] = RECORD(op_topic_peek, 0x21U),
+    [OP_TOPIC_MODIFY] = RECORD(op_topic_modify, 0x3U),
+    [OP_TOPIC_SET] = RECORD(op_topic_set, 0x1U),
+    [OP_EXPLAIN] = RECORD(op_explain, 0x1U),
+    [OP_FAILED_LIST] = RECORD(op_failed_list, 0x21U),
+    [OP_FAILED_RETRY] = RECORD(op_failed_retry, 0x1U),
+    [OP_FAILED_DELETE] = RECORD(op_failed_delete, 0x1U),
+    [OP_FREEZE] = RECORD(op_freeze, 0x0U),
+    [OP_THAW] = RECORD(op_thaw, 0x0U),
+    [OP_CLUSTER_RECOVER] = RECORD(op_cluster_recover, 0x0U),
+    [OP_RETRYING_LIST] = RECORD(op_retrying_list, 0x21U),
+    [OP_RETRYING_CHANGE] = RECORD(op_retrying_change, 0x3U),
+    [OP_RECUR_RUN] = RECORD(op_recur_run, 0x3U),
+    [OP_FROZEN_LIST] = RECORD(op_frozen_list, 0x2U),
+    [OP_FROZEN_EXPORT] = RECORD(op_frozen_export, 0x8U),
+    [OP_RECOVER] = RECORD(op_recover, 0x3U),
+    [OP_JOB_STATUS] = RECORD(op_job_status, 0x1U),
+    [OP_JOB_WAIT] = RECORD(op_job_wait, 0x9U),
+    [OP_JOB_LIST] = RECORD(op_job_list, 0x21U),
+    [OP_BUNDLE_OPEN] = RECORD(op_bundle_open, 0xfU),
+    [OP_BUNDLE_CLOSE] = RECORD(op_bundle_close, 0x3U),
+    [OP_BUNDLE_CANCEL] = RECORD(op_bundle_cancel, 0x3U),
+    [OP_BUNDLE_SHOW] = RECORD(op_bundle_show, 0x7U),
+    [OP_BUNDLE_LIST] = RECORD(op_bundle_list, 0x5U),
+    [OP_RECEIVE_WITHDRAW] = RECORD(op_receive_withdraw, 0x1U),
 };
 
 static const struct record replies[OP_NUMBERS] = {
-    [OP_HELLO] = RECORD(op_hello_reply),
+    [OP_HELLO] = RECORD(op_hello_reply, 0x0U),
     [OP_PING] = {.name = "nothing"},
-    [OP_NODE_STATUS] = RECORD(op_node_status_reply),
-    [OP_AUTH_START] = RECORD(op_auth_reply),
-    [OP_AUTH_CONTINUE] = RECORD(op_auth_reply),
-    [OP_AUTH_TOKEN] = RECORD(op_auth_reply),
-    [OP_CONNECTION_LIST] = RECORD(op_connection_list_reply),
+    [OP_NODE_STATUS] = RECORD(op_node_status_reply, 0x0U),
+    [OP_AUTH_START] = RECORD(op_auth_reply, 0x0U),
+    [OP_AUTH_CONTINUE] = RECORD(op_auth_reply, 0x0U),
+    [OP_AUTH_TOKEN] = RECORD(op_auth_reply, 0x0U),
+    [OP_CONNECTION_LIST] = RECORD(op_connection_list_reply, 0x0U),
     [OP_CONNECTION_CLOSE] = {.name = "nothing"},
-    [OP_QUEUE_CREATE] = RECORD(op_queue_create_reply),
+    [OP_QUEUE_CREATE] = RECORD(op_queue_create_reply, 0x0U),
     [OP_QUEUE_SET] = {.name = "nothing"},
-    [OP_QUEUE_SHOW] = RECORD(op_queue_list_reply),
-    [OP_QUEUE_LIST] = RECORD(op_queue_list_reply),
-    [OP_QUEUE_DELETE] = RECORD(op_count_reply),
-    [OP_QUEUE_PURGE] = RECORD(op_count_reply),
+    [OP_QUEUE_SHOW] = RECORD(op_queue_list_reply, 0x0U),
+    [OP_QUEUE_LIST] = RECORD(op_queue_list_reply, 0x0U),
+    [OP_QUEUE_DELETE] = RECORD(op_count_reply, 0x0U),
+    [OP_QUEUE_PURGE] = RECORD(op_count_reply, 0x0U),
     [OP_PAUSE] = {.name = "nothing"},
-    [OP_QUEUE_HISTORY] = RECORD(op_queue_history_reply),
-    [OP_QUEUE_SEARCH] = RECORD(op_queue_list_reply),
-    [OP_QUEUE_CONTENTS] = RECORD(op_queue_contents_reply),
-    [OP_SESSION_OPEN] = RECORD(op_session_open_reply),
-    [OP_SEND] = RECORD(op_send_reply),
-    [OP_RECEIVE] = RECORD(op_receive_reply),
-    [OP_SETTLE] = RECORD(op_settle_reply),
-    [OP_KICK] = RECORD(op_count_reply),
-    [OP_PEEK] = RECORD(op_receive_reply),
-    [OP_STATS] = RECORD(op_queue_list_reply),
-    [OP_MODIFY] = RECORD(op_modify_reply),
-    [OP_GET] = RECORD(op_receive_reply),
-    [OP_SCHEDULE_COUNT] = RECORD(op_schedule_count_reply),
-    [OP_TX] = RECORD(op_tx_reply),
-    [OP_HEARTBEAT] = RECORD(op_heartbeat_reply),
-    [OP_REPLAY] = RECORD(op_count_reply),
-    [OP_PUBLISH] = RECORD(op_publish_reply),
-    [OP_SUBSCRIBE] = RECORD(op_subscribe_reply),
+    [OP_QUEUE_HISTORY] = RECORD(op_queue_history_reply, 0x0U),
+    [OP_QUEUE_SEARCH] = RECORD(op_queue_list_reply, 0x0U),
+    [OP_QUEUE_CONTENTS] = RECORD(op_queue_contents_reply, 0x0U),
+    [OP_SESSION_OPEN] = RECORD(op_session_open_reply, 0x0U),
+    [OP_SEND] = RECORD(op_send_reply, 0x0U),
+    [OP_RECEIVE] = RECORD(op_receive_reply, 0x0U),
+    [OP_SETTLE] = RECORD(op_settle_reply, 0x0U),
+    [OP_KICK] = RECORD(op_count_reply, 0x0U),
+    [OP_PEEK] = RECORD(op_receive_reply, 0x0U),
+    [OP_STATS] = RECORD(op_queue_list_reply, 0x0U),
+    [OP_MODIFY] = RECORD(op_modify_reply, 0x0U),
+    [OP_GET] = RECORD(op_receive_reply, 0x0U),
+    [OP_SCHEDULE_COUNT] = RECORD(op_schedule_count_reply, 0x0U),
+    [OP_TX] = RECORD(op_tx_reply, 0x0U),
+    [OP_HEARTBEAT] = RECORD(op_heartbeat_reply, 0x0U),
+    [OP_REPLAY] = RECORD(op_count_reply, 0x0U),
+    [OP_PUBLISH] = RECORD(op_publish_reply, 0x0U),
+    [OP_SUBSCRIBE] = RECORD(op_subscribe_reply, 0x0U),
     [OP_CREDIT] = {.name = "nothing"},
     [OP_UNSUBSCRIBE] = {.name = "nothing"},
-    [OP_RECLAIM] = RECORD(op_count_reply),
+    [OP_RECLAIM] = RECORD(op_count_reply, 0x0U),
     [OP_TOPIC_SKIP] = {.name = "nothing"},
     [OP_MEMBER_ADD] = {.name = "nothing"},
     [OP_MEMBER_REMOVE] = {.name = "nothing"},
@@ -4479,70 +4479,70 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_TRANSFER] = {.name = "nothing"},
     [OP_CLUSTER_UPGRADE] = {.name = "nothing"},
     [OP_NOOP] = {.name = "nothing"},
-    [OP_BACKUP] = RECORD(op_backup_reply),
-    [OP_BACKUP_READ] = RECORD(op_backup_read_reply),
-    [OP_LOG_READ] = RECORD(op_log_read_reply),
-    [OP_TOPIC_CREATE] = RECORD(op_existed_reply),
+    [OP_BACKUP] = RECORD(op_backup_reply, 0x0U),
+    [OP_BACKUP_READ] = RECORD(op_backup_read_reply, 0x0U),
+    [OP_LOG_READ] = RECORD(op_log_read_reply, 0x0U),
+    [OP_TOPIC_CREATE] = RECORD(op_existed_reply, 0x0U),
     [OP_TOPIC_DELETE] = {.name = "nothing"},
-    [OP_TOPIC_SHOW] = RECORD(op_topic_list_reply),
-    [OP_TOPIC_LIST] = RECORD(op_topic_list_reply),
-    [OP_TOPIC_SUBSCRIBE] = RECORD(op_existed_reply),
+    [OP_TOPIC_SHOW] = RECORD(op_topic_list_reply, 0x0U),
+    [OP_TOPIC_LIST] = RECORD(op_topic_list_reply, 0x0U),
+    [OP_TOPIC_SUBSCRIBE] = RECORD(op_existed_reply, 0x0U),
     [OP_TOPIC_UNSUBSCRIBE] = {.name = "nothing"},
-    [OP_REDRIVE_START] = RECORD(op_redrive_list_reply),
-    [OP_REDRIVE_CONTROL] = RECORD(op_redrive_list_reply),
-    [OP_REDRIVE_LIST] = RECORD(op_redrive_list_reply),
+    [OP_REDRIVE_START] = RECORD(op_redrive_list_reply, 0x0U),
+    [OP_REDRIVE_CONTROL] = RECORD(op_redrive_list_reply, 0x0U),
+    [OP_REDRIVE_LIST] = RECORD(op_redrive_list_reply, 0x0U),
     [OP_TOPIC_LABEL] = {.name = "nothing"},
-    [OP_RECUR_SET] = RECORD(op_recur_set_reply),
+    [OP_RECUR_SET] = RECORD(op_recur_set_reply, 0x0U),
     [OP_RECUR_REMOVE] = {.name = "nothing"},
-    [OP_RECUR_LIST] = RECORD(op_recur_list_reply),
-    [OP_POLICY_SET] = RECORD(op_policy_set_reply),
-    [OP_POLICY_LIST] = RECORD(op_policy_list_reply),
+    [OP_RECUR_LIST] = RECORD(op_recur_list_reply, 0x0U),
+    [OP_POLICY_SET] = RECORD(op_policy_set_reply, 0x0U),
+    [OP_POLICY_LIST] = RECORD(op_policy_list_reply, 0x0U),
     [OP_SESSION_CLOSE] = {.name = "nothing"},
     [OP_RECEIVE_CANCEL] = {.name = "nothing"},
-    [OP_USER_SET] = RECORD(op_existed_reply),
+    [OP_USER_SET] = RECORD(op_existed_reply, 0x0U),
     [OP_USER_REMOVE] = {.name = "nothing"},
-    [OP_USER_LIST] = RECORD(op_user_list_reply),
+    [OP_USER_LIST] = RECORD(op_user_list_reply, 0x0U),
     [OP_TOKEN_CREATE] = {.name = "nothing"},
     [OP_TOKEN_REVOKE] = {.name = "nothing"},
-    [OP_TOKEN_LIST] = RECORD(op_token_list_reply),
+    [OP_TOKEN_LIST] = RECORD(op_token_list_reply, 0x0U),
     [OP_GRANT_SET] = {.name = "nothing"},
-    [OP_GRANT_LIST] = RECORD(op_grant_list_reply),
+    [OP_GRANT_LIST] = RECORD(op_grant_list_reply, 0x0U),
     [OP_USER_LIMIT] = {.name = "nothing"},
-    [OP_GRANT_DEPENDENTS] = RECORD(op_grant_dependents_reply),
-    [OP_TOPIC_RECALL] = RECORD(op_count_reply),
+    [OP_GRANT_DEPENDENTS] = RECORD(op_grant_dependents_reply, 0x0U),
+    [OP_TOPIC_RECALL] = RECORD(op_count_reply, 0x0U),
     [OP_SIGN_IN_SET] = {.name = "nothing"},
-    [OP_PUSH_SET] = RECORD(op_push_set_reply),
-    [OP_PUSH_REMOVE] = RECORD(op_existed_reply),
-    [OP_PUSH_CONTROL] = RECORD(op_push_control_reply),
-    [OP_PUSH_LIST] = RECORD(op_push_list_reply),
-    [OP_PUSH_REPORT] = RECORD(op_existed_reply),
-    [OP_TOPIC_PREPARE] = RECORD(op_topic_prepare_reply),
-    [OP_TOPIC_DECIDE] = RECORD(op_topic_decide_reply),
-    [OP_TOPIC_CHECK] = RECORD(op_receive_reply),
-    [OP_TOPIC_PEEK] = RECORD(op_receive_reply),
-    [OP_TOPIC_MODIFY] = RECORD(op_modify_reply),
+    [OP_PUSH_SET] = RECORD(op_push_set_reply, 0x0U),
+    [OP_PUSH_REMOVE] = RECORD(op_existed_reply, 0x0U),
+    [OP_PUSH_CONTROL] = RECORD(op_push_control_reply, 0x0U),
+    [OP_PUSH_LIST] = RECORD(op_push_list_reply, 0x0U),
+    [OP_PUSH_REPORT] = RECORD(op_existed_reply, 0x0U),
+    [OP_TOPIC_PREPARE] = RECORD(op_topic_prepare_reply, 0x0U),
+    [OP_TOPIC_DECIDE] = RECORD(op_topic_decide_reply, 0x0U),
+    [OP_TOPIC_CHECK] = RECORD(op_receive_reply, 0x0U),
+    [OP_TOPIC_PEEK] = RECORD(op_receive_reply, 0x0U),
+    [OP_TOPIC_MODIFY] = RECORD(op_modify_reply, 0x0U),
     [OP_TOPIC_SET] = {.name = "nothing"},
-    [OP_EXPLAIN] = RECORD(op_explain_reply),
-    [OP_FAILED_LIST] = RECORD(op_failed_list_reply),
-    [OP_FAILED_RETRY] = RECORD(op_failed_reply),
-    [OP_FAILED_DELETE] = RECORD(op_failed_reply),
-    [OP_FREEZE] = RECORD(op_existed_reply),
-    [OP_THAW] = RECORD(op_existed_reply),
-    [OP_CLUSTER_RECOVER] = RECORD(op_cluster_recover_reply),
-    [OP_RETRYING_LIST] = RECORD(op_failed_list_reply),
-    [OP_RETRYING_CHANGE] = RECORD(op_failed_reply),
-    [OP_RECUR_RUN] = RECORD(op_recur_run_reply),
-    [OP_FROZEN_LIST] = RECORD(op_frozen_list_reply),
-    [OP_FROZEN_EXPORT] = RECORD(op_frozen_export_reply),
-    [OP_RECOVER] = RECORD(op_recover_reply),
-    [OP_JOB_STATUS] = RECORD(op_job_reply),
-    [OP_JOB_WAIT] = RECORD(op_job_reply),
-    [OP_JOB_LIST] = RECORD(op_job_list_reply),
-    [OP_BUNDLE_OPEN] = RECORD(op_bundle_reply),
-    [OP_BUNDLE_CLOSE] = RECORD(op_bundle_reply),
-    [OP_BUNDLE_CANCEL] = RECORD(op_bundle_reply),
-    [OP_BUNDLE_SHOW] = RECORD(op_bundle_reply),
-    [OP_BUNDLE_LIST] = RECORD(op_bundle_list_reply),
+    [OP_EXPLAIN] = RECORD(op_explain_reply, 0x0U),
+    [OP_FAILED_LIST] = RECORD(op_failed_list_reply, 0x0U),
+    [OP_FAILED_RETRY] = RECORD(op_failed_reply, 0x0U),
+    [OP_FAILED_DELETE] = RECORD(op_failed_reply, 0x0U),
+    [OP_FREEZE] = RECORD(op_existed_reply, 0x0U),
+    [OP_THAW] = RECORD(op_existed_reply, 0x0U),
+    [OP_CLUSTER_RECOVER] = RECORD(op_cluster_recover_reply, 0x0U),
+    [OP_RETRYING_LIST] = RECORD(op_failed_list_reply, 0x0U),
+    [OP_RETRYING_CHANGE] = RECORD(op_failed_reply, 0x0U),
+    [OP_RECUR_RUN] = RECORD(op_recur_run_reply, 0x0U),
+    [OP_FROZEN_LIST] = RECORD(op_frozen_list_reply, 0x0U),
+    [OP_FROZEN_EXPORT] = RECORD(op_frozen_export_reply, 0x0U),
+    [OP_RECOVER] = RECORD(op_recover_reply, 0x0U),
+    [OP_JOB_STATUS] = RECORD(op_job_reply, 0x0U),
+    [OP_JOB_WAIT] = RECORD(op_job_reply, 0x0U),
+    [OP_JOB_LIST] = RECORD(op_job_list_reply, 0x0U),
+    [OP_BUNDLE_OPEN] = RECORD(op_bundle_reply, 0x0U),
+    [OP_BUNDLE_CLOSE] = RECORD(op_bundle_reply, 0x0U),
+    [OP_BUNDLE_CANCEL] = RECORD(op_bundle_reply, 0x0U),
+    [OP_BUNDLE_SHOW] = RECORD(op_bundle_reply, 0x0U),
+    [OP_BUNDLE_LIST] = RECORD(op_bundle_list_reply, 0x0U),
     [OP_RECEIVE_WITHDRAW] = {.name = "nothing"},
 };
 

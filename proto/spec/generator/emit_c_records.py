@@ -18,9 +18,9 @@ FULL_RANGES = {
 }
 
 RECORD_MACRO = """\
-#define RECORD(s) \\
+#define RECORD(s, mask) \\
     {.name = #s, .fields = s##_fields, .count = sizeof s##_fields / sizeof s##_fields[0], \\
-     .bytes = sizeof(struct s)}
+     .bytes = sizeof(struct s), .required_or_default = mask}
 """
 
 LOOKUPS = """\
@@ -88,10 +88,15 @@ def names(enum: Enum) -> str:
     return fill(f"static const struct enumeration {enum.name}_names = {{", [string(enum.name), text], "};")
 
 
+def initializer(record: Record) -> str:
+    mask = sum(1 << i for i, member in enumerate(record.members) if member.required or member.default)
+    return f"RECORD(op_{record.name}, {mask:#x}U)"
+
+
 def table(name: str, rows: list[tuple[str, Record | None, str]]) -> str:
     text = f"static const struct record {name}[OP_NUMBERS] = {{\n"
     for op, record, empty in rows:
-        value = f"RECORD(op_{record.name})" if record else f'{{.name = "{empty}"}}'
+        value = initializer(record) if record else f'{{.name = "{empty}"}}'
         text += f"    [OP_{op}] = {value},\n"
     return text + "};\n"
 
@@ -108,7 +113,7 @@ def emit(spec: Spec) -> list[Output]:
         rows = "".join(row(record, member) for member in record.members)
         parts.append(f"static const struct field op_{record.name}_fields[] = {{\n{rows}}};\n")
         if record.name in nested:
-            parts.append(f"static const struct record op_{record.name}_record = RECORD(op_{record.name});\n")
+            parts.append(f"static const struct record op_{record.name}_record = {initializer(record)};\n")
     parts.append(table("requests", [(op.name, op.request, op.name.lower()) for op in spec.operations]))
     parts.append(table("replies", [(op.name, op.reply, "nothing") for op in spec.operations]))
     includes = ['"proto/field.h"', '"proto/limits.h"', '"proto/pack.h"']

@@ -18,7 +18,10 @@ static const struct field wide_fields[] = {
     BYTES_FIELD(259, salt),
     BYTES_FIELD(65535, stored_key),
 };
-static const struct record wide = {"wide", wide_fields, 3, sizeof(struct op_user_set)};
+static const struct record wide = {.name = "wide",
+                                   .fields = wide_fields,
+                                   .count = 3,
+                                   .bytes = sizeof(struct op_user_set)};
 
 const struct record *record_of_request(unsigned op)
 {
