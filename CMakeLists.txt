@@ -194,6 +194,8 @@ if(NODE_AS_A_WHOLE)
     target_sources(holdfastd PRIVATE ${PROTO_SOURCES} ${RAFTLOG_SOURCES} ${BASE_SOURCES} ${DAEMON_SOURCES}
                    ${CMAKE_BINARY_DIR}/console_html.c)
     set_target_properties(holdfastd PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON EXPORT_COMPILE_COMMANDS OFF)
+    # Most of its time goes into small functions, and -O3 inlines more of them.
+    target_compile_options(holdfastd PRIVATE -O3)
     target_include_directories(holdfastd PRIVATE ${CMAKE_SOURCE_DIR})
     target_compile_definitions(holdfastd PRIVATE HOLDFAST_VERSION="${PROJECT_VERSION}")
     foreach(layer daemon raftlog proto)
