@@ -5,6 +5,7 @@
 #include "raftlog/machine/history/history.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/acked.h"
+#include "raftlog/machine/budget.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
@@ -549,6 +550,7 @@ int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_
                                 .leased = x.q->leased,
                                 .period_ms = x.q->config.value[QUEUE_rate_period],
                                 .keeps_history = history_keep_ms(m, x.q) != 0,
+                                .budget_is_nearly_used = budget_is_nearly_used(m, x.q),
                                 .bundles = x.q->bundles,
                                 .dead = x.q->parked + x.q->dead_away};
     if (op->has_id) {

@@ -88,6 +88,7 @@ struct explanation {
     bool is_retriable;
     const char *dead_reason; /* as in a message's `dead_letters` */
     bool keeps_history;
+    bool budget_is_nearly_used;
     /* With EXPLAIN_BUNDLE: the bundle whose final job was not sent, and its first part that has
      * not ended, if there is one. */
     struct op_bundle_info bundle;

@@ -302,6 +302,11 @@ static void say_ready(struct words *w)
         say_active_push(w, c->push);
     } else if (c->waiting > 0) {
         say(w, ". A consumer is waiting, so delivery is under way.");
+    } else if (w->e->budget_is_nearly_used) {
+        say(w,
+            ". The consumers are busy, and the queue's budget has little or no room "
+            "left. Jobs that send messages or store results may be waiting for room");
+        say_command(w, ": see ", "policy list", (struct message_id){0});
     } else {
         say(w, ". The consumers are busy; add more if this takes too long.");
     }

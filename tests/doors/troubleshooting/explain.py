@@ -143,6 +143,15 @@ def ready_for_a_busy_stream(q):
     return {"id": q.send()}, "ready and next in line. The consumers are busy", {}
 
 
+@situation("ready")
+def ready_in_a_full_budget(q):
+    busy_worker(q)
+    for _ in range(10):
+        q.send(body="x" * 100_000)
+    cli("policy", "set", q.name, "--max-total-bytes", "1MiB")
+    return {}, f"budget has little or no room left.*policy list {q.name}", {}
+
+
 @situation("paused")
 def paused(q):
     q.call("PAUSE", mode="receive", reason="upgrade", **UNTIL)
