@@ -10,6 +10,10 @@
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/routing/publisher.h"
 
+/* The leader serves nobody while it searches, so it examines at most this many messages with the
+ * key. A topic with up to 256 subscribers cannot exceed that. */
+#define EXAMINED_MAX (256U * LIMIT_BATCH)
+
 struct recall {
     struct machine *m;
     struct slice key;
@@ -21,6 +25,7 @@ struct recall {
     uint32_t publish_count;
     /* How many of their cancels have given way to cancels in shared queues. */
     uint32_t replaced;
+    uint32_t examined;
 };
 
 /* The id of the publish that made a copy that can be recalled, and the copy's own; else 0. */
@@ -73,6 +78,7 @@ static void add_copies(struct recall *r, struct queue *q, bool shared)
         const uint64_t publish = publish_of(r->m, q, id, &cancel.id);
         uint32_t place;
 
+        r->examined++;
         if (publish == 0 || (shared && !was_found(r, publish)) ||
             !publisher_admits(r->m, r->limit, id)) {
             continue;
@@ -126,6 +132,13 @@ int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
 
             if ((topic_count_of_queue(m, q->number) > 1) == shared) {
                 add_copies(&r, q, shared);
+            }
+            if (r.examined > EXAMINED_MAX) {
+                return refuse(
+                    arena, error, HF_E_INVALID_ARGUMENT, "key",
+                    "the topic's subscribers hold more than %u messages with this key, "
+                    "which is too many to search; cancel by key in each queue instead",
+                    EXAMINED_MAX);
             }
         }
     }

@@ -616,6 +616,33 @@ static void a_recall_in_several_requests_leaves_no_copy(void **state)
     assert_int_equal(recallable(r, (struct slice){0}), SHARED + 1 - LIMIT_BATCH);
 }
 
+static void a_recall_examines_a_bounded_number_of_messages(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry entry = {.body = slice_text("p"), .keys = KEY_K};
+    const struct op_request publish = {
+        .op = OP_PUBLISH, .publish = {.topic = TOPIC, .entries = &entry, .count = 1}};
+    const struct op_topic_recall recall = {.topic = TOPIC, .key = slice_text("k")};
+    struct op_error error = {0};
+    struct op_tx tx;
+
+    rig_level(r, 7);
+    for (int i = 0; i < 1024; i++) {
+        char name[32];
+
+        (void)snprintf(name, sizeof name, "q-%d", i);
+        subscribe(r, name, false);
+    }
+    for (int i = 0; i < 64; i++) {
+        assert_int_equal(apply(r, publish), HF_OK);
+    }
+    assert_int_equal(recallable(r, (struct slice){0}), 0);
+    assert_int_equal(apply(r, publish), HF_OK);
+    assert_int_equal(machine_recall_cancels(r->machine, &recall, (struct slice){0},
+                                            &r->arena, &tx, &error),
+                     HF_E_INVALID_ARGUMENT);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
 
 int main(void)
@@ -636,6 +663,7 @@ int main(void)
         T(a_filtered_check_passes_each_message_of_its_publisher_once),
         T(a_committed_message_keeps_its_publisher),
         T(a_recall_reads_no_body),
+        T(a_recall_examines_a_bounded_number_of_messages),
         T(a_recall_in_several_requests_leaves_no_copy),
     };
 
