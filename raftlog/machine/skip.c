@@ -102,7 +102,7 @@ bool skip_of_entry(struct slice entry, struct skip *out)
            entry_open(entry, &reader) == HF_OK && decode(command.body, out);
 }
 
-/* ---- applying it ---- */
+/* ---- applying a SKIP ---- */
 
 static struct slice key_of(uint8_t key[KEY_BYTES], uint64_t index, uint32_t command)
 {

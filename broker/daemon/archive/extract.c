@@ -123,7 +123,7 @@ static int find_command(struct extraction *x)
     return rc;
 }
 
-/* ---- what it removes ---- */
+/* ---- collecting the messages that the chosen commands remove ---- */
 
 static void cursor_keep(struct cursor *kept, struct slice cursor)
 {

@@ -97,7 +97,7 @@ static bool write_rules(const struct surroundings *s, bool only_count)
     return ok;
 }
 
-/* ---- definitions ---- */
+/* ---- exporting definitions from the replayed state ---- */
 
 /* Answer a request of the definitions exporter from the replayed state, as a cluster without
  * logins would. */

@@ -235,7 +235,9 @@ static struct waiter *leader_next(struct leader *l, struct leader_queue *q,
     }
     free_count = leader_free(l, q);
     if (free_count == 0) {
-        /* If that time never comes, the end of a claim serves the line. */
+        /* Wake when the rate limit allows one delivery beyond those that are reserved for receives
+         * in flight. That never happens if they exceed the burst size. The waiters are then served
+         * when leader_claimed releases a reservation. */
         wheel_arm(&l->rate_wakes, &q->rate_wake,
                   bucket_allows_ms(q->bucket, q->rate, q->claimed + 1));
         leader_set_timer(l);

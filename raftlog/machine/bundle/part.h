@@ -27,10 +27,11 @@ int part_admit(struct machine *m, struct queue *q, const struct op_send_entry *e
 /* Count an admitted message, whose record is written, before it enters its first place. */
 void part_join(struct machine *m, uint64_t id, struct slot *slot, struct slice field);
 
-/* For place_put. */
+/* Update the bundle's counts when a part enters this state. A parked part counts as dead. */
 void part_enters(struct machine *m, uint64_t id, struct slot *slot,
                  enum message_state state);
-/* For ending.h. Returns what a part that moves is in its next queue. */
+/* Update the bundle's counts when a part leaves its queue. Returns its state in the next queue if
+ * it is dead-lettered or moved, and otherwise PART_NONE. */
 enum part_state part_leaves(struct machine *m, uint64_t id, const struct slot *slot,
                             enum ending_kind kind);
 /* Count the message as removed if it is a part. Its slot is not needed, and its record may be

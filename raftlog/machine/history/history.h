@@ -18,7 +18,8 @@
 
 #include "raftlog/machine/history/record.h"
 
-/* A caller that waits for a job has this long to get its result, even if space is short. */
+/* When space gets short, finished jobs are still kept this long, so that a waiting caller gets its
+ * result. Only an overdrawn budget or a nearly full disk removes them sooner. */
 #define HISTORY_SHORT_MS 60000
 
 /* How long the queue keeps a job that has ended; 0 = it keeps no history. */

@@ -51,8 +51,8 @@ struct halt {
     uint64_t found_index; /* The latest SKIP that the scan has found. */
     bool is_scanning;     /* A read of the log is under way. */
     struct skip_list skips;
+    int64_t failing_stamp_ms; /* The timestamp of the failing entry. */
     /* Whether the log or a peer has shown that some process applied the failing entry. */
-    int64_t failing_stamp_ms;
     bool was_applied_before;
 
     /* A voter is past the failure. Unless the log has a SKIP up to this entry, it did not need one. */

@@ -283,7 +283,7 @@ static void serve_request(struct raftlog *r)
     out->requested = 0;
 }
 
-/* ---- the leader's queue ---- */
+/* ---- the leader's list of nodes that wait for a refill ---- */
 
 static bool is_queued(const struct replica_out *out, uint64_t raft_id)
 {
