@@ -13,12 +13,14 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
-from celery import chord, group
+from celery import Celery, chord, group
 from celery.app.task import Context
+from celery.app.trace import build_tracer
 from celery.exceptions import ChordError, TimeoutError, WorkerLostError
 from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
 from holdfast_client import Client, Outgoing
 from holdfast_client.celery._reserve import RESERVE, room_for, send_counted
+from holdfast_client.celery._waiting import running_task
 from holdfast_client.errors import AccessDenied, QueueFull
 from holdfast_client.records import ModifyKind, PauseMode
 from kombu.exceptions import EncodeError, OperationalError
@@ -324,6 +326,22 @@ def test_a_task_that_sends_many_others_leaves_the_reserve_to_the_rest():
         send_counted(request, 100_000, lambda: None)
         granted += 1
     assert granted == 16
+
+
+def test_a_task_that_is_called_directly_sends_on_behalf_of_its_caller():
+    local = Celery(set_as_current=False)
+
+    @local.task(shared=False)
+    def inner():
+        return running_task().request.id
+
+    @local.task(shared=False)
+    def outer():
+        return inner(), inner.apply().result
+
+    run_as_a_worker = build_tracer(outer.name, local.tasks[outer.name], app=local)
+    assert run_as_a_worker("job", (), {}, {"id": "job"}).retval == ("job", "job")
+    assert running_task() is None
 
 
 def test_a_task_that_has_waited_in_vain_gets_the_reserve_again(client, prefix):

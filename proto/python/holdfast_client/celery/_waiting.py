@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from celery._state import get_current_task
+from celery._state import _task_stack
 from kombu.exceptions import OperationalError
 
 from .._error import HoldfastError
@@ -22,9 +22,11 @@ AWAITED = *OUTAGE, DiskLow, Frozen, MemoryLow, Paused, QueueFull, RateLimited
 
 
 def running_task() -> Any:
-    """The task that a worker runs on this thread, if any."""
-    task = get_current_task()
-    return task if task and not task.request.called_directly and not task.request.is_eager else None
+    """The task that a worker runs on this thread, if any, also while it calls another task directly."""
+    for task in reversed(_task_stack.stack):
+        if not task.request.called_directly and not task.request.is_eager:
+            return task
+    return None
 
 
 def is_awaited(error: BaseException) -> bool:
