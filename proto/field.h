@@ -84,7 +84,7 @@ bool field_is_duration(const struct field *f);
 struct record {
     const char *name; /* of the struct, for docs and tests */
     const struct field *fields;
-    uint32_t count; /* at most 32 */
+    uint32_t count; /* at most 64 */
     uint32_t bytes; /* sizeof the struct */
     /* Bit i is set if fields[i] is required or has a default, so that its absence needs handling. */
     uint64_t required_or_default;

@@ -330,7 +330,8 @@ static void evict_freed(const struct page_file *file, const struct op_buffer *fr
         /* page_set_add ignores an offset that is outside the file. */
         offset = (uintptr_t)one.value.data - (uintptr_t)file->map;
         first = offset / STORE_PAGE;
-        /* LMDB has copied the leaves of the deleted messages, so their old pages are free too. */
+        /* The pages in between are usually the old leaves of these messages, which LMDB has copied.
+         * Evicting a page that is still in use costs only a read. */
         if (are_consecutive(previous_id, one.message_id)) {
             add_gap(&pages, file, end, first, PAGES_BETWEEN_VALUES);
         }
