@@ -10,9 +10,9 @@
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/routing/publisher.h"
 
-/* The leader serves nobody while it searches, so it examines at most this many messages with the
- * key. A topic with up to 256 subscribers cannot exceed that. */
-#define EXAMINED_MAX (256U * LIMIT_BATCH)
+/* The leader serves nobody while it searches, so it rejects a recall that would have to examine
+ * more messages than this. */
+#define EXAMINED_MAX 65536U
 
 struct recall {
     struct machine *m;
@@ -71,14 +71,12 @@ static void add_copies(struct recall *r, struct queue *q, bool shared)
 {
     uint64_t id = 0;
 
-    for (uint32_t seen = 0; seen < LIMIT_BATCH && has_room(r, shared) &&
-                            keys_next(r->m, q->number, r->key, &id);
-         seen++) {
+    while (has_room(r, shared) && keys_next(r->m, q->number, r->key, &id) &&
+           ++r->examined <= EXAMINED_MAX) {
         struct op_cancel cancel = {.has_id = true};
         const uint64_t publish = publish_of(r->m, q, id, &cancel.id);
         uint32_t place;
 
-        r->examined++;
         if (publish == 0 || (shared && !was_found(r, publish)) ||
             !publisher_admits(r->m, r->limit, id)) {
             continue;

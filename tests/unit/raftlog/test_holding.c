@@ -643,6 +643,22 @@ static void a_recall_examines_a_bounded_number_of_messages(void **state)
                      HF_E_INVALID_ARGUMENT);
 }
 
+static void a_recall_finds_a_copy_behind_many_ready_ones(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry entry = {.body = slice_text("p"), .keys = KEY_K};
+    const struct op_request publish = {
+        .op = OP_PUBLISH, .publish = {.topic = TOPIC, .entries = &entry, .count = 1}};
+
+    subscribe(r, "q", false);
+    for (int i = 0; i < 300; i++) {
+        assert_int_equal(apply(r, publish), HF_OK);
+    }
+    entry.delay = (struct optional_ms){true, 60000};
+    assert_int_equal(apply(r, publish), HF_OK);
+    assert_int_equal(recallable(r, (struct slice){0}), 1);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
 
 int main(void)
@@ -663,6 +679,7 @@ int main(void)
         T(a_filtered_check_passes_each_message_of_its_publisher_once),
         T(a_committed_message_keeps_its_publisher),
         T(a_recall_reads_no_body),
+        T(a_recall_finds_a_copy_behind_many_ready_ones),
         T(a_recall_examines_a_bounded_number_of_messages),
         T(a_recall_in_several_requests_leaves_no_copy),
     };

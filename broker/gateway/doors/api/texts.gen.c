@@ -691,8 +691,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "also reached a queue with just this one. Timers with this key that the topic holds are cancelled first, and count once\n"
         "each. If `more` is set, ask again. An unknown topic gives NotFound.\n"
         "\n"
-        "The leader examines the first 256 messages with the key in each queue. If that comes to more than 65,536, which takes\n"
-        "more than 256 subscribers, it returns InvalidArgument and cancels nothing. So give each publish a key of its own.\n"
+        "The leader examines the subscribers' messages with this key, whatever their state. If it would have to examine more than\n"
+        "65,536, it returns InvalidArgument and cancels nothing. So give each publish a key of its own.\n"
         "\n"
         "Permission: `send` on `topic`.\n",
     },
