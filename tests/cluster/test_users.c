@@ -284,6 +284,7 @@ static void policies_are_for_administrators(void **state)
     expect(c, 0, " 7m", "queue show p/1");
     expect(c, 1, "the policy for p/* allows 1", "queue create p/2");
     expect(c, 1, "no permission to cluster", "policy remove p/*");
+    expect(c, 1, "name a queue that you manage", "policy list");
     as_root();
     expect(c, 0, "has no ordinary policy", "policy remove p/*");
     expect(c, 0, "created", "queue create p/2");

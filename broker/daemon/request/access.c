@@ -493,7 +493,14 @@ int access_check(struct auth *a, struct machine *m, const struct op_request *r,
         }
     }
     rc = row_needs(&q, rows[r->op].needs, access_target(r));
-
+    /* The usual advice, to ask for the cluster permission, would end a team's isolation. */
+    if (rc == HF_E_ACCESS_DENIED && r->op == OP_POLICY_LIST) {
+        q.error->message = sentence(
+            arena,
+            "user %s has no permission to cluster on *: name a queue that you manage to "
+            "see its policies (holdfast policy list QUEUE)",
+            a->user);
+    }
     return rc != HF_OK ? rc : content_needs(&q, r);
 }
 
