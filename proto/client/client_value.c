@@ -3,6 +3,7 @@
 #include "proto/client/client.h"
 
 #include "proto/check.h"
+#include "proto/error_text.h"
 #include "proto/pack.h"
 #include "proto/planted.h"
 #include "proto/slice_ops.h"
@@ -82,6 +83,18 @@ int client_check_batch(const char *queue, size_t count, struct hf_error *error)
     return client_check_name(queue, error);
 }
 
+/* A message that does not fit ends with "...", so that the reader knows that it is incomplete. */
+static void copy_sentence(struct hf_error *error, struct slice message)
+{
+    static const char mark[] = "...";
+
+    slice_copy_text(error->sentence, sizeof error->sentence, message);
+    if (message.len >= sizeof error->sentence) {
+        message = error_text_head(message, sizeof error->sentence - sizeof mark);
+        memcpy(error->sentence + message.len, mark, sizeof mark);
+    }
+}
+
 void client_error_from_op(struct hf_error *error, const struct op_error *from)
 {
     error->status = from->status;
@@ -95,7 +108,7 @@ void client_error_from_op(struct hf_error *error, const struct op_error *from)
     error->high = from->high;
     error->retry_after_ms = from->retry_after_ms;
     slice_copy_text(error->element, sizeof error->element, from->element);
-    slice_copy_text(error->sentence, sizeof error->sentence, from->message);
+    copy_sentence(error, from->message);
     if (from->status != HF_OK && error->sentence[0] == '\0') {
         snprintf(error->sentence, sizeof error->sentence, "%s",
                  status_text(from->status));
