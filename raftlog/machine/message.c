@@ -40,7 +40,7 @@ static size_t encode_form(const struct slot *slot, uint8_t at[SLOT_BYTES_MAX])
 
     at[0] = fresh ? 1 : slot->arrival == 0 ? 2 : slot->redriven_ms == 0 ? 3 : 4;
     at[1] = (uint8_t)(slot->suspicion | (slot->excused ? MARK_EXCUSED : 0) |
-                      slot->part << MARK_PART_SHIFT);
+                      (unsigned)slot->part << MARK_PART_SHIFT);
     bytes_put_u16(at + 2, slot->flags);
     bytes_put_u32(at + 4, slot->priority);
     bytes_put_u32(at + 8, slot->bytes);
