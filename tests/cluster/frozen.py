@@ -73,8 +73,8 @@ class Frozen(unittest.TestCase):
         self.assertEqual([row["body"] for row in rows(f"receive {q} --ack")], ["one"])
 
     def test_an_error_that_is_too_long_for_the_client_is_marked(self) -> None:
-        tool(f"queue freeze {self.queue} --reason {'é' * 120}")
-        self.assertIn("é...", tool(f"send {self.queue} x", code=1, timeout_s=5).stderr)
+        tool(f"queue freeze {self.name} --reason {'é' * 120}")
+        self.assertIn("é...", tool(f"send {self.name} x", code=1, timeout_s=5).stderr)
 
     def test_a_waiting_receive_gets_the_error(self) -> None:
         q = self.name
