@@ -262,10 +262,10 @@ static void fire_timers_now(void)
     const struct slice topic = scene_topic(slice_text("t"), LIMIT_SUBSCRIBERS, plain);
     const struct shape shape = {.indexed = true, .key = "k", .delay_ms = 60000};
 
-    for (uint32_t i = 0; i < LIMIT_BATCH / PUBLISH_MAX; i++) {
-        (void)scene_apply(REQUEST(
-            PUBLISH, publish, .topic = topic, .route_when_due = true,
-            .entries = scene_messages(PUBLISH_MAX, shape), .count = PUBLISH_MAX));
+    for (uint32_t i = 0; i < LIMIT_BATCH; i++) {
+        (void)scene_apply(REQUEST(PUBLISH, publish, .topic = topic,
+                                  .route_when_due = true,
+                                  .entries = scene_messages(1, shape), .count = 1));
     }
     scene_add(REQUEST(TOPIC_MODIFY, topic_modify, .topic = topic,
                       .kind = MODIFY_FIRE_NOW, .key = slice_text("k")));
