@@ -15,6 +15,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize") # some five times slower
 else()
     add_layer_test(machine test_model_short "test_model;--episodes;20" subset)
     add_layer_test(machine test_model "test_model;--episodes;210" full) # enough to require every operation
+    add_layer_test(machine test_model_returned_then_extended "test_model;--seed;1619591930;--episode;119" full)
     add_layer_test(machine test_model_fresh "${fresh_model};--episodes;300" slow)
 endif()
 

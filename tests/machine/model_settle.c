@@ -107,7 +107,8 @@ static bool end_attempt(struct model *m, struct model_message *msg,
     const int queue = msg->queue;
     const int group = msg->group;
 
-    msg->ended =
+    /* The receipt stays used if an extend with any_delivery has leased the message again. */
+    msg->ended |=
         m->level >= 2 && op->kind != SETTLE_EXTEND && !op->undelivered && !op->closed;
     if (!op->undelivered && !op->closed) {
         msg->expiries = 0;
