@@ -12,7 +12,7 @@ const HOME = pathToFileURL(`${SITE}/index.html`).href;
 // What the reader types, the link under Guides, and a text of the answer.
 const TASKS = [
   ["run a delayed job", "Recipes", "--delay 30m"],
-  ["job status", "Recipes", "holdfast explain"],
+  ["job status", "Job status and results", "holdfast job status"],
   ["cancel running job", "Recipes", "--revoke"],
   ["idempotency", "Recipes", "Make the handler idempotent"],
   ["move from Celery", "Celery", "Change the broker of the producers"],
