@@ -44,7 +44,7 @@ foreach(driver ${drivers})
     if(driver STREQUAL c)
         list(APPEND cases overload_of_the_gateway)
     endif()
-    set(rate 100)
+    set(rate 200)
     if(driver STREQUAL java)
         set(rate 400) # It still stores all of 100 sends per second.
     endif()

@@ -15,7 +15,7 @@ from driver import message
 
 BODY = "x" * 40_000
 SECONDS = 30
-RATE = int(os.environ.get("HOLDFAST_OVERLOAD_RATE", 100))
+RATE = int(os.environ.get("HOLDFAST_OVERLOAD_RATE", 200))
 
 
 def start_node(t):
