@@ -155,6 +155,8 @@ bool model_user(struct model *m, const struct op_request *q,
 /* When an entry is due, or why it cannot be. */
 int model_when(const struct model *m, int queue, const struct op_send_entry *e,
                int64_t *due_ms);
+/* Whether the current request may exceed the limits of this queue. */
+bool model_may_overfill(const struct model *m, int queue);
 /* What one entry should give; HF_OK with when it is due. */
 int model_send_verdict(const struct model *m, int queue, const struct op_send_entry *e,
                        int64_t *due_ms);

@@ -68,6 +68,11 @@ int model_when(const struct model *m, int queue, const struct op_send_entry *e,
     return HF_OK;
 }
 
+bool model_may_overfill(const struct model *m, int queue)
+{
+    return m->overfills && m->queues[queue].config.on_full == REFUSES;
+}
+
 int model_send_verdict(const struct model *m, int queue, const struct op_send_entry *e,
                        int64_t *due_ms)
 {
@@ -83,7 +88,7 @@ int model_send_verdict(const struct model *m, int queue, const struct op_send_en
     if (model_paused(m, queue, PAUSE_SEND)) {
         return HF_E_PAUSED;
     }
-    if (m->overfills && m->queues[queue].config.on_full == REFUSES) {
+    if (model_may_overfill(m, queue)) {
         return HF_OK;
     }
     if (model_is_full(m, queue, bytes) && !model_can_displace(m, queue, bytes)) {
