@@ -400,6 +400,9 @@ static void passing_check_is_true(struct nemesis *n)
     probe_pause(NOTICE_MS);
     cluster_cli(cluster_addresses(n->c), "cluster status --check", NULL, 0, &r);
     printf("  after 15 s of disk faults the check %s\n", r.exit_code == 0 ? "passes" : "fails");
+    if (r.exit_code == -1) {
+        violation(n->v, "the check did not end within %lld ms", (long long)r.took_ms);
+    }
     if (r.exit_code == 0) {
         expect_send(n, "with all nodes");
         note(n, FAULT_KILL, victim, false);

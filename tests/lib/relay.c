@@ -170,8 +170,10 @@ static void link_accept(struct relay *r, const struct link *l)
     if (fd < 0) {
         return;
     }
-    other = probe_connect(l->target);
-    p = other >= 0 && r->pair_count < PIPES_MAX ? calloc(1, sizeof *p) : NULL;
+    /* A full relay must not connect. The clients that it rejects retry at once, which would fill
+     * the listen queue of a paused node, and the next connect would block for two minutes. */
+    other = r->pair_count < PIPES_MAX ? probe_connect(l->target) : -1;
+    p = other >= 0 ? calloc(1, sizeof *p) : NULL;
     if (p == NULL) {
         close(fd);
         if (other >= 0) {
