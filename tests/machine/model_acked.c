@@ -196,8 +196,9 @@ bool model_replay(struct model *m, const struct op_replay *op,
     for (uint32_t i = 0; i < m->acked_count; i++) {
         m->acked[i].skipped = false;
     }
+    /* An error response has no counts. */
     return model_same_status(m, reply->error.status, status) &&
-           ((reply->count.count == n && reply->count.skipped == skipped) ||
+           (status != HF_OK || (reply->count.count == n && reply->count.skipped == skipped) ||
             model_differ(m, "%llu replayed, should be %llu",
                          (unsigned long long)reply->count.count,
                          (unsigned long long)n));
