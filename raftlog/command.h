@@ -28,7 +28,7 @@
  * GRACE body: i64 until: no lease expires before it (a new leader gives holders time to renew).
  * LEVEL body: u32: from the next command on the cluster is at this level (level.h). Release 0.1.0 does not know the
  *             type and stops before it.
- * SKIP body:  see machine/skip.h.
+ * SKIP body:  see machine/frozen/skip.h.
  *
  * When the layout changes, the version grows and apply keeps reading the old one: logs outlive programs. */
 #ifndef HF_RAFTLOG_COMMAND_H
@@ -69,7 +69,7 @@ struct command {
  * request by machine_records, which adds what depends on the state. */
 uint32_t command_records(const struct op_request *request);
 bool command_needs_room(const struct op_request *request);
-/* Whether the request has `reserve` (machine/reserve.h). */
+/* Whether the request has `reserve` (machine/admission/reserve.h). */
 bool command_uses_reserve(const struct op_request *request);
 /* Remove `reserve` and `overfill` from the request. Returns whether it can have them. */
 bool command_clear_reserve(struct op_request *request);

@@ -55,7 +55,7 @@ struct failure {
     uint32_t command; /* The command's position in the entry, from 0. */
     /* The name of the command or the request, or "" if none was running. */
     char operation[FAILURE_NAME_BYTES];
-    /* The feature (machine/frozen.h) that includes the failing work, or "" if there is none. */
+    /* The feature (machine/frozen/frozen.h) that includes the failing work, or "" if there is none. */
     char feature[FAILURE_NAME_BYTES];
     enum failure_subject subject_kind;
     char subject[LIMIT_QUEUE_NAME + 1];

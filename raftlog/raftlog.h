@@ -181,7 +181,7 @@ bool raftlog_hands_over(const struct raftlog *r);
 /* Free space is below disk_refuse_bytes, here or on so many voters that the others are no
  * majority, or the store is above its quota: refuse sends with DiskLow. */
 bool raftlog_disk_low(const struct raftlog *r);
-/* Sends are refused, and so must be those that ask for the reserve (machine/reserve.h). */
+/* Sends are refused, and so must be those that ask for the reserve (machine/admission/reserve.h). */
 bool raftlog_reserve_is_used_up(const struct raftlog *r);
 /* Half of the space that was left at that point is used too. Topics must not route held messages,
  * whose copies would use the rest and stop the node. They may until then, because nothing could be

@@ -90,8 +90,8 @@ done <<<"$(tr -s ' ' <<<"$rooms")"
 room_of()
 {
     case "$1" in
-        raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h|raftlog/machine/removable.h) room=interface ;;
-        raftlog/machine/explain.h|raftlog/machine/frozen.h|raftlog/tunnel.h) room=interface ;;
+        raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h|raftlog/machine/undo/removable.h) room=interface ;;
+        raftlog/machine/history/explain.h|raftlog/machine/frozen/frozen.h|raftlog/tunnel.h) room=interface ;;
         raftlog/failure.*) room=interface ;;
         broker/daemon/inspect/*) room=broker/daemon/request ;;
         proto/client/embed.h) room=embed ;;

@@ -27,7 +27,7 @@
 #include "broker/base/log.h"
 #include "broker/base/service_manager.h"
 #include "proto/check.h"
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 
 #include <inttypes.h>
 #include <signal.h>

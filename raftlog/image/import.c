@@ -18,7 +18,7 @@
 #include "raftlog/store/key_order.h"
 #include "raftlog/store/page_cache.h"
 #include "raftlog/store/roots.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 
 #include <errno.h>
 #include <stdio.h>

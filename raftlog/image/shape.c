@@ -1,7 +1,7 @@
 /* shape.c: see shape.h. */
 #include "raftlog/image/shape.h"
 
-#include "raftlog/machine/skip.h"
+#include "raftlog/machine/frozen/skip.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/lease/attempt.h"
@@ -9,11 +9,11 @@
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/deferred.h"
+#include "raftlog/machine/cost/deferred.h"
 #include "raftlog/machine/message.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/policy.h"
+#include "raftlog/machine/admission/policy.h"
 #include "raftlog/machine/schedule/plan.h"
 #include "raftlog/machine/queue.h"
 #include "raftlog/machine/push/target.h"
@@ -21,13 +21,13 @@
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/access/sign_in.h"
-#include "raftlog/machine/recovery.h"
+#include "raftlog/machine/undo/recovery.h"
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/retrying.h"
 #include "raftlog/machine/history/record.h"
 #include "raftlog/machine/bundle/bundle.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 
 #define ANY UINT32_MAX
 

@@ -3,8 +3,8 @@
  * messages. */
 #include "proto/pack.h"
 #include "proto/bytes.h"
-#include "raftlog/machine/charge.h"
-#include "raftlog/machine/session_share.h"
+#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/admission/session_share.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
@@ -23,7 +23,7 @@
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/routing/publisher.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 #include "raftlog/machine/history/history_check.h"
 #include "raftlog/machine/bundle/bundle_check.h"
 

@@ -2,13 +2,13 @@
 #include "raftlog/machine/acked.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/once.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/suspect.h"
 

@@ -1,6 +1,6 @@
 /* admin.c: commands on queues: create, set, delete, purge, kick. */
 #include "raftlog/machine/acked.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
@@ -13,11 +13,11 @@
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/group_delay.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/labels.h"
 #include "raftlog/machine/pause.h"
-#include "raftlog/machine/policy.h"
-#include "raftlog/machine/inventory.h"
+#include "raftlog/machine/admission/policy.h"
+#include "raftlog/machine/undo/inventory.h"
 #include "raftlog/machine/purge.h"
 #include "raftlog/machine/push/target.h"
 #include "raftlog/rules/refuse.h"
@@ -27,8 +27,8 @@
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
-#include "raftlog/machine/deferred.h"
-#include "raftlog/machine/discard.h"
+#include "raftlog/machine/cost/deferred.h"
+#include "raftlog/machine/frozen/discard.h"
 #include "raftlog/machine/routing/timers.h"
 
 static int refuse_different(struct machine *m, const struct queue *q,

@@ -3,7 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/sweep.h"
 
 struct slice age_key(uint8_t key[AGE_KEY_BYTES], uint32_t queue, int64_t position_ms,

@@ -5,7 +5,7 @@
 #include "proto/bytes.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 

@@ -15,9 +15,9 @@
 #include "raftlog/machine/bundle/final_job.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/cancel_attempt.h"
-#include "raftlog/machine/prefetch.h"
-#include "raftlog/machine/skip.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/preload/prefetch.h"
+#include "raftlog/machine/frozen/skip.h"
+#include "raftlog/machine/cost/steps.h"
 
 /* A command that cannot be decoded: the leader had checked it, so a later version wrote
  * it. Skipping it would fork the replicas. */

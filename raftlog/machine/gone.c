@@ -4,7 +4,7 @@
 #include "proto/check.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/state.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #define BUCKET_MS 60000
 #define KIND_BITS 1u

@@ -20,7 +20,7 @@
 #define HF_RAFTLOG_GONE_H
 
 #include "proto/op.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/store/store.h"
 
 struct machine;

@@ -3,7 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #include <stdlib.h>

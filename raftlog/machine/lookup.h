@@ -3,7 +3,7 @@
 #define HF_RAFTLOG_LOOKUP_H
 
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 struct lookup {
     struct slot slot;

@@ -13,7 +13,7 @@
 #include "proto/crc32c.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/read.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #include <string.h>
 

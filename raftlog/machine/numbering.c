@@ -3,7 +3,7 @@
 
 #include "proto/check.h"
 #include "raftlog/machine/counter.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define TRIES 16U

@@ -9,7 +9,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/schedule/due.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
 #include "proto/check.h"
 #include "proto/planted.h"
 #include "proto/bytes.h"
-#include "raftlog/machine/charge.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/frozen/owner.h"
 #include "raftlog/rules/refuse.h"
 
 #include <stdio.h>

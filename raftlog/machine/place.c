@@ -4,7 +4,7 @@
 #include "raftlog/machine/bundle/part.h"
 #include "proto/check.h"
 #include "raftlog/machine/age.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/oldest.h"

@@ -16,9 +16,9 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/gone.h"
 #include "raftlog/machine/history/history.h"
-#include "raftlog/machine/inventory.h"
+#include "raftlog/machine/undo/inventory.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define CURSOR_BYTES 41u

@@ -20,7 +20,7 @@
 #include "raftlog/machine/oldest.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/pause.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/unused.h"

@@ -1,6 +1,6 @@
 /* receive.c: the receive command: take the first ready messages of a queue and lease
  * them. */
-#include "raftlog/machine/allowance.h"
+#include "raftlog/machine/cost/allowance.h"
 #include "raftlog/machine/apply.h"
 #include "proto/planted.h"
 #include "raftlog/machine/lease/active.h"
@@ -8,7 +8,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/delivery.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"

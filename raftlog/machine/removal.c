@@ -3,8 +3,8 @@
 
 #include "proto/bytes.h"
 #include "proto/planted.h"
-#include "raftlog/machine/allowance.h"
-#include "raftlog/machine/deferred.h"
+#include "raftlog/machine/cost/allowance.h"
+#include "raftlog/machine/cost/deferred.h"
 #include "raftlog/store/undo.h"
 
 /* A transaction copies a payload up to this size, because a mark would cost as much. */

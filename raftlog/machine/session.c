@@ -3,11 +3,11 @@
 
 #include "proto/check.h"
 #include "proto/planted.h"
-#include "raftlog/machine/allowance.h"
+#include "raftlog/machine/cost/allowance.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/schedule/due.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define SENT_KEY_BYTES   16u

@@ -35,7 +35,7 @@
 #ifndef HF_RAFTLOG_SESSION_H
 #define HF_RAFTLOG_SESSION_H
 
-#include "raftlog/machine/session_share.h"
+#include "raftlog/machine/admission/session_share.h"
 
 #define SESSION_ID_BYTES 16u
 #define SESSION_BYTES 48u

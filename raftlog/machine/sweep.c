@@ -8,7 +8,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 /* The walk over a queue: ranges of trees, one after the other. Grouped READY messages
  * stand under the number of the queue with its highest bit set. */

@@ -14,7 +14,7 @@
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/modify.h"
 #include "raftlog/machine/removal.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/lease/dead_count.h"

@@ -15,7 +15,7 @@
  * scenario. Below level 7 nothing is bounded, so the figures only show the old behaviour. */
 #include "proto/check.h"
 #include "raftlog/level.h"
-#include "raftlog/machine/cost.h"
+#include "raftlog/machine/cost/cost.h"
 #include "raftlog/machine/state.h"
 #include "tests/bench/cost/scene.h"
 

@@ -10,7 +10,7 @@
 #include "proto/check.h"
 #include "proto/bytes.h"
 #include "raftlog/command.h"
-#include "raftlog/machine/deferred.h"
+#include "raftlog/machine/cost/deferred.h"
 #include "raftlog/store/store.h"
 #include "tests/fuzz/stream_input.h"
 #include "tests/lib/op_random.h"

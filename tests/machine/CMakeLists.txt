@@ -22,7 +22,7 @@ endif()
 
 # The same commands against limits that are lowered by seed, without the model; see steps/run.h. The files of the state
 # machine that use a limit are compiled again. A change of the table makes CMake search for them again.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raftlog/machine/steps.h)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raftlog/machine/cost/steps.h)
 file(GLOB steps_sources CONFIGURE_DEPENDS steps/*.c)
 set(use "STEP(_HIT|_REACHED)?\\(")
 file(GLOB_RECURSE machine_headers ${CMAKE_SOURCE_DIR}/raftlog/machine/*.h)

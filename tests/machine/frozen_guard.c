@@ -4,7 +4,7 @@
  * preload and verification of an episode is checked, also where the result would not show the access.
  * A queue that is deleted may be touched again, because its records are being discarded. */
 #include "proto/check.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* model_queue.c: queues: creating, setting, purging and deleting them; their counts. */
 #include "tests/machine/model_failed.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "tests/machine/model_inside.h"
 
 /* May the queue have this dead_letter? */

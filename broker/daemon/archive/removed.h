@@ -8,7 +8,7 @@
 #ifndef HF_BROKER_DAEMON_ARCHIVE_REMOVED_H
 #define HF_BROKER_DAEMON_ARCHIVE_REMOVED_H
 
-#include "raftlog/machine/removable.h"
+#include "raftlog/machine/undo/removable.h"
 
 #include <stdio.h>
 

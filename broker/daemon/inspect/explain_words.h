@@ -4,7 +4,7 @@
 #define HF_BROKER_DAEMON_INSPECT_EXPLAIN_WORDS_H
 
 #include "broker/daemon/inspect/run_pace.h"
-#include "raftlog/machine/explain.h"
+#include "raftlog/machine/history/explain.h"
 
 /* What the leader knows of the consumers of a queue. */
 struct explain_consumers {

@@ -10,7 +10,7 @@
  * so nothing of it is held or given back. */
 #include "broker/daemon/request/dispatch_inside.h"
 #include "proto/check.h"
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 
 #include <inttypes.h>
 #include <stdio.h>

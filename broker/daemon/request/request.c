@@ -1,6 +1,6 @@
 /* request.c: responses, and the requests that wait for one. */
 #include "broker/daemon/request/dispatch_inside.h"
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 
 #include <stdlib.h>
 

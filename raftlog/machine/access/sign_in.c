@@ -3,7 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/access/user.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 bool machine_find_sign_in(struct machine *m, struct slice user, const uint8_t hash[32],

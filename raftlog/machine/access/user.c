@@ -4,7 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/access/sign_in.h"
 #include "raftlog/machine/access/lineage.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define FLAG_DISABLED 1u

@@ -2,8 +2,8 @@
 #include "raftlog/machine/bundle/bundle.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/charge.h"
-#include "raftlog/machine/ending.h"
+#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/history/ending.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/rules/refuse.h"
 

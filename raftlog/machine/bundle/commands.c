@@ -1,9 +1,9 @@
 /* commands.c: BUNDLE_OPEN, BUNDLE_CLOSE and BUNDLE_CANCEL. Each can be repeated. */
 #include "raftlog/machine/apply.h"
-#include "raftlog/machine/budget.h"
+#include "raftlog/machine/admission/budget.h"
 #include "raftlog/machine/bundle/final_job.h"
 #include "raftlog/machine/bundle/show.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/rules/refuse.h"
 
 static void respond(struct machine *m, const struct apply *a, const struct bundle *b)

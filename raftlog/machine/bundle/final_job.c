@@ -3,7 +3,7 @@
 
 #include "proto/pack.h"
 #include "proto/planted.h"
-#include "raftlog/machine/allowance.h"
+#include "raftlog/machine/cost/allowance.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/rules/refuse.h"

@@ -16,7 +16,7 @@
 #define HF_RAFTLOG_BUNDLE_PART_H
 
 #include "raftlog/machine/bundle/bundle.h"
-#include "raftlog/machine/ending.h"
+#include "raftlog/machine/history/ending.h"
 
 /* The value of FIELD_PART_OF: the bundle's queue, u32, and its number, u64. */
 #define PART_FIELD_BYTES 12U

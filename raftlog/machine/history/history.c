@@ -3,10 +3,10 @@
 
 #include "proto/bytes.h"
 #include "proto/planted.h"
-#include "raftlog/machine/budget.h"
+#include "raftlog/machine/admission/budget.h"
 #include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/keys.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 /* Deleting this many bytes of a result is one unit of a step's budget. */
 #define RESULT_BYTES_PER_UNIT 16384U

@@ -4,7 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/keys.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 
 /* What the records of one queue add up to. */
 struct tally {

@@ -1,7 +1,7 @@
 /* notes.c: see notes.h. */
 #include "raftlog/machine/history/notes.h"
 
-#include "raftlog/machine/budget.h"
+#include "raftlog/machine/admission/budget.h"
 #include "raftlog/machine/history/history.h"
 
 static bool get_stored(struct machine *m, const struct queue *q, uint64_t id,

@@ -27,7 +27,7 @@
 #ifndef HF_RAFTLOG_HISTORY_RECORD_H
 #define HF_RAFTLOG_HISTORY_RECORD_H
 
-#include "raftlog/machine/ending.h"
+#include "raftlog/machine/history/ending.h"
 
 enum history_kind {
     HISTORY_JOB = 1,

@@ -10,7 +10,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lookup.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 /* A cursor is the number of the last job that was visited. */

@@ -7,7 +7,7 @@
 #include "raftlog/machine/lease/consumer.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/run_return.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #define HEAD_BYTES  10u
 #define ENTRY_BYTES 24u

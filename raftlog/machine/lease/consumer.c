@@ -2,14 +2,14 @@
 #include "raftlog/machine/lease/consumer.h"
 
 #include "proto/check.h"
-#include "raftlog/machine/session_share.h"
+#include "raftlog/machine/admission/session_share.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/lease/attempt.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/lease/lease.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define LENT_BYTES     13u

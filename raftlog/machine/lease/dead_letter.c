@@ -3,9 +3,9 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/counter.h"
-#include "raftlog/machine/ending.h"
+#include "raftlog/machine/history/ending.h"
 #include "raftlog/machine/numbering.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/schedule/due.h"

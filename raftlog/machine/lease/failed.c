@@ -6,7 +6,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/retrying.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 

@@ -4,8 +4,8 @@
  * Either leaves its place and enters the next within one command, so it is never lost or
  * doubled. A message that waits for a retry is fired or cancelled as by MODIFY. */
 #include "raftlog/machine/apply.h"
-#include "raftlog/machine/charge.h"
-#include "raftlog/machine/ending.h"
+#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/history/ending.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
@@ -13,7 +13,7 @@
 #include "raftlog/machine/modify.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/pause.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 /* The fields that the three commands have in common. */

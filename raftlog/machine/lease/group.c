@@ -9,7 +9,7 @@
 #include "raftlog/machine/message.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/lease/group_rate.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 /* Bits of byte 3 of a group record. */
 #define MARK_INDEPENDENT 1

@@ -9,7 +9,7 @@
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/schedule/due.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 void group_delay_configure(struct machine *m, struct queue *q,
                            const struct queue_config *config)

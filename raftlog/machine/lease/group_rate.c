@@ -2,10 +2,10 @@
 #include "raftlog/machine/lease/group_rate.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 
 #include <stdio.h>
 

@@ -2,9 +2,9 @@
 #include "raftlog/machine/lease/partition.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/allowance.h"
+#include "raftlog/machine/cost/allowance.h"
 #include "raftlog/machine/lease/lease.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #include <stdio.h>
 

@@ -11,7 +11,7 @@
 #define HF_RAFTLOG_PARTITION_H
 
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 /* Write the name of a partition's group to `room`, and return it. */
 struct slice partition_name(uint16_t partition, uint8_t room[LIMIT_GROUP]);

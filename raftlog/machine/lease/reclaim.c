@@ -15,7 +15,7 @@
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lookup.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 

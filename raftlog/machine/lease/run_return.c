@@ -3,8 +3,8 @@
 
 #include "proto/bytes.h"
 #include "proto/planted.h"
-#include "raftlog/machine/allowance.h"
-#include "raftlog/machine/deferred.h"
+#include "raftlog/machine/cost/allowance.h"
+#include "raftlog/machine/cost/deferred.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/schedule/due.h"

@@ -2,7 +2,7 @@
 #include "raftlog/machine/lease/stranded.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/sweep.h"

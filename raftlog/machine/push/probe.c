@@ -3,7 +3,7 @@
 
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/place.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 struct scan {
     struct probe candidates[PROBE_SCAN];

@@ -12,7 +12,7 @@
 #define HF_RAFTLOG_PUSH_PROBE_H
 
 #include "raftlog/machine/push/target.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 struct probe {
     struct spot spot;

@@ -1,10 +1,10 @@
 /* set.c: the commands PUSH_SET and PUSH_REMOVE. */
 #include "proto/bytes.h"
 #include "raftlog/machine/apply.h"
-#include "raftlog/machine/charge.h"
-#include "raftlog/machine/policy.h"
+#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/admission/policy.h"
 #include "raftlog/machine/push/breaker.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define ROTATION_MS 86400000

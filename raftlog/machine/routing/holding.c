@@ -1,9 +1,9 @@
 /* holding.c: see holding.h. */
 #include "raftlog/machine/routing/holding.h"
 
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/numbering.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/topic.h"
 

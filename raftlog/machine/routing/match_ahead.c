@@ -4,7 +4,7 @@
 #include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/routing/notice.h"
 #include "raftlog/machine/routing/publish.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
  * A prepared message stands in the topic's QUEUE_PREPARED (holding.h). A check is a receive from
  * that queue whose lease nobody settles. A decision takes the message from any state and leaves a
  * tombstone, which tells a repeat from a conflict. */
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/holding.h"

@@ -1,7 +1,7 @@
 /* publisher.c: see publisher.h. */
 #include "raftlog/machine/routing/publisher.h"
 
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "proto/slice_ops.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/rules/filter.h"

@@ -3,7 +3,7 @@
 
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/modify.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/routing/publish.h"

@@ -3,10 +3,10 @@
 
 #include "proto/bytes.h"
 #include "proto/slice_ops.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/routing/skipping.h"
 #include "raftlog/machine/access/user.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/publish.h"

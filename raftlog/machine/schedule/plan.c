@@ -5,8 +5,8 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/state.h"
-#include "raftlog/machine/steps.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/frozen/owner.h"
 
 #include <stdio.h>
 #include <stdlib.h>

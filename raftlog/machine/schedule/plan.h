@@ -14,7 +14,7 @@
 #define HF_RAFTLOG_PLAN_H
 
 #include "raftlog/store/store.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 struct machine;
 struct queue;

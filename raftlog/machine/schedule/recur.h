@@ -28,7 +28,7 @@
 #define HF_RAFTLOG_RECUR_H
 
 #include "raftlog/machine/state.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 /* A firing that is later than this is missed, and catch_up says what becomes of it. */
 #define RECUR_ON_TIME_MS 60000

@@ -6,7 +6,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/schedule/plan.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/state.h"
 

@@ -8,7 +8,7 @@
 
 #include "proto/check.h"
 #include "proto/later_version.h"
-#include "raftlog/machine/cost.h"
+#include "raftlog/machine/cost/cost.h"
 #include "raftlog/node/apply/checkpoint_rule.h"
 #include "raftlog/store/store.h"
 

@@ -9,7 +9,7 @@
  *   - Another voter has applied the entry. Then this node is *overtaken*, and is refilled as any
  *     damaged node is (report.c).
  *   - All voters have halted, which means a bug. An operator runs `holdfast cluster recover`, and the
- *     Raft leader logs a SKIP (recover.c, machine/skip.h). Each node goes on when it finds that entry
+ *     Raft leader logs a SKIP (recover.c, machine/frozen/skip.h). Each node goes on when it finds that entry
  *     committed.
  *   - Another program is started, which tries the entry again.
  *
@@ -23,7 +23,7 @@
 #ifndef HF_RAFTLOG_HALT_H
 #define HF_RAFTLOG_HALT_H
 
-#include "raftlog/machine/skip.h"
+#include "raftlog/machine/frozen/skip.h"
 #include "raftlog/node/halt/failure_file.h"
 #include "raftlog/raftlog.h"
 

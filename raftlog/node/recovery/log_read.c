@@ -1,6 +1,6 @@
 /* log_read.c: committed entries for an archive; see raftlog.h. They are read from disk off the loop.
  * A stop waits for these reads as for any other of the log. An entry is returned as it was applied, so
- * a command that the cluster has skipped is replaced by its SKIP (machine/skip.h). */
+ * a command that the cluster has skipped is replaced by its SKIP (machine/frozen/skip.h). */
 #include "proto/bytes.h"
 #include "proto/planted.h"
 #include "raftlog/node/node.h"

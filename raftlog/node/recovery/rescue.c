@@ -9,7 +9,7 @@
 #include "raftlog/log/identity.h"
 #include "raftlog/consensus/journal.h"
 #include "raftlog/machine/machine.h"
-#include "raftlog/machine/skip.h"
+#include "raftlog/machine/frozen/skip.h"
 #include "raftlog/node/halt/failure_file.h"
 #include "raftlog/raftlog.h"
 #include "raftlog/store/roots.h"

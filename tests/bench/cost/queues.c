@@ -2,7 +2,7 @@
 #include "proto/pack.h"
 #include "raftlog/rules/attribute.h"
 #include "proto/check.h"
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 #include "tests/bench/cost/scene.h"
 
 #define ROOM_FOR_QUEUES 512U /* What a scenario leaves of LIMIT_QUEUES. */

@@ -7,8 +7,8 @@
 #ifndef HF_TESTS_BENCH_COST_SCENE_H
 #define HF_TESTS_BENCH_COST_SCENE_H
 
-#include "raftlog/machine/cost.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/cost.h"
+#include "raftlog/machine/cost/steps.h"
 #include "tests/lib/rig.h"
 
 struct scenario {

@@ -424,7 +424,7 @@ class Explain(unittest.TestCase):
         self.assertRegex(response["explanation"], "A job takes .* With 1 running at once, the backlog needs about")
 
     def test_every_reason_is_tried_and_documented(self):
-        reasons = set(re.findall(r"X\([A-Z_]+, (\w+)\)", pathlib.Path("raftlog/machine/explain.h").read_text()))
+        reasons = set(re.findall(r"X\([A-Z_]+, (\w+)\)", pathlib.Path("raftlog/machine/history/explain.h").read_text()))
         self.assertEqual({reason for _, reason, _ in SITUATIONS}, reasons)
         page = pathlib.Path("docs/troubleshooting.md").read_text()
         self.assertEqual([reason for reason in reasons if f"`{reason}`" not in page], [])

@@ -3,7 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/field.h"
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 #include "tests/machine/model_frozen.h"
 
 #include <stdlib.h>

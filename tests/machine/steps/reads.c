@@ -4,8 +4,8 @@
 
 #include "proto/check.h"
 #include "proto/field.h"
-#include "raftlog/machine/explain.h"
-#include "raftlog/machine/removable.h"
+#include "raftlog/machine/history/explain.h"
+#include "raftlog/machine/undo/removable.h"
 #include "raftlog/store/store.h"
 #include "tests/lib/op_random.h"
 

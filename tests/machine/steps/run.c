@@ -3,7 +3,7 @@
 
 #include "proto/check.h"
 #include "raftlog/level.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* run.h: an episode of test_steps: random commands against a machine whose limits are low.
  *
  * The model of test_model cannot follow work that is cut short, so its episodes stay below every
- * limit of raftlog/machine/steps.h. These episodes do without a model. They lower the limits, send
+ * limit of raftlog/machine/cost/steps.h. These episodes do without a model. They lower the limits, send
  * one small FIRE at a time, and make requests large and alike, so that requests and reads meet
  * work that is half done.
  *

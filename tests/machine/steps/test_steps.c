@@ -4,7 +4,7 @@
  * At the end it prints how often each limit was reached. A run of MANY episodes fails if a limit
  * was never reached, or if an operation never succeeded. */
 #include "proto/check.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "tests/machine/runner.h"
 #include "tests/machine/steps/run.h"
 

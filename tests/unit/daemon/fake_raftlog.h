@@ -9,8 +9,8 @@
 #define HF_TESTS_FAKE_RAFTLOG_H
 
 #include "proto/check.h"
-#include "raftlog/machine/explain.h"
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/history/explain.h"
+#include "raftlog/machine/frozen/frozen.h"
 #include "raftlog/raftlog.h"
 #include "tests/lib/test.h"
 

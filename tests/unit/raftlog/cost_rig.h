@@ -2,8 +2,8 @@
 #ifndef HF_TESTS_UNIT_RAFTLOG_COST_RIG_H
 #define HF_TESTS_UNIT_RAFTLOG_COST_RIG_H
 
-#include "raftlog/machine/cost.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/cost.h"
+#include "raftlog/machine/cost/steps.h"
 #include "tests/unit/raftlog/queue_rig.h"
 
 #define MIB   (1U << 20)

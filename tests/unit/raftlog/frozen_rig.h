@@ -2,7 +2,7 @@
 #ifndef HF_TESTS_UNIT_RAFTLOG_FROZEN_RIG_H
 #define HF_TESTS_UNIT_RAFTLOG_FROZEN_RIG_H
 
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 #include "tests/unit/raftlog/queue_rig.h"
 
 #define REQUEST(code, member, ...)                                                     \

@@ -1,9 +1,9 @@
 /* test_budget.c: budgets, each user's share of the sessions, and subscriptions that may be skipped.
  * The model checks the sums under random commands, and tests/doors/access/teams.py a whole cluster. */
 #include "proto/bytes.h"
-#include "raftlog/machine/charge.h"
-#include "raftlog/machine/reserve.h"
-#include "raftlog/machine/session_share.h"
+#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/admission/reserve.h"
+#include "raftlog/machine/admission/session_share.h"
 #include "tests/lib/rig.h"
 #include "tests/lib/test.h"
 

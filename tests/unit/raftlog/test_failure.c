@@ -1,7 +1,7 @@
 /* test_failure.c: the record of a failure, and the SKIP that gets past one. tests/cluster/bugs.py has the
  * same with real nodes. */
-#include "raftlog/machine/frozen.h"
-#include "raftlog/machine/skip.h"
+#include "raftlog/machine/frozen/frozen.h"
+#include "raftlog/machine/frozen/skip.h"
 #include "raftlog/node/halt/failure_file.h"
 #include "tests/lib/folder.h"
 #include "tests/lib/rig.h"

@@ -1,7 +1,7 @@
 /* test_frozen_damage.c: a frozen queue whose records are damaged harms nothing else. It can be copied,
  * exported and deleted. The model covers frozen queues that are sound. */
 #include "proto/bytes.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 #include "tests/unit/raftlog/frozen_rig.h"
 
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* test_recovery.c: what the model does not reach of RECOVER: the bound of its records. */
 #include "proto/bytes.h"
-#include "raftlog/machine/recovery.h"
+#include "raftlog/machine/undo/recovery.h"
 #include "tests/unit/raftlog/queue_rig.h"
 
 /* Returns the recorded epoch. */

@@ -1,10 +1,10 @@
 /* policy.c: see policy.h. */
-#include "raftlog/machine/policy.h"
+#include "raftlog/machine/admission/policy.h"
 
 #include "proto/pack.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/lease/dead_letter.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/pattern.h"
 #include "raftlog/rules/policy_order.h"
 #include "raftlog/rules/refuse.h"

@@ -1,8 +1,8 @@
 /* deferred.c: see deferred.h. */
-#include "raftlog/machine/deferred.h"
+#include "raftlog/machine/cost/deferred.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/displace.h"
+#include "raftlog/machine/admission/displace.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/removal.h"
 

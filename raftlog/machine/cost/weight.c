@@ -8,7 +8,7 @@
  * result, and it may change without a level. tests/bench/bench_cost.c shows whether it is right. */
 #include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/state.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 /* This many records can be searched in the time that the work on one message may take. */
 #define SEARCHED_PER_RECORD 128U

@@ -13,7 +13,7 @@
 #define HF_RAFTLOG_ALLOWANCE_H
 
 #include "raftlog/machine/state.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 /* Returns true if the caller may do this work now. That is so as long as any unit is left, so the
  * last caller can overdraw the allowance; ask for a few hundred units at most. */

@@ -6,11 +6,11 @@
  * A declaration is a sum of a few kinds of work, such as "change one message". Keep it close to
  * the truth: a command that suddenly copies a body, or visits a whole queue, must exceed it. The
  * step limits are read with STEP(), so a test that lowers them also lowers the worst cases. */
-#include "raftlog/machine/cost.h"
+#include "raftlog/machine/cost/cost.h"
 
-#include "raftlog/machine/deferred.h"
+#include "raftlog/machine/cost/deferred.h"
 #include "raftlog/machine/session.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #define KIB UINT64_C(1024)
 /* The size of the largest message, including its fields. */

@@ -1,12 +1,12 @@
 /* removable.c: see removable.h. */
-#include "raftlog/machine/removable.h"
+#include "raftlog/machine/undo/removable.h"
 
-#include "raftlog/machine/inventory.h"
+#include "raftlog/machine/undo/inventory.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/modify.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 struct reporter {
     struct machine *machine;

@@ -1,10 +1,10 @@
 /* inventory.c: see inventory.h. */
-#include "raftlog/machine/inventory.h"
+#include "raftlog/machine/undo/inventory.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/schedule/due.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 struct walk {
     struct machine *m;

@@ -4,11 +4,11 @@
  * (owner.h). An index entry only adds the state and the counts, if it is where the message's own
  * records say. A message whose checksum does not hold is skipped and counted. Nothing here fails the
  * store, so this file does not use the functions of place.h that find a message. */
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/delivery.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/rules/refuse.h"
 

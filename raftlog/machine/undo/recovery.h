@@ -18,7 +18,7 @@
 #define HF_RAFTLOG_RECOVERY_H
 
 #include "proto/slice.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #define RECOVERY_TAG 'V'
 

@@ -1,10 +1,10 @@
 /* recovery.c: see recovery.h. */
-#include "raftlog/machine/recovery.h"
+#include "raftlog/machine/undo/recovery.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/publish.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
 #define NAME_AT      33u

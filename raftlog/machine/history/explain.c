@@ -1,11 +1,11 @@
 /* explain.c: see explain.h. The tests for a ready message follow those of receive.c. */
-#include "raftlog/machine/explain.h"
+#include "raftlog/machine/history/explain.h"
 
 #include "raftlog/machine/bundle/show.h"
 #include "raftlog/machine/history/history.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/acked.h"
-#include "raftlog/machine/budget.h"
+#include "raftlog/machine/admission/budget.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
@@ -13,7 +13,7 @@
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/pause.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 

@@ -1,5 +1,5 @@
 /* session_share.c: see session_share.h. */
-#include "raftlog/machine/session_share.h"
+#include "raftlog/machine/admission/session_share.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/access/user.h"

@@ -1,5 +1,5 @@
 /* reserve.c: see reserve.h. */
-#include "raftlog/machine/reserve.h"
+#include "raftlog/machine/admission/reserve.h"
 
 #include "raftlog/machine/state.h"
 

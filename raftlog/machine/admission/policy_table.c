@@ -1,5 +1,5 @@
 /* policy_table.c: see policy_table.h. */
-#include "raftlog/machine/policy_table.h"
+#include "raftlog/machine/admission/policy_table.h"
 
 #include "proto/bytes.h"
 #include "proto/check.h"

@@ -1,10 +1,10 @@
 /* discard.c: see discard.h. */
-#include "raftlog/machine/discard.h"
+#include "raftlog/machine/frozen/discard.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/bundle/part.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 #include "raftlog/machine/sweep.h"
 
 #define PROGRESS_BYTES 17U

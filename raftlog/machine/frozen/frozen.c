@@ -1,10 +1,10 @@
 /* frozen.c: the records of what is frozen, and the commands FREEZE and THAW. See frozen.h. */
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/apply.h"
-#include "raftlog/machine/deferred.h"
-#include "raftlog/machine/ending.h"
+#include "raftlog/machine/cost/deferred.h"
+#include "raftlog/machine/history/ending.h"
 #include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/machine/lease/stranded.h"
 #include "raftlog/machine/routing/timers.h"

@@ -1,5 +1,5 @@
 /* ending.c: see ending.h. */
-#include "raftlog/machine/ending.h"
+#include "raftlog/machine/history/ending.h"
 
 #include "raftlog/machine/bundle/part.h"
 #include "raftlog/machine/history/history.h"

@@ -1,9 +1,9 @@
 /* activity.c: see activity.h. Everything here may run in a signal handler, on a state that is half
  * changed, so it reads only the request and the table of queues. */
-#include "raftlog/machine/activity.h"
+#include "raftlog/machine/frozen/activity.h"
 
 #include "proto/slice_ops.h"
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 #include "raftlog/machine/state.h"
 
 #include <stdio.h>

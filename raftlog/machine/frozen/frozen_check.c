@@ -2,7 +2,7 @@
  *
  * A request is rejected if it names a frozen queue or topic (rules/request_names.h), so a new
  * operation needs no line here. This file lists the exceptions. */
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 
 #include "raftlog/machine/session.h"
 #include "raftlog/rules/refuse.h"

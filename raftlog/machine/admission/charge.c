@@ -1,5 +1,5 @@
 /* charge.c: see charge.h. */
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 
 #include "proto/bytes.h"
 #include "proto/pack.h"

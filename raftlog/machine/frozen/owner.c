@@ -1,5 +1,5 @@
 /* owner.c: see owner.h. */
-#include "raftlog/machine/owner.h"
+#include "raftlog/machine/frozen/owner.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/lease/group.h"

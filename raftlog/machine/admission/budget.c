@@ -1,10 +1,10 @@
 /* budget.c: see budget.h. */
-#include "raftlog/machine/budget.h"
+#include "raftlog/machine/admission/budget.h"
 
 #include "proto/check.h"
 #include "proto/error_text.h"
 #include "proto/slice_ops.h"
-#include "raftlog/machine/charge.h"
+#include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/push/target.h"
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/rules/refuse.h"

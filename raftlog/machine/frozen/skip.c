@@ -1,9 +1,9 @@
 /* skip.c: see skip.h. */
-#include "raftlog/machine/skip.h"
+#include "raftlog/machine/frozen/skip.h"
 
 #include "proto/check.h"
 #include "raftlog/machine/apply.h"
-#include "raftlog/machine/frozen.h"
+#include "raftlog/machine/frozen/frozen.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* cost.c: measure a command, and compare the result with its worst case. See cost.h. */
-#include "raftlog/machine/cost.h"
+#include "raftlog/machine/cost/cost.h"
 
 #include "raftlog/machine/state.h"
 

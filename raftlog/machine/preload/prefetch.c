@@ -1,5 +1,5 @@
 /* prefetch.c: see prefetch.h. */
-#include "raftlog/machine/prefetch.h"
+#include "raftlog/machine/preload/prefetch.h"
 
 /* This many queues stay in the processor's cache without any prefetching. */
 #define CACHED_QUEUES 16U

@@ -2,17 +2,17 @@
  *
  * Ready messages stand by age in several lines: one for each priority, one for all higher
  * ranks (age.h), and one for all that have a group (group.h). The oldest ones are found by merging these lines. */
-#include "raftlog/machine/displace.h"
-#include "raftlog/machine/ending.h"
+#include "raftlog/machine/admission/displace.h"
+#include "raftlog/machine/history/ending.h"
 
 #include "proto/bytes.h"
 #include "raftlog/machine/age.h"
-#include "raftlog/machine/charge.h"
-#include "raftlog/machine/allowance.h"
-#include "raftlog/machine/deferred.h"
+#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/cost/allowance.h"
+#include "raftlog/machine/cost/deferred.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
-#include "raftlog/machine/steps.h"
+#include "raftlog/machine/cost/steps.h"
 
 #include <sys/param.h>
 
