@@ -110,12 +110,13 @@
  *      a node's data file may have messages in fragments (store/fragments.h)
  *      a topic can have LIMIT_SUBSCRIBERS subscribers, of which LIMIT_SUBSCRIPTIONS have a filter
  *      requests with `reserve` or `overfill` (reserve.h)
+ *   8  release 0.7.0:
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H
 
 /* The range of levels that this program supports. A release supports at least the last two. */
 #define LEVEL_LOWEST  1u
-#define LEVEL_HIGHEST 7u
+#define LEVEL_HIGHEST 8u
 
 #endif

@@ -1,4 +1,4 @@
-# Generated from the chart by deploy/kubernetes/generate (3349547186). See README.md.
+# Generated from the chart by deploy/kubernetes/generate (3085859754). See README.md.
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
