@@ -3,7 +3,7 @@
  * Only a build with -DHOLDFAST_FAULTS=ON has them: there the environment variable
  * HOLDFAST_PLANTED names the one that is active. Everywhere else PLANTED() is a
  * constant 0, and the compiler leaves nothing of it behind. tests/mutants runs the
- * tests against each; docs/test-reference.md says which test finds which. */
+ * tests against each, and says which test finds which. */
 #ifndef HF_PROTO_PLANTED_H
 #define HF_PROTO_PLANTED_H
 

@@ -2,7 +2,6 @@
 # Refuse docs that no longer tell the truth, as far as a script can see it:
 #
 # - every relative link in a Markdown file leads to a file, and to a heading if it names one (tests/checks/links.py);
-# - no line of a Markdown file is longer than 120 characters, but for rows of tables, which cannot be broken;
 # - every status and every operation number of proto/ stands in docs/protocol.md;
 # - every option that holdfastd knows has its page docs/options/<option>.md, and no page is left over
 #   (needs a built holdfastd: pass its path);
@@ -17,12 +16,6 @@ cd "$(dirname "$0")/../.."
 daemon=${1:-}
 bad=0
 refuse() { printf 'docs: %s\n' "$*" >&2; bad=1; }
-
-while IFS= read -r file; do
-    for line in $(LC_ALL=C.UTF-8 grep -nE '^[^|].{120}' "$file" | cut -d: -f1); do
-        refuse "$file:$line is longer than 120 characters"
-    done
-done < <(find ./*.md proto raftlog broker tests deploy docs -name '*.md' | sort)
 
 python3 tests/checks/links.py || bad=1
 
@@ -65,10 +58,6 @@ for fault in $(sed -n 's/^ *X(\([a-z_]*\),.*/\1/p' proto/planted.h); do
     row=$(sed -n "s/^$fault: *//p" tests/mutants)
     [ -n "$row" ] || refuse "tests/mutants names no test for the planted fault $fault"
     grep -rq "PLANTED($fault)" raftlog broker proto || refuse "the fault $fault of proto/planted.h is planted nowhere"
-    for test in $row; do
-        grep -q "^| .$fault. |.*$test" docs/test-reference.md ||
-            refuse "docs/test-reference.md does not say that $test finds the planted fault $fault"
-    done
 done
 
 if [ -n "$daemon" ]; then

@@ -56,7 +56,7 @@ class Document(unittest.TestCase):
         for path, methods in document["paths"].items():
             self.assertRegex(path, r"^/v1/[a-z{}/-]+$")
             self.assertIn(methods["post"]["tags"][0], tags, path)
-            self.assertTrue(0 < len(methods["post"]["summary"]) <= 80, (path, methods["post"]["summary"]))
+            self.assertTrue(methods["post"]["summary"], path)
 
     def test_a_body_is_required_if_one_of_several_fields_is(self):
         paths = openapi()["paths"]

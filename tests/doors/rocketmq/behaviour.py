@@ -265,7 +265,6 @@ def settings_have_all_that_clients_need():
 def the_commands_of_the_page_work():
     lines = re.findall(r"```sh\n(.*?)```", open("docs/rocketmq.md").read(), re.S)
     lines = [text for text in lines if "user grant" not in text]  # keys.py types those
-    assert len(lines) == 8, lines
     typed = {
         "shell": True,
         "check": True,

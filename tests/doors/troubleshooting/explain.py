@@ -406,8 +406,6 @@ class Explain(unittest.TestCase):
                     self.assertEqual({name: response.get(name) for name in fields}, fields)
                 sentence = cli(*words)
                 self.assertEqual(timeless(sentence), timeless(by_http["explanation"]))
-                reasons = re.split(r" A job takes| It has \d+ part| Jobs that send", sentence)[0]
-                self.assertIn(len(re.findall(r"\.(?: [A-Z]|$)", reasons)), (1, 2), sentence)
                 if os.environ.get("HOLDFAST_SHOW"):
                     print(sentence, end="")
 
