@@ -142,7 +142,7 @@ add_cluster_test(large_polls "${CMAKE_SOURCE_DIR}/tests/doors/ports/closed_polls
 add_cluster_test(gateway_ports ${CMAKE_SOURCE_DIR}/tests/doors/ports/ports.sh)
 # The door for programs of Amazon SQS: each of its rules, and the clients that people use.
 add_cluster_test(sqs_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh)
-add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/doors/sqs/clients.sh slow)
+add_cluster_test(sqs_clients ${CMAKE_SOURCE_DIR}/tests/doors/sqs/clients.sh unsanitized)
 add_cluster_test(sqs_tenants_long "${CMAKE_SOURCE_DIR}/tests/doors/sqs/behaviour.sh;a_quiet_tenant_passes_noisy_ones"
                  slow HOLDFAST_LONG=1)
 # The console: what people do in it, and who gets in.
@@ -153,7 +153,7 @@ add_cluster_test(console_sign_in ${CMAKE_SOURCE_DIR}/tests/doors/console/sign_in
 add_cluster_test(beanstalk_compare ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/compare.sh)
 add_cluster_test(beanstalk_clients ${CMAKE_SOURCE_DIR}/tests/doors/beanstalk/clients.sh)
 add_cluster_test(mns_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/mns/behaviour.sh)
-add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh slow)
+add_cluster_test(mns_clients ${CMAKE_SOURCE_DIR}/tests/doors/mns/clients.sh unsanitized)
 set(endpoints ${CMAKE_SOURCE_DIR}/tests/doors/mns/endpoints.py)
 add_cluster_test(mns_endpoints "${endpoints};Subscriptions;Development")
 add_cluster_test(mns_endpoints_client "${endpoints};Client")
@@ -164,7 +164,7 @@ add_cluster_test(rocketmq_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/beh
 add_cluster_test(rocketmq_crashes ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/crashes.py)
 add_cluster_test(rocketmq_crashes_long ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/crashes.py slow
                  HOLDFAST_LONG=1)
-add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh slow)
+add_cluster_test(rocketmq_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/clients.sh unsanitized)
 add_cluster_test(remoting_behaviour ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_rules.py)
 add_cluster_test(remoting_losses ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_losses.py slow)
 add_cluster_test(remoting_client "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_clients.sh;--short")
