@@ -1,18 +1,19 @@
 /* bench_cost.c: the costliest log entry that we can build for each operation and timer.
  *
- * usage: bench_cost [--level N] [WORD]...
+ * usage: bench_cost [--level N] [--at-limits] [WORD]...
  *
  * Each scenario (cost/) stores the data that makes its command costly, and fills one entry as
  * the leader would. The data is committed, and the entry is then applied as on a leader that
  * has just been elected: with outcomes, and without compiled filter expressions. A WORD selects
- * the scenarios whose operation or name contains it.
+ * the scenarios whose operation or name contains it. The scenarios in which one command uses a
+ * documented limit in full are an open fault (tests/known_faults), and run only with --at-limits.
  *
  * It prints the CPU time of the entry and of its longest step, the growth of the process's own
  * memory, and the counts of the costliest command beside its declared worst case.
  *
  * Only counts decide the exit code. It is 1 if a command exceeds its worst case, if an entry
- * exceeds the bounds below although no documented limit excuses it, or if an operation has no
- * scenario. Below level 7 nothing is bounded, so the figures only show the old behaviour. */
+ * exceeds the bounds below, or if an operation has no scenario.
+ * Below level 7 nothing is bounded, so the figures only show the old behaviour. */
 #include "proto/check.h"
 #include "raftlog/level.h"
 #include "raftlog/machine/cost/cost.h"
@@ -242,9 +243,7 @@ static bool judge(const struct scenario *s, const struct measurement *got,
         printf("  FAIL: a command cost more than its worst case\n");
         return false;
     }
-    if (s->promise != NULL && scene.entry.count == 1) {
-        printf("  not bounded further, because %s\n", s->promise);
-    } else if (!is_within_bounds(got)) {
+    if (!is_within_bounds(got)) {
         printf("  FAIL: the entry is too costly: %" PRIu64 " reads, %" PRIu64
                " writes, %.1f MiB read and written\n",
                got->entry.reads, got->entry.writes,
@@ -324,19 +323,24 @@ int main(int argc, char **argv)
     const bool has_level = argc > 2 && strcmp(argv[1], "--level") == 0;
     const uint32_t level =
         has_level ? (uint32_t)strtoul(argv[2], NULL, 10) : LEVEL_HIGHEST;
-    const int first_word = has_level ? 3 : 1;
+    const int after_level = has_level ? 3 : 1;
+    const bool at_limits =
+        argc > after_level && strcmp(argv[after_level], "--at-limits") == 0;
+    const int first_word = after_level + at_limits;
     bool passed = covers_every_command();
 
     if (level < 6 || level > LEVEL_HIGHEST ||
         (argc > first_word && argv[first_word][0] == '-')) {
-        (void)fprintf(stderr, "usage: bench_cost [--level 6..%u] [WORD]...\n",
+        (void)fprintf(stderr,
+                      "usage: bench_cost [--level 6..%u] [--at-limits] [WORD]...\n",
                       LEVEL_HIGHEST);
         return 2;
     }
     print_heading();
     for (size_t i = 0; i < SUBJECTS; i++) {
         for (const struct scenario *s = subjects[i]; s->name != NULL; s++) {
-            if (is_selected(s, argv + first_word, argc - first_word)) {
+            if ((s->limit != NULL) == at_limits &&
+                is_selected(s, argv + first_word, argc - first_word)) {
                 passed = run(s, level) && passed;
             }
         }

@@ -194,6 +194,8 @@ static void outages(struct cluster *c, int signal_number, const char *name)
     print_message("ms; median %lld, max %lld ms\n", (long long)median,
                   (long long)took[trials - 1]);
     assert_timely(took[trials - 1] < 10000);
+    /* The followers notice a crash at once, and a frozen leader only by their election timeout. */
+    assert_timely(median < (signal_number == SIGKILL ? 300 : 1000));
 }
 
 static void kill_to_next_confirmed_send(void **state)

@@ -20,6 +20,7 @@ class Test:
     command: list[str]
     directory: Path
     properties: dict[str, str] = field(default_factory=dict)
+    expected_failure: str = ""  # see faults.py
 
     def values(self, name: str) -> list[str]:
         return [value for value in self.properties.get(name, "").split(";") if value]

@@ -1,30 +1,26 @@
 """The rules of tests/run --release, which says whether one commit may be released.
 
-The gate takes long, so it must survive an interruption, and a corrected sentence in the manual must not start it over.
-Each pass therefore goes into the journal with a fingerprint of what it tested, and counts only while that fingerprint
-stays the same. When every step has such a pass, the gate writes its result file.
+The gate takes long, so it must survive an interruption, and a fix must not start it over: otherwise it would be cheaper
+to weaken a test than to fix the product. Each pass therefore goes into the journal with a fingerprint of the files that
+it depends on (reruns.py), and counts while that fingerprint stays the same. When every step has such a pass, and no
+open fault forbids a release, the gate writes its result file.
+
+The steps that plant faults take hours, so the gate only notes their fingerprints when it begins. Such a step joins the
+gate when its checker changes after that.
 
 The fingerprints come from the commit. So the gate refuses a tree that differs from its commit, and stops without
 recording the step if the tree changes during a run.
 """
 
-import hashlib
 from pathlib import Path
 
-from job import ROOT, Result
-from journal import Journal, current_commit, git
-from plan import Step
+import faults
+import reruns
+from job import Result
+from journal import Entry, Journal, current_commit, git
+from plan import Step, Tier
 
-# These layers read the whole tree, including the manual and the tests.
-READ_EVERY_FILE = ["lint", "checks"]
-
-
-def is_product(path: str) -> bool:
-    return not path.startswith(("tests/", "docs/")) and not path.endswith(".md")
-
-
-def digest(value: object) -> str:
-    return hashlib.sha256(repr(value).encode()).hexdigest()[:16]
+NOTED = "noted"
 
 
 def refusal() -> str:
@@ -36,25 +32,22 @@ def refusal() -> str:
     return ""
 
 
-def fingerprints(steps: list[Step]) -> dict[str, str]:
-    """For each step: the product, the step's command line and settings, and the scripts on that command line."""
-    rows = (row.partition("\t") for row in git("ls-tree", "-rz", "HEAD").decode().split("\0") if row)
-    files = {path: version for version, _, path in rows}
-    everything = digest(files)
-    product = digest({path: version for path, version in files.items() if is_product(path)})
-    result = {}
-    for step in steps:
-        code = everything if step.layer in READ_EVERY_FILE else product
-        scripts = [files.get(word.removeprefix(f"{ROOT}/")) for word in step.test.command]
-        result[step.name] = digest([code, step.test.command, step.test.values("ENVIRONMENT"), scripts])
-    return result
-
-
 class Gate(Journal):
-    def __init__(self, folder: Path, commit: str, steps: list[Step]) -> None:
-        """`steps` are all steps of the gate, also if this call runs only some of them."""
+    def __init__(self, folder: Path, commit: str, known: list[Step]) -> None:
+        """`known` are all steps, also if this call runs only some. Planted faults that are due get the gate's tier."""
         super().__init__(folder / "release-tests.tsv", commit)
-        self.fingerprints = fingerprints(steps)
+        self.fingerprints = reruns.fingerprints([step for step in known if Tier.GATE in step.tiers or step.is_planted])
+        self.planted = {step.name: step for step in known if step.is_planted}
+        for name, step in self.planted.items():
+            self.entries.setdefault(name, Entry(NOTED, "-", commit, "0", "0", self.fingerprints[name]))
+            entry = self.current(name)
+            if entry is None or entry.verdict != NOTED:
+                step.tiers.add(Tier.GATE)
+        self.names = [step.name for step in known if Tier.GATE in step.tiers]
+
+    def forget(self, names: list[str]) -> None:
+        """A restart does not excuse a changed checker from its planted faults."""
+        super().forget([name for name in names if name not in self.planted])
 
     def require_same_tree(self) -> None:
         if current_commit() != self.commit:
@@ -67,12 +60,16 @@ class Gate(Journal):
     def conclude(self, path: Path) -> None:
         """Write the result file if every step has passed."""
         self.require_same_tree()
-        names = list(self.fingerprints)
+        names = self.names
         if left := self.left(names):
             print(f"tests/run: {self.commit} is not qualified yet: {len(left)} of {len(names)} steps have not passed")
             return
+        open_faults = faults.read()
+        if blocking := [str(fault) for fault in open_faults if fault.kind in faults.BLOCKING_KINDS]:
+            raise SystemExit("\n".join([f"tests/run: {self.commit} may not be released with these faults:", *blocking]))
         minutes = sum(float(self.entries[name].elapsed) for name in names) / 60
         summary = f"All {len(names)} steps passed with no skip, in {minutes:.0f} minutes."
-        lines = [f"commit {git('rev-parse', 'HEAD').decode().strip()}", summary, *self.remarks(names), ""]
+        lines = [f"commit {git('rev-parse', 'HEAD').decode().strip()}", summary]
+        lines += [*map(str, open_faults), *self.remarks(names), ""]
         path.write_text("\n".join(lines) + "\n" + self.table(names))
         print(f"tests/run: {self.commit} may be released. {summary} See {path}")

@@ -42,6 +42,7 @@ class Job:
     lock: str = ""  # jobs with the same lock do not overlap
     reports: str = ""  # pattern of the programs whose sanitizer reports fail the job, whatever its exit code
     seed: str = ""  # for the test's random choices; see tests/lib/seeded
+    expected_failure: str = ""  # it shows a known fault, so it must fail and print a match of this pattern
     after: list["Job"] = field(default_factory=list)
 
 
@@ -139,6 +140,14 @@ def kill_descendants() -> None:
             signal.sigtimedwait([signal.SIGCHLD], 0.1)
 
 
+def judge_known_fault(job: Job, code: int, output: str) -> tuple[str, str]:
+    if code == 0:
+        return "FAILED", "the fault did not show; if it is fixed, replace its row in tests/known_faults with a test"
+    if not re.search(job.expected_failure, output):
+        return "FAILED", f"it failed without printing '{job.expected_failure}', so this is not the known fault"
+    return "passed", "the fault is still open"
+
+
 def judge(job: Job, folder: Path) -> Result:
     """The result of a job whose supervisor has ended."""
     output = "".join(
@@ -154,6 +163,8 @@ def judge(job: Job, folder: Path) -> Result:
         verdict = "FAILED", "a sanitizer reported an error"
     elif int(code) == EXIT_SKIPPED and not FAILURE.search(output):
         verdict = "skipped", skips or "no reason given"
+    elif job.expected_failure:
+        verdict = judge_known_fault(job, int(code), output)
     elif int(code) != 0:
         verdict = "FAILED", f"exit code {code}" if int(code) > 0 else f"signal {-int(code)}"
     else:

@@ -19,7 +19,7 @@ class Entry(NamedTuple):
     commit: str
     seconds: str
     failures: str  # in this long run, so that a later pass does not hide them
-    fingerprint: str = ANY_CODE  # of what the step tested; see gate.py
+    fingerprint: str = ANY_CODE  # of what the step tested; see reruns.py
     elapsed: str = "0"  # seconds since the previous result of that call; their sum is the time of the run
 
 
@@ -64,12 +64,13 @@ class Journal:
         return {name: entry.seed for name, entry in self.entries.items() if entry.verdict == "FAILED"}
 
     def forget(self, names: list[str]) -> None:
-        for name in names:
+        """Forget the results of these steps, except for failures, which keep their seeds."""
+        for name in set(names) - set(self.failing_seeds()):
             self.entries.pop(name, None)
         self.save()
 
     def record(self, result: Result) -> None:
-        self.entries = self.read()  # another call may have repeated a step meanwhile
+        self.entries |= self.read()  # another call may have repeated a step meanwhile
         name, now = result.job.name, time.monotonic()
         before = self.current(name)
         failures = (int(before.failures) if before else 0) + (result.verdict == "FAILED")

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import catalog
 import costs
+import faults
 import gate
 import plan
 import schedule
@@ -145,7 +146,7 @@ def print_list(names: list[str], recorded: dict[str, costs.Cost]) -> None:
 
 def open_journal(tier: Tier, commit: str, steps: list[Step]) -> Journal | None:
     if tier == Tier.GATE:
-        return gate.Gate(plan.RELEASE.folder, commit, [step for step in steps if tier in step.tiers])
+        return gate.Gate(plan.RELEASE.folder, commit, steps)
     if tier > Tier.ALL:
         return Journal(plan.RELEASE.folder / f"{tier.name.lower()}-tests.tsv", commit)
     return None
@@ -200,9 +201,11 @@ def run(options: argparse.Namespace, report: Report) -> list[str]:
     schedule.run([build.configure(options.tier) for build in builds], recorded, report.add)
     if report.failures():
         return []
-    known = plan.steps_of({build: catalog.read(build.folder) for build in builds})
-    selected = select(known, options)
+    tests = {build: catalog.read(build.folder) for build in builds}
+    tests[plan.RELEASE] += [fault.test(plan.RELEASE.folder) for fault in faults.read()]
+    known = plan.steps_of(tests)
     journal = open_journal(options.tier, commit, known)
+    selected = select(known, options)
     steps = steps_to_run(selected, journal, options)
     if options.list:
         print_list([step.name for step in steps], recorded)

@@ -38,7 +38,7 @@ REAL_TIME = [*WITH_SERVERS, "unit"]
 # The tests in which threads meet: the client library, and a node's workers (syncs, checkpoints, exports, digests).
 RACE_TESTS = """*_real_time test_checkpoint test_transfer test_disk_posix
     cluster_consumer cluster_examples""".split()
-# These plant faults to test the tests. They belong to neither the gate nor the search.
+# These plant faults to test the tests. The gate runs one only after a change to its checker: see gate.py.
 PLANTED_TESTS = "mutants_* sim_finds_* upgrade_levels_* drill_planted test_steps_search".split()
 # These have loose bounds on durations, which CI does not check. The search repeats them in the release build.
 BOUND_DURATIONS = """cluster_failover cluster_members cluster_partition cluster_rescue cluster_restart cluster_space
@@ -46,7 +46,8 @@ BOUND_DURATIONS = """cluster_failover cluster_members cluster_partition cluster_
     docker_machine kubernetes_restarts systemd_hosts cluster_costly_entries""".split()
 # Beyond CI, these have the machine to themselves: their bounds on durations or rates leave no room for other load.
 NEED_IDLE_MACHINE = """cluster_delays* cluster_hot cluster_schedules* celery_results remoting_memory slow_nodes_*
-    overload_* readme_* cluster_partition_long celery_canvas cluster_costly_entries""".split()
+    overload_* readme_* cluster_partition_long celery_canvas cluster_costly_entries cluster_failover
+    kubernetes_restarts kubernetes_upgrade""".split()
 # The tests of a group share a build folder, or need much memory, disk or CPU time, so they take turns.
 LOCKS = {
     "mutants": ["mutants_*", "drill_planted"],
@@ -115,10 +116,14 @@ class Step:
         return Path(self.test.command[0]).name == "seeded"
 
     @property
+    def is_planted(self) -> bool:
+        return self.matches(PLANTED_TESTS)
+
+    @property
     def parts(self) -> set[str]:
         """The values of --only that select this step."""
         parts = {self.layer, self.build.name}
-        if self.matches(PLANTED_TESTS):
+        if self.is_planted:
             parts.add("planted")
         return parts
 
@@ -130,6 +135,7 @@ class Step:
         environment = dict(pair.split("=", 1) for pair in self.test.values("ENVIRONMENT"))
         job = Job(self.name, self.layer, self.test.command, environment, self.test.directory, after=after)
         job.timeout = float(properties.get("TIMEOUT", job.timeout))
+        job.expected_failure = self.test.expected_failure
         job.real_time = self.layer in REAL_TIME
         job.alone = properties.get("RUN_SERIAL") == "ON"
         job.lock = next((lock for lock, patterns in LOCKS.items() if self.matches(patterns)), "")
@@ -173,7 +179,7 @@ def steps_of(tests: dict[Build, list[catalog.Test]]) -> list[Step]:
     steps += [step for step in races if step.matches(RACE_TESTS)]
     listed = listed_for_gate(steps, list(tests))
     for step in steps:
-        step.tiers |= later_tiers(step, step.name in listed)
+        step.tiers |= later_tiers(step, step.name in listed or bool(step.test.expected_failure))
     return steps
 
 
@@ -193,7 +199,7 @@ def listed_for_gate(steps: list[Step], builds: list[Build]) -> set[str]:
 
 def later_tiers(step: Step, listed: bool) -> set[Tier]:
     """The tiers beyond CI that run the step. `listed` says whether gate.txt names it."""
-    if step.matches(PLANTED_TESTS):
+    if step.is_planted:
         return {Tier.LONG}
     tiers = set()
     if listed or Tier.ALL in step.tiers:

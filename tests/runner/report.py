@@ -50,7 +50,7 @@ class Report:
                 verdict = "FAILED" if any(map(self.is_failure, results)) else "passed"
                 print(f"{verdict:8}{row(f'{layer} ({len(results)})', results)}")
         for result in self.results:
-            if result.verdict != "passed":
+            if result.verdict != "passed" or result.job.expected_failure:
                 print(f"  {result.verdict}: {result.job.name}: {result.reason}")
             if result.verdict == "FAILED":
                 for line in excerpt(result.output):

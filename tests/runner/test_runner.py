@@ -18,7 +18,8 @@ class Project(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="holdfast runner ")))
         shutil.copytree(TESTS / "runner", self.root / "tests/runner")
-        (self.root / "tests/runner/gate.txt").write_text("")
+        for table in "runner/gate.txt", "runner/reruns.toml", "known_faults":
+            (self.root / "tests" / table).write_text("")
         (self.root / "tests/tools").mkdir()
         (self.root / "tests/tools/install").symlink_to(shutil.which("true"))
         self.cmake("cmake_minimum_required(VERSION 3.22)\nproject(small NONE)\nenable_testing()")
@@ -33,6 +34,10 @@ class Project(unittest.TestCase):
         (self.root / f"tests/{name}.sh").write_text(f"{head}\n{script}\n")
         self.cmake(f"add_test(NAME {name} COMMAND {wrapper} bash ${{CMAKE_SOURCE_DIR}}/tests/{name}.sh)")
         self.cmake(f'set_tests_properties({name} PROPERTIES LABELS "{labels}" {properties})')
+
+    def known_fault(self, kind, script):
+        row = f"kind = '{kind}'\nfault = 'It is late.'\ncommand = 'sh -c \"{script}\"'\noutput = 'late'\nlayer = 'sim'"
+        (self.root / "tests/known_faults").write_text(f"[late]\n{row}\n")
 
     def start(self, *arguments):
         (self.root / "started").write_text("")
@@ -106,6 +111,14 @@ class Runner(Project):
         self.given("passes", 'echo overflow >"${ASAN_OPTIONS##*log_path=}.holdfastd.1"')
         self.expect(1, "--all")
         self.assertIn("overflow", self.output)
+
+    def test_a_known_fault_must_fail_in_the_stated_way(self):
+        for code, script in (0, "echo late; false"), (1, "echo late"), (1, "echo other; false"):
+            self.known_fault("delay", script)
+            self.expect(code, "--all")
+            self.assertIn(": known_fault_late: ", self.output)
+        self.known_fault("harmless", "echo late; false")
+        self.expect(1, "--all")
 
     def test_tiers(self):
         self.given("quick", '[ -z "$HOLDFAST_CLUSTER" ]; echo "$HOLDFAST_RUN_SEED,$HOLDFAST_TIMING" >>settings')
@@ -204,21 +217,51 @@ class Gate(Project):
             self.assertEqual(self.expect(2, "--release"), [])
             self.assertIn(name, self.output)
 
-    def test_a_pass_counts_only_for_the_code_that_it_tested(self) -> None:
-        self.given("a")
-        self.given("check", labels="checks")
-        self.commit("product.c")
-        self.assertEqual(self.expect(0, "--release"), ["a-sanitize", "check"])
+    def pass_a_whole_gate(self) -> None:
+        self.given("ci")
+        for name in "client", "model", "mutants_by_model":
+            self.given(name, labels="sim;slow")
+        self.commit("tests/runner/gate.txt", "client model")
+        self.commit("tests/runner/reruns.toml", "[[row]]\nfiles = 'client.*'\nsteps = 'client'")
+        self.commit("tests/runner/reruns.toml", "[[row]]\nfiles = 'model.c'\nsteps = 'model'\nplanted = 'mutants_*'")
+        self.commit("tests/runner/reruns.toml", "[[row]]\nfiles = 'docs/* tests/*'")
+        self.assertEqual(self.expect(0, "--release"), ["ci-sanitize", "client", "model"])
+
+    def test_a_change_reruns_ci_and_the_steps_of_its_row(self) -> None:
+        self.pass_a_whole_gate()
         self.assertEqual(self.expect(0, "--release"), [])
+        self.commit("client.go")
+        self.assertEqual(self.expect(0, "--release"), ["ci-sanitize", "client"])
+        self.assertRegex(self.result.read_text(), "last ran on .*: model")
         self.commit("docs/page.md")
-        self.assertEqual(self.expect(0, "--release"), ["check"])
-        self.assertRegex(self.result.read_text(), "last ran on .*: a@sanitize")
-        self.commit("tests/a.sh")
-        self.assertEqual(self.expect(0, "--release"), ["a-sanitize", "check"])
-        self.commit("product.c")
+        self.assertEqual(self.expect(0, "--release"), ["ci-sanitize"])
+        self.commit("tests/model.sh")
+        self.assertEqual(self.expect(0, "--release"), ["ci-sanitize", "model"])
+        self.commit("without_a_row.c")
         self.assertEqual(self.expect(3, "--release", "--for", "1s"), [])
         self.assertFalse(self.result.exists())
-        self.assertEqual(self.expect(0, "--release"), ["a-sanitize", "check"])
+        self.assertEqual(self.expect(0, "--release"), ["ci-sanitize", "client", "model"])
+        self.commit("tests/runner/reruns.toml", "steps = 'renamed'")
+        self.expect(1, "--release")
+        self.assertIn("names 'renamed'", self.output)
+
+    def test_a_changed_checker_reruns_its_users_and_its_planted_faults(self) -> None:
+        self.pass_a_whole_gate()
+        self.commit("model.c")
+        self.assertEqual(self.expect(0, "--release"), ["ci-sanitize", "model", "mutants_by_model"])
+        self.commit("model.c")
+        self.expect(3, "--release", "--restart", "--for", "1s")
+        self.assertIn("mutants_by_model", self.expect(0, "--release"))
+
+    def test_the_result_lists_open_faults_and_a_loss_forbids_the_release(self) -> None:
+        self.known_fault("delay", "echo late; false")
+        self.commit("product.c")
+        self.expect(0, "--release")
+        self.assertIn("open fault late (delay): It is late.", self.result.read_text())
+        self.known_fault("loss", "echo late; false")
+        self.commit("product.c")
+        self.expect(1, "--release")
+        self.assertFalse(self.result.exists())
 
     def test_a_step_does_not_count_if_the_tree_changed_while_it_ran(self) -> None:
         self.given("a", "[ -e build/once ] || echo other >product.c; touch build/once")
@@ -238,7 +281,7 @@ class Gate(Project):
         self.given("a", "echo $HOLDFAST_RUN_SEED >>build/seeds; grep repaired product.c")
         for code, line in (1, "wrong"), (0, "repaired"), (0, "more"):
             self.commit("product.c", line)
-            self.expect(code, "--release")
+            self.expect(code, "--release", "--restart")
         failed, repaired, later = (self.root / "build/seeds").read_text().split()
         self.assertEqual(failed, repaired)
         self.assertNotEqual(repaired, later)

@@ -402,10 +402,7 @@ static void leader_hangs(int what)
 
     store_backlog(leader);
     afflict(leader, (enum ailment)what);
-    /* In a cluster that has just started, the followers have no figures to compare with. The wait
-     * must then exceed four election timeouts (1.2 s) in three samples (up to 3 s). The probe's
-     * send, which the old leader holds, is confirmed about a second after the transfer. */
-    expect_send(5500, "another node takes over");
+    expect_send(5000, "another node takes over");
     probe_pause(NOTICE_MS);
     expect_named(leader, what == SYNCS_HANG ? "sync" : "apply");
 }

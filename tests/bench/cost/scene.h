@@ -17,7 +17,7 @@ struct scenario {
     void (*build)(void);
     int status; /* Of the first command. Another one means that the scenario is wrong. */
     /* The documented limit that lets one command exceed the bounds of an entry, or NULL. */
-    const char *promise;
+    const char *limit;
 };
 
 /* Each list ends with a row without a name. */
@@ -120,7 +120,7 @@ void scene_scatter_both(struct slice queue);
  * made to differ for each. */
 struct slice scene_topic(struct slice name, uint32_t count,
                          struct op_topic_subscribe subscription);
-#define SCENE_FILTERS_PROMISE "a topic may have 256 filter expressions of 4 KiB"
+#define SCENE_FILTERS_LIMIT "a topic may have 256 filter expressions of 4 KiB"
 /* The filter expression that takes longest, and attributes on which it does. It is false. */
 struct slice scene_slowest_where(void);
 struct slice scene_slowest_attributes(void);

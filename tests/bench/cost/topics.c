@@ -3,7 +3,7 @@
 
 #define PUBLISH_MAX                                                                    \
     (LIMIT_COPIES / LIMIT_SUBSCRIPTIONS) /* Messages, to a full topic. */
-#define COPIES_PROMISE "one publish may make 16,384 copies"
+#define COPIES_LIMIT   "one publish may make 16,384 copies"
 #define LARGE_COMMITS  128U
 #define SMALL_AUDIENCE 16U
 
@@ -284,11 +284,11 @@ static void recover_timers(void)
 const struct scenario topic_scenarios[] = {
     {OP_PUBLISH, "16,384 copies", publish_plain},
     {OP_PUBLISH, "16,384 copies with keys and groups", publish_indexed, HF_OK,
-     COPIES_PROMISE},
+     COPIES_LIMIT},
     {OP_PUBLISH, "65,536 copies with one key", publish_to_most_subscribers, HF_OK,
      "one publish may have 64 messages for 1,024 subscribers"},
     {OP_PUBLISH, "16,384 slow filter expressions", publish_searched, HF_OK,
-     COPIES_PROMISE},
+     COPIES_LIMIT},
     {OP_PUBLISH, "many topics with slow filter expressions", publish_to_many_topics},
     {OP_TOPIC_CREATE, "many topics", create_topics},
     {OP_TOPIC_DELETE, "256 subscriptions", delete_topics},
@@ -301,16 +301,16 @@ const struct scenario topic_scenarios[] = {
     {OP_TOPIC_LABEL, "topics with labels", label_topics},
     {OP_TOPIC_SET, "many topics", set_topics},
     {OP_TOPIC_PREPARE, "256 slow filter expressions", prepare_searched, HF_OK,
-     SCENE_FILTERS_PROMISE},
+     SCENE_FILTERS_LIMIT},
     {OP_TOPIC_DECIDE, "128 commits of 4 MiB", commit_large},
     {OP_TOPIC_DECIDE, "128 commits of 4 MiB with dedup ids",
      commit_large_with_dedup_ids},
     {OP_TOPIC_DECIDE, "1,024 copies with keys and groups", commit_indexed},
     {OP_TOPIC_DECIDE, "256 slow filter expressions", commit_searched, HF_OK,
-     SCENE_FILTERS_PROMISE},
+     SCENE_FILTERS_LIMIT},
     {OP_TOPIC_CHECK, "skips 16,384 messages", check_with_filter},
     {OP_TOPIC_MODIFY, "fires timers with keys and groups", fire_timers_now},
     {OP_RECOVER, "timers, 256 slow filter expressions", recover_timers, HF_OK,
-     SCENE_FILTERS_PROMISE},
+     SCENE_FILTERS_LIMIT},
     {0},
 };
