@@ -461,10 +461,18 @@ if [ "$level" -ge 2 ]; then
         for bundle in waiting cancelled empty; do hf bundle open imports $bundle; done
         for i in 1 2 3; do hf send imports "$i" --key "row-$i" --bundle waiting; done
         hf ack imports "$(take imports)" --result 'one row'
-        hf extend imports "$(take imports)" --lease 12h --progress half
+        hf extend imports "$(take imports)" 12h --progress half
         hf bundle close imports waiting last
         hf bundle cancel imports cancelled
         hf bundle close imports empty last
+        # A body in fragments, and a subscriber that its topic skips.
+        hf send imports "$(printf %03000d 0)"
+        hf topic skip alerts large-alerts
+        # A displacement that exceeds the allowance of its entry, and that stays unfinished.
+        hf cluster freeze deferred-work
+        hf queue create deferring max_messages=2000 max_bytes=2000 on_full=delete_oldest
+        printf 'x\n%.0s' {1..2000} | hf send deferring --lines >/dev/null
+        hf send deferring "$(printf %01999d 0)"
     fi
     end 4 -TERM
 fi
@@ -500,6 +508,7 @@ show() { echo "\$ $*"; hf "$@" --json --stale 2>/dev/null; }
     show stats
     for queue in $(hf queue list --stale 2>/dev/null); do
         show queue show "$queue"
+        [ "$queue" != iced ] || continue # The messages of a frozen queue cannot be read.
         for state in ready scheduled leased parked acked; do
             show peek "$queue" --state $state --limit 100
         done
