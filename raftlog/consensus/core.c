@@ -402,6 +402,13 @@ static void resume_election(struct core *c, const struct rpc *result)
     }
 }
 
+int64_t core_last_event_ms(const struct core *c)
+{
+    /* core_restart_timer is an event too, but it takes no step. */
+    return (int64_t)(c->raft.now > c->raft.election_timer_start ? c->raft.now
+                                                                : c->raft.election_timer_start);
+}
+
 void core_restart_timer(struct core *c, int64_t now_ms)
 {
     if (c->raft.state == RAFT_LEADER) {

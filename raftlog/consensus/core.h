@@ -88,6 +88,8 @@ int core_start(struct core *c, int64_t now_ms, const struct core_state *state);
  * HF_E_INTERNAL (the library does not keep its contract) are final. */
 
 int core_tick(struct core *c, int64_t now_ms);
+/* The time of the latest event. No later one may have an earlier time. */
+int64_t core_last_event_ms(const struct core *c);
 /* The election timeout starts again; on a leader, the time limit of its transfer does. */
 void core_restart_timer(struct core *c, int64_t now_ms);
 /* This leader is gone: a follower of it may vote for others again. */

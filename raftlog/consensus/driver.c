@@ -150,6 +150,9 @@ static void on_send(void *ctx, uint64_t to, struct rpc *m)
         m->term == d->leader_term) {
         m->append_result.echo = d->leader_clock;
         d->answered_ms = driver_now_ms(d);
+        if (m->append_result.rejected == 0) {
+            d->work.confirmation = *m;
+        }
     }
     if (m->type == RPC_TIMEOUT_NOW) {
         d->handed_term = m->term;
@@ -239,7 +242,7 @@ static int start_core(struct driver *d, char *why, size_t size)
     d->writer.term = state.term;
     d->writer.voted_for = state.voted_for;
     d->writer.blocking = true;
-    rc = core_start(d->core, driver_now_ms(d), &state);
+    rc = core_start(d->core, driver_core_ms(d), &state);
     d->writer.blocking = false;
     free(entries);
     if (rc != HF_OK) {
@@ -258,7 +261,7 @@ static int start_membership(struct driver *d, char *why, size_t size)
 
     if (index != 0 && index <= d->applied) {
         journal_change(&d->journal, index, &m);
-        rc = core_committed(d->core, driver_now_ms(d), index, &m);
+        rc = core_committed(d->core, driver_core_ms(d), index, &m);
     }
     if (rc != HF_OK) {
         (void)snprintf(why, size, "out of memory");
@@ -410,7 +413,7 @@ static int submit(struct driver *d, bool permitted, struct slice data,
         memcpy(payload, data.data, data.len);
     }
     driver_enter(d);
-    rc = core_submit(d->core, driver_now_ms(d), RECORD_COMMAND, payload, data.len);
+    rc = core_submit(d->core, driver_core_ms(d), RECORD_COMMAND, payload, data.len);
     if (driver_stepped(d, rc) && rc == HF_OK) {
         pending_add(&d->pending, wal_last(d->journal.wal), core_term(d->core), done,
                     ctx);

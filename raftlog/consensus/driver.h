@@ -120,6 +120,10 @@ void driver_set_pace(struct driver *d, bool stands_last, int64_t sync_ms);
 
 /* Every few ms (a fixed tick, at most election_ms / 20). */
 void driver_tick(struct driver *d);
+/* Call this every few ms during work that delays the tick, also from within `apply`. For up to
+ * DRIVER_BUSY_MS_MAX, such work then causes no election. Only the callback `send` runs. */
+void driver_on_work(struct driver *d);
+#define DRIVER_BUSY_MS_MAX 10000
 
 /* Nobody listens at the address of this node: its process has ended. If it leads, another
  * one is elected without waiting for an election timeout (driver_succeed.c). May be told

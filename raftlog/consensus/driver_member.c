@@ -21,7 +21,7 @@ static bool change_submit(struct driver *d, const struct membership *m, int *rc)
         *rc = HF_E_MEMORY_LOW;
     } else {
         len = membership_encode(m, payload);
-        *rc = core_submit(d->core, driver_now_ms(d), RECORD_CHANGE, payload,
+        *rc = core_submit(d->core, driver_core_ms(d), RECORD_CHANGE, payload,
                           (uint32_t)len);
     }
     return driver_stepped(d, *rc) && *rc == HF_OK;
@@ -89,7 +89,7 @@ bool driver_settle_promotion(struct driver *d)
         d->promotee = 0;
         return true;
     }
-    return driver_stepped(d, core_catch_up(d->core, driver_now_ms(d), d->promotee));
+    return driver_stepped(d, core_catch_up(d->core, driver_core_ms(d), d->promotee));
 }
 
 /* C12. The core is told to transfer only when the target has everything; nothing new is
@@ -114,7 +114,7 @@ bool driver_settle_transfer(struct driver *d)
          core_match(d->core, d->transferee) < wal_last(d->journal.wal))) {
         return false;
     }
-    rc = core_transfer(d->core, driver_now_ms(d), d->transferee);
+    rc = core_transfer(d->core, driver_core_ms(d), d->transferee);
     d->transfer_begun = rc == HF_OK;
     if (rc != HF_OK) {
         d->transferee = 0;
@@ -250,7 +250,7 @@ int driver_member_promote(struct driver *d, uint64_t raft_id)
     driver_enter(d);
     d->promotee = raft_id;
     d->promotion_ms = driver_now_ms(d);
-    (void)driver_stepped(d, core_catch_up(d->core, driver_now_ms(d), raft_id));
+    (void)driver_stepped(d, core_catch_up(d->core, driver_core_ms(d), raft_id));
     driver_settle(d);
     driver_leave(d);
     return d->failed ? HF_E_IO : HF_OK;

@@ -38,18 +38,19 @@ void driver_tick(struct driver *d)
     if (d->failed) {
         return;
     }
+    d->work.is_begun = false;
     if (driver_vote_pending(d)) {
         d->voting_ms = driver_now_ms(d);
     }
     if (waits_for_disk(d)) {
-        core_restart_timer(d->core, driver_now_ms(d));
+        core_restart_timer(d->core, driver_core_ms(d));
     }
     driver_enter(d);
     if (!is_quiet(d)) {
         driver_succeed(d);
     }
     if (!is_quiet(d) && !d->failed) {
-        (void)driver_stepped(d, core_tick(d->core, driver_now_ms(d)));
+        (void)driver_stepped(d, core_tick(d->core, driver_core_ms(d)));
     }
     if (!d->failed && core_role(d->core) == CORE_LEADER) {
         d->leader_ms = d->led_ms = driver_now_ms(d);
@@ -109,7 +110,7 @@ static int commit_previous_change(struct driver *d, const struct rpc *m, uint32_
         return HF_OK;
     }
     journal_change(&d->journal, uncommitted, &membership);
-    return core_committed(d->core, driver_now_ms(d), uncommitted, &membership);
+    return core_committed(d->core, driver_core_ms(d), uncommitted, &membership);
 }
 
 static int copy_entries(const struct rpc *m, uint32_t count, struct core_entry *out)
@@ -145,7 +146,7 @@ static int append_piece(struct driver *d, uint64_t from, struct rpc *m, uint32_t
         rc = entries == NULL ? HF_E_MEMORY_LOW : copy_entries(m, count, entries);
     }
     if (rc == HF_OK) {
-        rc = core_append(d->core, driver_now_ms(d), from, m, entries, count);
+        rc = core_append(d->core, driver_core_ms(d), from, m, entries, count);
     }
     free(entries);
     if (count > 0) {
@@ -264,7 +265,7 @@ static int receive_other(struct driver *d, uint64_t from, const struct rpc *m)
     if (f != NULL) {
         note_answer(d, f, m);
     }
-    rc = core_receive(d->core, driver_now_ms(d), from, m);
+    rc = core_receive(d->core, driver_core_ms(d), from, m);
     if (f != NULL) {
         follower_matched(f, core_match(d->core, from), driver_now_ms(d));
     }

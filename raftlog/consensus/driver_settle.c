@@ -70,7 +70,7 @@ static bool settle_stored(struct driver *d)
         d->writer.log_begun = true;
         return false;
     }
-    return driver_stepped(d, core_persisted(d->core, driver_now_ms(d), stored));
+    return driver_stepped(d, core_persisted(d->core, driver_core_ms(d), stored));
 }
 
 /* A new leader begins its term with an entry of its own: only when that is committed
@@ -86,7 +86,7 @@ static bool settle_barrier(struct driver *d)
     followers_begin_term(&d->followers);
     if (wal_term(d->journal.wal, wal_last(d->journal.wal)) != term) {
         if (!driver_stepped(
-                d, core_submit(d->core, driver_now_ms(d), RECORD_BARRIER, NULL, 0))) {
+                d, core_submit(d->core, driver_core_ms(d), RECORD_BARRIER, NULL, 0))) {
             return false;
         }
     }
@@ -139,7 +139,7 @@ static void apply_one(struct driver *d, uint64_t index, struct slice payload)
     pending_applied(&d->pending, index, term);
     if (change && !d->failed) {
         journal_change(&d->journal, index, &m);
-        (void)driver_stepped(d, core_committed(d->core, driver_now_ms(d), index, &m));
+        (void)driver_stepped(d, core_committed(d->core, driver_core_ms(d), index, &m));
     }
 }
 
@@ -284,6 +284,17 @@ static void settle_flows(struct driver *d)
             p->out.active = false;
             p->needs_state = false;
         }
+    }
+}
+
+void driver_send_heartbeats(struct driver *d)
+{
+    for (size_t i = 0; i < d->followers.count && d->barrier_term == core_term(d->core); i++) {
+        struct follower *p = d->followers.list[i];
+        const struct outflow_view view = outflow_view_of(d, p);
+
+        p->out.heartbeat = true;
+        (void)outflow_pump(&p->out, &view); /* The next settling reads what is missing. */
     }
 }
 

@@ -44,7 +44,7 @@ void driver_cut(struct driver *d)
     struct driver_writer *w = &d->writer;
 
     w->mark_len = 0;
-    if (driver_stepped(d, core_snapshot(d->core, driver_now_ms(d), &w->mark.mark,
+    if (driver_stepped(d, core_snapshot(d->core, driver_core_ms(d), &w->mark.mark,
                                         w->mark.mark.index - w->cut))) {
         journal_cut(&d->journal, w->cut);
     }
@@ -116,7 +116,7 @@ static bool install(struct driver *d, const struct snapshot_mark *mark,
     d->applied = mark->index;
     pending_lose(&d->pending, 0);
     pending_run(&d->pending);
-    return driver_stepped(d, core_installed(d->core, driver_now_ms(d), mark));
+    return driver_stepped(d, core_installed(d->core, driver_core_ms(d), mark));
 }
 
 /* A newer state than the own one; or the same, when the log has lost what leads there.
@@ -151,7 +151,7 @@ int driver_install(struct driver *d, uint64_t from, uint64_t term,
     d->writer.blocking = true;
     d->leader_ms = driver_now_ms(d);
     if (driver_stepped(
-            d, core_install(d->core, driver_now_ms(d), from, term, mark, &taken)) &&
+            d, core_install(d->core, driver_core_ms(d), from, term, mark, &taken)) &&
         taken && install(d, mark, swap, ctx)) {
         rc = HF_OK;
     }

@@ -39,12 +39,22 @@ struct driver_writer {
     uint32_t unsent_count;
 };
 
+/* driver_busy.c */
+struct driver_work {
+    bool is_begun; /* There was work since the last tick. */
+    int64_t begun_ms;
+    int64_t signalled_ms;    /* When the work began, or the last signs of life were sent. */
+    int64_t discounted_ms;   /* The core's clock is behind by this much. */
+    struct rpc confirmation; /* The last APPEND_RESULT with which this node accepted entries. */
+};
+
 struct driver {
     struct driver_config config;
     char address[DRIVER_ADDRESS_BYTES];
     struct core *core;
     struct journal journal;
     struct driver_writer writer;
+    struct driver_work work;
     struct pending pending;
     struct followers followers;
 
@@ -102,6 +112,8 @@ struct driver {
 };
 
 int64_t driver_now_ms(const struct driver *d);
+/* The time to give to the core. It omits the time of long work (driver_busy.c). */
+int64_t driver_core_ms(const struct driver *d);
 bool driver_control(const struct driver *d, unsigned bit);
 
 /* Stop. */
@@ -116,6 +128,8 @@ void driver_enter(struct driver *d);
 void driver_leave(struct driver *d);
 /* Do whatever became possible (driver_settle.c). */
 void driver_settle(struct driver *d);
+/* On a leader. It feeds nothing to the core, so it may be called while an entry is applied. */
+void driver_send_heartbeats(struct driver *d);
 /* What the log says (struct wal_events; ctx is the driver). */
 void driver_on_stored(void *ctx);
 void driver_on_overlap_due(void *ctx);

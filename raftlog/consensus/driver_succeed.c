@@ -59,7 +59,7 @@ void driver_succeed(struct driver *d)
     }
     core_forget_leader(d->core, d->dead_id);
     if (waited >= turn_of(d) * election_ms / 10) {
-        (void)driver_stepped(d, core_campaign(d->core, driver_now_ms(d)));
+        (void)driver_stepped(d, core_campaign(d->core, driver_core_ms(d)));
     }
 }
 

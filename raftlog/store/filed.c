@@ -44,6 +44,7 @@ static bool cursor_ready(struct store *s, unsigned table)
 static void count_write(struct store *s, size_t bytes)
 {
     s->filed_writes_total++;
+    store_progress_count(&s->progress);
     s->txn_writes++;
     s->txn_bytes += bytes;
 }
@@ -91,6 +92,7 @@ bool filed_seek(struct store *s, unsigned table, struct slice from, struct slice
     MDB_val k = val_of(from);
 
     s->filed_seeks_total++;
+    store_progress_count(&s->progress);
     return cursor_ready(s, table) &&
            cursor_go(s, table, &k, MDB_SET_RANGE, key, value) &&
            (!table_is_sentinel(table, *key, *value) ||
@@ -200,6 +202,11 @@ uint64_t store_writes_total(const struct store *s)
 struct store_work store_work(const struct store *s)
 {
     return s->work;
+}
+
+struct store_progress *store_progress(struct store *s)
+{
+    return &s->progress;
 }
 
 void store_count_read(struct store *s, uint64_t bytes)

@@ -520,6 +520,7 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
     CHECK(key.len <= STORE_KEY_MAX);
     s->work.writes++;
     s->work.written_bytes += key.len + value.len;
+    store_progress_count(&s->progress);
     /* The new value replaces all parts of a count, and all fragments of a message. */
     if ((tree_has_counts(tree) && where != NOWHERE) ||
         (where == FILED && is_fragmented(&t->filed))) {
@@ -683,6 +684,7 @@ static bool move_cursor(struct store *s, enum store_tree tree, struct slice from
         return false;
     }
     s->work.reads++;
+    store_progress_count(&s->progress);
     r = young_seek(&t->young, from, &exact);
     if (exact && (move & MOVE_BEHIND) != 0) {
         r = young_next(&t->young);

@@ -2,6 +2,7 @@
 #ifndef HF_RAFTLOG_STORE_INSIDE_H
 #define HF_RAFTLOG_STORE_INSIDE_H
 
+#include "raftlog/store/progress.h"
 #include "raftlog/store/fragments.h"
 #include "raftlog/store/gaps.h"
 #include "raftlog/store/key_copy.h"
@@ -105,6 +106,7 @@ struct store {
     int failure_line;
     uint64_t map_bytes;
     struct store_work work;
+    struct store_progress progress;
     uint64_t filed_writes_total;
     uint64_t filed_seeks_total;
     uint64_t txn_writes;          /* records that txn has put or deleted */

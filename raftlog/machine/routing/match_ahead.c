@@ -5,6 +5,7 @@
 #include "raftlog/machine/routing/notice.h"
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/store/progress.h"
 
 #include <stdlib.h>
 
@@ -43,7 +44,7 @@ static bool is_costly(struct machine *m, const struct batch *b)
                                                      m, b->topic, filter_records));
 }
 
-static void evaluate(struct match_ahead *a, const struct audience *audience,
+static void evaluate(struct machine *m, const struct audience *audience,
                      const struct op_send_entry *e, struct match_row *row)
 {
     struct match match;
@@ -51,7 +52,7 @@ static void evaluate(struct match_ahead *a, const struct audience *audience,
     *row = (struct match_row){0};
     match_init(&match, e);
     for (uint32_t i = 0; i < audience->count; i++) {
-        row->wanted[i / 64] |= (uint64_t)match_ahead_wants(a, &match, audience->subs, i)
+        row->wanted[i / 64] |= (uint64_t)match_ahead_wants(m, &match, audience->subs, i)
                                << i % 64;
     }
 }
@@ -80,9 +81,9 @@ bool match_ahead_step(struct machine *m, const struct op_request *request)
         struct match_row *rows = &a->rows[2 * (size_t)a->count];
         struct op_send_entry e = b.entries[a->count++];
 
-        evaluate(a, &audience, &e, &rows[0]);
+        evaluate(m, &audience, &e, &rows[0]);
         if (b.may_drop_topic && notice_drop_topic(m, b.topic, &e.attributes)) {
-            evaluate(a, &audience, &e, &rows[1]);
+            evaluate(m, &audience, &e, &rows[1]);
         }
         if (STEP_REACHED(MATCH_STEP, a->work - work_before)) {
             return false;
@@ -115,11 +116,16 @@ void match_ahead_select_smaller(struct match_ahead *a)
     }
 }
 
-bool match_ahead_wants(struct match_ahead *a, struct match *match,
+bool match_ahead_wants(struct machine *m, struct match *match,
                        const struct topic_subscription *subs, uint32_t number)
 {
+    struct match_ahead *a = &m->match_ahead;
+
     if (a->selected != NULL) {
         return (a->selected->wanted[number / 64] >> number % 64 & 1) != 0;
+    }
+    if (subs[number].compiled != NULL) {
+        store_progress_count(store_progress(m->store));
     }
     return match_wants(match, &subs[number], &a->work);
 }

@@ -48,7 +48,7 @@ void match_ahead_select(struct match_ahead *a, uint32_t message);
 /* The command routes the same message again, without the attribute that names the topic. */
 void match_ahead_select_smaller(struct match_ahead *a);
 /* match_wants for `subs[number]`, or its result for the selected message. */
-bool match_ahead_wants(struct match_ahead *a, struct match *match,
+bool match_ahead_wants(struct machine *m, struct match *match,
                        const struct topic_subscription *subs, uint32_t number);
 
 #endif

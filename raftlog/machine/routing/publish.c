@@ -149,7 +149,7 @@ static int find_targets(struct machine *m, const struct topic_subscription *subs
         struct target *t = &targets[found];
 
         if (subs[i].fallback != fallback ||
-            !match_ahead_wants(&m->match_ahead, &match, subs, i)) {
+            !match_ahead_wants(m, &match, subs, i)) {
             continue;
         }
         found++;

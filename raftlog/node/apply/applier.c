@@ -10,6 +10,7 @@
 #include "proto/later_version.h"
 #include "raftlog/machine/cost/cost.h"
 #include "raftlog/node/apply/checkpoint_rule.h"
+#include "raftlog/store/progress.h"
 #include "raftlog/store/store.h"
 
 #include <stdio.h>
@@ -88,6 +89,23 @@ struct machine_config applier_machine_config(struct raftlog *r, const char *dir)
         .cost_exceeded = applier_on_cost_exceeded,
         .ctx = r,
     };
+}
+
+static void applier_on_progress(void *ctx)
+{
+    struct raftlog *r = ctx;
+
+    if (r->driver != NULL && node_may(r, MAY_TICK_RAFT)) {
+        driver_on_work(r->driver);
+    }
+}
+
+/* A refill or a shrink opens another store, and workers open some that must not report. So the
+ * store in use is told at each tick. */
+static void watch_progress(struct raftlog *r)
+{
+    *store_progress(machine_store(r->machine)) =
+        (struct store_progress){.report = applier_on_progress, .ctx = r};
 }
 
 bool applier_apply(struct raftlog *r, uint64_t index, uint64_t term, struct slice data)
@@ -404,6 +422,7 @@ void applier_tick(struct raftlog *r)
     if (!node_may(r, MAY_USE_LOG)) {
         return;
     }
+    watch_progress(r);
     size_buffer(r);
     checkpoint_tick(r);
     /* Digests and exports have had their tick before this one. */

@@ -1363,6 +1363,71 @@ static struct node *make_starved(struct rig *r, unsigned lost_frames)
     return slow;
 }
 
+/* The nodes whose bits are set work without a tick, and read nothing. Afterwards their tick comes
+ * before their frames, as it can in an event loop. */
+static void work_for(struct rig *r, unsigned nodes, int64_t ms)
+{
+    for (int64_t end = r->now_ms + ms; r->now_ms < end; run(r, TICK_MS)) {
+        for (uint32_t i = 1; i <= 3; i++) {
+            r->nodes[i].starved = (nodes >> i & 1) != 0;
+            if (r->nodes[i].starved) {
+                driver_on_work(r->nodes[i].driver);
+            }
+        }
+    }
+    for (uint32_t i = 1; i <= 3; i++) {
+        r->nodes[i].starved = false;
+    }
+    run(r, TICK_MS);
+    for (uint32_t i = 1; i <= 3; i++) {
+        while (r->nodes[i].unread != NULL) {
+            struct frame *f = r->nodes[i].unread;
+
+            r->nodes[i].unread = f->next;
+            deliver(r, f);
+        }
+    }
+}
+
+static void long_work_on_any_nodes_causes_no_election(void **state)
+{
+    struct rig r;
+    struct node *n;
+    uint64_t term;
+
+    (void)state;
+    rig_found(&r, 3);
+    n = wait_leader(&r);
+    term = driver_term(n->driver);
+    for (unsigned nodes = 1; nodes < 8; nodes++) {
+        submit_many(n, 1, 10);
+        run(&r, 1000);
+        work_for(&r, nodes << 1, 3000);
+        run(&r, 1000);
+        assert_ptr_equal(leader(&r), n);
+        assert_int_equal(driver_term(n->driver), term);
+    }
+    work_for(&r, 1u << n->id, DRIVER_BUSY_MS_MAX + 2000);
+    assert_true(driver_term(wait_leader(&r)->driver) > term);
+    rig_done(&r);
+}
+
+static void a_busy_leader_that_is_cut_off_is_replaced_and_answers_no_read(void **state)
+{
+    struct rig r;
+    struct node *n;
+
+    (void)state;
+    rig_found(&r, 3);
+    n = wait_leader(&r);
+    run(&r, 1000);
+    cut_off(&r, n, true);
+    work_for(&r, 1u << n->id, 3000);
+    assert_ptr_not_equal(wait_leader(&r), n);
+    assert_false(driver_may_read(n->driver, r.now_ms));
+    rig_done(&r);
+}
+
 /* The pauses are longer than half an election, and than a whole one. */
 static void a_starved_follower_gets_each_entry_once(void **state)
 {
@@ -2574,6 +2639,8 @@ int main(void)
         cmocka_unit_test(a_hand_over_is_known_without_a_sign_of_life),
         cmocka_unit_test(leadership_is_handed_over_under_load),
         cmocka_unit_test(a_failed_hand_over_ends),
+        cmocka_unit_test(long_work_on_any_nodes_causes_no_election),
+        cmocka_unit_test(a_busy_leader_that_is_cut_off_is_replaced_and_answers_no_read),
         cmocka_unit_test(a_first_write_may_be_lost),
         cmocka_unit_test(impossible_messages_are_refused),
         cmocka_unit_test(strangers_answers_are_not_listened_to),
