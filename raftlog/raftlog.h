@@ -14,6 +14,7 @@
 #include "proto/health.h"
 #include "raftlog/level.h"
 #include "raftlog/machine/machine.h"
+#include "raftlog/space_use.h"
 
 #include <uv.h>
 
@@ -178,21 +179,10 @@ const char *raftlog_leader_address(const struct raftlog *r, uint64_t *node);
 /* This node led, and another one takes over by plan: true until that one is known to
  * serve, for a second at most. */
 bool raftlog_hands_over(const struct raftlog *r);
-/* Free space is below disk_refuse_bytes, here or on so many voters that the others are no
- * majority, or the store is above its quota: refuse sends with DiskLow. */
-bool raftlog_disk_low(const struct raftlog *r);
-/* Sends are refused, and so must be those that ask for the reserve (machine/admission/reserve.h). */
-bool raftlog_reserve_is_used_up(const struct raftlog *r);
-/* Half of the space that was left at that point is used too. Topics must not route held messages,
- * whose copies would use the rest and stop the node. They may until then, because nothing could be
- * consumed from a store that is full of timers. */
-bool raftlog_disk_critical(const struct raftlog *r);
-/* Three quarters of that space are used. A failed message and a dead letter take more room than a
- * waiting one, so neither may be created. */
-bool raftlog_disk_exhausted(const struct raftlog *r);
-/* The state has kept growing since then. A delivered message takes more room than a new one, so
- * deliveries must keep pace with acks. */
-bool raftlog_limits_leases(const struct raftlog *r);
+/* Whether this use must wait, or be rejected with DiskLow. Sends are the first: when free space is
+ * below disk_refuse_bytes, here or on so many voters that the others are no majority, or the store
+ * is above its quota. */
+bool raftlog_lacks_space(const struct raftlog *r, enum space_use use);
 /* What there is space for in a FIRE of this queue. */
 enum fire_scope {
     FIRE_ALL,

@@ -90,7 +90,7 @@ done <<<"$(tr -s ' ' <<<"$rooms")"
 room_of()
 {
     case "$1" in
-        raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/machine/machine.h|raftlog/machine/undo/removable.h) room=interface ;;
+        raftlog/raftlog.h|raftlog/command.*|raftlog/level.h|raftlog/space_use.h|raftlog/machine/machine.h|raftlog/machine/undo/removable.h) room=interface ;;
         raftlog/machine/history/explain.h|raftlog/machine/frozen/frozen.h|raftlog/tunnel.h) room=interface ;;
         raftlog/failure.*) room=interface ;;
         broker/daemon/inspect/*) room=broker/daemon/request ;;

@@ -12,7 +12,6 @@
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/cost/deferred.h"
 #include "proto/bytes.h"
-#include "raftlog/machine/admission/reserve.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/push/target.h"
@@ -524,14 +523,6 @@ bool machine_store_full(const struct machine *m)
         return true;
     }
     return map_room < (map_room + used) / 4;
-}
-
-bool machine_quota_reserve_is_used_up(const struct machine *m)
-{
-    const uint64_t eighth = m->quota_bytes / 8;
-    const uint64_t reserve = eighth > RESERVE_QUOTA_BYTES ? eighth : RESERVE_QUOTA_BYTES;
-
-    return m->quota_bytes != 0 && store_used_bytes(m->store) >= m->quota_bytes + reserve;
 }
 
 uint64_t machine_store_excess_bytes(const struct machine *m)

@@ -441,8 +441,6 @@ void machine_grant_list(struct machine *m, const struct op_grant_list *op,
 /* For the node, which measures and shrinks the file. */
 struct store *machine_store(struct machine *m);
 bool machine_store_full(const struct machine *m);
-/* The store has also used the part above its quota that is meant for workers (reserve.h). */
-bool machine_quota_reserve_is_used_up(const struct machine *m);
 /* How far the live data is above three quarters of what machine_store_full allows. */
 uint64_t machine_store_excess_bytes(const struct machine *m);
 uint64_t machine_store_bytes(const struct machine *m); /* used pages x page size */

@@ -278,10 +278,6 @@ struct raftlog {
 
     /* space.c */
     struct space space;
-    uint64_t disk_free;
-    bool disk_full;                  /* the disk has no room for sends */
-    bool disk_low;                   /* the disk or the store has none */
-    char disk_why[RAFTLOG_DISK_WHY]; /* why sends are refused; "" = they are not */
     int64_t disk_handover_ms;
 
     struct shrink shrink;

@@ -164,21 +164,10 @@ uint64_t raftlog_excess_bytes(const struct raftlog *r)
     return 0;
 }
 
-bool raftlog_disk_low(const struct raftlog *r)
+bool raftlog_lacks_space(const struct raftlog *r, enum space_use use)
 {
     (void)r;
-    return false;
-}
-
-bool raftlog_disk_exhausted(const struct raftlog *r)
-{
-    (void)r;
-    return false;
-}
-
-bool raftlog_limits_leases(const struct raftlog *r)
-{
-    (void)r;
+    (void)use;
     return false;
 }
 
@@ -187,18 +176,6 @@ enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
     (void)r;
     (void)queue;
     return FIRE_ALL;
-}
-
-bool raftlog_reserve_is_used_up(const struct raftlog *r)
-{
-    (void)r;
-    return false;
-}
-
-bool raftlog_disk_critical(const struct raftlog *r)
-{
-    (void)r;
-    return false;
 }
 
 void raftlog_status(const struct raftlog *r, struct raftlog_status *out)

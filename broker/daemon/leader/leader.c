@@ -213,7 +213,7 @@ void leader_set_timer(struct leader *l)
 bool leader_paces_sweep(const struct leader *l, const struct leader_queue *q)
 {
     return q->only_sweeps && q->fired_ms - l->used_ms < LEADER_IDLE_MS &&
-           !raftlog_disk_low(l->log);
+           !raftlog_lacks_space(l->log, SPACE_FOR_SEND);
 }
 
 static void leader_arm(struct leader *l, struct leader_queue *q)

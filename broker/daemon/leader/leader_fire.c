@@ -121,7 +121,7 @@ static enum fire_scope leader_fire_scope(const struct leader *l,
                                          const struct leader_queue *q)
 {
     if (q->routes) {
-        return raftlog_disk_critical(l->log) ? FIRE_NOTHING : FIRE_ALL;
+        return raftlog_lacks_space(l->log, SPACE_FOR_ROUTING) ? FIRE_NOTHING : FIRE_ALL;
     }
     return raftlog_fire_scope(l->log, q->number);
 }

@@ -20,7 +20,7 @@
  * RATE LIMIT. Only messages that the rate allows count as ready, so no claim is proposed while
  * the queue waits. A timer serves the line again when the rate allows one more.
  *
- * FULL DISKS. While raftlog_limits_leases, each ack allows two more deliveries, as in TCP's slow
+ * FULL DISKS. Without SPACE_FOR_LEASE, each ack allows two more deliveries, as in TCP's slow
  * start. A queue without acks delivers one message every PROBE_MS, so that a drain can begin. A
  * limit on the number of leases would not do: one consumer could hold them all for hours, and a
  * message stays larger after its lease. */
@@ -51,7 +51,8 @@ static bool leader_awaits_acks(struct leader *l, struct leader_queue *q)
 {
     int64_t now_ms;
 
-    if (q->allowance.deliveries > q->claimed || !raftlog_limits_leases(l->log)) {
+    if (q->allowance.deliveries > q->claimed ||
+        !raftlog_lacks_space(l->log, SPACE_FOR_LEASE)) {
         return false;
     }
     now_ms = raftlog_now_ms(l->log);
@@ -77,7 +78,7 @@ static uint64_t leader_ready(const struct leader *l, const struct leader_queue *
                         ? UINT64_MAX
                         : bucket_room(q->bucket, q->rate, raftlog_now_ms(l->log));
 
-    if (raftlog_limits_leases(l->log)) {
+    if (raftlog_lacks_space(l->log, SPACE_FOR_LEASE)) {
         room = MIN(room, q->allowance.deliveries);
     }
     return q->ready < room ? q->ready : room;
@@ -110,7 +111,7 @@ static void leader_reserve(struct leader *l, struct leader_queue *q, struct wait
  * what fits, if nobody else waits for it. */
 static uint32_t leader_reserve_more(struct leader *l, struct waiter *w, uint32_t share)
 {
-    bool contested = raftlog_limits_leases(l->log);
+    bool contested = raftlog_lacks_space(l->log, SPACE_FOR_LEASE);
 
     for (uint32_t i = 0; i < w->want_count; i++) {
         struct leader_queue *q = leader_find(l, w->wants[i].queue);

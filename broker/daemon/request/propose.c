@@ -155,10 +155,10 @@ static bool settle_lacks_space(const struct dispatch *d, enum settle_kind kind,
 {
     for (uint32_t i = 0; kind == SETTLE_RELEASE && i < count; i++) {
         if (entries[i].reason.len > 0) {
-            return raftlog_limits_leases(d->log);
+            return raftlog_lacks_space(d->log, SPACE_FOR_LEASE);
         }
     }
-    return kind >= SETTLE_FAIL && raftlog_disk_exhausted(d->log);
+    return kind >= SETTLE_FAIL && raftlog_lacks_space(d->log, SPACE_FOR_FAILURE);
 }
 
 static bool lacks_space(const struct dispatch *d, const struct op_request *request)
@@ -181,13 +181,14 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
         }
     }
     if (request->op == OP_MODIFY && request->modify.kind != MODIFY_CANCEL) {
-        return raftlog_limits_leases(d->log);
+        return raftlog_lacks_space(d->log, SPACE_FOR_LEASE);
     }
-    if (command_uses_reserve(request)) {
-        return command_needs_room(request) && raftlog_reserve_is_used_up(d->log);
+    if (routes) {
+        return raftlog_lacks_space(d->log, SPACE_FOR_ROUTING);
     }
-    return routes ? raftlog_disk_critical(d->log)
-                  : command_needs_room(request) && raftlog_disk_low(d->log);
+    return command_needs_room(request) &&
+           raftlog_lacks_space(d->log, command_uses_reserve(request) ? SPACE_FOR_WORKER
+                                                                     : SPACE_FOR_SEND);
 }
 
 void propose_request(struct dispatch *d, struct dispatch_session *s,

@@ -232,7 +232,7 @@ void subscription_credit_behind(struct request *r, const struct op_settle *op)
     r->credited_id = sub->request.id;
     subscription_go_on(sub);
     /* The applied state does not show yet that these acks free the next messages of their groups. */
-    if (op->kind == SETTLE_ACK && !raftlog_limits_leases(d->log) &&
+    if (op->kind == SETTLE_ACK && !raftlog_lacks_space(d->log, SPACE_FOR_LEASE) &&
         machine_find_queue(raftlog_machine(d->log), op->queue, &q) == HF_OK &&
         q.awaits_acks) {
         leader_expect(d->leader, q.number, MIN(op->count, op->credit));

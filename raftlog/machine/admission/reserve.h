@@ -5,7 +5,7 @@
  * block its own removal. So a request can ask to go beyond three kinds of limit, each by a bounded
  * amount:
  *
- *   `reserve`    the disk and the quota: the leader decides, with raftlog_reserve_is_used_up
+ *   `reserve`    the disk and the quota: the leader decides, with raftlog_lacks_space
  *   `reserve`    a team's budget: by its overdraft (budget.c)
  *   `overfill`   a queue's max_messages and max_bytes: here
  *
@@ -22,8 +22,6 @@ struct queue;
 /* `overfill` doubles a queue's limits, and adds at least this much to small ones. */
 #define RESERVE_MESSAGES 1024U
 #define RESERVE_BYTES    (16U << 20)
-/* `reserve` adds an eighth to the quota, and at least this much. */
-#define RESERVE_QUOTA_BYTES (32U << 20)
 
 /* Whether the request that is being checked or applied may put a message of this size into a queue
  * that is full. A queue that displaces messages keeps doing that instead. */

@@ -71,11 +71,6 @@ const char *raftlog_leader_address(const struct raftlog *r, uint64_t *node)
     return r->leader.client_address;
 }
 
-bool raftlog_disk_low(const struct raftlog *r)
-{
-    return r->disk_why[0] != '\0';
-}
-
 static const char *state_name(const struct raftlog *r)
 {
     if (node_is_stopping(r)) {
@@ -159,8 +154,8 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
     out->store_bytes = r->machine == NULL ? 0 : machine_store_bytes(r->machine);
     out->digest_index = r->compare.index;
     out->digest = r->compare.value;
-    out->disk_free_bytes = r->disk_free;
-    out->disk_why = r->disk_why;
+    out->disk_free_bytes = r->space.facts.free_bytes;
+    out->disk_why = r->space.why;
     out->shrinks = r->shrink.count;
     out->entries = r->propose.entries;
     out->commands = r->propose.commands;

@@ -162,8 +162,8 @@ static uint8_t flags_for(struct raftlog *r, const struct peer_link *l)
 {
     uint64_t raft_id = peer_link_raft_id(l);
     const struct peer_report *p = report_of(r, raft_id);
-    uint8_t flags = (uint8_t)((r->disk_low ? REPORT_DISK_LOW : 0) |
-                              (r->disk_full ? REPORT_DISK_FULL : 0) |
+    uint8_t flags = (uint8_t)((r->space.facts.is_low ? REPORT_DISK_LOW : 0) |
+                              (r->space.disk_is_full ? REPORT_DISK_FULL : 0) |
                               (r->shrink.phase != SHRINK_IDLE ? REPORT_SHRINKS : 0) |
                               (node_is_damaged(r) ? REPORT_DAMAGED : 0) |
                               (cluster_time_is_settled(&r->time) ? REPORT_SETTLED : 0));
@@ -499,7 +499,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         p->repacked = bytes_read_u8(&tail) != 0;
         p->security = bytes_read_u8(&tail);
         halt_read_report(r, &p->halt, &tail);
-        if (p->disk_full && p->repacks && !raftlog_disk_low(r)) {
+        if (p->disk_full && p->repacks && !raftlog_lacks_space(r, SPACE_FOR_SEND)) {
             space_judge(r);
         }
     }

@@ -19,7 +19,7 @@
 static int handicap(const struct raftlog *r, uint64_t raft_id)
 {
     enum health_grade grade = pace_grade(r, raft_id);
-    bool disk_low = raft_id == r->raft_id ? r->disk_low : report_of(r, raft_id)->disk_low;
+    bool disk_low = raft_id == r->raft_id ? r->space.facts.is_low : report_of(r, raft_id)->disk_low;
 
     return grade > HEALTH_SLOW ? 4 : 2 * disk_low + (grade == HEALTH_SLOW);
 }
@@ -50,7 +50,7 @@ static void watch_handover(struct raftlog *r, int64_t now)
 {
     uint64_t heir;
 
-    if (!r->disk_low || !r->serving || now < r->disk_handover_ms) {
+    if (!r->space.facts.is_low || !r->serving || now < r->disk_handover_ms) {
         return;
     }
     heir = watch_heir(r);
@@ -61,7 +61,7 @@ static void watch_handover(struct raftlog *r, int64_t now)
     node_note(r, RAFTLOG_WARN,
               "transferring leadership to node %" PRIu64 ": only %" PRIu64 " MiB are "
               "free on this disk",
-              identity_node_of(heir), r->disk_free >> 20);
+              identity_node_of(heir), r->space.facts.free_bytes >> 20);
     (void)driver_transfer(r->driver, heir); /* tried again after the pause */
 }
 

@@ -32,7 +32,7 @@ static void search_after(uv_work_t *work, int status)
  * is worth it only while sends are rejected, or the state is close to its quota. */
 static bool would_cancel_reader(const struct raftlog *r)
 {
-    return r->space.verdict.pressure >= PRESSURE_CHECKPOINT && !r->disk_low &&
+    return r->space.verdict.pressure >= PRESSURE_CHECKPOINT && !r->space.facts.is_low &&
            machine_store_excess_bytes(r->machine) == 0 &&
            (compare_busy(r) || copy_busy(r) || replica_sends(r));
 }

@@ -199,7 +199,7 @@ static void begin(struct raftlog *r, const struct shrink_facts *facts)
     s->other_number = r->state_number + 1;
     statedir_path(r->config.dir, s->other_number, path);
     rc = compaction_open(machine_store(r->machine), path,
-                         facts->file_bytes + r->disk_free, &s->compaction);
+                         facts->file_bytes + r->space.facts.free_bytes, &s->compaction);
     if (rc != HF_OK) {
         note_failure(r, status_text(rc));
         return;
@@ -220,7 +220,8 @@ void shrink_consider(struct raftlog *r, int64_t now)
         .now_ms = now,
         .file_bytes = store_file_bytes(machine_store(r->machine)),
         .live_bytes = machine_store_bytes(r->machine),
-        .spare_bytes = bytes_above(r->disk_free, space_floor_bytes(&r->space.facts, 0)),
+        .spare_bytes = bytes_above(r->space.facts.free_bytes,
+                                   space_floor_bytes(&r->space.facts, 0)),
         .scarce = space_is_scarce(r),
     };
 

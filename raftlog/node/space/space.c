@@ -19,12 +19,13 @@
 
 bool space_has_room(const struct raftlog *r, uint64_t bytes)
 {
-    return r->disk_free >= r->config.disk_refuse_bytes + bytes;
+    return r->space.facts.free_bytes >= r->config.disk_refuse_bytes + bytes;
 }
 
 uint64_t space_refill_bytes(const struct raftlog *r)
 {
-    return bytes_above(r->disk_free, space_floor_bytes(&r->space.facts, 1));
+    return bytes_above(r->space.facts.free_bytes,
+                       space_floor_bytes(&r->space.facts, 1));
 }
 
 bool space_is_scarce(const struct raftlog *r)
@@ -70,30 +71,31 @@ static uint64_t full_voter_needed(const struct raftlog *r, bool *repacks)
     return with_room > voters / 2 ? 0 : full;
 }
 
-/* Set disk_why to the reason why this node rejects sends, or to "". */
+/* Set `why` to the reason why this node rejects sends, or to "". */
 static void explain(struct raftlog *r, uint64_t full, bool repacks)
 {
-    if (r->disk_full) {
+    if (r->space.disk_is_full) {
         (void)snprintf(
-            r->disk_why, sizeof r->disk_why,
+            r->space.why, sizeof r->space.why,
             "node %" PRIu64 " has %" PRIu64 " MiB free on its disk, and sends "
             "need %" PRIu64 " MiB (disk-refuse-bytes)",
             r->config.node,
-            bytes_above(r->disk_free, r->space.facts.store.coming_bytes) >> 20,
+            bytes_above(r->space.facts.free_bytes, r->space.facts.store.coming_bytes) >>
+                20,
             r->config.disk_refuse_bytes >> 20);
-    } else if (r->disk_low) {
-        (void)snprintf(r->disk_why, sizeof r->disk_why,
+    } else if (r->space.facts.is_low) {
+        (void)snprintf(r->space.why, sizeof r->space.why,
                        "the state of node %" PRIu64 " has %" PRIu64
                        " MiB, the most that "
                        "quota-bytes and map-bytes allow for sends",
                        r->config.node, machine_store_bytes(r->machine) >> 20);
     } else if (full != 0) {
-        (void)snprintf(r->disk_why, sizeof r->disk_why,
+        (void)snprintf(r->space.why, sizeof r->space.why,
                        "the disk of node %" PRIu64 " is nearly full, and %s", full,
                        repacks ? "it is still making room"
                                : "the nodes with room are not a majority");
     } else {
-        r->disk_why[0] = '\0';
+        r->space.why[0] = '\0';
     }
 }
 
@@ -101,85 +103,40 @@ void space_judge(struct raftlog *r)
 {
     bool repacks = false;
     uint64_t full = r->driver != NULL ? full_voter_needed(r, &repacks) : 0;
-    bool refused = r->disk_why[0] != '\0';
+    bool refused = r->space.why[0] != '\0';
 
     if (!node_may(r, MAY_RUN) || r->machine == NULL) {
         return;
     }
-    r->space.accepted_bytes =
+    r->space.facts.accepted_bytes =
         full == 0 ? UINT64_MAX
-                  : MIN(r->space.accepted_bytes, machine_store_bytes(r->machine));
-    if (!r->disk_full && r->space.verdict.fullness >= SPACE_FULL) {
+                  : MIN(r->space.facts.accepted_bytes, machine_store_bytes(r->machine));
+    if (!r->space.disk_is_full && r->space.verdict.fullness >= SPACE_FULL) {
         r->second_ms = 0; /* the next tick tells the other nodes */
     }
-    r->disk_full = r->space.verdict.fullness >= SPACE_FULL;
-    r->disk_low = r->disk_full || machine_store_full(r->machine);
+    r->space.disk_is_full = r->space.verdict.fullness >= SPACE_FULL;
+    r->space.facts.is_low = r->space.disk_is_full || machine_store_full(r->machine);
     explain(r, node_leads(r) ? full : 0, repacks);
-    if (!refused && r->disk_why[0] != '\0') {
+    if (!refused && r->space.why[0] != '\0') {
         node_note(r, RAFTLOG_WARN, "sends are rejected: %s; its data is in %.250s",
-                  r->disk_why, r->config.dir);
-    } else if (refused && r->disk_why[0] == '\0') {
+                  r->space.why, r->config.dir);
+    } else if (refused && r->space.why[0] == '\0') {
         node_note(r, RAFTLOG_WARN,
                   "sends are accepted again: %" PRIu64 " MiB are free on the disk of "
                   "%.300s",
-                  r->disk_free >> 20, r->config.dir);
+                  r->space.facts.free_bytes >> 20, r->config.dir);
     }
 }
 
-/* Whether less than 1/`part` of the map is still unused. */
-static bool map_is_below(const struct raftlog *r, uint64_t map_bytes, unsigned part)
+bool raftlog_lacks_space(const struct raftlog *r, enum space_use use)
 {
-    return machine_store_bytes(r->machine) > map_bytes - map_bytes / part;
-}
-
-bool raftlog_disk_critical(const struct raftlog *r)
-{
-    /* If only other nodes are full, assume the worst, because they do not report how full they
-     * are. */
-    return raftlog_disk_low(r) && (!r->disk_low || r->machine == NULL ||
-                                   r->space.verdict.fullness >= SPACE_CRITICAL ||
-                                   map_is_below(r, r->space.facts.store.map_bytes, 8));
-}
-
-bool raftlog_reserve_is_used_up(const struct raftlog *r)
-{
-    const struct space *s = &r->space;
-
-    if (!raftlog_disk_low(r)) {
+    if (r->space.why[0] == '\0') {
         return false;
     }
-    if (r->machine == NULL || machine_quota_reserve_is_used_up(r->machine) ||
-        (r->disk_low && raftlog_disk_critical(r))) {
-        return true;
+    if (r->machine == NULL) {
+        return use < SPACE_FOR_FAILURE;
     }
-    /* Other nodes do not report how full they are, so the state may grow only a little after they
-     * have become full. */
-    return bytes_above(machine_store_bytes(r->machine), s->accepted_bytes) >
-           space_floor_bytes(&s->facts, 1) - s->facts.stop_bytes;
-}
-
-bool raftlog_disk_exhausted(const struct raftlog *r)
-{
-    const struct space *s = &r->space;
-
-    /* If other nodes are full, their states have grown as much as this one's since then, so that
-     * growth is the measure. */
-    return raftlog_disk_low(r) && r->machine != NULL &&
-           (s->verdict.fullness >= SPACE_EXHAUSTED ||
-            map_is_below(r, s->facts.store.limit_bytes, 8) ||
-            bytes_above(machine_store_bytes(r->machine), s->accepted_bytes) >
-                space_floor_bytes(&s->facts, 3) - s->facts.stop_bytes);
-}
-
-/* Leases may take a quarter of what was left, so an ordinary drain is never limited. */
-bool raftlog_limits_leases(const struct raftlog *r)
-{
-    const struct space *s = &r->space;
-
-    return raftlog_disk_exhausted(r) &&
-           bytes_above(machine_store_bytes(r->machine), s->exhausted_bytes) >
-               MIN(s->verdict.left_bytes / 3,
-                   bytes_above(s->facts.refuse_bytes, s->facts.stop_bytes) / 16);
+    return space_rule_denies(&r->space.facts, &r->space.verdict, use);
 }
 
 /* Whether the queue or its dead-letter queue has messages to deliver. If not, its leases must
@@ -204,10 +161,11 @@ enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
     const struct machine *m = r->machine;
     const struct queue *q;
 
-    if (queue == 0 && m != NULL && raftlog_disk_critical(r)) {
+    if (queue == 0 && m != NULL && raftlog_lacks_space(r, SPACE_FOR_ROUTING)) {
         return saving_scope(r, due_next_saving_chore_ms(m));
     }
-    q = raftlog_disk_exhausted(r) ? queue_find_number(&m->queues, queue) : NULL;
+    q = raftlog_lacks_space(r, SPACE_FOR_FAILURE) ? queue_find_number(&m->queues, queue)
+                                                  : NULL;
     if (q == NULL || (q->flags & QUEUE_DELETED) != 0) {
         return FIRE_ALL;
     }
@@ -215,7 +173,7 @@ enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
         (q->flags & QUEUE_SWEEPING) == 0) {
         return FIRE_NOTHING;
     }
-    return raftlog_limits_leases(r) && has_ready_messages(m, q)
+    return raftlog_lacks_space(r, SPACE_FOR_LEASE) && has_ready_messages(m, q)
                ? saving_scope(r, due_next_saving_ms(m, q))
                : FIRE_ALL;
 }
@@ -235,7 +193,8 @@ uint64_t raftlog_excess_bytes(const struct raftlog *r)
     excess =
         MAX(machine_store_excess_bytes(r->machine), r->space.verdict.lacking_bytes);
     /* A smaller state also helps a follower, and lets a file with free pages shrink. */
-    if (excess == 0 && raftlog_disk_low(r) && !machine_store_full(r->machine)) {
+    if (excess == 0 && raftlog_lacks_space(r, SPACE_FOR_SEND) &&
+        !machine_store_full(r->machine)) {
         excess = machine_store_bytes(r->machine) / 16;
     }
     return excess;
@@ -247,13 +206,12 @@ static bool measure(struct raftlog *r)
 {
     struct space_facts *f = &r->space.facts;
 
-    if (disk_posix_free_bytes(r->disk, &r->disk_free) != HF_OK) {
+    if (disk_posix_free_bytes(r->disk, &f->free_bytes) != HF_OK) {
         node_fatal(r, "the data directory cannot be examined", "statvfs failed",
                    "check the disk");
         return false;
     }
     r->space.unseen_bytes = 0;
-    f->free_bytes = r->disk_free;
     f->file_disk_bytes = store_disk_bytes(machine_store(r->machine));
     /* LMDB reuses the oldest pages first, so a burst could fill all holes within the pause. */
     f->may_punch = node_mono(r) >= r->space.punch_ms ||
@@ -288,13 +246,13 @@ static void look(struct raftlog *r, bool measures)
         return;
     }
     (void)ask_rule(r, measures);
-    if ((!r->disk_full && r->space.verdict.fullness >= SPACE_FULL) ||
-        (!r->disk_low && machine_store_full(r->machine))) {
+    if ((!r->space.disk_is_full && r->space.verdict.fullness >= SPACE_FULL) ||
+        (!r->space.facts.is_low && machine_store_full(r->machine))) {
         space_judge(r);
     }
-    r->space.exhausted_bytes =
-        raftlog_disk_exhausted(r)
-            ? MIN(r->space.exhausted_bytes, machine_store_bytes(r->machine))
+    r->space.facts.exhausted_bytes =
+        raftlog_lacks_space(r, SPACE_FOR_FAILURE)
+            ? MIN(r->space.facts.exhausted_bytes, machine_store_bytes(r->machine))
             : UINT64_MAX;
 }
 
@@ -332,8 +290,9 @@ void space_open(struct raftlog *r)
 
     s->facts.refuse_bytes = r->config.disk_refuse_bytes;
     s->facts.stop_bytes = r->config.disk_stop_bytes;
-    s->accepted_bytes = machine_store_bytes(r->machine);
-    s->exhausted_bytes = UINT64_MAX;
+    s->facts.quota_bytes = r->config.quota_bytes;
+    s->facts.accepted_bytes = machine_store_bytes(r->machine);
+    s->facts.exhausted_bytes = UINT64_MAX;
     while (ask_rule(r, true) && s->verdict.punch &&
            s->verdict.pressure == PRESSURE_STALL) {
         punch_holes(r);
@@ -378,7 +337,8 @@ static void stop_node(struct raftlog *r)
     (void)snprintf(why, sizeof why,
                    "%" PRIu64 " MiB are free on the disk of %.300s, and "
                    "disk-stop-bytes requires %" PRIu64 " MiB",
-                   r->disk_free >> 20, r->config.dir, r->config.disk_stop_bytes >> 20);
+                   r->space.facts.free_bytes >> 20, r->config.dir,
+                   r->config.disk_stop_bytes >> 20);
     node_fatal(r, "the disk is full", why, "free disk space, then restart the node");
 }
 

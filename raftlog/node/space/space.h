@@ -14,14 +14,12 @@
 struct space {
     struct space_facts facts;
     struct space_verdict verdict;
+    bool disk_is_full;          /* This node's disk has no room for sends. */
+    char why[RAFTLOG_DISK_WHY]; /* Why sends are rejected, or "" if they are not. */
     /* Bytes of entries that were applied since the disk was last measured. */
     uint64_t unseen_bytes;
     uint64_t removal_index; /* The last removal of acked messages to make room. */
-    /* The smallest size of the state since a majority last had room for sends. */
-    uint64_t accepted_bytes;
-    /* The smallest size of the state since space became exhausted. */
-    uint64_t exhausted_bytes;
-    int64_t punch_ms; /* The end of the pause after a pass that punched holes. */
+    int64_t punch_ms;       /* The end of the pause after a pass that punched holes. */
     /* The checkpoints after which the last complete pass of punching holes began, and after which
      * the next one begins. */
     uint64_t punched_index, pass_index;

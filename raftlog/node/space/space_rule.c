@@ -10,6 +10,24 @@
 /* Held and reusable pages may always take a quarter of the free space. Held pages become reusable
  * at each checkpoint, so the file stops growing at that size, and the rest is left for the log. */
 #define WORKING_PART 4U
+/* The reserve above the quota is an eighth of it, and at least this much. */
+#define QUOTA_RESERVE_BYTES (32U << 20)
+
+/* A use is denied as soon as one of its thresholds is reached. */
+static const struct thresholds {
+    enum fullness disk;
+    /* How many reserves the state may be above the quota. With 0, the quota does not matter. */
+    unsigned quota_reserves;
+    /* Other nodes do not report how full they are, but their states grow as this one does. So once
+     * they are full, it may grow by this many quarters of the disk's reserve. */
+    unsigned growth_quarters;
+} thresholds[] = {
+    [SPACE_FOR_SEND] = {SPACE_AMPLE, 0, 0},
+    [SPACE_FOR_WORKER] = {SPACE_CRITICAL, 1, 1},
+    [SPACE_FOR_ROUTING] = {SPACE_CRITICAL, 0, 0},
+    [SPACE_FOR_FAILURE] = {SPACE_EXHAUSTED, 0, 3},
+    [SPACE_FOR_LEASE] = {SPACE_EXHAUSTED, 0, 3},
+};
 
 uint64_t space_floor_bytes(const struct space_facts *f, unsigned quarters)
 {
@@ -85,4 +103,32 @@ struct space_verdict space_rule(const struct space_facts *f)
     v.writable_bytes = bytes_above(v.map_is_limit ? in_map : on_disk, s->coming_bytes);
     v.pressure = pressure_of(f, &v);
     return v;
+}
+
+bool space_rule_denies(const struct space_facts *f, const struct space_verdict *v,
+                       enum space_use use)
+{
+    const struct thresholds *t = &thresholds[use];
+    const uint64_t used = f->store.live_bytes + f->store.coming_bytes;
+    const uint64_t map =
+        t->disk < SPACE_EXHAUSTED ? f->store.map_bytes : f->store.limit_bytes;
+    const uint64_t disk_reserve = bytes_above(f->refuse_bytes, f->stop_bytes);
+    const uint64_t quota_reserve = MAX(f->quota_bytes / 8, QUOTA_RESERVE_BYTES);
+
+    /* Leases may take a quarter of what was left, so an ordinary drain is never limited. */
+    if (use == SPACE_FOR_LEASE && bytes_above(used, f->exhausted_bytes) <=
+                                      MIN(v->left_bytes / 3, disk_reserve / 16)) {
+        return false;
+    }
+    if (v->fullness >= t->disk || used > map - map / 8) {
+        return true;
+    }
+    if (f->quota_bytes != 0 && t->quota_reserves != 0 &&
+        used >= f->quota_bytes + t->quota_reserves * quota_reserve) {
+        return true;
+    }
+    if (t->growth_quarters == 0) {
+        return !f->is_low;
+    }
+    return bytes_above(used, f->accepted_bytes) > disk_reserve / 4 * t->growth_quarters;
 }

@@ -13,6 +13,7 @@
 #ifndef HF_RAFTLOG_SPACE_RULE_H
 #define HF_RAFTLOG_SPACE_RULE_H
 
+#include "raftlog/space_use.h"
 #include "raftlog/store/store.h"
 
 /* The log cannot use free pages, so a step is reached by the room or by the free space alone. The
@@ -38,6 +39,7 @@ enum pressure {
 
 struct space_facts {
     uint64_t refuse_bytes, stop_bytes;
+    uint64_t quota_bytes; /* 0 = none */
     uint64_t free_bytes;
     /* What the data file takes on disk, without its holes. */
     uint64_t file_disk_bytes;
@@ -46,6 +48,13 @@ struct space_facts {
     struct store_sizes store;
     bool may_checkpoint; /* The state has changed since the last checkpoint. */
     bool may_punch;
+    /* This node's own disk, quota or map has no room for sends. Otherwise they are rejected only
+     * for the sake of other nodes. */
+    bool is_low;
+    /* The smallest size of the state since a majority last had room for sends. */
+    uint64_t accepted_bytes;
+    /* The smallest size of the state since SPACE_FOR_FAILURE was denied. */
+    uint64_t exhausted_bytes;
 };
 
 struct space_verdict {
@@ -59,6 +68,9 @@ struct space_verdict {
 };
 
 struct space_verdict space_rule(const struct space_facts *f);
+/* While sends are rejected: must this use be given up too? */
+bool space_rule_denies(const struct space_facts *f, const struct space_verdict *v,
+                       enum space_use use);
 /* stop_bytes plus this many quarters of the reserve. */
 uint64_t space_floor_bytes(const struct space_facts *f, unsigned quarters);
 

@@ -236,22 +236,11 @@ uint64_t raftlog_excess_bytes(const struct raftlog *r)
     return 0;
 }
 
-bool raftlog_disk_low(const struct raftlog *r)
+bool raftlog_lacks_space(const struct raftlog *r, enum space_use use)
 {
     (void)r;
-    return fake.disk_low;
-}
-
-bool raftlog_disk_exhausted(const struct raftlog *r)
-{
-    (void)r;
-    return false;
-}
-
-bool raftlog_limits_leases(const struct raftlog *r)
-{
-    (void)r;
-    return false;
+    return use == SPACE_FOR_SEND ? fake.disk_low
+                                 : fake.disk_critical && use <= SPACE_FOR_ROUTING;
 }
 
 enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
@@ -259,18 +248,6 @@ enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
     (void)r;
     (void)queue;
     return FIRE_ALL;
-}
-
-bool raftlog_reserve_is_used_up(const struct raftlog *r)
-{
-    (void)r;
-    return fake.disk_critical;
-}
-
-bool raftlog_disk_critical(const struct raftlog *r)
-{
-    (void)r;
-    return fake.disk_critical;
 }
 
 void raftlog_status(const struct raftlog *r, struct raftlog_status *out)

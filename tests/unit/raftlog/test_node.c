@@ -707,8 +707,8 @@ static void a_nearly_full_disk_does_not_lead(void **state)
     leader = nodes_leader(n);
     n->node[low].disk_refuse_bytes = 1ull << 60;
     assert_int_equal(nodes_start(n, low), HF_OK);
-    nodes_wait(n, raftlog_disk_low(n->node[low].r));
-    assert_false(raftlog_disk_low(n->node[leader].r));
+    nodes_wait(n, raftlog_lacks_space(n->node[low].r, SPACE_FOR_SEND));
+    assert_false(raftlog_lacks_space(n->node[leader].r, SPACE_FOR_SEND));
     raftlog_status(n->node[low].r, &said);
     assert_non_null(strstr(said.disk_why, "(disk-refuse-bytes)"));
     raftlog_status(n->node[leader].r, &said);
