@@ -2,6 +2,7 @@
 #include "raftlog/machine/acked.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/history/history.h"
@@ -286,16 +287,14 @@ static void come_back(struct machine *m, struct queue *q, uint64_t id, struct sl
     m->chain = machine_mix(m->chain, id);
 }
 
-static int refuse_full(struct machine *m, const struct queue *q, uint32_t bytes,
-                       struct op_error *error)
+static int check_room(struct machine *m, struct queue *q, const struct slot *slot,
+                      struct op_error *error)
 {
-    if (bytes > queue_largest(q)) {
-        return refuse_bounds(&m->arena, error, HF_E_TOO_LARGE, "message", 0,
-                             queue_largest(q));
-    }
-    return refuse(&m->arena, error, HF_E_QUEUE_FULL, "queue",
-                  "the queue is at max_messages or max_bytes: consume messages, or "
-                  "raise the limit");
+    const struct arrival a = {.source = SOURCE_REPLAY, .messages = 1, .bytes = slot->bytes};
+    const enum admission answer = admit(m, q, &a);
+    const bool never_fits = answer == ADMIT_FULL && slot->bytes > queue_largest(q);
+
+    return admit_status(m, q, &a, never_fits ? ADMIT_TOO_LARGE : answer, error);
 }
 
 bool acked_find(struct machine *m, const struct queue *q, uint64_t id, struct slot *slot)
@@ -333,8 +332,8 @@ static int replay_one(struct machine *m, struct queue *q, uint64_t id,
         return refuse(&m->arena, error, HF_E_MESSAGE_NOT_FOUND, "id",
                       "the message was purged");
     }
-    if (queue_is_full(q, slot.bytes)) {
-        return refuse_full(m, q, slot.bytes, error);
+    if (check_room(m, q, &slot, error) != HF_OK) {
+        return error->status;
     }
     if (once_is_taken(m, q, id)) {
         return once_refuse_taken(m, error);
@@ -420,10 +419,8 @@ void apply_replay(struct machine *m, const struct apply *a)
             from_id = id + 1;
             continue;
         }
-        if (!place_is_purged(q, id, &slot) && queue_is_full(q, slot.bytes)) {
-            if (count == 0) {
-                (void)refuse_full(m, q, slot.bytes, error);
-            }
+        if (!place_is_purged(q, id, &slot) &&
+            check_room(m, q, &slot, count == 0 ? error : &(struct op_error){0}) != HF_OK) {
             break;
         }
         if (leave(m, q, id, &slot)) {

@@ -762,13 +762,23 @@ uint64_t queue_size_limit(const struct queue *q)
     return one < LIMIT_MESSAGE_BYTES ? one : one + LIMIT_UNCOUNTED_BYTES;
 }
 
-bool queue_is_full(const struct queue *q, uint64_t bytes)
+static uint64_t above_limit(uint64_t use, int64_t limit)
 {
-    uint64_t max_messages = (uint64_t)q->config.value[QUEUE_max_messages];
-    uint64_t max_bytes = (uint64_t)q->config.value[QUEUE_max_bytes];
+    return limit != 0 && use > (uint64_t)limit ? use - (uint64_t)limit : 0;
+}
 
-    return (max_messages != 0 && queue_messages(q) >= max_messages) ||
-           (max_bytes != 0 && (q->bytes > max_bytes || bytes > max_bytes - q->bytes));
+struct queue_excess queue_excess(const struct queue *q, uint64_t messages, uint64_t bytes)
+{
+    return (struct queue_excess){
+        above_limit(queue_messages(q) + messages, q->config.value[QUEUE_max_messages]),
+        above_limit(q->bytes + bytes, q->config.value[QUEUE_max_bytes])};
+}
+
+bool queue_has_room(const struct queue *q, uint64_t messages, uint64_t bytes)
+{
+    const struct queue_excess excess = queue_excess(q, messages, bytes);
+
+    return excess.messages == 0 && excess.bytes == 0;
 }
 
 void queue_unname(struct queue_table *t, struct store *s, struct queue *q)

@@ -227,8 +227,16 @@ int64_t queue_largest(const struct queue *q);
 /* max_message_bytes. At its maximum, this includes what only a send with `counted_bytes`
  * can add, so no message is too large for such a queue. */
 uint64_t queue_size_limit(const struct queue *q);
-/* A message of so many bytes would break max_messages or max_bytes. */
-bool queue_is_full(const struct queue *q, uint64_t bytes);
+
+/* By how much a queue would be above max_messages and max_bytes with so many more of each. Whether
+ * a message may enter is decided in admission/admit.h. */
+struct queue_excess {
+    uint64_t messages;
+    uint64_t bytes;
+};
+struct queue_excess queue_excess(const struct queue *q, uint64_t messages, uint64_t bytes);
+/* Whether both are 0. */
+bool queue_has_room(const struct queue *q, uint64_t messages, uint64_t bytes);
 
 /* Numbers in a list that grows; a queue is on it at most once (its flag says so). */
 struct number_list {

@@ -1,5 +1,6 @@
 /* send.c: the send command: check each entry, number it, write it, place it. */
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/bundle/part.h"
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/counter.h"
@@ -7,10 +8,8 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/once.h"
-#include "raftlog/machine/pause.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/removal.h"
-#include "raftlog/machine/admission/reserve.h"
 #include "raftlog/store/undo.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
@@ -19,6 +18,8 @@
 #include "raftlog/machine/lease/tenant.h"
 #include "raftlog/rules/retry.h"
 #include "raftlog/machine/session.h"
+
+#include <sys/param.h>
 
 void *apply_array(struct machine *m, size_t count, size_t size)
 {
@@ -60,6 +61,11 @@ int check_send_request(struct machine *m, const struct op_send *op,
                : refuse_queue(&m->arena, error, op->queue);
 }
 
+static uint64_t bytes_of(const struct op_send_entry *e)
+{
+    return (uint64_t)e->body.len + e->attributes.len;
+}
+
 static bool any_dedup_id(const struct op_send *op)
 {
     for (uint32_t i = 0; i < op->count; i++) {
@@ -70,48 +76,39 @@ static bool any_dedup_id(const struct op_send *op)
     return false;
 }
 
-/* Not even the smallest of the entries fits. */
-static bool is_at_limit(const struct queue *q, const struct op_send *op)
+/* Reject a send of which not even the smallest entry would be admitted. */
+static int preview(struct machine *m, struct queue *q, const struct op_send *op,
+                   struct op_error *error)
 {
-    uint64_t messages = (uint64_t)q->config.value[QUEUE_max_messages];
-    uint64_t bytes = (uint64_t)q->config.value[QUEUE_max_bytes];
-    uint64_t smallest = UINT64_MAX;
+    const uint64_t most = (uint64_t)q->config.value[QUEUE_max_bytes];
+    struct arrival a = {.source = SOURCE_PREVIEW,
+                        .messages = 1,
+                        .bytes = UINT64_MAX,
+                        .charge = CHARGE_MESSAGE_BYTES};
+    enum admission answer;
 
     for (uint32_t i = 0; i < op->count; i++) {
-        uint64_t size =
-            (uint64_t)op->entries[i].body.len + op->entries[i].attributes.len;
-
-        smallest = size < smallest ? size : smallest;
+        a.bytes = MIN(a.bytes, bytes_of(&op->entries[i]));
     }
-    if (bytes != 0 && smallest > bytes) {
-        return false; /* too large, and to be told so */
+    answer = admit(m, q, &a);
+    if (answer == ADMIT_FULL && (q->config.value[QUEUE_on_full] != FULL_REFUSES ||
+                                 (most != 0 && a.bytes > most))) {
+        return HF_OK; /* It may displace others, or must be told that it is too large. */
     }
-    return (messages != 0 && queue_messages(q) >= messages) ||
-           (bytes != 0 && (q->bytes > bytes || smallest > bytes - q->bytes));
+    return admit_status(m, q, &a, answer, error);
 }
 
 int check_send(struct machine *m, const struct op_send *op, struct op_error *error)
 {
     int rc = check_send_request(m, op, error);
+    struct queue *q;
 
     /* Numbered sends go through: their results may be remembered from before. */
     if (rc != HF_OK || op->session.data != NULL || any_dedup_id(op)) {
         return rc;
     }
-    rc = pause_check_send(m, queue_find(&m->queues, op->queue), error);
-    if (rc == HF_OK) {
-        rc = budget_check_message(m, queue_find(&m->queues, op->queue),
-                                  CHARGE_MESSAGE_BYTES, error);
-    }
-    if (rc == HF_OK && is_at_limit(queue_find(&m->queues, op->queue), op) &&
-        !reserve_overfills(m, queue_find(&m->queues, op->queue), 0) &&
-        queue_find(&m->queues, op->queue)->config.value[QUEUE_on_full] == FULL_REFUSES) {
-        return refuse(
-            &m->arena, error, HF_E_QUEUE_FULL, "queue",
-            "the queue is at max_messages or max_bytes: consume messages, or raise "
-            "the limit");
-    }
-    return rc;
+    q = queue_find(&m->queues, op->queue);
+    return admit_takes_any_send(q) ? HF_OK : preview(m, q, op, error);
 }
 
 static int check_fields(struct machine *m, const struct queue *q,
@@ -250,18 +247,6 @@ static void answer(struct machine *m, const struct once *once,
     result->replaced = once->kind == ONCE_REPLACE;
 }
 
-/* A replacement has its place already; only what it is larger counts. */
-static bool is_full_for(const struct queue *q, const struct once *once, uint64_t bytes)
-{
-    uint64_t most = (uint64_t)q->config.value[QUEUE_max_bytes];
-
-    if (once->kind != ONCE_REPLACE) {
-        return queue_is_full(q, bytes);
-    }
-    return most != 0 && bytes > once->slot.bytes &&
-           q->bytes - once->slot.bytes + bytes > most;
-}
-
 /* What the queue's charge grows by, at most. */
 static uint64_t added_charge(const struct op_send_entry *e, const struct once *once)
 {
@@ -283,7 +268,7 @@ static int check_size(struct machine *m, const struct queue *q,
                       const struct op_send_entry *e, struct op_error *error)
 {
     uint64_t counted = e->counted_bytes;
-    uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
+    uint64_t bytes = bytes_of(e);
     uint64_t all = (uint64_t)q->config.value[QUEUE_max_bytes];
     int64_t limit = queue_largest(q); /* beyond it waiting for room is of no use */
 
@@ -324,18 +309,23 @@ static int check_whole(struct machine *m, const struct queue *q,
     return rc == HF_OK ? check_size(m, q, e, error) : rc;
 }
 
-static int refuse_full(struct machine *m, const struct queue *q, struct op_error *error)
+/* Ask for admission, and displace older messages if that is the way in. */
+static int gain_entry(struct machine *m, struct queue *q, const struct op_send_entry *e,
+                      const struct once *once, struct slice tenant, struct op_error *error)
 {
-    if (queue_is_holding(q)) {
-        return refuse(&m->arena, error, HF_E_QUEUE_FULL, "topic",
-                      "the topic holds %llu %s: wait, or raise its max_held",
-                      (unsigned long long)queue_messages(q),
-                      (q->flags & QUEUE_TIMERS) != 0 ? "timers" : "undecided messages");
+    const bool replaces = once->kind == ONCE_REPLACE;
+    const struct arrival a = {
+        .source = replaces ? SOURCE_REPLACEMENT : SOURCE_SEND,
+        .messages = replaces ? 0 : 1,
+        .bytes = bytes_of(e),
+        .replaced_bytes = replaces ? once->slot.bytes : 0,
+        .charge = q->has_budget ? added_charge(e, once) + charge_of_field(tenant) : 0};
+    const enum admission answer = admit(m, q, &a);
+
+    if (answer == ADMIT_DISPLACING) {
+        displace_oldest(m, q, a.bytes);
     }
-    return refuse(&m->arena, error, HF_E_QUEUE_FULL, "queue",
-                  "the queue holds %llu messages and %llu bytes: consume messages, "
-                  "or raise max_messages and max_bytes",
-                  (unsigned long long)queue_messages(q), (unsigned long long)q->bytes);
+    return admit_status(m, q, &a, answer, error);
 }
 
 static uint32_t priority_of(const struct queue *q, const struct op_send_entry *e)
@@ -388,7 +378,6 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
                   struct op_send_result *result)
 {
     BLAME(m, q->number);
-    uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     int64_t due_ms = m->now_ms;
     uint8_t room[LIMIT_GROUP];
     const struct slice tenant = tenant_of_entry(m, q, e, room);
@@ -413,18 +402,9 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
             due_ms = push_back(q, &once, due_ms);
         }
     }
-    if (pause_check_send(m, q, &result->error) != HF_OK ||
-        (q->has_budget &&
-         budget_check_message(m, q, added_charge(e, &once) + charge_of_field(tenant),
-                              &result->error) != HF_OK)) {
+    if (!admit_takes_any_send(q) &&
+        gain_entry(m, q, e, &once, tenant, &result->error) != HF_OK) {
         return;
-    }
-    if (is_full_for(q, &once, bytes) && !reserve_overfills(m, q, bytes)) {
-        if (once.kind == ONCE_REPLACE || !displace_is_possible(m, q, bytes)) {
-            (void)refuse_full(m, q, &result->error);
-            return;
-        }
-        displace_oldest(m, q, bytes);
     }
 
     if (once.kind == ONCE_REPLACE) {
@@ -455,32 +435,30 @@ int send_check_copy(struct machine *m, struct queue *q,
                     struct op_error *error)
 {
     BLAME(m, q->number);
-    uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
     int rc = check_whole(m, q, e, due_ms, error);
 
-    if (rc == HF_OK) {
-        rc = pause_check_send(m, q, error);
+    if (rc == HF_OK && !admit_takes_any_send(q)) {
+        const struct arrival a = {.source = SOURCE_SEND,
+                                  .messages = 1,
+                                  .bytes = bytes_of(e),
+                                  .charge = q->has_budget ? charge_of_entry(e) : 0};
+
+        rc = admit_status(m, q, &a, admit(m, q, &a), error);
     }
-    if (rc == HF_OK && q->has_budget) {
-        rc = budget_check_message(m, q, charge_of_entry(e), error);
-    }
-    return rc == HF_OK && queue_is_full(q, bytes) && !reserve_overfills(m, q, bytes) &&
-                   !displace_is_possible(m, q, bytes)
-               ? refuse_full(m, q, error)
-               : rc;
+    return rc;
 }
 
 void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
                int64_t due_ms, uint64_t original, bool shared, struct slice notice)
 {
     BLAME(m, q->number);
-    uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
+    uint64_t bytes = bytes_of(e);
     struct slot slot;
     uint64_t id;
 
     slot_init(&slot);
     slot.priority = priority_of(q, e);
-    if (q->config.value[QUEUE_on_full] != FULL_REFUSES && queue_is_full(q, bytes)) {
+    if (q->config.value[QUEUE_on_full] != FULL_REFUSES && !queue_has_room(q, 1, bytes)) {
         displace_oldest(m, q, bytes);
     }
     id = m->next_id++;
@@ -502,7 +480,7 @@ uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send
 {
     BLAME(m, q->number);
     struct slot slot;
-    uint64_t bytes = (uint64_t)e->body.len + e->attributes.len;
+    const struct arrival a = {.source = SOURCE_HELD_COPY, .messages = 1, .bytes = bytes_of(e)};
     uint64_t displaced = q->displaced;
     struct op_error none = {0};
     int64_t due_ms = m->now_ms;
@@ -513,8 +491,8 @@ uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send
     charge_change_slot(m, &slot, notice.len);
     slot.priority = priority_of(q, e);
     (void)send_decide_due(m, q, e, &due_ms, &none); /* its delay is absent or 0 */
-    if (queue_is_full(q, bytes) && displace_is_possible(m, q, bytes)) {
-        displace_oldest(m, q, bytes);
+    if (admit(m, q, &a) == ADMIT_DISPLACING) {
+        displace_oldest(m, q, a.bytes);
     }
     id = m->next_id++;
     message_put_copy(m->store, id, q->number, sent_ms, due_ms, slot.priority, original,

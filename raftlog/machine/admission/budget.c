@@ -350,21 +350,36 @@ int budget_check_definition(struct machine *m, struct slice name, struct charge 
     return rc;
 }
 
-int budget_check_message(struct machine *m, struct queue *q, uint64_t bytes,
-                         struct op_error *error)
+/* The first budget of `to` that lacks the room and does not cover `from`, or NULL. */
+static const struct budget *find_full(struct machine *m, const struct queue *from,
+                                      const struct queue *to, uint64_t bytes)
 {
     const struct budget *b;
 
-    if (!q->has_budget || bytes == 0) {
-        return HF_OK;
+    if (from == NULL && bytes == 0) {
+        return NULL;
     }
     budget_book(m);
-    for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
-        if (!has_room(m, b, bytes)) {
-            return refuse_bytes(m, b, HF_E_QUEUE_FULL, error);
+    for (uint32_t place = 0; (b = next_of(m, to, &place)) != NULL;) {
+        if ((from == NULL || !has_bit(from, place - 1)) && !has_room(m, b, bytes)) {
+            break;
         }
     }
-    return HF_OK;
+    return b;
+}
+
+bool budget_admits(struct machine *m, const struct queue *from, const struct queue *to,
+                   uint64_t bytes)
+{
+    return find_full(m, from, to, bytes) == NULL;
+}
+
+int budget_check_message(struct machine *m, struct queue *q, uint64_t bytes,
+                         struct op_error *error)
+{
+    const struct budget *b = find_full(m, NULL, q, bytes);
+
+    return b != NULL ? refuse_bytes(m, b, HF_E_QUEUE_FULL, error) : HF_OK;
 }
 
 void budget_reserve(struct machine *m, const struct queue *q, uint64_t bytes)
@@ -383,20 +398,6 @@ void budget_release(struct machine *m, const struct queue *q)
     for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
         b->reserved_bytes = 0;
     }
-}
-
-bool budget_admits_move(struct machine *m, const struct queue *from,
-                        const struct queue *to, uint64_t bytes)
-{
-    const struct budget *b;
-
-    budget_book(m);
-    for (uint32_t place = 0; (b = next_of(m, to, &place)) != NULL;) {
-        if (!has_bit(from, place - 1) && !has_room(m, b, bytes)) {
-            return false;
-        }
-    }
-    return true;
 }
 
 /* Whether a budget of the queue is used beyond the mark an eighth above or below its limit. */

@@ -66,9 +66,10 @@ int budget_check_message(struct machine *m, struct queue *q, uint64_t bytes,
  * it stores the first. */
 void budget_reserve(struct machine *m, const struct queue *q, uint64_t bytes);
 void budget_release(struct machine *m, const struct queue *q);
-/* May a charge of these bytes move between two queues? Budgets that have both are not asked. */
-bool budget_admits_move(struct machine *m, const struct queue *from,
-                        const struct queue *to, uint64_t bytes);
+/* May a charge of these bytes enter `to`? If it moves there, budgets that also cover `from` are not
+ * asked. Otherwise `from` is NULL. */
+bool budget_admits(struct machine *m, const struct queue *from, const struct queue *to,
+                   uint64_t bytes);
 
 /* Whether less than an eighth of a budget of the queue is left. */
 bool budget_is_nearly_used(struct machine *m, const struct queue *q);

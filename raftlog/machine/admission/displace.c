@@ -3,6 +3,7 @@
  * Ready messages stand by age in several lines: one for each priority, one for all higher
  * ranks (age.h), and one for all that have a group (group.h). The oldest ones are found by merging these lines. */
 #include "raftlog/machine/admission/displace.h"
+#include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/history/ending.h"
 
 #include "proto/bytes.h"
@@ -118,12 +119,9 @@ static bool is_older(const struct head *a, const struct head *b)
 
 static uint64_t bytes_to_free(const struct queue *q, uint64_t bytes)
 {
-    uint64_t most = (uint64_t)q->config.value[QUEUE_max_bytes];
+    const uint64_t excess = queue_excess(q, 0, bytes).bytes;
 
-    if (most == 0 || q->bytes + bytes <= most) {
-        return 0;
-    }
-    return q->bytes >= most ? bytes : q->bytes + bytes - most;
+    return excess < bytes ? excess : bytes;
 }
 
 static uint32_t most_displaced(const struct machine *m, const struct queue *q)
@@ -193,22 +191,6 @@ static enum search_end choose(struct machine *m, struct queue *q, uint64_t bytes
     return end;
 }
 
-/* By how much the queue is above its limits. */
-static struct debt excess_of(const struct queue *q)
-{
-    const uint64_t most_bytes = (uint64_t)q->config.value[QUEUE_max_bytes];
-    const uint64_t most_messages = (uint64_t)q->config.value[QUEUE_max_messages];
-    struct debt excess = {0};
-
-    if (most_bytes != 0 && q->bytes > most_bytes) {
-        excess.bytes = q->bytes - most_bytes;
-    }
-    if (most_messages != 0 && queue_messages(q) > most_messages) {
-        excess.messages = queue_messages(q) - most_messages;
-    }
-    return excess;
-}
-
 static bool is_paid(struct debt debt)
 {
     return debt.bytes == 0 && debt.messages == 0;
@@ -217,21 +199,16 @@ static bool is_paid(struct debt debt)
 static bool has_destination(struct machine *m, const struct queue *q,
                             const struct choice *c)
 {
-    const struct queue *to;
-    uint64_t most;
+    const struct arrival letters = {.source = SOURCE_DEAD_LETTER,
+                                    .messages = c->count > 0 ? c->count : 1,
+                                    .bytes = c->bytes,
+                                    .charge = c->bytes +
+                                              (uint64_t)c->count * CHARGE_MESSAGE_BYTES,
+                                    .from = q};
+    struct queue *to = dead_letter_queue(m, q);
 
-    if (q->config.value[QUEUE_on_full] == FULL_DELETES) {
-        return true;
-    }
-    to = dead_letter_queue(m, q);
-    if (to == NULL) {
-        return false;
-    }
-    most = (uint64_t)to->config.value[QUEUE_max_messages];
-    return !queue_is_full(to, c->bytes) &&
-           budget_admits_move(m, q, to,
-                              c->bytes + (uint64_t)c->count * CHARGE_MESSAGE_BYTES) &&
-           (most == 0 || queue_messages(to) + c->count <= most);
+    return q->config.value[QUEUE_on_full] == FULL_DELETES ||
+           (to != NULL && admit(m, to, &letters) == ADMIT_YES);
 }
 
 bool displace_is_possible(struct machine *m, struct queue *q, uint64_t bytes)
@@ -246,7 +223,7 @@ bool displace_is_possible(struct machine *m, struct queue *q, uint64_t bytes)
         return has_destination(m, q, &c);
     case OUT_OF_ALLOWANCE:
         return q->ready > 0 && has_destination(m, q, &c) &&
-               ((q->flags & QUEUE_OVERFULL) == 0 || is_paid(excess_of(q)));
+               ((q->flags & QUEUE_OVERFULL) == 0 || queue_has_room(q, 0, 0));
     default:
         return false;
     }
@@ -340,7 +317,7 @@ void displace_oldest(struct machine *m, struct queue *q, uint64_t bytes)
         dead_letter_queue(m, q) == NULL) {
         return;
     }
-    if ((q->flags & QUEUE_OVERFULL) != 0 && is_paid(excess_of(q))) {
+    if ((q->flags & QUEUE_OVERFULL) != 0 && queue_has_room(q, 0, 0)) {
         q->flags &= ~QUEUE_OVERFULL;
         queue_changed(&m->queues, q);
     }
@@ -358,7 +335,7 @@ void displace_oldest(struct machine *m, struct queue *q, uint64_t bytes)
 static struct debt pay(struct machine *m, struct queue *q, struct debt debt,
                        uint32_t most, uint32_t *seen)
 {
-    const struct debt excess = excess_of(q);
+    const struct queue_excess excess = queue_excess(q, 0, 0);
     struct choice c;
 
     debt.bytes = MIN(debt.bytes, excess.bytes);

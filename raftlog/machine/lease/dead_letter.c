@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/history/ending.h"
@@ -345,8 +346,8 @@ bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
     struct slice target = target_of(&q->config);
     struct queue *to = dead_letter_queue(m, q);
 
-    if (to == NULL || to == q || queue_is_full(to, slot->bytes) ||
-        !budget_admits_move(m, q, to, charge_of_message(slot))) {
+    if (to == NULL || to == q ||
+        admit_stored(m, to, SOURCE_DEAD_LETTER, q, slot) != ADMIT_YES) {
         if (m->level >= 4 && to == NULL && target.len != 0) {
             slot->flags |= SLOT_STRANDED;
         }
@@ -362,7 +363,7 @@ void dead_letter_bring(struct machine *m, struct queue *q, struct queue *to,
                        uint64_t id, struct slot *slot, int64_t position_ms)
 {
     CHECK(q != to);
-    CHECK(!queue_is_full(to, slot->bytes));
+    CHECK(queue_has_room(to, 1, slot->bytes));
     counter_renew(m, &slot->epoch); /* receipts from before are of another life */
     if (m->level >= 4) {
         slot->redriven_ms = m->now_ms;
@@ -424,7 +425,7 @@ void dead_letter_carry(struct machine *m, struct queue *q, struct queue *to,
     static const uint8_t nothing[1];
 
     CHECK(q != to);
-    CHECK(!queue_is_full(to, slot->bytes));
+    CHECK(queue_has_room(to, 1, slot->bytes));
     leave(m, q, to, id, slot, DEAD_NOT);
     counter_renew(m, &slot->epoch);
     slot->arrival = m->next_id++;

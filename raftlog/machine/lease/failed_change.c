@@ -4,7 +4,7 @@
  * Either leaves its place and enters the next within one command, so it is never lost or
  * doubled. A message that waits for a retry is fired or cancelled as by MODIFY. */
 #include "raftlog/machine/apply.h"
-#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/history/ending.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/keys.h"
@@ -12,7 +12,6 @@
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/modify.h"
 #include "raftlog/machine/once.h"
-#include "raftlog/machine/pause.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
@@ -64,7 +63,13 @@ static int64_t retry_position_ms(struct machine *m, const struct queue *q,
 
 static const char *retry(struct machine *m, struct queue *q, struct failed *f)
 {
+    static const char *const obstacles[] = {
+        [ADMIT_PAUSED] = "the queue is paused for sending",
+        [ADMIT_TOO_LARGE] = "it is larger than the queue's max_message_bytes",
+        [ADMIT_FULL] = "the queue is full",
+        [ADMIT_OVER_BUDGET] = "the queue's budget is used up"};
     const int64_t position_ms = retry_position_ms(m, q, f);
+    enum admission answer;
 
     if (once_is_taken(m, q, f->id)) {
         return "another message in the queue has the same dedup id";
@@ -78,17 +83,9 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
         f->slot.position_ms = position_ms;
         return admin_unpark(m, q, f->id, &f->slot) != 0 ? NULL : "it has expired";
     }
-    if (pause_holds(m, q, PAUSE_SEND)) {
-        return "the queue is paused for sending";
-    }
-    if (f->slot.bytes > queue_size_limit(q)) {
-        return "it is larger than the queue's max_message_bytes";
-    }
-    if (queue_is_full(q, f->slot.bytes)) {
-        return "the queue is full";
-    }
-    if (!budget_admits_move(m, f->holder, q, charge_of_message(&f->slot))) {
-        return "the queue's budget is used up";
+    answer = admit_stored(m, q, SOURCE_RETRY, f->holder, &f->slot);
+    if (answer != ADMIT_YES) {
+        return obstacles[answer];
     }
     place_drop(m, f->holder, f->place.state);
     dead_letter_bring(m, f->holder, q, f->id, &f->slot, position_ms);

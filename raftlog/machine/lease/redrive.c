@@ -3,7 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/bytes.h"
-#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/numbering.h"
@@ -12,7 +12,6 @@
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/group.h"
-#include "raftlog/machine/pause.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/recur.h"
@@ -540,33 +539,20 @@ static void bring(struct machine *m, const struct redrive *r, struct queue *q,
 static uint32_t take(struct machine *m, struct redrive *r, struct queue *q,
                      const struct next *next, struct slot *slot)
 {
+    static const char *const obstacles[] = {
+        [ADMIT_FROZEN] = "queue %s is frozen: redrive again when it is thawed",
+        [ADMIT_PAUSED] = "queue %s is paused: redrive again when it is resumed",
+        [ADMIT_TOO_LARGE] = "a message is larger than max_message_bytes of %s",
+        [ADMIT_FULL] = "queue %s is full: redrive again when it has room",
+        [ADMIT_OVER_BUDGET] = "the budget of %s is used up: redrive again when it has room"};
     uint64_t id = next->id;
     struct queue *to = target_of(m, r, id);
+    const enum admission answer =
+        to != NULL ? admit_stored(m, to, SOURCE_REDRIVE, q, slot) : ADMIT_YES;
 
     r->matched++;
-    if (to != NULL && slot->bytes > queue_size_limit(to)) {
-        set_error(r, "a message is larger than max_message_bytes of %s",
-                  slice_of(to->name, to->name_len));
-        to = NULL;
-    }
-    if (to != NULL && queue_is_frozen(to)) {
-        set_error(r, "queue %s is frozen: redrive again when it is thawed",
-                  slice_of(to->name, to->name_len));
-        to = NULL;
-    }
-    if (to != NULL && pause_holds(m, to, PAUSE_SEND)) {
-        set_error(r, "queue %s is paused: redrive again when it is resumed",
-                  slice_of(to->name, to->name_len));
-        to = NULL;
-    }
-    if (to != NULL && queue_is_full(to, slot->bytes)) {
-        set_error(r, "queue %s is full: redrive again when it has room",
-                  slice_of(to->name, to->name_len));
-        to = NULL;
-    }
-    if (to != NULL && !budget_admits_move(m, q, to, charge_of_message(slot))) {
-        set_error(r, "the budget of %s is used up: redrive again when it has room",
-                  slice_of(to->name, to->name_len));
+    if (answer != ADMIT_YES) {
+        set_error(r, obstacles[answer], slice_of(to->name, to->name_len));
         to = NULL;
     }
     if (to != NULL && r->whole && place_is_expired(m, to, slot)) {

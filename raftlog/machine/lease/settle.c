@@ -28,6 +28,7 @@
  * that nobody has received yet. */
 #include "raftlog/machine/lease/active.h"
 #include "raftlog/machine/acked.h"
+#include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
 #include "raftlog/machine/counter.h"
@@ -432,7 +433,7 @@ static bool can_return(const struct settling *s, const struct slot *slot,
            (value[QUEUE_max_inflight] == 0 ||
             s->q->leased < (uint64_t)value[QUEUE_max_inflight]) &&
            slot->position_ms + value[QUEUE_max_lease_total] >= s->m->now_ms + lease_ms &&
-           !queue_is_full(s->q, slot->bytes);
+           admit_stored(s->m, s->q, SOURCE_LATE_EXTEND, NULL, slot) == ADMIT_YES;
 }
 
 /* The worker of the last attempt was slow, but did not fail. False: nothing was done. */

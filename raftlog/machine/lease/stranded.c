@@ -2,7 +2,7 @@
 #include "raftlog/machine/lease/stranded.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/sweep.h"
@@ -83,8 +83,8 @@ static void move_on(struct machine *m, struct queue *q, uint64_t id, struct slot
     if (reason == DEAD_NOT || place_is_purged(q, id, slot)) {
         return;
     }
-    if (to != NULL && to != q && !queue_is_full(to, slot->bytes) &&
-        budget_admits_move(m, q, to, charge_of_message(slot))) {
+    if (to != NULL && to != q &&
+        admit_stored(m, to, SOURCE_DEAD_LETTER, q, slot) == ADMIT_YES) {
         place_drop(m, q, MESSAGE_PARKED);
         dead_letter_put(m, q, to, id, slot, reason);
     } else if (q->config.value[QUEUE_dead_letter] == 0 &&

@@ -762,7 +762,7 @@ static int bring(struct machine *m, const struct queue *q, struct queue *to,
     }
     message = message_of(&request.recur_set);
     rc = send_check(m, to, &message, &ignored);
-    if (rc == HF_OK && !budget_admits_move(m, q, to, charge_of_rule(m, r.number))) {
+    if (rc == HF_OK && !budget_admits(m, q, to, charge_of_rule(m, r.number))) {
         rc = HF_E_QUEUE_FULL;
     }
     if (rc != HF_OK || dry_run) {

@@ -2,6 +2,7 @@
 #include "raftlog/machine/undo/recovery.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/routing/holding.h"
 #include "raftlog/machine/routing/publish.h"
 #include "raftlog/machine/cost/steps.h"
@@ -101,12 +102,16 @@ static void store_entries(struct machine *m, const struct apply *a)
     while (reply->count < op->count) {
         struct op_send_entry e = op->entries[reply->count];
         struct op_send_result *result = &reply->results[reply->count++];
+        const struct arrival arrival = {.source = SOURCE_UNDO,
+                                        .messages = 1,
+                                        .bytes =
+                                            (uint64_t)e.body.len + e.attributes.len};
 
         if (op->route_when_due) {
             match_ahead_select(&m->match_ahead, reply->count - 1);
             publish_hold(m, q, &audience, &e, result);
         } else if (q->config.value[QUEUE_on_full] != FULL_REFUSES &&
-                   queue_is_full(q, (uint64_t)e.body.len + e.attributes.len)) {
+                   admit(m, q, &arrival) != ADMIT_YES) {
             (void)refuse(&m->arena, &result->error, HF_E_QUEUE_FULL, "queue",
                          "the queue is full, and an undo displaces nothing: consume "
                          "messages, or raise max_messages and max_bytes");
