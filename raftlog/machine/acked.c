@@ -224,7 +224,7 @@ bool machine_find_expendable(struct machine *m, uint64_t bytes,
         const struct queue *other = m->queues.all[i];
 
         if (other->acked > 0 && other->config.value[QUEUE_retain_acked_low_disk] != 0 &&
-            (other->flags & (QUEUE_DELETED | QUEUE_FROZEN)) == 0 &&
+            queue_is_in_service(other) &&
             (q == NULL || other->acked_bytes > q->acked_bytes)) {
             q = other;
         }

@@ -88,9 +88,8 @@ int oldest_verify(struct machine *m, char *why, size_t size)
         struct queue_front front = {0};
         int64_t ignored = 0;
 
-        if (q->front.priority != 0 &&
-            (q->flags & (QUEUE_SWEEPING | QUEUE_DELETED | QUEUE_FROZEN)) == 0 &&
-            search_plain(m, q, &ignored, &front) &&
+        if (q->front.priority != 0 && queue_is_in_service(q) &&
+            (q->flags & QUEUE_SWEEPING) == 0 && search_plain(m, q, &ignored, &front) &&
             (front.priority != q->front.priority ||
              front.position_ms != q->front.position_ms)) {
             (void)snprintf(why, size, "I29: queue %u remembers a wrong first message",
@@ -161,8 +160,8 @@ int64_t oldest_deletion_ms(struct machine *m, const struct queue *q)
     int64_t oldest = INT64_MAX;
     struct slice key;
 
-    if (q->config.value[QUEUE_retention] == 0 ||
-        (q->flags & (QUEUE_DELETED | QUEUE_FROZEN)) != 0 || place_keeps_expired(m, q)) {
+    if (q->config.value[QUEUE_retention] == 0 || !queue_is_in_service(q) ||
+        place_keeps_expired(m, q)) {
         return INT64_MAX;
     }
     (void)oldest_ready(m, q, &oldest); /* none: INT64_MAX stays */

@@ -559,7 +559,7 @@ struct queue *place_queue(struct machine *m, uint64_t id)
     q = queue_find_number(&m->queues, read_moved(m, id, &moved) && moved.queue != 0
                                           ? moved.queue
                                           : message.queue);
-    return q != NULL && (q->flags & (QUEUE_DELETED | QUEUE_FROZEN)) == 0 && !queue_is_holding(q)
+    return q != NULL && queue_is_in_service(q) && !queue_is_holding(q)
                ? q
                : NULL;
 }
@@ -567,11 +567,10 @@ struct queue *place_queue(struct machine *m, uint64_t id)
 struct queue *place_moved_to(struct machine *m, uint64_t id)
 {
     struct moved moved;
-    struct queue *q = read_moved(m, id, &moved) && moved.queue != 0
-                          ? queue_find_number(&m->queues, moved.queue)
-                          : NULL;
 
-    return q != NULL && !queue_is_frozen(q) ? q : NULL;
+    return read_moved(m, id, &moved) && moved.queue != 0
+               ? queue_reach_number(&m->queues, moved.queue)
+               : NULL;
 }
 
 enum gone_reason place_gone(struct machine *m, struct queue *q, uint64_t id,

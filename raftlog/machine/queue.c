@@ -551,6 +551,20 @@ struct queue *queue_find_number(const struct queue_table *t, uint32_t number)
     return q;
 }
 
+struct queue *queue_reach(const struct queue_table *t, struct slice name)
+{
+    struct queue *q = queue_find(t, name);
+
+    return q != NULL && !queue_is_frozen(q) ? q : NULL;
+}
+
+struct queue *queue_reach_number(const struct queue_table *t, uint32_t number)
+{
+    struct queue *q = queue_find_number(t, number);
+
+    return q != NULL && !queue_is_frozen(q) ? q : NULL;
+}
+
 static void list_add(struct queue_table *t, struct number_list *list, uint32_t number)
 {
     if (list->count == list->capacity) {

@@ -200,6 +200,12 @@ static inline bool queue_is_frozen(const struct queue *q)
 /* The same from a hot record. */
 bool queue_record_is_frozen(struct slice hot);
 
+/* It is neither frozen nor deleted. A walk over all queues reads messages only from these. */
+static inline bool queue_is_in_service(const struct queue *q)
+{
+    return (q->flags & (QUEUE_DELETED | QUEUE_FROZEN)) == 0;
+}
+
 static inline bool queue_has_rate(const struct queue *q)
 {
     return q->config.value[QUEUE_rate] != 0 || q->config.value[QUEUE_group_rate] != 0;
@@ -269,6 +275,11 @@ struct queue *queue_find(const struct queue_table *t, struct slice name);
 struct queue *queue_find_holding(const struct queue_table *t, struct slice topic,
                                  uint32_t kind);
 struct queue *queue_find_number(const struct queue_table *t, uint32_t number);
+
+/* The lookups above find frozen queues too, for their names, settings and counters. Code that goes
+ * on to the messages of a queue that frozen_check has not seen uses these, which hide them. */
+struct queue *queue_reach(const struct queue_table *t, struct slice name);
+struct queue *queue_reach_number(const struct queue_table *t, uint32_t number);
 
 /* For prefetch.h, on a table that has queues. The first returns the hash for the second. */
 uint32_t queue_prefetch_bucket(const struct queue_table *t, struct slice name);

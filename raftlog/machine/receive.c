@@ -499,9 +499,9 @@ void apply_receive(struct machine *m, const struct apply *a)
     if (count == 0) {
         t.claims = claims;
         for (uint32_t i = 0; i < op->queue_count && may_go_on(&t); i++) {
-            struct queue *q = queue_find(&m->queues, op->queues[i]);
+            struct queue *q = queue_reach(&m->queues, op->queues[i]);
 
-            if (!queue_is_frozen(q)) {
+            if (q != NULL) {
                 take(&t, q);
             }
         }
@@ -579,10 +579,10 @@ uint64_t machine_receiver(const struct op_receive *op)
 bool machine_may_continue(struct machine *m, const struct op_receive *op)
 {
     for (uint32_t i = 0; i < op->queue_count; i++) {
-        struct queue *q = queue_find(&m->queues, op->queues[i]);
+        struct queue *q = queue_reach(&m->queues, op->queues[i]);
         struct group g;
 
-        if (q != NULL && !queue_is_frozen(q) && q->ready > 0 && free_leases(q) > 0 &&
+        if (q != NULL && q->ready > 0 && free_leases(q) > 0 &&
             !pause_holds(m, q, PAUSE_RECEIVE) &&
             partition_find_run(m, q, op->receipt, &g) && (g.ready > 0 || q->ready > q->grouped)) {
             return true;

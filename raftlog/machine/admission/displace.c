@@ -367,9 +367,9 @@ uint32_t displace_step(struct machine *m, uint32_t most)
         return 0;
     }
     number = bytes_get_u32(key.data + 1);
-    q = queue_find_number(&m->queues, number);
+    q = queue_reach_number(&m->queues, number);
     /* A frozen queue comes here only when it is deleted. */
-    if (q != NULL && !queue_is_frozen(q)) {
+    if (q != NULL) {
         BLAME(m, number);
 
         left = pay(m, q, debt_decode(value), most, &seen);

@@ -6,7 +6,8 @@
  *
  * frozen_check rejects each request that names a frozen queue or topic, before it is logged and
  * again before it is applied. FIRE skips the queue. Code that reaches a queue by another way, such
- * as a receipt, a subscription or a `dead_letter`, asks queue_is_frozen. FREEZE itself reads none of
+ * as a receipt or a `dead_letter`, uses queue_reach, which hides it. Only code that must tell a
+ * frozen queue from a missing one asks queue_is_frozen. FREEZE itself reads none of
  * the queue's messages or indexes. A frozen topic freezes the queues in which it holds messages.
  *
  * Only three things touch those records: a backup, a digest or a transfer copies them as they are,

@@ -301,8 +301,7 @@ bool history_find_expendable(struct machine *m, uint64_t bytes,
     for (uint32_t i = 0; i < m->queues.count; i++) {
         const struct queue *other = m->queues.all[i];
 
-        if (history_count(other) > 0 &&
-            (other->flags & (QUEUE_DELETED | QUEUE_FROZEN)) == 0 &&
+        if (history_count(other) > 0 && queue_is_in_service(other) &&
             (q == NULL || other->history.bytes > q->history.bytes)) {
             q = other;
         }

@@ -137,8 +137,8 @@ static bool still_held(struct machine *m, const uint8_t *at, struct claim *claim
     struct receipt receipt = receipt_of(m, at);
     struct hold hold;
 
-    claim->queue = queue_find_number(&m->queues, receipt.queue);
-    if (claim->queue == NULL || queue_is_frozen(claim->queue)) {
+    claim->queue = queue_reach_number(&m->queues, receipt.queue);
+    if (claim->queue == NULL) {
         return false;
     }
     lease_locate(m, claim->queue, &receipt, &hold);
@@ -209,7 +209,7 @@ static void give_back(struct machine *m, const uint8_t *at, uint64_t random)
     uint8_t bytes[RECEIPT_BYTES];
     struct hold hold;
 
-    if (q == NULL || (q->flags & (QUEUE_DELETED | QUEUE_FROZEN)) != 0) {
+    if (q == NULL || !queue_is_in_service(q)) {
         return;
     }
     lease_locate(m, q, &receipt, &hold);

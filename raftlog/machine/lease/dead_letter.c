@@ -43,9 +43,7 @@ static struct slice target_of(const struct queue_config *c)
 
 struct queue *dead_letter_queue(const struct machine *m, const struct queue *q)
 {
-    struct queue *to = queue_find(&m->queues, target_of(&q->config));
-
-    return to != NULL && !queue_is_frozen(to) ? to : NULL;
+    return queue_reach(&m->queues, target_of(&q->config));
 }
 
 /* "a -> b -> a" for the message of a refusal; cut when it is long. */
@@ -376,13 +374,13 @@ struct queue *dead_letter_untouched(struct machine *m, const struct queue *q,
                                     uint32_t moved_to, uint64_t id, struct slot *slot,
                                     uint32_t *deliveries)
 {
-    struct queue *to = queue_find_number(&m->queues, moved_to);
+    struct queue *to = queue_reach_number(&m->queues, moved_to);
     struct dead_letter letters[LIMIT_DEAD_LETTERS];
     uint32_t count = dead_letter_list(m, id, letters);
     const struct dead_letter *last = &letters[count > 0 ? count - 1 : 0];
     struct place place;
 
-    if (to == NULL || queue_is_frozen(to) || count == 0 || last->queue != q->number ||
+    if (to == NULL || count == 0 || last->queue != q->number ||
         (last->reason != DEAD_FAILURES && last->reason != DEAD_DELIVERIES) ||
         !place_find(m, to, id, slot, &place) || place.state != MESSAGE_READY ||
         slot->deliveries != 0 || slot->position_ms != last->at_ms ||

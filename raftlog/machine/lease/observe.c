@@ -9,12 +9,12 @@ void machine_observe_leases(struct machine *m, machine_lease_fn on_lease, void *
 
 uint64_t machine_leased_message(struct machine *m, uint32_t queue, struct slice receipt)
 {
-    struct queue *q = queue_find_number(&m->queues, queue);
+    struct queue *q = queue_reach_number(&m->queues, queue);
     struct receipt read;
     struct hold hold;
 
-    if (q == NULL || queue_is_frozen(q) ||
-        receipt_unpack(receipt, q->salt, &read) != HF_OK || read.queue != queue) {
+    if (q == NULL || receipt_unpack(receipt, q->salt, &read) != HF_OK ||
+        read.queue != queue) {
         return 0;
     }
     lease_locate(m, q, &read, &hold);

@@ -918,7 +918,7 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
                              bool (*allows)(const void *ctx, struct slice queue),
                              const void *ctx)
 {
-    const struct queue *q = queue_find(&m->queues, source);
+    const struct queue *q = queue_reach(&m->queues, source);
     struct redrive r = {.stage = STAGE_READY};
     struct next next;
     struct slot slot;
@@ -926,7 +926,7 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
     struct arena no_text; /* No command runs, so nothing would reset the machine's arena. */
 
     arena_init(&no_text, 0);
-    if (q == NULL || queue_is_frozen(q) ||
+    if (q == NULL ||
         filter_check(&no_text, filter, &(struct op_error){0}) != HF_OK) {
         return true; /* machine_check rejects it */
     }

@@ -262,9 +262,8 @@ uint32_t run_return_step(struct machine *m, uint32_t most)
     key = slice_of(memcpy(copy, key.data, key.len), key.len);
     name =
         slice_of(copy + RUN_RETURN_KEY_HEAD_BYTES, key.len - RUN_RETURN_KEY_HEAD_BYTES);
-    q = queue_find_number(&m->queues, bytes_get_u32(copy + 1));
-    if (q == NULL || queue_is_frozen(q) ||
-        return_some(m, q, name, &rest, most, &returned)) {
+    q = queue_reach_number(&m->queues, bytes_get_u32(copy + 1));
+    if (q == NULL || return_some(m, q, name, &rest, most, &returned)) {
         (void)store_delete(m->store, TREE_DEFERRED, key);
     }
     return returned > 0 ? returned : 1;

@@ -103,10 +103,10 @@ static void examine_receive(struct examination *x, const struct op_receive *op)
     uint32_t left = op->max < LIMIT_BATCH ? op->max : LIMIT_BATCH;
 
     for (uint32_t i = 0; i < op->queue_count && left > 0; i++) {
-        const struct queue *q = queue_find(&x->reads.m->queues, op->queues[i]);
+        const struct queue *q = queue_reach(&x->reads.m->queues, op->queues[i]);
         struct demand *d;
 
-        if (q == NULL || queue_is_frozen(q) || q->ready == 0) {
+        if (q == NULL || q->ready == 0) {
             continue;
         }
         d = demand_of(x, q, op->filter);
@@ -124,9 +124,9 @@ static void examine_settle(struct examination *x, struct slice queue,
                            const struct op_settle_entry *entries, uint32_t count)
 {
     const struct queue *q =
-        is_cached(x->plan, queue, 0) ? NULL : queue_find(&x->reads.m->queues, queue);
+        is_cached(x->plan, queue, 0) ? NULL : queue_reach(&x->reads.m->queues, queue);
 
-    for (uint32_t i = 0; q != NULL && !queue_is_frozen(q) && i < count; i++) {
+    for (uint32_t i = 0; q != NULL && i < count; i++) {
         reads_of_settle(&x->reads, q, entries[i].receipt);
     }
 }
@@ -208,11 +208,11 @@ static void examine_fire(struct examination *x, const struct command *c)
     }
     for (uint32_t i = 0; i < count && limit > 0; i++) {
         const struct queue *q =
-            queue_find_number(&x->reads.m->queues, queues[i] & ~FIRE_SAVES_SPACE);
+            queue_reach_number(&x->reads.m->queues, queues[i] & ~FIRE_SAVES_SPACE);
 
         if (queues[i] == 0) {
             reads_of_redrives(&x->reads, limit);
-        } else if (q != NULL && !queue_is_frozen(q) &&
+        } else if (q != NULL &&
                    !is_cached(x->plan, slice_of(q->name, q->name_len), 0)) {
             const uint32_t met = reads_of_fire(&x->reads, q, limit);
 

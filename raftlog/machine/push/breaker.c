@@ -369,10 +369,10 @@ bool breaker_is_probe(struct machine *m, const struct claim *claim)
 
 bool machine_may_push(struct machine *m, uint32_t queue, uint64_t version)
 {
-    struct queue *q = queue_find_number(&m->queues, queue);
+    struct queue *q = queue_reach_number(&m->queues, queue);
     bool probes;
 
     /* A stale receive goes on, so that it is rejected. */
-    return version == 0 || q == NULL || queue_is_frozen(q) ||
-           q->push_version != version || breaker_room(m, q, &probes) > 0;
+    return version == 0 || q == NULL || q->push_version != version ||
+           breaker_room(m, q, &probes) > 0;
 }

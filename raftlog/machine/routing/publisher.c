@@ -162,12 +162,11 @@ bool machine_may_check(struct machine *m, uint32_t queue,
                        const struct op_topic_check *check)
 {
     struct publisher_search search = {.check = check};
-    const struct queue *q = queue_find_number(&m->queues, queue);
+    const struct queue *q = queue_reach_number(&m->queues, queue);
 
     if (q != NULL && (q->flags & QUEUE_PUBLISHER_ONLY) != 0) {
         search.user = check->user;
     }
-    return q == NULL || queue_is_frozen(q) ||
-           (search.user.data == NULL && check->checker.data == NULL) ||
+    return q == NULL || (search.user.data == NULL && check->checker.data == NULL) ||
            publisher_find_check(m, q, &search);
 }
