@@ -4,6 +4,7 @@
 #define HF_BROKER_DAEMON_REQUEST_DISPATCH_INSIDE_H
 
 #include "broker/daemon/inspect/inspect.h"
+#include "broker/daemon/request/attempts.h"
 #include "broker/daemon/request/audit.h"
 #include "broker/daemon/request/dispatch.h"
 #include "broker/daemon/request/job_watch.h"
@@ -48,6 +49,7 @@ struct waiting {
 struct receive {
     struct request request; /* begins as struct waiting does */
     struct waiter waiter;
+    struct attempts_entry attempt; /* It is listed while the receive is parked. */
     uint64_t parked_ns; /* 0 = it never had to wait */
     bool claiming;      /* its command is on its way */
     bool parked;        /* stands in line; counted in session.waiting */
@@ -89,6 +91,7 @@ struct dispatch {
     uint32_t cold_read_count;
     struct request *moving; /* refusals that wait for the next leader; handover.c */
     struct request *seeking; /* questions who it is; handover.c */
+    struct attempts attempts;
     struct lease_watches watches;
     struct turn_waiter watches_turn;
     struct job_watches job_watches;

@@ -29,6 +29,11 @@ static void receive_park(struct receive *r, bool parked)
         s->waiting += parked ? 1 : (uint32_t)-1;
     }
     r->parked = parked;
+    if (parked && s != NULL) {
+        attempts_add(&r->request.dispatch->attempts, &r->attempt);
+    } else {
+        attempts_remove(&r->attempt);
+    }
 }
 
 void receive_answer_empty(struct request *r)
@@ -386,6 +391,18 @@ static struct slice receive_keep(uint8_t *to, struct slice from)
     return from.data != NULL ? slice_of(memcpy(to, from.data, from.len), from.len) : from;
 }
 
+/* End the wait of the same receive on an older connection, which its client has given up. */
+static void receive_end_predecessor(struct dispatch *d, const struct receive *r)
+{
+    struct receive *twin = (void *)attempts_find_twin(&d->attempts, &r->attempt);
+
+    if (twin != NULL && twin->request.session->number < r->request.session->number) {
+        leader_forget(d->leader, &twin->waiter);
+        twin->checks_attempt = false;
+        receive_on_timeout(d, &twin->waiter);
+    }
+}
+
 void receive_begin(struct dispatch *d, struct dispatch_session *s,
                           const struct op_request *request, struct slice fields,
                           uint64_t start_ns)
@@ -431,6 +448,8 @@ void receive_begin(struct dispatch *d, struct dispatch_session *s,
         return;
     }
     request_begin(d, s, &r->request, request->id, OP_RECEIVE, start_ns);
+    r->attempt = attempts_entry_of(&r->request, r->waiter.wants[0].queue, op->attempt);
+    receive_end_predecessor(d, r);
     if (op->wait_ms != OP_WAIT_QUEUE) {
         wait_ms = op->wait_ms;
     } else if (!s->queue_wait) {

@@ -141,6 +141,7 @@ void dispatch_session_close(struct dispatch *d, struct dispatch_session *s)
             job_wait_close(r);
         } else if (op_polls(r->op) && !receive->claiming && !r->in_doubt) {
             leader_forget(d->leader, &receive->waiter);
+            attempts_remove(&receive->attempt);
             request_unlink(r);
             free(r);
         } else {

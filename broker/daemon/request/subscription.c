@@ -8,7 +8,8 @@
  *          told in line and aside alike), or the session is closed
  *
  * An UNSUBSCRIBE is answered when nothing is on its way any more: what a claim brings after
- * it is given back before.
+ * it is given back before, and so are the lost replies that were not repeated. If that fails, the
+ * subscription's last reply has the error, and the client can subscribe again to end it properly.
  *
  * The request of the SUBSCRIBE lives as long as the subscription; each reply but the
  * last says `more`.
@@ -19,6 +20,7 @@
  * repeated receive after the other (`resuming`), before anything new. The client counts
  * only replies with messages, so no attempt can be skipped: if a repeat brings nothing or
  * the credit is used up, the remaining attempts are cancelled and their messages are ready.
+ * If the old connection is still open, its subscription ends when the new one begins.
  *
  * Credit that arrives while a claim is in the log does not wait for it: from level 7 on, a stream
  * with attempts can have several claims in flight. Each is numbered as if the earlier ones brought
@@ -94,55 +96,9 @@ static bool is_repeat(struct subscription *sub)
     return sub->resuming;
 }
 
-static bool checks_attempt(const struct subscription *sub)
-{
-    return sub->wanted.session.data != NULL && sub->wanted.attempt.data != NULL;
-}
-
-static bool is_same_stream(const struct subscription *sub, const struct request *r)
-{
-    const struct subscription *other = (const void *)r;
-
-    return r->op == OP_SUBSCRIBE && !r->in_doubt &&
-           other->wanted.attempt.len == sub->wanted.attempt.len &&
-           memcmp(other->wanted.attempt.data, sub->wanted.attempt.data, 8) == 0 &&
-           slice_equal(other->wanted.queue, sub->wanted.queue);
-}
-
-/* Its client continues the stream on a connection that it has used since. */
-static bool is_abandoned(const struct subscription *sub)
-{
-    for (const struct dispatch_session *s = dispatch_of(sub)->inspect.listed; s != NULL;
-         s = s->listed_next) {
-        for (const struct request *r = s->requests;
-             r != NULL && s->used_ns > sub->request.session->used_ns; r = r->next) {
-            if (is_same_stream(sub, r)) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
-/* See SUBSCRIPTION_CHECK_MS. The half-open connection itself must not resume, because it would
- * cancel the deliveries of its successor. */
-static void resume_if_claimed(struct subscription *sub)
-{
-    if (sub->in_flight > 0) {
-        return; /* The first claim in flight has this attempt, and repeats it if it is known. */
-    }
-    sub->resuming = sub->resuming || (has_level_4(sub) && is_known(sub, sub->wanted.attempt) &&
-                                      !is_abandoned(sub));
-}
-
 static int64_t wait_until_ms(const struct subscription *sub)
 {
-    const int64_t now = raftlog_now_ms(dispatch_of(sub)->log);
-
-    if (now < sub->check_ms) {
-        return sub->check_ms;
-    }
-    return now + (checks_attempt(sub) ? SUBSCRIPTION_CHECK_MS : SUBSCRIPTION_WAIT_MS);
+    return raftlog_now_ms(dispatch_of(sub)->log) + SUBSCRIPTION_WAIT_MS;
 }
 
 /* The last 8 bytes of an attempt are a number that counts. */
@@ -161,19 +117,17 @@ static void finish(struct subscription *sub, int status)
     struct request *end = sub->end;
 
     CHECK(sub->in_flight == 0);
+    attempts_remove(&sub->stream);
     lease_watch_close(&sub->watch);
     cancel_report_close(&sub->cancels);
     if (sub->request.session != NULL) {
         sub->request.session->waiting--;
     }
-    if (end != NULL) {
-        (void)request_answer(&sub->request, &reply);
-        reply = reply_begin(d, end->id, end->op);
-        (void)request_answer(end, &reply);
+    if (end == NULL && status == HF_E_NOT_LEADER && handover_hold(&sub->request)) {
         return;
     }
-    if (status == HF_E_NOT_LEADER && handover_hold(&sub->request)) {
-        return;
+    if (status == HF_E_UNAVAILABLE && sub->replaced) {
+        reply.error.message = slice_text("another connection has subscribed with the same attempt");
     }
     if (status == HF_E_FROZEN) {
         reply_explain_frozen(d, &sub->waiter, &reply);
@@ -186,6 +140,10 @@ static void finish(struct subscription *sub, int status)
         reply_refuse_proposal(d, &reply, status);
     }
     (void)request_answer(&sub->request, &reply);
+    if (end != NULL) {
+        reply = reply_begin(d, end->id, end->op);
+        (void)request_answer(end, &reply);
+    }
 }
 
 static void leave_line(struct subscription *sub)
@@ -222,10 +180,13 @@ static void on_given_back(void *ctx, int status, const struct op_reply *outcome)
 {
     struct subscription *sub = ctx;
 
-    (void)status; /* if it did not happen, the leases run out by themselves */
     (void)outcome;
     sub->in_flight--;
-    subscription_go_on(sub);
+    if (status == HF_OK) {
+        subscription_go_on(sub);
+    } else {
+        subscription_fail(sub, status);
+    }
 }
 
 /* What the machine says of its queue now, for the leader: what was just claimed is not
@@ -242,6 +203,12 @@ static int see_queue(struct subscription *sub)
     }
     leader_see(d->leader, &q);
     return HF_OK;
+}
+
+/* False: a successor may be using the next attempts, so this subscription must not cancel them. */
+static bool owns_stream(const struct subscription *sub)
+{
+    return sub->request.session != NULL && sub->failure == HF_OK;
 }
 
 static void cancel_next(struct subscription *sub);
@@ -272,7 +239,7 @@ static void cancel_next(struct subscription *sub)
     struct slice fields;
     int rc;
 
-    if (sub->request.session == NULL || !is_known(sub, request.receive_cancel.attempt)) {
+    if (!owns_stream(sub) || !is_known(sub, request.receive_cancel.attempt)) {
         subscription_go_on(sub);
         return;
     }
@@ -346,10 +313,6 @@ static void join(struct subscription *sub)
     if (sub->credit == 0) {
         return;
     }
-    if (sub->check_ms != 0 && sub->in_flight == 0 && raftlog_now_ms(d->log) >= sub->check_ms) {
-        sub->check_ms = 0;
-        resume_if_claimed(sub);
-    }
     if (is_repeat(sub)) {
         sub->waiter.timeout.deadline_ms = wait_until_ms(sub);
         subscription_on_offer(d, &sub->waiter, sub->waiter.max);
@@ -381,7 +344,9 @@ void subscription_go_on(struct subscription *sub)
 
     if (subscription_is_ending(sub)) {
         subscription_discard_claims(sub);
-        stop_waiting(sub, sub->failure);
+        if (sub->in_flight > 0 || !owns_stream(sub) || !cancel_rest(sub)) {
+            stop_waiting(sub, sub->failure);
+        }
         return;
     }
     if (sub->discarding && sub->in_flight > 0) {
@@ -452,9 +417,12 @@ static int deliver(struct subscription *sub, const struct op_reply *outcome)
 /* Release messages that the client will not get. An UNSUBSCRIBE is answered only afterwards. */
 static void give_back(struct subscription *sub, const struct op_receive_reply *got)
 {
-    if (sub->request.session == NULL || sub->failure != HF_OK) {
+    if (!owns_stream(sub)) {
         release_undelivered(dispatch_of(sub), got);
-    } else if (release_pushed(dispatch_of(sub), got, on_given_back, sub) == HF_OK) {
+        return;
+    }
+    sub->failure = release_pushed(dispatch_of(sub), got, on_given_back, sub);
+    if (sub->failure == HF_OK) {
         sub->in_flight++;
     }
 }
@@ -623,9 +591,6 @@ void subscription_on_timeout(struct dispatch *d, struct waiter *w)
 
     (void)d;
     sub->in_line = false;
-    if (checks_attempt(sub)) {
-        resume_if_claimed(sub);
-    }
     join(sub);
 }
 

@@ -10,18 +10,16 @@
 
 #define SUBSCRIPTION_ATTEMPT_BYTES 16U
 
-/* A waiting subscription with a session checks this often whether a half-open earlier connection has
- * claimed its next attempt, because heartbeats would keep those messages hidden. Without a session it
- * checks once, this long after its start: by then the leader has ended the relays of a follower that
- * was cut off. */
-#define SUBSCRIPTION_CHECK_MS 5000
-
 struct subscription {
     /* The first two members are those of struct waiting. */
     struct request request;
     struct waiter waiter;
-    /* The cluster time of the single check (SUBSCRIPTION_CHECK_MS), or 0. */
-    int64_t check_ms;
+    /* It is listed until the subscription ends or is replaced. */
+    struct attempts_entry stream;
+    /* The number of the last older connection that asked for this stream and was rejected, or 0. */
+    uint64_t rejected_connection;
+    /* It ends because another connection has its stream. */
+    bool replaced;
     /* How many messages the client accepts, and how many of them the claims in flight may take. */
     uint32_t credit;
     uint32_t claimed_credit;

@@ -70,6 +70,30 @@ static int check(struct dispatch *d, const struct op_subscribe *op,
     return machine_check(raftlog_machine(d->log), &request, error);
 }
 
+/* A stream has one subscription, so a new one ends its predecessor. But a request from an older
+ * connection may have been delayed until its client had moved on. Resuming it would release messages
+ * that are being worked on. It is therefore rejected once: only a client that is alive asks again.
+ * The status is Unavailable, after which the clients of all releases subscribe again. */
+static int take_over_stream(struct dispatch *d, struct subscription *sub)
+{
+    struct subscription *twin = (void *)attempts_find_twin(&d->attempts, &sub->stream);
+    const uint64_t connection = sub->request.session->number;
+
+    if (twin != NULL) {
+        if (connection < twin->request.session->number &&
+            connection != twin->rejected_connection) {
+            twin->rejected_connection = connection;
+            sub->replaced = true;
+            return HF_E_UNAVAILABLE;
+        }
+        attempts_remove(&twin->stream);
+        twin->replaced = true;
+        subscription_fail(twin, HF_E_UNAVAILABLE);
+    }
+    attempts_add(&d->attempts, &sub->stream);
+    return HF_OK;
+}
+
 void subscription_begin(struct dispatch *d, struct dispatch_session *s,
                         const struct op_request *request, uint64_t start_ns)
 {
@@ -107,7 +131,6 @@ void subscription_begin(struct dispatch *d, struct dispatch_session *s,
     sub->wanted.max_run = op->max_run;
     sub->credit = op->credit - op->watch.len / RECEIPT_BYTES;
     sub->resuming = op->attempt.data != NULL;
-    sub->check_ms = sub->resuming ? raftlog_now_ms(d->log) + SUBSCRIPTION_CHECK_MS : 0;
     sub->waiter.wants[0].queue = q.number;
     sub->waiter.want_count = 1;
     sub->waiter.filters = op->filter.data != NULL;
@@ -115,7 +138,9 @@ void subscription_begin(struct dispatch *d, struct dispatch_session *s,
     sub->waiter.consumer = machine_receiver(&receive);
     request_begin(d, s, &sub->request, request->id, OP_SUBSCRIBE, start_ns);
     s->waiting++;
-    if (op->watch.data != NULL) {
+    sub->stream = attempts_entry_of(&sub->request, q.number, op->attempt);
+    rc = take_over_stream(d, sub);
+    if (rc == HF_OK && op->watch.data != NULL) {
         lease_watch_open(&sub->watch, &d->watches, raftlog_machine(d->log), q.number,
                          send_ended, sub);
         rc = lease_watch_add(&sub->watch, op->watch);
@@ -274,6 +299,7 @@ void subscription_close(struct dispatch *d, struct request *r)
 {
     struct subscription *sub = (struct subscription *)(void *)r;
 
+    attempts_remove(&sub->stream);
     lease_watch_close(&sub->watch);
     cancel_report_close(&sub->cancels);
     r->session->waiting--;

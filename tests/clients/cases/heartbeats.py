@@ -86,17 +86,6 @@ def resuming_with_less_credit(t):
 
 
 @case("c")
-def half_open_connection_takes_the_attempt(t):
-    consumer = Consumer(t)
-    for op, suffix in (("SUBSCRIBE", ""), ("RECEIVE", "-polled")):
-        t.queue = t.create(suffix)
-        fields = {"queue": t.queue, "credit": 1} if op == "SUBSCRIBE" else {"queues": [t.queue], "wait": 5000}
-        with consumer.connect(op, **fields) as unread, consumer.connect(op, **fields) as bodies:
-            t.put("x")
-            assert unread() == bodies() == ["x"]
-
-
-@case("c")
 def heartbeats_drop_a_receive_that_timed_out(t):
     t.create()
     t.put("unseen")

@@ -331,40 +331,6 @@ static void what_was_lost_with_a_connection_comes_again(void **state)
     assert_int_equal(fake.last_attempt, 1);
 }
 
-/* A client can move to another follower before the leader has ended its first relay. */
-static void a_delivery_to_an_abandoned_relay_comes_again(void **state)
-{
-    (void)state;
-    fake.level = 4;
-    subscribe_attempt(&clients[0], 7, 3, 5);
-    fake.attempts_known = 1;
-    fake.now_ms += 5000;
-    leader_applied(leader);
-    uv_run(&loop, UV_RUN_ONCE);
-    settle();
-    assert_int_equal(clients[0].pushed, 1);
-    assert_int_equal(fake.last_attempt, 7);
-}
-
-/* The order of their subscribe requests does not tell which connection is alive. */
-static void an_abandoned_stream_leaves_the_deliveries_of_its_successor(void **state)
-{
-    (void)state;
-    fake.level = 4;
-    for (int i = 0; i < 3; i++) {
-        assert_true(dispatch_session_from(dispatch, &clients[i].session, "127.0.0.1"));
-        subscribe_attempt(&clients[i], 7, 1, 5);
-    }
-    give_credit(&clients[1], 5, 1);
-    fake.attempts_known = 1;
-    fake.now_ms += 5000;
-    leader_applied(leader);
-    uv_run(&loop, UV_RUN_ONCE);
-    assert_int_equal(fake.count, 1);
-    settle();
-    assert_int_equal(clients[1].pushed, 1);
-}
-
 /* ---- a queue that serves one consumer at a time ---- */
 
 static void subscribe_as(struct client *c, char name, uint32_t credit)
@@ -478,8 +444,6 @@ int main(void)
         TEST(a_deleted_queue_ends_subscriptions),
         TEST(a_claim_outlives_its_queue),
         TEST(credit_brings_one_back_into_the_line),
-        TEST(a_delivery_to_an_abandoned_relay_comes_again),
-        TEST(an_abandoned_stream_leaves_the_deliveries_of_its_successor),
         TEST(each_claim_is_an_attempt_of_its_own),
         TEST(what_was_lost_with_a_connection_comes_again),
         TEST(one_subscription_at_a_time_is_served),
