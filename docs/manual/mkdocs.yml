@@ -44,6 +44,7 @@ nav:
   - Guides:
       - Write a program:
           - docs/recipes.md
+          - docs/outbox.md
           - Client libraries:
               - docs/clients/README.md
               - Python: docs/clients/python.md

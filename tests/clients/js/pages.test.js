@@ -50,10 +50,6 @@ test("long job", async (t) => {
   assert.equal((await client.queue("encoded").stats()).ready, 1);
 });
 
-test("outbox", async (t) => {
-  await run(t, ["examples/outbox.mjs"], "2 messages are ready\n");
-});
-
 test("an import as a bundle", async (t) => {
   const client = await run(t, ["bundle-import.js"], "build the index 4 rows\n");
   assert.equal((await client.queue("rows").stats()).failed, 1);

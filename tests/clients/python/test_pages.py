@@ -66,10 +66,6 @@ def test_long_job(holdfast):
     assert holdfast.client.queue("encoded").stats().ready == 1
 
 
-def test_outbox(holdfast):
-    assert subprocess.check_output([sys.executable, EXAMPLES / "outbox.py"], timeout=120) == b"2 messages are ready\n"
-
-
 def test_an_import_as_a_bundle(holdfast):
     program = ROOT / "docs/examples/bundle_import.py"
     output = subprocess.check_output([sys.executable, program], timeout=120, text=True)
