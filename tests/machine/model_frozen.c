@@ -318,14 +318,7 @@ static bool check_exported(struct model *m, int queue, const struct op_message *
     const struct model_message *msg = model_find(m, got->id.low);
 
     if (msg == NULL) {
-        /* Without its slot, a purged message that had moved cannot be told from a live one.
-         * The export also takes the slot of an empty message for a missing one. That is a known
-         * fault (docs/compatibility.md); remove `is_empty` when is_purged no longer does so. */
-        const bool is_empty = got->body.len == 0 && got->attributes.len == 0;
-
-        return got->state == MESSAGE_ACKED ||
-               ((got->state == MESSAGE_DELETED || is_empty) &&
-                got->id.low < m->queues[queue].floor_id);
+        return got->state == MESSAGE_ACKED;
     }
     ++*live;
     return msg->queue == queue && got->body.len == msg->body_bytes &&

@@ -7,6 +7,7 @@
 #include "raftlog/machine/frozen/frozen.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/acked.h"
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/frozen/owner.h"
 #include "raftlog/machine/schedule/due.h"
@@ -37,6 +38,16 @@ static bool find_slot(struct machine *m, enum store_tree tree, struct slice key,
     return true;
 }
 
+static bool find_ack(struct machine *m, const struct queue *q, uint64_t id,
+                     struct slice *time)
+{
+    uint8_t key[12];
+
+    bytes_put_u32(key, q->number);
+    bytes_put_u64(key + 4, id);
+    return store_get(m->store, TREE_ACKED_AT, slice_of(key, sizeof key), time);
+}
+
 /* Without an index entry, `slot` has only the priority, and the state may be unknown. That is also so
  * for most leased messages, and for ready ones in groups, whose keys cannot be derived. */
 static struct place find_place(struct machine *m, const struct queue *q, uint64_t id,
@@ -47,9 +58,7 @@ static struct place find_place(struct machine *m, const struct queue *q, uint64_
     uint8_t key[READY_KEY_BYTES];
     struct slice value;
 
-    bytes_put_u32(key, q->number);
-    bytes_put_u64(key + 4, id);
-    if (store_get(m->store, TREE_ACKED_AT, slice_of(key, 12), &value)) {
+    if (find_ack(m, q, id, &value)) {
         return (struct place){.state = MESSAGE_ACKED};
     }
     if (find_slot(m, TREE_READY,
@@ -70,15 +79,48 @@ static struct place find_place(struct machine *m, const struct queue *q, uint64_
     return (struct place){.state = MESSAGE_DELETED};
 }
 
-/* A purged message only waits for the sweep. One that has moved here may have come after the purge,
- * which only its slot tells. */
-static bool is_purged(const struct queue *q, uint64_t id, const struct message *message,
-                      const struct slot *slot)
+/* Find place_came of a message for which find_place has no slot. Returns false if the indexes do not
+ * tell. */
+static bool find_came(struct machine *m, const struct queue *q, uint64_t id,
+                      int64_t position_ms, uint64_t *came)
 {
+    uint8_t key[DUE_KEY_BYTES];
+    struct slice value;
+    struct slot slot;
+
+    if (find_ack(m, q, id, &value) && value.len == 8 &&
+        find_slot(m, TREE_ACKED,
+                  acked_key(key, q->number, bytes_get_i64(value.data), id), &slot)) {
+        *came = place_came(id, &slot);
+        return true;
+    }
+    /* A ready message in a group has this entry (group.h). */
+    if (position_ms >= 0 &&
+        store_get(m->store, TREE_DUE,
+                  due_key(key, q->number, LANE_CHORE, position_ms, id), &value) &&
+        value.len == 8) {
+        *came = bytes_get_u64(value.data);
+        return true;
+    }
+    return false;
+}
+
+/* A purged message only waits for the sweep. One that has moved here may have come after the purge,
+ * which only its index entry tells. If that entry is damaged, the message is exported. */
+static bool is_purged(struct machine *m, const struct queue *q, uint64_t id,
+                      const struct message *message, const struct slot *slot,
+                      struct place place)
+{
+    const bool has_slot =
+        place.state != MESSAGE_DELETED && place.state != MESSAGE_ACKED;
     const bool may_have_moved =
         message->queue != q->number || (slot->flags & SLOT_MOVED) != 0;
+    uint64_t came;
 
-    return place_is_purged(q, id, slot) && (slot->bytes != 0 || !may_have_moved);
+    if (!has_slot && find_came(m, q, id, slot->position_ms, &came)) {
+        return came < q->floor_id;
+    }
+    return (has_slot || !may_have_moved) && place_is_purged(q, id, slot);
 }
 
 /* Returns HF_E_CONFLICT if the message belongs on the next page. */
@@ -96,7 +138,7 @@ static int add_message(struct export_page *page, const struct queue *q, uint64_t
     }
     slot_init(&slot);
     place = find_place(page->m, q, id, &message, &slot);
-    if (is_purged(q, id, &message, &slot)) {
+    if (is_purged(page->m, q, id, &message, &slot, place)) {
         return HF_OK;
     }
     page->bytes +=
