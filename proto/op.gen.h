@@ -1928,8 +1928,9 @@ struct op_node_status_reply {
     /* the latest `archived_at` of a LOG_READ on this node since it started; 0 or
      * absent = none */
     int64_t archived_at;
-    /* if the node is halted: what failed, and where in the program. This field and
-     * the next three need the permission `cluster` */
+    /* if the node is halted: what failed, and where in the program. Otherwise, how
+     * many of its messages have failed their checksums, if any. This field and the
+     * next three need the permission `cluster` */
     struct slice failure;
     /* the log index of the failing command; absent if the failure was not in a
      * command */

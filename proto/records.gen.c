@@ -2426,7 +2426,7 @@ static const struct field op_node_status_reply_fields[] = {
     {.number = FIELD_FAILURE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_node_status_reply, failure),
      .high = LIMIT_FRAME_BYTES,
-     .meaning = "if the node is [halted](operations/bugs.md): what failed, and where in the program. This field and the next three need the permission `cluster`"},
+     .meaning = "if the node is [halted](operations/bugs.md): what failed, and where in the program. Otherwise, how many of its messages have failed their checksums, if any. This field and the next three need the permission `cluster`"},
     {.number = FIELD_FAILED_ENTRY, .kind = KIND_U64, .flags = FIELD_ANY,
      .offset = offsetof(struct op_node_status_reply, failed_entry),
      .meaning = "the log index of the failing command; absent if the failure was not in a command"},

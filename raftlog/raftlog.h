@@ -262,12 +262,15 @@ struct raftlog_backup {
     int64_t cluster_ms; /* cluster time when it was taken */
     uint32_t trees;     /* of the store, that the writer knew */
     char cluster[RAFTLOG_CLUSTER_NAME];
+    /* The messages that fail their checksums. Only a restore or a check counts them. */
+    uint64_t damaged_messages;
 };
 
 struct raftlog_copy;
 
 /* Begin one of the state applied here now. HF_E_CONFLICT: another one is under way.
  * HF_E_UNAVAILABLE: this node has no state to give now, or still frees the previous copy.
+ * HF_E_CORRUPT: it has damaged messages that are not repaired yet.
  * HF_E_DISK_LOW: there is no room for it beside the data. HF_E_MEMORY_LOW, HF_E_IO. */
 int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out);
 /* True: a large write buffer is flushed first, so the copy has no index yet. `started` then runs
@@ -332,7 +335,8 @@ int raftlog_state_digest(const char *state, const struct raftlog_backup *like, u
                          char *why, size_t size);
 
 /* Read a backup from its first to its last byte, as a restore does, and write nothing: it is
- * whole, and holds the state that its header tells of. Refusals as above. */
+ * whole, and holds the state that its header tells of. Refusals as above. Unlike a restore, it also
+ * fails with HF_E_CORRUPT for a message that was damaged before the backup was written. */
 int raftlog_check_backup(const char *file, const struct raftlog_progress *progress,
                          struct raftlog_backup *about, char *why, size_t size);
 
@@ -390,7 +394,7 @@ struct raftlog_failure {
 
 /* Whether this node waits before an entry at which it has failed. */
 bool raftlog_is_halted(const struct raftlog *r);
-/* Returns false, and leaves `out` alone, unless the node is halted. */
+/* Returns false, and leaves `out` alone, unless the node is halted or has found damaged messages. */
 bool raftlog_failure(const struct raftlog *r, struct raftlog_failure *out);
 
 struct raftlog_recovery {

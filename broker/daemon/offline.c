@@ -170,6 +170,12 @@ static int restore_file(struct restoration *r, const char *file)
                          &r->about, r->error.text, sizeof r->error.text);
     progress_clear(&r->line);
     r->replay.progress = NULL;
+    if (rc == HF_OK && r->about.damaged_messages > 0) {
+        fprintf(stderr,
+                "holdfast: restore: warning: %s holds %" PRIu64 " damaged message%s: prefer another "
+                "backup, or run 'holdfast cluster digest' before you start consumers\n",
+                file, r->about.damaged_messages, r->about.damaged_messages == 1 ? "" : "s");
+    }
     return rc;
 }
 

@@ -612,7 +612,7 @@ static bool server_ready(void *ctx, char *why, size_t size)
     (void)raftlog_leader_address(s->log, &leader);
     if (s->stopping) {
         snprintf(why, size, "stopping");
-    } else if (raftlog_failure(s->log, &failure)) {
+    } else if (raftlog_is_halted(s->log) && raftlog_failure(s->log, &failure)) {
         snprintf(why, size, "this node is %s: %s. %s", status.state, failure.description,
                  failure.advice);
     } else if (strcmp(status.state, "leader") != 0 &&

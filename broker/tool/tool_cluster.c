@@ -53,11 +53,12 @@ static void print_refill(const struct hf_refill *refill)
 }
 
 /* It is empty unless the node is halted, and answers once more. */
-static struct hf_failure ask_failure(struct tool *t, const struct hf_node *n)
+static struct hf_failure ask_failure(struct tool *t, const struct hf_node *n, bool ask_all)
 {
     struct hf_failure failure = {0};
 
-    if (tool_health_is_halted(n) || (n->error.status == HF_OK && strcmp(n->state, "damaged") == 0)) {
+    if (tool_health_is_halted(n) ||
+        (n->error.status == HF_OK && (ask_all || strcmp(n->state, "damaged") == 0))) {
         (void)hf_node_failure(tool_client(t), n->address, &failure, NULL);
     }
     return failure;
@@ -362,7 +363,7 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
         print_summary(t, &health, agreement, answered, earlier);
     }
     for (size_t i = 0; i < count; i++) {
-        failures[i] = ask_failure(t, &nodes[i]);
+        failures[i] = ask_failure(t, &nodes[i], strict || agreement == DIFFER);
         print_node(t, &nodes[i], &health, &failures[i]);
     }
     if (!t->json) {
@@ -371,6 +372,11 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
     }
     if (!t->json && health.serves && health.leader != NULL && health.leader->level >= 7) {
         tool_mention_frozen(t);
+    }
+    for (size_t i = 0; i < count && agreement == DIFFER; i++) {
+        if (failures[i].description[0] != '\0') {
+            return tool_failed(t, failures[i].description, "follow that node's advice");
+        }
     }
     if (agreement == DIFFER) {
         return tool_failed(t, "nodes at the same log index have different states",

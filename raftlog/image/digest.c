@@ -10,6 +10,7 @@
 struct digest {
     struct store_view *view;
     uint64_t index;
+    struct body_check *check; /* may be NULL */
 };
 
 int machine_digest_begin(struct machine *m, struct digest **out)
@@ -77,12 +78,17 @@ uint64_t digest_record(uint64_t sum, struct slice key, struct slice value)
 struct sum {
     uint64_t value;
     const atomic_bool *stop;
+    struct body_check *check; /* may be NULL */
+    enum store_tree tree;
 };
 
 static int sum_record(void *ctx, struct slice key, struct slice value)
 {
     struct sum *s = ctx;
 
+    if (s->check != NULL) {
+        body_check_record(s->check, s->tree, key, value);
+    }
     s->value = digest_record(s->value, key, value);
     return s->stop != NULL && *s->stop ? HF_E_CLOSED : HF_OK;
 }
@@ -96,15 +102,21 @@ static int sum_trees(struct store_view *view, uint32_t trees, struct sum *s)
         if (store_view_has(view, (enum store_tree)tree)) {
             s->value = digest_tree(s->value, (enum store_tree)tree);
         }
-        rc = store_view_each(view, (enum store_tree)tree, sum_record, s);
+        s->tree = (enum store_tree)tree;
+        rc = store_view_each(view, s->tree, sum_record, s);
     }
-    return rc;
+    return rc == HF_OK && s->check != NULL ? body_check_finish(s->check) : rc;
+}
+
+void digest_use_check(struct digest *d, struct body_check *check)
+{
+    d->check = check;
 }
 
 int digest_run(struct digest *d, uint64_t *index, uint64_t *value,
                const atomic_bool *stop)
 {
-    struct sum s = {.stop = stop};
+    struct sum s = {.stop = stop, .check = d->check};
     int rc = sum_trees(d->view, STORE_TREES, &s);
 
     if (rc == HF_OK) {
@@ -122,10 +134,10 @@ static int refuse_record(void *ctx, struct slice key, struct slice value)
     return HF_E_CORRUPT;
 }
 
-int digest_of_dir(const char *dir, uint32_t trees, uint64_t *sum, char *why,
-                  size_t size)
+int digest_of_dir(const char *dir, uint32_t trees, struct body_check *check, uint64_t *sum,
+                  char *why, size_t size)
 {
-    struct sum s = {.stop = NULL};
+    struct sum s = {.check = check};
     struct store_view *view;
     struct store *store;
     uint64_t index;

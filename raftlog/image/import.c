@@ -56,6 +56,7 @@ struct import {
     uint32_t last_len; /* 0: at the start of the tree */
     uint8_t last_key[STORE_KEY_MAX + 1];
     /* Without a store. */
+    struct body_check *check;
     uint64_t digest;
     bool has_frozen; /* the stream has a frozen queue */
     uint32_t summed; /* trees that are in the digest */
@@ -204,6 +205,7 @@ static int sum_record(struct import *i, const struct stream_record *r)
             i->digest = digest_tree(i->digest, (enum store_tree)i->summed);
         }
     }
+    body_check_record(i->check, (enum store_tree)r->tree, r->key, r->value);
     i->digest = digest_record(i->digest, r->key, r->value);
     return HF_OK;
 }
@@ -554,10 +556,11 @@ int machine_import_reporting(int fd, const char *dir,
     return rc == HF_E_CLOSED ? HF_E_CORRUPT : rc;
 }
 
-int machine_import_check(int fd, const struct raftlog_progress *progress,
-                         uint64_t *index, uint64_t *term, uint64_t *digest)
+int import_check(int fd, const struct raftlog_progress *progress,
+                 struct body_check *check, uint64_t *index, uint64_t *term,
+                 uint64_t *digest)
 {
-    struct import i = {.fd = fd, .progress = progress};
+    struct import i = {.fd = fd, .progress = progress, .check = check};
     int rc;
 
     i.chunk = malloc(STREAM_CHUNK_MAX);
@@ -572,5 +575,5 @@ int machine_import_check(int fd, const struct raftlog_progress *progress,
     *index = i.index;
     *term = i.term;
     *digest = i.digest;
-    return rc;
+    return rc == HF_OK ? body_check_finish(check) : rc;
 }

@@ -21,6 +21,8 @@ struct export
     uint32_t level;
     uint16_t shard;
     uint32_t trees; /* in the stream */
+    struct body_check *check; /* `own_check`, unless the caller has lent one. */
+    struct body_check own_check;
 
     /* While running. */
     const struct export_target *target;
@@ -51,6 +53,7 @@ int machine_export_begin(struct machine *m, struct export **out)
         free(e);
         return rc;
     }
+    e->check = &e->own_check;
     e->index = m->applied;
     e->term = m->term;
     e->level = m->level;
@@ -61,6 +64,11 @@ int machine_export_begin(struct machine *m, struct export **out)
     }
     *out = e;
     return HF_OK;
+}
+
+void export_use_check(struct export *e, struct body_check *check)
+{
+    e->check = check;
 }
 
 uint64_t export_index(const struct export *e)
@@ -144,6 +152,10 @@ static int export_record(void *ctx, struct slice key, struct slice value)
     if (e->target->stop != NULL && *e->target->stop) {
         return HF_E_CLOSED;
     }
+    body_check_record(e->check, (enum store_tree)e->tree, key, value);
+    if (id_set_count(&e->check->damaged) > 0) {
+        return HF_OK;
+    }
     e->counts[e->tree]++;
     if (e->digests) {
         e->digest = digest_record(e->digest, key, value);
@@ -191,6 +203,10 @@ static int export_all(struct export *e)
             e->digest = digest_tree(e->digest, (enum store_tree)tree);
         }
         rc = store_view_each(e->view, (enum store_tree)tree, export_record, e);
+        if (rc == HF_OK && tree == TREE_BLOB) {
+            rc = body_check_finish(e->check);
+            rc = id_set_count(&e->check->damaged) > 0 ? HF_E_CORRUPT : rc;
+        }
     }
     if (rc == HF_OK && e->delta != NULL) {
         rc = delta_finish(e->delta);
@@ -220,6 +236,7 @@ static int export_to(struct export *e, const struct export_target *target, bool 
         skips ? delta_new(target->summary, target->skipped_bytes, chunk_add, e) : NULL;
     rc = e->chunk.data == NULL || (skips && e->delta == NULL) ? HF_E_MEMORY_LOW
                                                               : export_all(e);
+    body_check_done(&e->own_check);
     delta_free(e->delta);
     free(e->chunk.data);
     e->target = NULL;

@@ -33,6 +33,7 @@
 
 #include "proto/buffer.h"
 #include "proto/bytes.h"
+#include "raftlog/image/bodies.h"
 #include "raftlog/machine/machine.h"
 #include "raftlog/store/store.h"
 
@@ -103,8 +104,19 @@ struct stream_file {
 };
 int stream_file_write(void *file, const uint8_t *data, size_t len);
 
+/* An export verifies every message. At the first damaged one it stops writing, looks for the others,
+ * and fails with HF_E_CORRUPT. To name lost messages and to learn the damaged ones, lend it a check
+ * for its run. */
+void export_use_check(struct export *e, struct body_check *check);
+
 /* As export_run, but it computes no digest. */
 int export_send(struct export *e, const struct export_target *target);
+
+/* Any thread: read a stream to its end and keep nothing of it. This verifies its checksums and the
+ * form and order of its records, and shows them to `check`. *digest is that of its state. */
+int import_check(int fd, const struct raftlog_progress *progress,
+                 struct body_check *check, uint64_t *index, uint64_t *term,
+                 uint64_t *digest);
 
 /* ---- an import that can continue with another stream ----
  *

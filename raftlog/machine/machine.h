@@ -553,10 +553,6 @@ struct raftlog_progress;
 int machine_import_reporting(int fd, const char *dir,
                              const struct raftlog_progress *progress, uint64_t *index,
                              uint64_t *term, char *why, size_t size);
-/* Any thread: read the same stream to its end and keep nothing of it: checksums, the form of
- * each record, their order. *digest: what digest_run would tell of the state. */
-int machine_import_check(int fd, const struct raftlog_progress *progress,
-                         uint64_t *index, uint64_t *term, uint64_t *digest);
 
 /* ---- digest: proof that two nodes hold the same state ---- */
 

@@ -627,23 +627,29 @@ static int fields_decode(struct message *m)
     return HF_OK;
 }
 
-static int read_verified(struct store *s, uint64_t id, struct arena *arena,
-                         struct message *m)
+/* `record` is set as soon as it is found, even if it cannot be decoded. */
+static int read_unverified(struct store *s, uint64_t id, struct arena *arena,
+                           struct slice *record, struct message *m)
 {
-    struct slice value;
-    int rc = read_record(s, id, arena, &value);
+    const int rc = read_record(s, id, arena, record);
 
     if (rc != HF_OK) {
         return rc;
     }
-    if (!message_decode_header(value, m)) {
+    if (!message_decode_header(*record, m)) {
         return HF_E_CORRUPT;
     }
-    if (m->cut) {
-        rc = gather_parts(s, id, arena, m);
-        if (rc != HF_OK) {
-            return rc;
-        }
+    return m->cut ? gather_parts(s, id, arena, m) : HF_OK;
+}
+
+static int read_verified(struct store *s, uint64_t id, struct arena *arena,
+                         struct message *m)
+{
+    struct slice value;
+    const int rc = read_unverified(s, id, arena, &value, m);
+
+    if (rc != HF_OK) {
+        return rc;
     }
     store_count_read(s, m->payload.len);
     return message_checksum_holds(slice_of(value.data, HEADER_BYTES), m->payload)
@@ -819,4 +825,72 @@ bool message_delete_copy(struct store *s, uint64_t id, uint64_t *unused_id)
     }
     *unused_id = references == 0 ? copy.original : 0;
     return message_delete_record(s, id);
+}
+
+/* ---- repair ---- */
+
+#define REPAIR_ARENA_BYTES (2 * (size_t)LIMIT_FRAME_BYTES)
+
+enum message_health message_examine(struct store *s, uint64_t id, struct op_buffer *copy)
+{
+    struct arena arena;
+    struct message m;
+    struct slice record;
+    int rc;
+
+    arena_init(&arena, REPAIR_ARENA_BYTES);
+    rc = read_unverified(s, id, &arena, &record, &m);
+    if (rc == HF_OK && !message_checksum_holds(slice_of(record.data, HEADER_BYTES), m.payload)) {
+        rc = HF_E_CORRUPT;
+    }
+    if (rc == HF_OK && copy != NULL) {
+        op_buffer_append(copy, record.data, HEADER_BYTES);
+        op_buffer_append(copy, m.payload.data, m.payload.len);
+    }
+    arena_done(&arena);
+    return rc == HF_OK                    ? MESSAGE_SOUND
+           : rc == HF_E_CORRUPT           ? MESSAGE_DAMAGED
+           : rc == HF_E_MESSAGE_NOT_FOUND ? MESSAGE_ABSENT
+                                          : MESSAGE_UNREADABLE;
+}
+
+static bool had_checksum(struct store *s, uint64_t id, uint32_t checksum)
+{
+    struct slice record = {NULL, 0};
+    struct arena arena;
+    struct message m;
+    bool had;
+    int rc;
+
+    arena_init(&arena, REPAIR_ARENA_BYTES);
+    rc = read_unverified(s, id, &arena, &record, &m);
+    had =
+        (record.len >= HEADER_BYTES && bytes_get_u32(record.data) == checksum) ||
+        (rc == HF_OK && crc32c(message_checksum_begin(slice_of(record.data, HEADER_BYTES)),
+                               m.payload.data, m.payload.len) == checksum);
+    arena_done(&arena);
+    return had;
+}
+
+bool message_repair(struct store *s, uint64_t id, struct slice copy, bool is_of_same_index)
+{
+    const struct slice header = slice_of(copy.data, HEADER_BYTES);
+    struct slice payload;
+    uint8_t key[8];
+
+    if (copy.len < HEADER_BYTES) {
+        return false;
+    }
+    payload = slice_of(copy.data + HEADER_BYTES, copy.len - HEADER_BYTES);
+    if (!message_checksum_holds(header, payload) ||
+        !(is_of_same_index || had_checksum(s, id, bytes_get_u32(header.data)))) {
+        return false;
+    }
+    if ((header.data[9] & MESSAGE_CUT) != 0) {
+        cutter_write(&(struct cutter){.store = s, .id = id, .left = payload.len}, payload.data,
+                     payload.len);
+        copy = header;
+    }
+    store_put(s, TREE_MSG, id_key(key, id), copy);
+    return true;
 }

@@ -7,6 +7,7 @@
 #ifndef HF_RAFTLOG_MESSAGE_CHECKSUM_H
 #define HF_RAFTLOG_MESSAGE_CHECKSUM_H
 
+#include "proto/buffer.h"
 #include "proto/bytes.h"
 #include "proto/crc32c.h"
 #include "proto/slice.h"
@@ -22,5 +23,27 @@ static inline bool message_checksum_holds(struct slice header, struct slice payl
     return crc32c(message_checksum_begin(header), payload.data, payload.len) ==
            bytes_get_u32(header.data);
 }
+
+/* ---- for the repair of a damaged message from another node; in message.c ---- */
+
+struct store;
+
+/* Nodes send these numbers to each other. */
+enum message_health {
+    MESSAGE_SOUND = 0,
+    MESSAGE_DAMAGED = 1,
+    MESSAGE_ABSENT = 2,
+    MESSAGE_UNREADABLE = 3 /* Memory is short, or the store has failed. */
+};
+
+/* Verify one record with its parts. A sound one's header and payload are appended to `copy`, unless
+ * that is NULL. A wrong checksum does not fail the store. */
+enum message_health message_examine(struct store *s, uint64_t id,
+                                    struct op_buffer *copy);
+/* Write such a copy over a stored message. A command can rewrite a message under its id. So unless
+ * the copy is from the same log index, its checksum must equal either the stored checksum or that of
+ * the stored bytes. Returns false if the copy does not fit. */
+bool message_repair(struct store *s, uint64_t id, struct slice copy,
+                    bool is_of_same_index);
 
 #endif

@@ -516,6 +516,7 @@ void node_on_tick(uv_timer_t *timer)
     replica_tick(r);
     copy_tick(r);
     shrink_tick(r);
+    repair_tick(r, now);
     compare_tick(r);
     space_tick(r);
     halt_tick(r, now);
@@ -588,6 +589,7 @@ void node_free(struct raftlog *r)
     propose_done(&r->propose);
     preloader_done(&r->preloader);
     halt_done(&r->halt);
+    repair_done(&r->repair);
     free(r->texts);
     free(r);
 }

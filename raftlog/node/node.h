@@ -42,6 +42,7 @@
 #include "raftlog/node/propose/propose.h"
 #include "raftlog/raftlog.h"
 #include "raftlog/node/members/reform.h"
+#include "raftlog/node/refill/repair.h"
 #include "raftlog/node/refill/replica.h"
 #include "raftlog/node/recovery/seed.h"
 #include "raftlog/node/space/shrink_rule.h"
@@ -79,6 +80,8 @@ enum node_frame {
     FRAME_REPORT = 2,
     FRAME_REFILL = 3, /* u64 raft id: the leader asks for the state to be sent there */
     FRAME_TUNNEL = 4, /* see tunnel.c */
+    FRAME_BODY_WANTED = 5, /* see repair.h */
+    FRAME_BODY = 6,
     FRAME_KNOCK = 10,
     FRAME_KNOCK_ANSWER = 11
 };
@@ -118,6 +121,7 @@ struct peer_report {
     uint64_t applied;
     uint64_t refill_index; /* of the state that it is receiving; 0 = none */
     bool damaged;        /* it says so itself */
+    int64_t wants_refill_ms; /* since when it says so (repair.h); 0 = it does not */
     uint64_t judged_run; /* the run of this process that it has held against its memory */
     uint64_t clock;      /* its own, as it said this; 0 = it did not */
     int64_t hears_ms;    /* what this node said to it then has reached it */
@@ -267,6 +271,7 @@ struct raftlog {
 
     /* compare.c */
     struct compare compare;
+    struct repair repair;
 
     /* watch.c */
     int64_t gap_ms; /* wall clock minus cluster time, when last known */

@@ -215,6 +215,8 @@ add_cluster_test(bundles_large ${CMAKE_SOURCE_DIR}/tests/cluster/bundles_large.p
 add_cluster_test(bundles_large_long ${CMAKE_SOURCE_DIR}/tests/cluster/bundles_large.py slow HOLDFAST_LONG=1)
 add_cluster_test(job_waits ${CMAKE_SOURCE_DIR}/tests/cluster/job_waits.py)
 add_cluster_test(jobs ${CMAKE_SOURCE_DIR}/tests/cluster/jobs.py)
+add_cluster_test(damaged_bodies "${CMAKE_SOURCE_DIR}/tests/cluster/damaged_bodies.py;Quick")
+add_cluster_test(damaged_bodies_long "${CMAKE_SOURCE_DIR}/tests/cluster/damaged_bodies.py;Rare;Orders" slow)
 add_cluster_test(frozen ${CMAKE_SOURCE_DIR}/tests/cluster/frozen.py)
 foreach(part SomeNodes Halted OtherWays)
     string(TOLOWER ${part} name)

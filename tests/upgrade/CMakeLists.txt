@@ -90,6 +90,9 @@ foreach(release ${releases})
     if(level EQUAL 5) # the release that kept the progress of an undo in a file
         release_test(upgrade_archive_${version} holdfastd,holdfast "${here}/archives.py;Continued" ${tier})
     endif()
+    if(level EQUAL 7) # the last release that does not verify the messages that it sends
+        release_test(upgrade_damaged_bodies holdfastd "${CMAKE_SOURCE_DIR}/tests/cluster/damaged_bodies.py;OlderNodes" slow)
+    endif()
     if(level LESS 4)
         release_test(upgrade_mns_${version} holdfastd,holdfast "${doors}/mns/endpoints.py;OldNodes" ${tier})
     endif()

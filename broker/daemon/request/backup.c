@@ -81,6 +81,9 @@ static const char *reason_of(int status)
     case HF_E_DISK_LOW:
         return "this node's disk has no room for a copy of the state: free space, or "
                "take the backup from another node";
+    case HF_E_CORRUPT:
+        return "this node's state is damaged: try again when it has asked the other nodes "
+               "for sound copies, or take the backup from another node";
     case HF_E_TIMEOUT:
         return "the backup was abandoned because it was not read for 30 s";
     default:

@@ -6169,8 +6169,8 @@ type NodeStatusReply struct {
 	Bytes uint64
 	// ArchivedAt: the latest archived_at of a LOG_READ on this node since it started; 0 or absent = none.
 	ArchivedAt time.Time
-	// Failure: if the node is halted: what failed, and where in the program. This field and the next three need the
-	// permission cluster.
+	// Failure: if the node is halted: what failed, and where in the program. Otherwise, how many of its messages
+	// have failed their checksums, if any. This field and the next three need the permission cluster.
 	Failure string
 	// FailedEntry: the log index of the failing command; absent if the failure was not in a command.
 	FailedEntry uint64

@@ -1589,8 +1589,8 @@ export interface NodeStatusReply {
   /** the latest `archived_at` of a LOG_READ on this node since it started; 0 or absent = none */
   archivedAt?: Date;
   /**
-   * if the node is halted: what failed, and where in the program. This field and the next three need the
-   * permission `cluster`
+   * if the node is halted: what failed, and where in the program. Otherwise, how many of its messages have failed
+   * their checksums, if any. This field and the next three need the permission `cluster`
    */
   failure: string;
   /** the log index of the failing command; absent if the failure was not in a command */

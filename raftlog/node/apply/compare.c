@@ -9,17 +9,20 @@
  * then on, and is filled anew when a leader does without it.
  *
  * Nodes of different versions are compared too: what a state holds depends on the level of
- * the cluster and never on the program (level.h). WEAK: two damaged nodes of three are not told from one
+ * the cluster and never on the program (level.h). A damaged message needs no majority, because it has
+ * a checksum (repair.h). WEAK: two nodes of three with damaged indexes are not told from one
  * another; `holdfast cluster digest` shows three digests then. */
 #include "raftlog/node/node.h"
 
 #include "proto/check.h"
 #include "proto/crc32c.h"
+#include "raftlog/image/digest.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #define COMPARE_FLUSH_MS 5000 /* before a comparison, the write buffer is drained */
+#define VERIFY_PAUSE_MS  60000 /* after a digest that has failed */
 
 uint32_t compare_program(void)
 {
@@ -41,7 +44,11 @@ static void compare_damaged(struct raftlog *r, const char *how)
         "the state in %s is damaged: %s: check the disk and memory; this node serves "
         "no clients until %s",
         r->config.dir, how,
-        r->config.auto_rejoin
+        r->compare.keeps_state
+            ? "you act. It keeps its data, because the others run a release that does not verify "
+              "messages. Take a backup from one of them, and run this release's check-backup. If "
+              "it is intact, wipe this node; otherwise upgrade the others and restart this node"
+        : r->config.auto_rejoin
             ? "it has resynced from the others"
             : "you stop it, remove its data directory and add it again");
 }
@@ -52,6 +59,7 @@ void compare_judge(struct raftlog *r)
     uint32_t voters = 0;
     uint32_t others = 0;
     uint64_t value = 0;
+    bool is_verified = false;
     uint32_t i;
 
     if (r->driver == NULL || r->compare.index == 0 || node_is_damaged(r)) {
@@ -71,6 +79,7 @@ void compare_judge(struct raftlog *r)
             continue;
         }
         value = p->digest;
+        is_verified |= repair_is_known_to(r, p->raft_id);
         others++;
     }
     if (others > voters / 2) {
@@ -80,6 +89,7 @@ void compare_judge(struct raftlog *r)
                        "at entry %" PRIu64 " it differs from the state of a majority "
                        "of the nodes",
                        r->compare.index);
+        r->compare.keeps_state = !is_verified && !r->compare.saw_damage && !node_is_halted(r);
         compare_damaged(r, how);
     }
 }
@@ -97,6 +107,7 @@ static void digest_work(uv_work_t *work)
 static void digest_after(uv_work_t *work, int status)
 {
     struct raftlog *r = work->data;
+    const bool saw_damage = repair_end_check(r, &r->compare.check);
 
     CHECK(status == 0);
     machine_digest_end(r->machine, r->compare.digest);
@@ -104,6 +115,9 @@ static void digest_after(uv_work_t *work, int status)
     if (r->compare.status == HF_OK) {
         r->compare.index = r->compare.run_index;
         r->compare.value = r->compare.run_value;
+        r->compare.saw_damage = saw_damage;
+        r->compare.verified_ms = saw_damage ? 0 : r->compare.begun_ms;
+        r->repair.is_unchecked = false;
         report_all(r);
         compare_judge(r);
     } else if (r->compare.status == HF_E_CORRUPT) {
@@ -123,6 +137,9 @@ static int digest_begin(struct raftlog *r)
     int rc = machine_digest_begin(r->machine, &r->compare.digest);
 
     if (rc == HF_OK) {
+        repair_begin_check(r, &r->compare.check);
+        digest_use_check(r->compare.digest, &r->compare.check);
+        r->compare.begun_ms = node_mono(r);
         r->compare.stop = false;
         r->compare.work.data = r;
         CHECK(uv_queue_work(r->loop, &r->compare.work, digest_work, digest_after) == 0);
@@ -165,6 +182,14 @@ int raftlog_digest(struct raftlog *r,
     r->compare.ctx = ctx;
     r->compare.waits = applier_prepare_view(r);
     return r->compare.waits ? HF_OK : digest_begin(r);
+}
+
+void compare_verify(struct raftlog *r)
+{
+    if (!compare_busy(r) &&
+        (r->compare.status == HF_OK || node_mono(r) - r->compare.begun_ms > VERIFY_PAUSE_MS)) {
+        (void)raftlog_digest(r, NULL, NULL); /* The caller asks again. */
+    }
 }
 
 static bool compares(const struct raftlog *r)

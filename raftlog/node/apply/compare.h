@@ -7,6 +7,7 @@
 #ifndef HF_RAFTLOG_COMPARE_H
 #define HF_RAFTLOG_COMPARE_H
 
+#include "raftlog/image/bodies.h"
 #include "raftlog/node/life.h"
 #include "raftlog/node/space/space.h"
 
@@ -15,11 +16,20 @@
 struct compare {
     /* The log index and the value of the newest digest. The index is 0 if there is none yet. */
     uint64_t index, value;
+    /* It covers a damaged message, so the peers are not told of it (repair.h). */
+    bool saw_damage;
+    /* When the newest digest without such damage began; 0 = there is none. */
+    int64_t verified_ms;
+    /* The node was outvoted only by releases that do not verify their messages. It may be the sound
+     * one, so it is not refilled. */
+    bool keeps_state;
 
     /* The digest that is being computed. */
     /* A digest is wanted, and waits until applier_prepare_view allows it to begin. */
     bool waits;
     struct digest *digest;
+    int64_t begun_ms;
+    struct body_check check;
     uv_work_t work;
     int status;
     atomic_bool stop;
@@ -32,6 +42,8 @@ struct compare {
 uint32_t compare_program(void);
 /* Compare the newest digest with those that other nodes reported. */
 void compare_judge(struct raftlog *r);
+/* Begin a digest for the sake of its check of the messages, if that is possible now. */
+void compare_verify(struct raftlog *r);
 void compare_tick(struct raftlog *r);
 bool compare_busy(const struct raftlog *r);
 void compare_yield(struct raftlog *r, enum yield_reason why);

@@ -188,7 +188,7 @@ bool raftlog_is_halted(const struct raftlog *r)
 bool raftlog_failure(const struct raftlog *r, struct raftlog_failure *out)
 {
     if (!raftlog_is_halted(r)) {
-        return false;
+        return repair_describe(r, out);
     }
     advice_describe(&r->halt.failure, out);
     advice_for_halt(r, out->advice);

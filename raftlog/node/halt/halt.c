@@ -278,9 +278,7 @@ void halt_write_report(const struct raftlog *r, struct bytes_writer *out)
     bytes_write_u8(out,
                    (uint8_t)((wants_to_lead ? FLAG_WANTS_TO_LEAD : 0) |
                              (h->was_applied_before ? FLAG_WAS_APPLIED_BEFORE : 0)));
-    if (node_is_halted(r)) {
-        failure_encode(&h->failure, out);
-    }
+    failure_encode(node_is_halted(r) ? &h->failure : &(struct failure){0}, out);
 }
 
 void halt_read_report(struct raftlog *r, struct halt_report *report,

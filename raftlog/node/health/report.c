@@ -32,6 +32,7 @@
  *      .  u64  its term, u64 its commit index, u64 the latest SKIP that it knows, u8 flags (1 it asks
  *              for the leadership of a halted cluster, 2 its failing entry was once applied), and its
  *              failure (failure.h) if it is halted, else a zero. Later than release 0.5.0
+ *      .  u8   1 if it has repaired messages and wants a refill (repair.h). Later than release 0.6.0
  *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
  *              entries, so it shall carry no reports either, even in an idle cluster
  *
@@ -158,6 +159,14 @@ static bool is_not_needed(struct raftlog *r, uint64_t raft_id,
     return alive > voters / 2;
 }
 
+/* A repaired node may hold the last sound copy of another message, until this node has verified its
+ * own. */
+static bool may_refill_repaired(const struct raftlog *r, const struct peer_report *p)
+{
+    return p->wants_refill_ms != 0 && r->compare.verified_ms >= p->wants_refill_ms &&
+           !repair_is_pending(r);
+}
+
 static uint8_t flags_for(struct raftlog *r, const struct peer_link *l)
 {
     uint64_t raft_id = peer_link_raft_id(l);
@@ -170,7 +179,7 @@ static uint8_t flags_for(struct raftlog *r, const struct peer_link *l)
 
     switch (verdict_of(l)) {
     case WITNESS_SOUND:
-        if (p == NULL || !p->damaged) {
+        if (p == NULL || !(p->damaged || may_refill_repaired(r, p))) {
             return flags;
         }
         break;
@@ -225,7 +234,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
         bytes_put_u64(payload + 42, driver_durable_term(r->driver));
         bytes_put_u64(payload + 50, driver_applied(r->driver));
         bytes_put_u32(payload + 58, compare_program());
-        bytes_put_u64(payload + 62, r->compare.index);
+        bytes_put_u64(payload + 62, r->compare.saw_damage ? 0 : r->compare.index);
         bytes_put_u64(payload + 70, r->compare.value);
         bytes_put_u64(payload + 78, (uint64_t)node_mono(r));
         bytes_put_u64(payload + 86, p != NULL ? p->clock : 0);
@@ -241,6 +250,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
     bytes_write_u8(&tail, repacker_ran_lately(r));
     bytes_write_u8(&tail, r->security);
     halt_write_report(r, &tail);
+    bytes_write_u8(&tail, repair_wants_refill(r));
     welcome_send_copy(l, FRAME_REPORT, payload,
                       PLANTED(reports_unpadded) ? REPORT_BYTES + tail.len : sizeof payload);
 }
@@ -378,8 +388,9 @@ static void hear_judgement(struct raftlog *r, uint64_t from, uint8_t flags)
     if ((flags & REPORT_FORGOT) != 0) {
         told_forgot(r, from);
     }
-    if ((flags & REPORT_NOT_NEEDED) != 0 &&
-        (node_is_rolled_back(r) || node_is_damaged(r)) && r->config.auto_rejoin) {
+    if ((flags & REPORT_NOT_NEEDED) != 0 && r->config.auto_rejoin &&
+        !r->compare.keeps_state &&
+        (node_is_rolled_back(r) || node_is_damaged(r) || repair_wants_refill(r))) {
         begin_anew(r);
     }
 }
@@ -499,6 +510,11 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         p->repacked = bytes_read_u8(&tail) != 0;
         p->security = bytes_read_u8(&tail);
         halt_read_report(r, &p->halt, &tail);
+        if (bytes_read_u8(&tail) == 0) {
+            p->wants_refill_ms = 0;
+        } else if (p->wants_refill_ms == 0) {
+            p->wants_refill_ms = node_mono(r);
+        }
         if (p->disk_full && p->repacks && !raftlog_lacks_space(r, SPACE_FOR_SEND)) {
             space_judge(r);
         }

@@ -453,6 +453,12 @@ static int on_frame(void *ctx, struct peer_link *l, uint32_t type, struct slice 
         if (type == FRAME_REFILL) {
             return replica_requested(r, raft_id, payload);
         }
+        if (type == FRAME_BODY_WANTED) {
+            return repair_hear_question(r, l, payload);
+        }
+        if (type == FRAME_BODY) {
+            return repair_hear_answer(r, l, payload);
+        }
         /* What only a later version sends is no fault of the link. */
         return type == FRAME_REPORT ? report_hear(r, l, payload) : HF_OK;
     }

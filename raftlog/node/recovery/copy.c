@@ -9,6 +9,7 @@
 
 #include "proto/check.h"
 #include "raftlog/image/backup.h"
+#include "raftlog/image/stream.h"
 #include "raftlog/store/page_cache.h"
 #include "raftlog/store/writeout.h"
 
@@ -26,6 +27,7 @@ struct raftlog_copy {
     struct raftlog *node;
     struct raftlog_backup about;
     struct export *export; /* NULL once it has run */
+    struct body_check check;
     int fd;                /* -1 = closed */
     int status;            /* as raftlog_copy_look tells it */
     uint64_t bytes;
@@ -119,6 +121,7 @@ static void export_after(uv_work_t *work, int status)
     c->busy = false;
     machine_export_end(c->node->machine, c->export);
     c->export = NULL;
+    (void)repair_end_check(c->node, &c->check);
     if (!c->closing && c->work_status != HF_OK) {
         copy_cancel(c, c->work_status);
         return;
@@ -156,6 +159,8 @@ static int export_begin(struct raftlog_copy *c)
         c->about.index = export_index(c->export);
         c->about.term = export_term(c->export);
         c->about.cluster_ms = raftlog_now_ms(c->node);
+        repair_begin_check(c->node, &c->check);
+        export_use_check(c->export, &c->check);
         copy_run(c, export_work, export_after);
     }
     return rc;
@@ -172,6 +177,9 @@ int raftlog_copy_begin(struct raftlog *r, struct raftlog_copy **out)
     if (r->exports.copy != NULL) {
         /* Clients wait while the node is unavailable, as it is while it frees the last file. */
         return r->exports.copy->closing ? HF_E_UNAVAILABLE : HF_E_CONFLICT;
+    }
+    if (repair_is_pending(r)) {
+        return HF_E_CORRUPT;
     }
     if (!space_fits_export(r)) {
         return HF_E_DISK_LOW;

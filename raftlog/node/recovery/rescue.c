@@ -506,7 +506,7 @@ static int build(struct rescue *r)
         rc = raftlog_prepare(to, r->preparation, r->why, r->size);
     }
     if (rc == HF_OK) {
-        rc = digest_of_dir(to, STORE_TREES, &about->digest, r->why, r->size);
+        rc = digest_of_dir(to, STORE_TREES, NULL, &about->digest, r->why, r->size);
     }
     if (rc != HF_OK) {
         return rc;

@@ -5,6 +5,7 @@
  * written. */
 #include "raftlog/image/backup.h"
 #include "raftlog/image/digest.h"
+#include "raftlog/image/stream.h"
 #include "raftlog/log/disk_files.h"
 #include "raftlog/store/roots.h"
 #include "raftlog/node/recovery/seed.h"
@@ -13,6 +14,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -85,9 +87,10 @@ static int check_empty(const char *dir, bool *made, char *why, size_t size)
 }
 
 static int import(const char *file, int fd, const char *state,
-                  const struct raftlog_progress *progress,
-                  const struct raftlog_backup *b, char *why, size_t size)
+                  const struct raftlog_progress *progress, struct raftlog_backup *b,
+                  char *why, size_t size)
 {
+    struct body_check check = {0};
     uint64_t index;
     uint64_t term;
     uint64_t digest;
@@ -102,7 +105,9 @@ static int import(const char *file, int fd, const char *state,
         return compare(file, rc, b, 0, 0, 0, why, size);
     }
     if (rc == HF_OK) {
-        rc = raftlog_state_digest(state, b, &digest, why, size);
+        rc = digest_of_dir(state, b->trees, &check, &digest, why, size);
+        b->damaged_messages = id_set_count(&check.damaged);
+        body_check_done(&check);
     }
     return rc == HF_OK ? compare(file, rc, b, index, term, digest, why, size) : rc;
 }
@@ -110,7 +115,7 @@ static int import(const char *file, int fd, const char *state,
 int raftlog_state_digest(const char *state, const struct raftlog_backup *like,
                          uint64_t *digest, char *why, size_t size)
 {
-    return digest_of_dir(state, like->trees, digest, why, size);
+    return digest_of_dir(state, like->trees, NULL, digest, why, size);
 }
 
 /* Run the caller's preparation on the state, and write a checkpoint. The resulting index and term
@@ -158,7 +163,7 @@ static int refuse_dir(const char *dir, int rc, char *why, size_t size)
 static int restore_into(const char *file, int fd, const char *dir,
                         const struct raftlog_progress *progress,
                         const struct raftlog_preparation *preparation,
-                        const struct raftlog_backup *b, char *why, size_t size)
+                        struct raftlog_backup *b, char *why, size_t size)
 {
     struct seed seed = {.kind = SEED_RESTORED,
                         .index = b->index,
@@ -222,6 +227,7 @@ static int open_backup(const char *file, int *fd, struct raftlog_backup *about,
 int raftlog_check_backup(const char *file, const struct raftlog_progress *progress,
                          struct raftlog_backup *about, char *why, size_t size)
 {
+    struct body_check check = {0};
     uint64_t index = 0;
     uint64_t term = 0;
     uint64_t digest = 0;
@@ -233,9 +239,22 @@ int raftlog_check_backup(const char *file, const struct raftlog_progress *progre
     }
     rc = lseek(fd, BACKUP_HEADER_BYTES, SEEK_SET) < 0
              ? HF_E_IO
-             : machine_import_check(fd, progress, &index, &term, &digest);
+             : import_check(fd, progress, &check, &index, &term, &digest);
     (void)close(fd); /* Nothing was written, so an error is harmless. */
-    return compare(file, rc, about, index, term, digest, why, size);
+    about->damaged_messages = id_set_count(&check.damaged);
+    body_check_done(&check);
+    rc = compare(file, rc, about, index, term, digest, why, size);
+    if (rc == HF_OK && about->damaged_messages > 0) {
+        (void)snprintf(why, size,
+                       "the backup %s: it holds %" PRIu64
+                       " damaged message%s from node %" PRIu64
+                       ": take a backup from another node; this one still restores the "
+                       "other messages",
+                       file, about->damaged_messages,
+                       about->damaged_messages == 1 ? "" : "s", about->node);
+        return HF_E_CORRUPT;
+    }
+    return rc;
 }
 
 int raftlog_import(const char *file, const char *state, struct raftlog_backup *about,

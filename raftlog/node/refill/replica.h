@@ -12,6 +12,7 @@
 #ifndef HF_RAFTLOG_REPLICA_H
 #define HF_RAFTLOG_REPLICA_H
 
+#include "raftlog/image/bodies.h"
 #include "raftlog/node/refill/transfer.h"
 #include "raftlog/node/space/space.h"
 
@@ -35,6 +36,7 @@ struct replica_out {
     /* On a follower: the node that the leader has asked it to refill, or 0. */
     uint64_t requested;
 
+    struct body_check check; /* Of the transfer's export. */
     struct transfer_out *transfer;
     uint64_t to;
     uint64_t index;

@@ -9,6 +9,7 @@
 #include "raftlog/node/node.h"
 
 #include "proto/bytes.h"
+#include "raftlog/image/stream.h"
 #include "raftlog/store/store.h"
 
 #include <inttypes.h>
@@ -39,7 +40,8 @@ static bool is_receiving(const struct raftlog *r, uint64_t raft_id)
 /* This node's state is fit to be sent, and is not about to be replaced. */
 static bool may_send(const struct raftlog *r)
 {
-    return node_may(r, MAY_SEND_SNAPSHOT) && replica_receiving(r) == 0;
+    return node_may(r, MAY_SEND_SNAPSHOT) && !repair_is_pending(r) &&
+           replica_receiving(r) == 0;
 }
 
 /* ---- this node sends ---- */
@@ -51,6 +53,7 @@ static void on_finished(void *ctx, int status, uint64_t bytes, int64_t took_ms)
     uint64_t node = identity_node_of(out->to);
 
     out->transfer = NULL;
+    (void)repair_end_check(r, &out->check);
     if (status == HF_OK) {
         node_note(r, RAFTLOG_INFO,
                   "node %" PRIu64 " has received the snapshot: %" PRIu64 " MiB in "
@@ -129,6 +132,8 @@ static int begin_transfer(struct raftlog *r, uint64_t raft_id)
     if (rc != HF_OK) {
         return rc;
     }
+    repair_begin_check(r, &out->check);
+    export_use_check(config.export, &out->check);
     config.estimate = estimate_bytes(r, raft_id);
     config.without_id = level_of(r, raft_id) < TRANSFER_ESTIMATE_LEVEL;
     rc = driver_mark(r->driver, export_index(config.export), &config.mark);
@@ -136,6 +141,7 @@ static int begin_transfer(struct raftlog *r, uint64_t raft_id)
         rc = transfer_out_start(&config, &out->transfer);
     }
     if (rc != HF_OK) {
+        body_check_done(&out->check);
         machine_export_end(r->machine, config.export);
         return rc;
     }

@@ -176,7 +176,7 @@ static void a_backup_is_restored(void **state)
     assert_true(machine_applied(m) == b.index);
     assert_int_equal(machine_verify(m, f->why, sizeof f->why), HF_OK);
     machine_close(m);
-    assert_int_equal(digest_of_dir(path, STORE_TREES, &digest, f->why, sizeof f->why),
+    assert_int_equal(digest_of_dir(path, STORE_TREES, NULL, &digest, f->why, sizeof f->why),
                      HF_OK);
     assert_true(digest == b.digest);
     /* Once is enough. */

@@ -123,7 +123,7 @@ static void finish(struct copy *c)
 
     export_state(c);
     assert_int_equal(import_part(c, c->stream.len), HF_OK);
-    assert_int_equal(digest_of_dir(c->dir, STORE_TREES, &digest, why, sizeof why),
+    assert_int_equal(digest_of_dir(c->dir, STORE_TREES, NULL, &digest, why, sizeof why),
                      HF_OK);
     assert_int_equal(digest, rig_digest(&c->rig));
 }

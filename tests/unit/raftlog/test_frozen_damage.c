@@ -1,6 +1,7 @@
 /* test_frozen_damage.c: a frozen queue whose records are damaged harms nothing else. It can be copied,
  * exported and deleted. The model covers frozen queues that are sound. */
 #include "proto/bytes.h"
+#include "raftlog/image/stream.h"
 #include "raftlog/machine/frozen/owner.h"
 #include "tests/unit/raftlog/frozen_rig.h"
 
@@ -120,6 +121,7 @@ static int transfer(struct rig *r)
 {
     char path[300];
     char why[300];
+    struct body_check check = {0};
     struct export *stream;
     uint64_t index;
     uint64_t term;
@@ -133,7 +135,8 @@ static int transfer(struct rig *r)
     assert_int_equal(export_run(stream, fd, NULL), HF_OK);
     machine_export_end(r->machine, stream);
     assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
-    rc = machine_import_check(fd, NULL, &index, &term, &digest);
+    rc = import_check(fd, NULL, &check, &index, &term, &digest);
+    body_check_done(&check);
     assert_int_equal(lseek(fd, 0, SEEK_SET), 0);
     (void)snprintf(path, sizeof path, "%s/copy", r->dir);
     assert_int_equal(machine_import(fd, path, &index, &term, why, sizeof why), rc);
@@ -234,6 +237,54 @@ static void a_deletion_frees_the_name_and_every_record(void **state)
     assert_int_equal(count_records(r, TREE_SHARED), 0);
 }
 
+/* Each of these has moved, so only its index entry tells whether it came before the purge. */
+static void send_dead_letters(struct rig *r)
+{
+    const struct slice text = slice_text("text");
+    const struct op_send_entry entries[] = {
+        {.body = text}, {.body = slice_text("")}, {.body = text, .group = text}};
+
+    for (size_t i = 0; i < sizeof entries / sizeof entries[0]; i++) {
+        send_one(r, "source", entries[i]);
+    }
+}
+
+static void reject_three_and_ack_one(struct rig *r)
+{
+    for (int i = 0; i < 3; i++) {
+        rig_settle(r, "source", SETTLE_REJECT, take_next(r, "source"), -1);
+    }
+    rig_settle(r, "q", SETTLE_ACK, take_next(r, "q"), -1);
+}
+
+static void check_export_after_purge(struct rig *r, bool arrive_later)
+{
+    rig_set(r, "q", "retain_acked", 3600000);
+    rig_create(r, "source");
+    rig_set_text(r, "source", "dead_letter", "q");
+    send_dead_letters(r);
+    if (!arrive_later) {
+        reject_three_and_ack_one(r);
+    }
+    MUST(r, QUEUE_PURGE, queue_purge, .queue = slice_text("q"));
+    if (arrive_later) {
+        reject_three_and_ack_one(r);
+    }
+    FREEZE(r, queue, "q");
+    assert_int_equal(count_records(r, TREE_MSG), 3);
+    assert_int_equal(export_queue(r).messages, arrive_later ? 3 : 0);
+}
+
+static void an_export_has_no_purged_dead_letter(void **state)
+{
+    check_export_after_purge(*state, false);
+}
+
+static void an_export_has_old_messages_that_arrived_after_a_purge(void **state)
+{
+    check_export_after_purge(*state, true);
+}
+
 #define CASE(name)                                                                     \
     cmocka_unit_test_setup_teardown(name, setup_damaged, rig_teardown_sound)
 
@@ -244,6 +295,11 @@ int main(void)
         CASE(the_other_queues_and_all_timers_go_on),
         CASE(an_export_skips_and_counts_a_damaged_message),
         CASE(a_deletion_frees_the_name_and_every_record),
+        cmocka_unit_test_setup_teardown(an_export_has_no_purged_dead_letter,
+                                        setup_frozen, rig_teardown_sound),
+        cmocka_unit_test_setup_teardown(
+            an_export_has_old_messages_that_arrived_after_a_purge, setup_frozen,
+            rig_teardown_sound),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

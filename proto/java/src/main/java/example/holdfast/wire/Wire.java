@@ -7494,8 +7494,8 @@ public final class Wire {
 
         String failure;
         /**
-         * If the node is halted: what failed, and where in the program. This field and the next three need the
-         * permission cluster.
+         * If the node is halted: what failed, and where in the program. Otherwise, how many of its messages have
+         * failed their checksums, if any. This field and the next three need the permission cluster.
          */
         public String failure() { return failure == null ? "" : failure; }
         public NodeStatusReply failure(String value) { failure = value; return this; }
