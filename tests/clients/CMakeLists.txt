@@ -74,3 +74,5 @@ add_cluster_test(relay_plain_peers "${other_host};${run_c};a_token_is_not_relaye
 add_cluster_test(relay_rules "${other_host};${run_c};a_relay_keeps_the_rules_of_both_nodes" slow)
 set_tests_properties(clients_c clients_c_relayed relay_all_clients relay_plain_peers relay_rules
                      PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/client_driver)
+
+add_subdirectory(promises)

@@ -1,0 +1,5 @@
+set(run ${CMAKE_CURRENT_SOURCE_DIR}/run)
+add_layer_test(unit promises_judge "python3;-B;${CMAKE_CURRENT_SOURCE_DIR}/test_judge.py")
+set(choices client=python limit=none history=keep_finished dedup=window on_dead=wait events=producer_restart,handover)
+add_cluster_test(promises "${run};${choices}")
+add_cluster_test(promises_fresh "${SEEDED};0;${run};--seed;SEED;--episodes;15" slow)

@@ -1,0 +1,193 @@
+"""What can happen to the application and its cluster. Each event ends with a healthy cluster and a running worker."""
+
+import contextlib
+import socket
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+from promises.application import GRACE_MS, Application, allow_time_for
+from promises.judge import WorkerLost
+from proxy import DROP, Link
+from support import PATIENCE
+from wire import Frame, read_frame
+
+EVENTS: dict[str, Callable[[Application], None]] = {}
+
+
+def event(function: Callable[[Application], None]) -> Callable[[Application], None]:
+    EVENTS[function.__name__] = function
+    return function
+
+
+def worker_links(app: Application) -> set[Link]:
+    """The connections on which a worker takes the first stage of the pipeline."""
+    return {
+        link
+        for link in list(app.cluster.network.links)
+        if any(r.op == "SUBSCRIBE" and r.fields["queue"] == "app-page" for r in list(link.requests.values()))
+    }
+
+
+@contextlib.contextmanager
+def interruption(app: Application) -> Iterator[None]:
+    """A brief interruption excuses no failure. If a busy machine has drawn it out, the worker was cut off."""
+    start = time.monotonic()
+    yield
+    app.cluster.call("STATS", limit=1)
+    if time.monotonic() - start > GRACE_MS / 1000:
+        app.note(WorkerLost())
+    app.cluster.heal()
+
+
+@contextlib.contextmanager
+def responses_in_flight(app: Application) -> Iterator[None]:
+    """The fault in this block strikes while responses are on their way to the worker, and those are lost."""
+    links, lost = worker_links(app), []
+
+    def lose(passing):
+        if passing.link in links and passing.frame.status is not None:
+            lost.append(passing)
+            return DROP
+        return None
+
+    with interruption(app):
+        app.cluster.network.add(lose)
+        app.send_later("page")
+        allow_time_for(lambda: any("messages" in passing.frame.fields for passing in lost), seconds=0.5)
+        yield
+        for link in links:
+            link.cut()
+
+
+@event
+def deploy(app: Application) -> None:
+    old = app.worker
+    app.start_worker()
+    old.process.terminate()
+    old.await_exit()
+
+
+@event
+def worker_crash(app: Application) -> None:
+    links = worker_links(app)
+    app.worker.kill()
+    allow_time_for(lambda: not links & worker_links(app))
+    app.note(WorkerLost())
+    app.start_worker()
+
+
+@event
+def producer_restart(app: Application) -> None:
+    """The producer dies in the middle of an import, and its successor begins that import again."""
+    job = app.new_import()
+    app.run_import(job, stop_after=app.rng.randrange(1, len(job.rows) + 1))
+    app.producer.kill()
+    app.start_producer()
+    app.run_import(job)
+
+
+@event
+def overlapping_imports(app: Application) -> None:
+    """Two imports have some rows in common, which therefore have the same dedup ids."""
+    first, second = app.new_import(), app.new_import()
+    second.rows += first.rows[:2]
+    app.run_import(first)
+    app.run_import(second)
+
+
+@event
+def handover(app: Application) -> None:
+    with interruption(app):
+        app.cluster.hand_over()
+
+
+@event
+def follower_crash(app: Application) -> None:
+    with interruption(app):
+        app.cluster.kill(app.rng.choice(app.cluster.followers()))
+
+
+@event
+def leader_crash(app: Application) -> None:
+    with responses_in_flight(app):
+        app.cluster.kill(app.cluster.leader())
+
+
+@event
+def connections_reset(app: Application) -> None:
+    with responses_in_flight(app):
+        app.cluster.network.cut_all()
+
+
+@event
+def deploy_in_a_failover(app: Application) -> None:
+    with responses_in_flight(app):
+        app.worker.process.terminate()
+        app.cluster.kill(app.cluster.leader())
+    app.worker.await_exit()
+    app.start_worker()
+
+
+@event
+def connection_forgotten(app: Application) -> None:
+    """A firewall forgets the worker's connection and tells neither side. A quiet time follows."""
+    links = worker_links(app)
+    for link in links:
+        link.cut = lambda: None
+    app.cluster.network.add(lambda passing: DROP if passing.link in links else None)
+    app.wait_for(lambda: worker_links(app) - links, "a new connection of the worker")
+    app.note(WorkerLost())
+    time.sleep(app.rng.uniform(0, 8))
+
+
+def publish_at_once(app: Application, subscribers: int, publishers: int, batch: int) -> None:
+    """Another application publishes from many connections, and later deletes its queues. Rejections are fine."""
+    cluster, topic = app.cluster, app.new_name("other")
+    queues = [f"{topic}-{number}" for number in range(subscribers)]
+    entries = [{"body": bytes(100), "keys": ["key"]}] * batch
+    request = Frame(2, "PUBLISH", {"topic": topic, "entries": entries}).encode()
+    leader, connected = cluster.leader(), threading.Barrier(publishers)
+
+    def attempt(op: str, **fields: object) -> None:
+        with contextlib.suppress(OSError):
+            cluster.ask(leader, op, **fields)
+
+    def subscribe(queue: str) -> None:
+        attempt("QUEUE_CREATE", queue=queue)
+        attempt("TOPIC_SUBSCRIBE", topic=topic, queue=queue)
+
+    def publish(_: int) -> None:
+        """All publishers are connected before the first one sends."""
+        with (
+            contextlib.suppress(OSError),
+            socket.create_connection(cluster.direct[leader], PATIENCE) as connection,
+            connection.makefile("rb") as responses,
+        ):
+            connection.sendall(Frame(1, "HELLO", {"version_low": 1, "version_high": 1}).encode())
+            read_frame(responses)
+            connected.wait(PATIENCE)
+            connection.sendall(request)
+            read_frame(responses)
+
+    def delete(queue: str) -> None:
+        app.wait_for(lambda: app.ask("QUEUE_DELETE", "QueueNotFound", queue=queue, force=True), "a deletion")
+
+    attempt("TOPIC_CREATE", topic=topic)
+    with ThreadPoolExecutor(publishers) as pool:
+        list(pool.map(subscribe, queues))
+        publishes = pool.map(publish, range(publishers))
+        app.use_other_queue()
+        list(publishes)
+        list(pool.map(delete, queues))
+
+
+@event
+def burst(app: Application) -> None:
+    publish_at_once(app, subscribers=16, publishers=8, batch=16)
+
+
+@event
+def burst_at_the_limits(app: Application) -> None:
+    publish_at_once(app, subscribers=1024, publishers=24, batch=64)

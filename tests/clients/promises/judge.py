@@ -1,0 +1,174 @@
+"""Judge a history of what an application saw against five promises.
+
+The judge is given neither the queues' settings nor the cluster's state, and has no exception for any rule of Holdfast.
+A history is a list of the records below, in the order in which they happened. A *name* is the application's own name
+for a piece of work, and an *id* is what Holdfast calls one message.
+"""
+
+import collections
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+
+@dataclass
+class Offered:
+    """A producer or handler is about to send this work."""
+
+    name: str
+
+
+@dataclass
+class Accepted:
+    """The send was confirmed."""
+
+    name: str
+    bundle: str = ""
+
+
+@dataclass
+class Withdrawn:
+    """The application has tried to cancel this work."""
+
+    name: str
+
+
+@dataclass
+class Handled:
+    queue: str
+    id: str
+    name: str
+    succeeded: bool
+
+
+@dataclass
+class Charged:
+    """A handler, the consumer of dead letters or an operator saw that a job has at least this many failures."""
+
+    id: str
+    name: str
+    failures: int
+
+
+@dataclass
+class WorkerLost:
+    """A worker has crashed, or was cut off until now. Any work that was offered earlier may have been with it."""
+
+
+@dataclass
+class Reported:
+    queue: str
+    id: str
+    name: str
+    state: str
+
+
+@dataclass
+class BundleReported:
+    """The state of a bundle that has no final job."""
+
+    bundle: str
+    state: str
+
+
+@dataclass
+class FinalJob:
+    bundle: str
+    id: str
+    succeeded: int
+    others: int
+
+
+@dataclass
+class Drained:
+    """The producers have stopped, and the workers have gone on for as long as they made progress."""
+
+    left: dict[str, int]
+
+
+@dataclass
+class Outage:
+    what: str
+
+
+def each(history: list, kind: type) -> Iterator:
+    """The records of one kind, with their positions."""
+    return ((at, record) for at, record in enumerate(history) if isinstance(record, kind))
+
+
+def parts_of(history: list, bundle: str) -> set[str]:
+    return {sent.name for _, sent in each(history, Accepted) if sent.bundle == bundle}
+
+
+def successes(history: list) -> set[str]:
+    return {run.name for _, run in each(history, Handled) if run.succeeded}
+
+
+def done_means_succeeded(history: list) -> Iterator[str]:
+    succeeded, failed = set(), set()
+    for at, record in enumerate(history):
+        match record:
+            case Handled(queue, id):
+                (succeeded if record.succeeded else failed).add((queue, id))
+            case Reported(queue, id, name, "done") if (queue, id) not in succeeded:
+                seen = "only failed" if (queue, id) in failed else "never ran it"
+                yield f"a job is done although its queue's handler {seen}: {name} in {queue}"
+            case BundleReported(bundle, "done") if missing := parts_of(history, bundle) - successes(history[:at]):
+                yield f"a bundle is done although parts did not succeed: {sorted(missing)}"
+
+
+def failures_have_a_cause(history: list) -> Iterator[str]:
+    lost_workers, lost_before_offer = 0, {}
+    failed, charged, started = collections.Counter(), {}, set()
+    for record in history:
+        match record:
+            case Offered(name):
+                lost_before_offer.setdefault(name, lost_workers)
+            case WorkerLost():
+                lost_workers += 1
+            case Handled(id=id, succeeded=False):
+                failed[id] += 1
+            case Charged(id, _, 0):
+                started.add(id)
+            case Charged(id, _, failures) if id not in charged or failures > charged[id].failures:
+                charged[id] = record
+    for id, record in charged.items():
+        causes = failed[id] + lost_workers - lost_before_offer[record.name]
+        if record.failures > causes:
+            what = f"a healthy {record.name.partition('-')[0]}" if id in started else "a job that no handler saw"
+            yield f"{what} was charged: {record.name} has {record.failures} failures, and {causes} have a cause"
+
+
+def final_jobs_can_tell(history: list) -> Iterator[str]:
+    first_ids = {}
+    for at, final in each(history, FinalJob):
+        parts = parts_of(history, final.bundle)
+        succeeded = len(parts & successes(history[:at]))
+        if final.succeeded + final.others != len(parts):
+            yield f"a final job counts other parts than were sent: {final} for {len(parts)} parts"
+        elif final.succeeded > succeeded:
+            yield f"a final job counts successes that did not happen: {final} after {succeeded}"
+        if first_ids.setdefault(final.bundle, final.id) != final.id:
+            yield f"a bundle has two final jobs: {final.bundle}"
+
+
+def backlogs_drain(history: list) -> Iterator[str]:
+    for at, drained in each(history, Drained):
+        accepted = {sent.name for _, sent in each(history[:at], Accepted)}
+        ended = {record.name for _, record in each(history, Handled | Withdrawn)}
+        ended |= {record.name for _, record in each(history, Charged) if record.failures}
+        if drained.left:
+            yield f"the workers cannot empty the backlog: {drained.left}"
+        elif accepted - ended:
+            yield f"accepted jobs have vanished: {sorted(accepted - ended)}"
+
+
+def others_keep_serving(history: list) -> Iterator[str]:
+    return (outage.what for _, outage in each(history, Outage))
+
+
+PROMISES = (done_means_succeeded, failures_have_a_cause, final_jobs_can_tell, backlogs_drain, others_keep_serving)
+
+
+def judge(history: list) -> list[tuple[int, str]]:
+    """The broken promises, from 1 to 5. Each text names the kind of breach before its colon."""
+    return [(number, text) for number, promise in enumerate(PROMISES, 1) for text in promise(history)]

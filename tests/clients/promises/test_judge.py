@@ -1,0 +1,55 @@
+#!/usr/bin/env python3
+"""The judge accepts sound histories, and names the right promise for each planted breach."""
+
+import unittest
+
+import judge as j
+
+SENT = [j.Offered("a"), j.Accepted("a", "import")]
+GOOD, BAD = j.Handled("q", "1", "a", True), j.Handled("q", "1", "a", False)
+DONE = j.Reported("q", "1", "a", "done")
+CHARGED = j.Charged("1", "a", 1)
+
+SOUND = {
+    "a success at the second try": [*SENT, BAD, CHARGED, GOOD, DONE, j.FinalJob("import", "9", 1, 0), j.Drained({})],
+    "a dead part": [*SENT, BAD, j.Reported("q", "1", "a", "dead"), j.FinalJob("import", "9", 0, 1)],
+    "a crash": [*SENT, j.WorkerLost(), CHARGED, j.Drained({})],
+    "a failure during a cut": [*SENT, CHARGED, j.WorkerLost()],
+    "a part that is sent twice": [*SENT, *SENT, GOOD, j.FinalJob("import", "9", 1, 0)],
+    "a final job that is delivered twice": [*SENT, GOOD, *[j.FinalJob("import", "9", 1, 0)] * 2],
+    "a bundle without a final job": [*SENT, GOOD, j.BundleReported("import", "done")],
+    "a cancel": [*SENT, j.Withdrawn("a"), j.Drained({})],
+}
+BROKEN = {
+    "done after a failure": (1, [*SENT, BAD, DONE]),
+    "done too early": (1, [*SENT, DONE, GOOD]),
+    "done in another queue": (1, [*SENT, GOOD, j.Reported("other", "1", "a", "done")]),
+    "a bundle of failures is done": (1, [*SENT, BAD, j.BundleReported("import", "done")]),
+    "a failure without a cause": (2, [*SENT, CHARGED]),
+    "two failures for one": (2, [*SENT, BAD, j.Charged("1", "a", 2), CHARGED]),
+    "a crash before the send": (2, [j.WorkerLost(), *SENT, CHARGED]),
+    "the failure of another job": (2, [*SENT, j.Handled("q", "2", "b", False), CHARGED]),
+    "a part counts twice": (3, [*SENT, *SENT, GOOD, GOOD, j.FinalJob("import", "9", 2, 0)]),
+    "a part is in no count": (3, [*SENT, j.FinalJob("import", "9", 0, 0)]),
+    "the final job is early": (3, [*SENT, j.FinalJob("import", "9", 1, 0), GOOD]),
+    "two final jobs": (3, [*SENT, GOOD, j.FinalJob("import", "8", 1, 0), j.FinalJob("import", "9", 1, 0)]),
+    "a backlog stays": (4, [*SENT, j.Drained({"q": 1})]),
+    "a job vanishes": (4, [*SENT, j.Charged("1", "a", 0), j.Drained({})]),
+    "a node exits": (5, [j.Outage("a node has exited: 1")]),
+}
+
+
+class Histories(unittest.TestCase):
+    def test_sound_histories_pass(self):
+        for name, history in SOUND.items():
+            with self.subTest(name):
+                self.assertEqual(j.judge(history), [])
+
+    def test_each_breach_is_found(self):
+        for name, (promise, history) in BROKEN.items():
+            with self.subTest(name):
+                self.assertEqual([number for number, _ in j.judge(history)], [promise])
+
+
+if __name__ == "__main__":
+    unittest.main()
