@@ -394,6 +394,9 @@
     X(OVERFILL, 675, "overfill", "bool") \
     X(SECURITY, 680, "security", "uint") \
     X(STREAM, 700, "stream", "bytes") \
-    X(AFTER_ATTEMPT, 701, "after_attempt", "bytes")
+    X(AFTER_ATTEMPT, 701, "after_attempt", "bytes") \
+    X(EXPENDABLE_BYTES, 930, "expendable_bytes", "uint") \
+    X(BACKLOG_BYTES, 931, "backlog_bytes", "uint") \
+    X(UNUSED_FOR, 932, "unused_for", "uint")
 
 #endif

@@ -337,6 +337,8 @@ HF_API int hf_policy_list(struct hf_client *client, const char *queue,
 HF_API uint64_t hf_policy_max_total_bytes(const struct hf_policies *policies, size_t which);
 HF_API uint64_t hf_policy_total_bytes(const struct hf_policies *policies, size_t which);
 HF_API uint64_t hf_policy_total_queues(const struct hf_policies *policies, size_t which);
+/* The part of hf_policy_total_bytes that gives way to new messages, such as finished jobs. */
+HF_API uint64_t hf_policy_expendable_bytes(const struct hf_policies *policies, size_t which);
 HF_API void hf_policies_free(struct hf_policies *policies);
 
 /* existed (may be NULL): it was there with equal attributes. HF_E_QUEUE_EXISTS.

@@ -520,6 +520,12 @@ struct op_queue_set {
     /* fail with VersionMismatch unless the queue has these labels (null = absent),
      * or already has `labels`; raw msgpack; 0..LIMIT_LABELS */
     struct slice if_labels;
+    /* only in the log: the leader records `unused_for`, which holds until the queue
+     * is used, and changes nothing else; 0..INT64_MAX */
+    uint64_t if_use;
+    /* only in the log: for how many ms leaders have found the queue unused;
+     * 0..INT64_MAX */
+    uint64_t unused_ms;
 };
 
 struct op_queue_show {
@@ -559,7 +565,7 @@ struct op_queue_purge {
     /* from the previous response; messages that arrived after the first step are
      * kept; 0..LIMIT_CURSOR bytes */
     struct slice cursor;
-    /* delete no messages, but the history of the jobs that have ended, or that ended
+    /* delete no messages, but the jobs and bundles that have ended, or that ended
      * `before` that time. Not together with `states` */
     bool history;
 };
@@ -2540,6 +2546,10 @@ struct op_policy_info {
     uint64_t total_bytes; /* with a budget: how much of it is used */
     /* with a budget: the queues and topics that count towards `limit` */
     uint32_t total_queues;
+    /* the part of `total_bytes` that gives way to new messages */
+    uint64_t expendable_bytes;
+    /* the part of `total_bytes` for messages that are not acked */
+    uint64_t backlog_bytes;
 };
 
 struct op_policy_list_reply {

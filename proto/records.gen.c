@@ -235,7 +235,7 @@ static const struct field op_queue_create_fields[] = {
      .meaning = "internal to the cluster; rejected in a request"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_queue_create, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static const struct field op_queue_set_fields[] = {
@@ -255,6 +255,14 @@ static const struct field op_queue_set_fields[] = {
      .offset = offsetof(struct op_queue_set, if_labels), .high = LIMIT_LABELS,
      .types = 1u << PACK_NIL | 1u << PACK_TEXT | 1u << PACK_BYTES,
      .meaning = "fail with VersionMismatch unless the queue has these labels (null = absent), or already has `labels`"},
+    {.number = FIELD_IF_VERSION, .kind = KIND_U64,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_queue_set, if_use), .high = INT64_MAX,
+     .meaning = "only in the log: the leader records `unused_for`, which holds until the queue is used, and changes nothing else"},
+    {.number = FIELD_UNUSED_FOR, .kind = KIND_U64,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_queue_set, unused_ms), .high = INT64_MAX,
+     .meaning = "only in the log: for how many ms leaders have found the queue unused"},
 };
 
 static const struct field op_queue_show_fields[] = {
@@ -312,7 +320,7 @@ static const struct field op_queue_purge_fields[] = {
      .meaning = "from the previous response; messages that arrived after the first step are kept"},
     {.number = FIELD_HISTORY, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_queue_purge, history), .high = 1,
-     .meaning = "delete no messages, but the history of the jobs that have ended, or that ended `before` that time. Not together with `states`"},
+     .meaning = "delete no messages, but the jobs and bundles that have ended, or that ended `before` that time. Not together with `states`"},
 };
 
 static const struct field op_pause_fields[] = {
@@ -487,10 +495,10 @@ static const struct field op_send_fields[] = {
      .meaning = "store the messages as parked, except those that are delayed or have a `dedup_id`"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_send, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
     {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_send, overfill), .high = 1,
-     .meaning = "for workers: [exceed](semantics.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
+     .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
 };
 
 static const struct field op_receive_fields[] = {
@@ -905,10 +913,10 @@ static const struct field op_publish_fields[] = {
      .meaning = "only in the log: the publisher, if the messages are to store it"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_publish, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
     {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_publish, overfill), .high = 1,
-     .meaning = "for workers: [exceed](semantics.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
+     .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
 };
 
 static const struct field op_subscribe_fields[] = {
@@ -1069,7 +1077,7 @@ static const struct field op_topic_create_fields[] = {
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_topic_create, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static const struct field op_topic_delete_fields[] = {
@@ -1143,7 +1151,7 @@ static const struct field op_topic_subscribe_fields[] = {
      .meaning = "for gateways: if the subscription is new, send `queue` copies of this queue's ready messages in the same step, whatever the filters: of the first 16,384, the newest 16 MiB. Copies that `queue` rejects are left out"},
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_topic_subscribe, reserve), .high = 1,
-     .meaning = "for workers: use the [reserve](semantics.md#the-reserve-for-workers) of a full cluster or budget"},
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
 static const struct field op_topic_unsubscribe_fields[] = {
@@ -3690,6 +3698,12 @@ static const struct field op_policy_info_fields[] = {
     {.number = FIELD_TOTAL_QUEUES, .kind = KIND_U32,
      .offset = offsetof(struct op_policy_info, total_queues), .high = UINT32_MAX,
      .meaning = "with a budget: the queues and topics that count towards `limit`"},
+    {.number = FIELD_EXPENDABLE_BYTES, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_policy_info, expendable_bytes),
+     .meaning = "the part of `total_bytes` that gives way to new messages"},
+    {.number = FIELD_BACKLOG_BYTES, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_policy_info, backlog_bytes),
+     .meaning = "the part of `total_bytes` for messages that are not acked"},
 };
 
 static const struct record op_policy_info_record = RECORD(op_policy_info, 0x0U);

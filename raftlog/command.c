@@ -75,9 +75,21 @@ bool command_needs_room(const struct op_request *request)
     }
 }
 
+bool command_tx_acks(const struct op_tx *op)
+{
+    for (uint32_t i = 0; i < op->count; i++) {
+        if (op->items[i].kind == TX_ACK) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool command_uses_reserve(const struct op_request *request)
 {
     switch (request->op) {
+    case OP_TX:
+        return command_tx_acks(&request->tx);
     case OP_SEND:
         return request->send.reserve;
     case OP_PUBLISH:

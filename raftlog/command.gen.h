@@ -62,6 +62,6 @@
     X(BUNDLE_CANCEL, bundle_cancel, 1, false)
 
 /* The highest level that any operation or field needs. */
-#define COMMAND_LEVEL_NEEDED 7u
+#define COMMAND_LEVEL_NEEDED 8u
 
 #endif

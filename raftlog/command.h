@@ -69,7 +69,8 @@ struct command {
  * request by machine_records, which adds what depends on the state. */
 uint32_t command_records(const struct op_request *request);
 bool command_needs_room(const struct op_request *request);
-/* Whether the request has `reserve` (machine/admission/reserve.h). */
+bool command_tx_acks(const struct op_tx *op);
+/* Whether the request has `reserve`, or is a transaction that acks (machine/admission/reserve.h). */
 bool command_uses_reserve(const struct op_request *request);
 /* Remove `reserve` and `overfill` from the request. Returns whether it can have them. */
 bool command_clear_reserve(struct op_request *request);

@@ -13,6 +13,8 @@ enum space_use {
     /* The copies of timers and prepared messages. They outlast sends, because nothing could be
      * consumed from a store that is full of timers. */
     SPACE_FOR_ROUTING,
+    /* What keeps a drain going when the reserve is used up: see room_serves_drain. */
+    SPACE_FOR_DRAIN,
     /* A failed message and a dead letter take more room than a waiting one. */
     SPACE_FOR_FAILURE,
     /* So does a delivered message. Without this, deliveries must keep pace with acks. */

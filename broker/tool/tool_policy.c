@@ -189,6 +189,10 @@ static void print_use(const struct hf_policies *policies, size_t which)
     printf("  uses %s of %s (%.0f%%); queues and topics: %" PRIu64 "\n", used_text,
            most_text, 100.0 * (double)used / (double)most,
            hf_policy_total_queues(policies, which));
+    if (hf_policy_expendable_bytes(policies, which) > 0) {
+        format_bytes(hf_policy_expendable_bytes(policies, which), used_text);
+        printf("  %s of that gives way to new messages\n", used_text);
+    }
 }
 
 static json_t *json_of(const struct hf_policies *policies, size_t which)
@@ -202,11 +206,12 @@ static json_t *json_of(const struct hf_policies *policies, size_t which)
     if (hf_policy_max_total_bytes(policies, which) > 0) {
         json_object_update_new(
             json,
-            json_pack("{s:I, s:I, s:I}", "max_total_bytes",
-                      (json_int_t)hf_policy_max_total_bytes(policies, which),
-                      "total_bytes", (json_int_t)hf_policy_total_bytes(policies, which),
-                      "total_queues",
-                      (json_int_t)hf_policy_total_queues(policies, which)));
+            json_pack(
+                "{s:I, s:I, s:I, s:I}", "max_total_bytes",
+                (json_int_t)hf_policy_max_total_bytes(policies, which), "total_bytes",
+                (json_int_t)hf_policy_total_bytes(policies, which), "expendable_bytes",
+                (json_int_t)hf_policy_expendable_bytes(policies, which), "total_queues",
+                (json_int_t)hf_policy_total_queues(policies, which)));
     }
     return json;
 }

@@ -91,6 +91,7 @@ nav:
           - docs/SECURITY.md
           - docs/operations/access.md
           - docs/operations/teams.md
+          - docs/operations/full.md
           - docs/operations/tls.md
   - Reference:
       - docs/semantics.md

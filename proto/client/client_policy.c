@@ -132,6 +132,11 @@ uint64_t hf_policy_total_bytes(const struct hf_policies *policies, size_t which)
     return info_of(policies, which).total_bytes;
 }
 
+uint64_t hf_policy_expendable_bytes(const struct hf_policies *policies, size_t which)
+{
+    return info_of(policies, which).expendable_bytes;
+}
+
 uint64_t hf_policy_total_queues(const struct hf_policies *policies, size_t which)
 {
     return info_of(policies, which).total_queues;

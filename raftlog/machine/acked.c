@@ -5,7 +5,6 @@
 #include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/counter.h"
-#include "raftlog/machine/history/history.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/once.h"
@@ -15,8 +14,6 @@
 
 /* Where a replay continues: acked i64, id u64. */
 #define CURSOR_BYTES 16u
-/* About what the records of a kept message take beside its body and attributes. */
-#define RECORDS_BYTES 200u
 
 struct slice acked_key(uint8_t key[ACKED_KEY_BYTES], uint32_t queue,
                        int64_t acked_ms, uint64_t id)
@@ -121,9 +118,8 @@ bool acked_holds(struct machine *m, const struct queue *q, uint64_t id)
     return acked_when(m, q, id, &acked_ms);
 }
 
-/* The oldest from this time and id on; the cursor is on it. */
-static bool oldest(struct machine *m, const struct queue *q, int64_t from_ms,
-                   uint64_t from_id, int64_t *acked_ms, uint64_t *id, struct slot *slot)
+bool acked_oldest(struct machine *m, const struct queue *q, int64_t from_ms,
+                  uint64_t from_id, int64_t *acked_ms, uint64_t *id, struct slot *slot)
 {
     uint8_t from[ACKED_KEY_BYTES];
     struct slice key;
@@ -164,7 +160,7 @@ bool acked_drop_oldest(struct machine *m, struct queue *q, int64_t before_ms)
     uint64_t id;
     struct slot slot;
 
-    if (!oldest(m, q, 0, 0, &acked_ms, &id, &slot) || acked_ms >= before_ms) {
+    if (!acked_oldest(m, q, 0, 0, &acked_ms, &id, &slot) || acked_ms >= before_ms) {
         return false;
     }
     (void)leave(m, q, id, &slot);
@@ -190,7 +186,7 @@ void acked_expect(struct machine *m, struct queue *q)
     uint64_t id;
     struct slot slot;
 
-    if (q->acked != 0 && oldest(m, q, 0, 0, &acked_ms, &id, &slot)) {
+    if (q->acked != 0 && acked_oldest(m, q, 0, 0, &acked_ms, &id, &slot)) {
         queue_expect(&m->queues, q, LANE_CHORE,
                      over_space(q) ? m->now_ms : end_of(q, acked_ms));
     }
@@ -207,39 +203,6 @@ uint32_t acked_remove_purged(struct machine *m, struct queue *q, struct slice va
     (void)leave(m, q, id, &slot);
     slot.flags &= (uint16_t)~SLOT_KEYED;
     return place_sweep_acked(m, q, id, &slot) / 16;
-}
-
-bool machine_find_expendable(struct machine *m, uint64_t bytes,
-                             struct machine_expendable *out)
-{
-    const struct queue *q = NULL;
-    int64_t acked_ms = 0;
-    uint64_t id = 0;
-    struct slot slot;
-
-    if (history_find_expendable(m, bytes, out)) {
-        return true;
-    }
-    for (uint32_t i = 0; i < m->queues.count; i++) {
-        const struct queue *other = m->queues.all[i];
-
-        if (other->acked > 0 && other->config.value[QUEUE_retain_acked_low_disk] != 0 &&
-            queue_is_in_service(other) &&
-            (q == NULL || other->acked_bytes > q->acked_bytes)) {
-            q = other;
-        }
-    }
-    if (q == NULL) {
-        return false;
-    }
-    *out = (struct machine_expendable){.queue = slice_of(q->name, q->name_len)};
-    for (uint32_t n = 0; !STEP_REACHED(EXPENDABLE_RECORDS, n) && out->bytes < bytes &&
-                         oldest(m, q, acked_ms, id + (n > 0), &acked_ms, &id, &slot);
-         n++) {
-        out->bytes += slot.bytes + RECORDS_BYTES;
-    }
-    out->before_ms = acked_ms + 1;
-    return out->bytes > 0;
 }
 
 /* ---- replay ---- */
@@ -408,7 +371,7 @@ void apply_replay(struct machine *m, const struct apply *a)
         struct slot slot;
         bool early;
 
-        if (!oldest(m, q, from_ms, from_id, &acked_ms, &id, &slot) || acked_ms >= to_ms) {
+        if (!acked_oldest(m, q, from_ms, from_id, &acked_ms, &id, &slot) || acked_ms >= to_ms) {
             a->reply->count.count = count;
             return;
         }

@@ -31,6 +31,9 @@ bool acked_has_record(struct machine *m, const struct queue *q, uint64_t id);
 bool acked_when(struct machine *m, const struct queue *q, uint64_t id, int64_t *acked_ms);
 /* The entry of a message for which acked_has_record is true, with the cursor on it. */
 bool acked_find(struct machine *m, const struct queue *q, uint64_t id, struct slot *slot);
+/* The oldest from this time and id on; the cursor is on it. */
+bool acked_oldest(struct machine *m, const struct queue *q, int64_t from_ms,
+                  uint64_t from_id, int64_t *acked_ms, uint64_t *id, struct slot *slot);
 /* Remove what is over its time or beyond the space. */
 void acked_sweep(struct machine *m, struct queue *q, uint32_t *budget);
 /* Keep the bound of LANE_CHORE below the next removal. */

@@ -168,6 +168,10 @@ static int check_set(struct machine *m, const struct op_queue_set *op,
     if (q == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
     }
+    if (op->if_use != 0) {
+        *config = q->config;
+        return HF_OK;
+    }
     /* The second test lets the retry of a change that was made succeed. */
     if (!labels_match(q->config.labels, op->if_labels) &&
         (op->labels.len == 0 || !labels_match(q->config.labels, op->labels))) {
@@ -256,12 +260,17 @@ void apply_queue_set(struct machine *m, const struct apply *a)
 {
     const struct op_queue_set *op = &a->request->queue_set;
     struct queue_config config;
-    struct queue *q;
+    struct queue *q = queue_find(&m->queues, op->queue);
 
+    if (q != NULL && op->if_use != 0) { /* See unused.h. */
+        q->unused_mark = op->if_use;
+        q->unused_ms = (int64_t)op->unused_ms;
+        queue_changed(&m->queues, q);
+        return;
+    }
     if (check_set(m, op, &config, &a->reply->error) != HF_OK) {
         return;
     }
-    q = queue_find(&m->queues, op->queue);
     if (queue_config_differs(&q->config, &config) == QUEUE_ATTRIBUTES &&
         slice_equal(q->config.labels, config.labels) &&
         unused_is_temporary(m, q) == (config.value[QUEUE_temporary] != 0)) {

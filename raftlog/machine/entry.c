@@ -11,6 +11,7 @@
 #include "proto/check.h"
 #include "proto/planted.h"
 #include "raftlog/level.h"
+#include "raftlog/machine/admission/expendable.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/bundle/final_job.h"
 #include "raftlog/machine/apply.h"
@@ -62,6 +63,7 @@ void machine_raise_level(struct machine *m, uint32_t level)
 {
     if (level > m->level) {
         cancel_attempt_on_level(m, level);
+        expendable_on_level(m, level);
         m->level = level;
         machine_choose_layout(m);
         age_touch_queues(m);
@@ -187,12 +189,18 @@ static bool apply_command(struct machine *m, const struct command *c,
     if (!match_ahead_step(m, request)) {
         return false;
     }
+    if (request->op == OP_TX) {
+        reserve_begin_tx(m, &request->tx);
+    }
     if (!apply_request(m, &a)) {
         store_fail(m->store, HF_E_VERSION_UNSUPPORTED);
     } else if (reply->error.status == HF_E_MEMORY_LOW) {
         /* Other nodes may have had enough memory, so this outcome could differ from theirs, and
          * the node must stop. */
         store_fail(m->store, HF_E_MEMORY_LOW);
+    }
+    if (m->reserve_tx.acks) {
+        reserve_end_tx(m);
     }
     match_ahead_forget(&m->match_ahead);
     return true;

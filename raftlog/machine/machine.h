@@ -213,20 +213,11 @@ struct machine_use {
     struct slice name; /* borrowed until the next apply */
     int64_t after_ms;
     uint64_t mark; /* changes with each use; 0 while something keeps the queue */
+    bool is_recorded;  /* Leaders log how long it has been unused. */
+    int64_t unused_ms; /* What they have logged, unless it was used since. */
 };
 /* False: the queue is gone, or is not to be deleted when unused. */
 bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *out);
-/* What may be removed when space is short: the history of jobs, and then acked messages
- * (retain_acked_low_disk). */
-struct machine_expendable {
-    struct slice queue; /* borrowed until the next apply */
-    bool is_history;
-    int64_t before_ms;  /* those that ended before this time, at most LIMIT_FIRE */
-    uint64_t bytes;     /* about what they take */
-};
-/* Choose about `bytes` of the oldest from the queue that has most. False: there are none. */
-bool machine_find_expendable(struct machine *m, uint64_t bytes,
-                             struct machine_expendable *out);
 /* Count a receive that found nothing. Memory only: such receives are not logged. */
 void machine_note_empty_receive(struct machine *m, uint32_t queue);
 /* Bytes that the table of queues takes, without labels. */

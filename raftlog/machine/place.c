@@ -132,6 +132,33 @@ static void note_moved(struct machine *m, const struct queue *q, uint64_t id,
     }
 }
 
+void place_index_leases(struct machine *m, struct queue *q)
+{
+    struct place place = {.state = MESSAGE_LEASED, .extended = true};
+    uint8_t bytes[SLOT_BYTES_MAX];
+    uint8_t key[DUE_KEY_BYTES];
+    struct slice value;
+    struct slot slot;
+    uint64_t id;
+
+    for (uint32_t i = 0; i < LEASES_INDEXED_AT_ONCE && q->indexed_lease_ms != INT64_MAX; i++) {
+        if (!due_first(m, q->number, LANE_LEASE, q->indexed_lease_ms, q->indexed_lease_id,
+                       &place.due_ms, &id, &value) ||
+            !place_slot(m, value, &slot)) {
+            q->indexed_lease_ms = INT64_MAX; /* All have it. */
+            q->indexed_lease_id = UINT64_MAX;
+            return;
+        }
+        q->indexed_lease_ms = place.due_ms;
+        q->indexed_lease_id = id + 1;
+        if ((slot.flags & SLOT_MOVED) == 0 && !place_is_purged(q, id, &slot)) {
+            note_moved(m, q, id, &slot, place);
+            store_put(m->store, TREE_DUE, due_key(key, q->number, LANE_LEASE, place.due_ms, id),
+                      slice_of(bytes, slot_encode(&slot, bytes)));
+        }
+    }
+}
+
 void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
                struct place place)
 {

@@ -70,6 +70,14 @@ static inline bool place_is_purged(const struct queue *q, uint64_t id,
     return place_came(id, slot) < q->floor_id;
 }
 
+/* A lease without a `moved` record is found by its id only among the first LOOKUP_LEASES
+ * (lookup.h). From this level on, a queue that nears so many gives every lease such a record. */
+#define LEVEL_INDEXED_LEASES   8u
+#define LEASES_INDEXED_AT_ONCE 5u
+/* Call this for each new lease of such a queue. It gives the record to a few of the older ones,
+ * so that all have it before the queue has too many. */
+void place_index_leases(struct machine *m, struct queue *q);
+
 /* Enter a place: entry, counters, bounds, `moved`. Changes only flags of the slot. */
 void place_put(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
                struct place place);

@@ -10,6 +10,7 @@
  * i64 time, u64 id. */
 #include "raftlog/machine/purge.h"
 
+#include "raftlog/machine/admission/expendable.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/acked.h"
 #include "proto/bytes.h"
@@ -20,8 +21,6 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
-
-#define CURSOR_BYTES 41u
 
 enum phase {
     PHASE_SCHEDULED,
@@ -209,20 +208,49 @@ static void purge_acked(struct purge *p)
     p->removed += before - p->q->acked;
 }
 
+static void purge_history(struct purge *p)
+{
+    const int part = p->m->level >= LEVEL_EXPENDABLE ? p->phase : PURGE_JOBS;
+
+    if (part != PURGE_BUNDLES) {
+        p->removed += history_forget(p->m, p->q, before_of(p), &p->left);
+    }
+    if (part != PURGE_JOBS) {
+        p->removed += expendable_expire_bundles(p->m, p->q, before_of(p),
+                                                &p->next.time_ms, &p->next.id, &p->left);
+    }
+}
+
 /* ---- steps ---- */
 
-static struct slice next_cursor(struct purge *p)
+static struct slice encode_cursor(const struct purge *p, uint8_t at[PURGE_CURSOR_BYTES])
 {
-    uint8_t at[CURSOR_BYTES];
-    struct slice cursor;
-
     at[0] = p->phase;
     bytes_put_u64(at + 1, p->floor_id);
     bytes_put_i64(at + 9, p->began_ms);
     bytes_put_u64(at + 17, p->next.priority);
     bytes_put_i64(at + 25, p->next.time_ms);
     bytes_put_u64(at + 33, p->next.id);
-    cursor = slice_of(arena_copy(&p->m->arena, at, sizeof at), sizeof at);
+    return slice_of(at, PURGE_CURSOR_BYTES);
+}
+
+struct slice purge_history_cursor(const struct machine *m, enum purge_history part,
+                                  int64_t due_ms, uint64_t bundle,
+                                  uint8_t at[PURGE_CURSOR_BYTES])
+{
+    const struct purge p = {.phase = (uint8_t)part,
+                            .began_ms = m->now_ms,
+                            .next = {.time_ms = due_ms, .id = bundle}};
+
+    return encode_cursor(&p, at);
+}
+
+static struct slice next_cursor(struct purge *p)
+{
+    uint8_t at[PURGE_CURSOR_BYTES];
+    struct slice cursor = encode_cursor(p, at);
+
+    cursor.data = arena_copy(&p->m->arena, at, sizeof at);
     if (cursor.data == NULL) {
         store_fail(p->m->store, HF_E_MEMORY_LOW);
     }
@@ -235,7 +263,7 @@ int purge_check(struct machine *m, const struct op_queue_purge *op,
     struct slice cursor = op->cursor;
 
     if (cursor.data == NULL ||
-        (!purge_is_whole(op) && cursor.len == CURSOR_BYTES && cursor.data[0] < PHASES &&
+        (!purge_is_whole(op) && cursor.len == PURGE_CURSOR_BYTES && cursor.data[0] < PHASES &&
          bytes_get_i64(cursor.data + 9) >= 0 && bytes_get_i64(cursor.data + 25) >= 0)) {
         return HF_OK;
     }
@@ -275,7 +303,7 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
 
     begin(&p, op->cursor);
     if (op->history) {
-        p.removed = history_forget(m, q, before_of(&p), &p.left);
+        purge_history(&p);
     }
     while (!op->history && p.phase < PHASES) {
         if ((p.states & 1u << states_of[p.phase]) != 0) {
@@ -303,7 +331,7 @@ void purge_ranges(struct machine *m, const struct queue *q, const struct op_queu
     uint8_t key[READY_KEY_BYTES];
 
     if (purge_is_whole(op) || op->history ||
-        (op->cursor.data != NULL && op->cursor.len != CURSOR_BYTES)) {
+        (op->cursor.data != NULL && op->cursor.len != PURGE_CURSOR_BYTES)) {
         return;
     }
     for (begin(&p, op->cursor); p.phase < PHASES; p.phase++, p.next = (struct next){0}) {

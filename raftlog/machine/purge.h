@@ -27,4 +27,14 @@ struct place_ranges;
 void purge_ranges(struct machine *m, const struct queue *q, const struct op_queue_purge *op,
                   struct place_ranges *out);
 
+#define PURGE_CURSOR_BYTES 41u
+
+/* What a purge with `history` takes. Its cursor holds this in place of a phase. */
+enum purge_history { PURGE_JOBS_AND_BUNDLES, PURGE_BUNDLES, PURGE_JOBS };
+
+/* A cursor with which the leader purges only one part, and bundles from this chore on. */
+struct slice purge_history_cursor(const struct machine *m, enum purge_history part,
+                                  int64_t due_ms, uint64_t bundle,
+                                  uint8_t at[PURGE_CURSOR_BYTES]);
+
 #endif

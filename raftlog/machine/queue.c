@@ -137,9 +137,19 @@ static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX]
     bytes_put_u64(at + 368, q->unswept_bytes);
     bytes_put_u64(at + 376, q->bundles);
     bytes_put_u64(at + 384, q->bundle_bytes);
+    if (q->finished_job_bytes != 0 || q->ended_bundle_bytes != 0 || q->unused_mark != 0 ||
+        q->indexed_lease_id != 0) {
+        bytes_put_u64(at + 392, q->finished_job_bytes);
+        bytes_put_u64(at + 400, q->ended_bundle_bytes);
+        bytes_put_i64(at + 408, q->unused_ms);
+        bytes_put_u64(at + 416, q->unused_mark);
+        bytes_put_i64(at + 424, q->indexed_lease_ms);
+        bytes_put_u64(at + 432, q->indexed_lease_id);
+        return QUEUE_HOT_BYTES_MAX;
+    }
     if (q->history.next != 0 || q->history.notes != 0 || q->side_bytes != 0 ||
         q->record_bytes != 0 || q->unswept_bytes != 0 || q->bundle_bytes != 0) {
-        return QUEUE_HOT_BYTES_MAX;
+        return QUEUE_HOT_CHARGE_BYTES;
     }
     return q->retrying != 0 ? QUEUE_HOT_RETRY_BYTES : len;
 }
@@ -149,7 +159,7 @@ static void tail_decode(struct queue *q, struct slice hot)
     if (hot.len >= QUEUE_HOT_RETRY_BYTES) {
         q->retrying = bytes_get_u64(hot.data + 312);
     }
-    if (hot.len >= QUEUE_HOT_BYTES_MAX) {
+    if (hot.len >= QUEUE_HOT_CHARGE_BYTES) {
         q->history.first = bytes_get_u64(hot.data + 320);
         q->history.next = bytes_get_u64(hot.data + 328);
         q->history.notes = bytes_get_u64(hot.data + 336);
@@ -159,6 +169,14 @@ static void tail_decode(struct queue *q, struct slice hot)
         q->unswept_bytes = bytes_get_u64(hot.data + 368);
         q->bundles = bytes_get_u64(hot.data + 376);
         q->bundle_bytes = bytes_get_u64(hot.data + 384);
+    }
+    if (hot.len >= QUEUE_HOT_BYTES_MAX) {
+        q->finished_job_bytes = bytes_get_u64(hot.data + 392);
+        q->ended_bundle_bytes = bytes_get_u64(hot.data + 400);
+        q->unused_ms = bytes_get_i64(hot.data + 408);
+        q->unused_mark = bytes_get_u64(hot.data + 416);
+        q->indexed_lease_ms = bytes_get_i64(hot.data + 424);
+        q->indexed_lease_id = bytes_get_u64(hot.data + 432);
     }
 }
 

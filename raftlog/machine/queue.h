@@ -6,7 +6,8 @@
  * once per commit.
  *
  * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4), or 320 while
- * messages wait for a retry (level 5), or 392 while a later member is not 0 (level 7):
+ * messages wait for a retry (level 5), or 392 (level 7) or 440 (level 8) while a later member is
+ * not 0:
  *     0  u64 ready   8 leased   16 scheduled   24 parked   32 acked   40 bytes
  *    48  u64 sent   56 received   64 acked_total   72 failed   80 dead_lettered
  *    88  u64 expired   96 purged
@@ -27,6 +28,9 @@
  *   320  u64 first and 328 next number of its history   336  u64 notes   344  u64 bytes of both
  *   352  u64 side bytes   360  u64 record bytes   368  u64 unswept bytes (charge.h)
  *   376  u64 bundles that have not ended   384  u64 the charge of all its bundles
+ *   392  u64 the charge of finished jobs   400  u64 of ended bundles (expendable.h)
+ *   408  i64 how long it has been unused   416  u64 its mark in that time (unused.h)
+ *   424  i64 deadline   432  u64 id: the cursor of place_index_leases
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -73,12 +77,14 @@ enum lane {
 #define QUEUE_HOT_BYTES      256u
 #define QUEUE_HOT_RATE_BYTES 312u
 #define QUEUE_HOT_RETRY_BYTES 320u
-#define QUEUE_HOT_BYTES_MAX  392u
+#define QUEUE_HOT_CHARGE_BYTES 392u
+#define QUEUE_HOT_BYTES_MAX  440u
 
 static inline bool queue_is_hot_length(size_t len)
 {
     return len == QUEUE_HOT_BYTES || len == QUEUE_HOT_RATE_BYTES ||
-           len == QUEUE_HOT_RETRY_BYTES || len == QUEUE_HOT_BYTES_MAX;
+           len == QUEUE_HOT_RETRY_BYTES || len == QUEUE_HOT_CHARGE_BYTES ||
+           len == QUEUE_HOT_BYTES_MAX;
 }
 
 /* lease/rate.h and lease/group_rate.h */
@@ -108,6 +114,8 @@ struct queue_front {
 /* What a queue or topic takes of a budget and of the cluster's tables: see charge.h. */
 struct charge {
     uint64_t bytes;
+    uint64_t expendable_bytes; /* The part of `bytes` that gives way: expendable.h. */
+    uint64_t backlog_bytes;    /* The part for messages that are not acked. */
     uint64_t unswept_bytes; /* Purged or deleted, but still stored. */
     uint32_t queues;
     uint32_t topics;
@@ -161,6 +169,8 @@ struct queue {
     struct queue_history_counts history;
     uint64_t bundles;      /* Those that have not ended: bundle/bundle.h. */
     uint64_t bundle_bytes; /* The charge of all; 0 exactly if it has no record of one. */
+    int64_t indexed_lease_ms; /* place_index_leases goes on at this deadline and id. */
+    uint64_t indexed_lease_id;
     int64_t earliest_ms[LANES]; /* by lane; INT64_MAX = none. LANE_CHORE: retention */
     uint64_t salt;
     struct queue_config config;
@@ -169,6 +179,9 @@ struct queue {
     uint8_t pause_reason[LIMIT_REASON];
     uint64_t record_bytes;  /* The charge for its dedup ids and the buckets of its groups. */
     uint64_t unswept_bytes; /* The charge for what was purged since its last sweep ended. */
+    uint64_t finished_job_bytes, ended_bundle_bytes; /* admission/expendable.h */
+    int64_t unused_ms; /* It counts only while the queue has this mark: unused.h. */
+    uint64_t unused_mark;
 
     /* Memory only. */
     uint64_t definition_bytes; /* The charge for its rules and subscriptions. */

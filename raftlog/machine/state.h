@@ -34,6 +34,7 @@
 #include "raftlog/rules/where_cache.h"
 #include "raftlog/machine/frozen/activity.h"
 #include "raftlog/machine/admission/budget.h"
+#include "raftlog/machine/admission/reserve.h"
 #include "raftlog/machine/cost/cost.h"
 #include "raftlog/machine/frozen/frozen.h"
 #include "raftlog/machine/gone.h"
@@ -70,6 +71,7 @@ struct machine {
     struct match_ahead match_ahead;
     struct complete_bundle complete[BUNDLES_NOTED]; /* It is empty between commands. */
     uint32_t complete_count;
+    struct reserve_tx reserve_tx;
     struct lookup_revokes *revokes; /* of the running transaction, or NULL */
     struct arena arena; /* of the command being applied, or the request being checked */
     struct arena

@@ -4,7 +4,10 @@
  * A receive that finds nothing is not logged, so only the leader can tell that a queue is
  * unused. It logs a QUEUE_DELETE with the mark that it saw. A use that got into the log
  * before that command has changed the mark, and the queue stays. The mark is made of
- * counters that exist anyway: no send, receive or ack does anything for it. */
+ * counters that exist anyway: no send, receive or ack does anything for it.
+ *
+ * So that a long period survives leader changes, the leader logs now and then how much of it has
+ * passed, as a QUEUE_SET with the mark. The next leader goes on from there if the mark is the same. */
 #ifndef HF_RAFTLOG_UNUSED_H
 #define HF_RAFTLOG_UNUSED_H
 

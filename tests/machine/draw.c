@@ -665,6 +665,9 @@ static void draw_any(struct episode *e, struct op_request *q, struct model_confi
         } else if (e->model.level >= 5 && one_in(e, 4)) {
             /* No queue has this label: it is absent, or the command fails. */
             q->queue_set.if_labels = slice_text(one_in(e, 2) ? "\x81\xa1x\xc0" : "\x81\xa1x\xa1y");
+        } else if (e->model.level >= 8 && one_in(e, 8)) {
+            q->queue_set.if_use = MODEL_OLD_MARK;
+            q->queue_set.unused_ms = below(e, 100000);
         }
     } else if (dice < 955) {
         draw_purge(e, q);

@@ -88,15 +88,16 @@ static bool do_one(struct episode *e, struct op_request q,
 }
 
 /* What an item of a transaction is by itself; the status it ends with. */
-static bool do_item(struct episode *e, const struct op_tx_item *item, int *status)
+static bool do_item(struct episode *e, const struct op_tx_item *item, bool overfill,
+                    int *status)
 {
     struct op_request q = {.op = OP_NOOP};
     struct op_reply *reply;
 
     if (item->kind == TX_SEND) {
         q.op = OP_SEND;
-        q.send =
-            (struct op_send){.queue = item->queue, .entries = item->send, .count = 1};
+        q.send = (struct op_send){
+            .queue = item->queue, .entries = item->send, .count = 1, .overfill = overfill};
     } else if (item->kind == TX_CANCEL) {
         q.op = OP_MODIFY;
         q.modify = (struct op_modify){.queue = item->queue,
@@ -139,16 +140,26 @@ static bool do_refused(struct episode *e, const struct op_tx *tx,
     q.tx.epoch = 0;
     q.tx.sequence = 0;
     q.tx.count = item;
-    if (item > 0 && !do_one(e, q, NULL, &reply)) {
-        return false;
+    if (model_tx_overfills(&e->model, tx) && !model_tx_overfills(&e->model, &q.tx)) {
+        /* A later ack let the sends overfill, so without it they must ask for that. */
+        for (uint32_t i = 0; i < item && status == HF_OK; i++) {
+            if (!do_item(e, &tx->items[i], true, &status)) {
+                return false;
+            }
+        }
+    } else if (item > 0) {
+        if (!do_one(e, q, NULL, &reply)) {
+            return false;
+        }
+        status = reply->error.status;
     }
-    if (item > 0 && reply->error.status != HF_OK) {
+    if (status != HF_OK) {
         (void)snprintf(e->model.why, sizeof e->model.why,
                        "refused for item %u, and what stands before it with status %d",
-                       item, reply->error.status);
+                       item, status);
         return episode_fail(e, "TX");
     }
-    if (!do_item(e, &tx->items[item], &status)) {
+    if (!do_item(e, &tx->items[item], false, &status)) {
         return false;
     }
     if (status != wanted) {

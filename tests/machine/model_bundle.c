@@ -76,7 +76,20 @@ static void end(struct model *m, struct model_bundle *b, enum bundle_state state
         c->keep_finished > c->retain_acked ? c->keep_finished : c->retain_acked;
 
     b->state = state;
+    b->ended_ms = m->now_ms;
     b->deadline_ms = m->now_ms + (kept_ms > DAY_MS ? kept_ms : DAY_MS);
+}
+
+void model_bundle_purge(struct model *m, int queue, int64_t before_ms)
+{
+    for (int i = queue; m->level >= 8 && queue < 2 && i < MODEL_BUNDLES; i += 2) {
+        struct model_bundle *b = &m->bundles[i];
+
+        if (is_there(m, i) && b->state >= BUNDLE_FINISHED && b->ended_ms < before_ms &&
+            b->deadline_ms > m->now_ms) {
+            b->deadline_ms = m->now_ms;
+        }
+    }
 }
 
 /* ---- drawing ---- */

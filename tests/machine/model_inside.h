@@ -156,7 +156,11 @@ bool model_user(struct model *m, const struct op_request *q,
 int model_when(const struct model *m, int queue, const struct op_send_entry *e,
                int64_t *due_ms);
 /* Whether the current request may exceed the limits of this queue. */
+/* Whether it acks from a full queue. Its queues must exist. */
+bool model_tx_overfills(struct model *m, const struct op_tx *op);
 bool model_may_overfill(const struct model *m, int queue);
+/* Ended bundles belong to the history that a purge removes. */
+void model_bundle_purge(struct model *m, int queue, int64_t before_ms);
 /* What one entry should give; HF_OK with when it is due. */
 int model_send_verdict(const struct model *m, int queue, const struct op_send_entry *e,
                        int64_t *due_ms);

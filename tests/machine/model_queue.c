@@ -230,6 +230,9 @@ bool model_queue_set(struct model *m, const struct op_queue_set *op,
     if (i < 0) {
         return model_same_status(m, reply->error.status, HF_E_QUEUE_NOT_FOUND);
     }
+    if (op->if_use != 0) { /* Only a later leader reads what this records. */
+        return model_same_status(m, reply->error.status, HF_OK);
+    }
     if (op->if_labels.len > 0 && op->if_labels.data[op->if_labels.len - 1] == 'y') {
         return model_same_status(m, reply->error.status, HF_E_VERSION_MISMATCH);
     }
@@ -290,6 +293,7 @@ bool model_queue_purge(struct model *m, const struct op_queue_purge *op,
     }
     if (op->history) {
         model_job_purge(m, i, op);
+        model_bundle_purge(m, i, op->before.set ? op->before.value : INT64_MAX);
         return model_same_status(m, reply->error.status, HF_OK);
     }
     if (op->states != 0 || op->before.set) {

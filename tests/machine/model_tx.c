@@ -117,6 +117,21 @@ static bool check_repeat(struct model *m, const struct op_tx *op,
     return true;
 }
 
+/* The model accepts a rejection of such a transaction too, so test_budget has the
+ * exception for other teams. */
+bool model_tx_overfills(struct model *m, const struct op_tx *op)
+{
+    for (uint32_t i = 0; m->level >= 8 && i < op->count; i++) {
+        const int queue = model_queue_of(m, op->items[i].queue);
+
+        if (op->items[i].kind == TX_ACK &&
+            model_is_full(m, queue, (uint64_t)m->queues[queue].config.max_bytes / 2)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool model_tx(struct model *m, const struct op_tx *op, const struct op_reply *reply)
 {
     const struct op_tx_reply *got = &reply->tx;
@@ -151,6 +166,7 @@ bool model_tx(struct model *m, const struct op_tx *op, const struct op_reply *re
     if (got->count != op->count) {
         return model_differ(m, "%u results for %u items", got->count, op->count);
     }
+    m->overfills = model_tx_overfills(m, op);
     for (uint32_t i = 0; i < op->count; i++) {
         const struct op_tx_item *it = &op->items[i];
 
@@ -160,6 +176,7 @@ bool model_tx(struct model *m, const struct op_tx *op, const struct op_reply *re
             return false;
         }
     }
+    m->overfills = false;
     if (s != NULL) {
         known = model_keep_number(s, op->sequence, got->count);
     }

@@ -204,6 +204,22 @@ static int add_pace(struct dispatch *d, struct survey *v)
     return rc;
 }
 
+static void add_room(struct dispatch *d, struct survey *v, struct slice viewer)
+{
+    struct explain_room *room = &v->found.room;
+    struct raftlog_status status;
+
+    if (raftlog_lacks_space(d->log, SPACE_FOR_SEND)) {
+        raftlog_status(d->log, &status);
+        room->cluster_why = status.disk_why;
+    }
+    room_report(v->machine, v->e->queue, room->cluster_why != NULL, &room->report);
+    if (room->report.largest.len > 0 &&
+        !may(v->machine, viewer, RIGHT_RECEIVE, room->report.largest)) {
+        room->report.largest = (struct slice){0};
+    }
+}
+
 static void fill_reply(const struct explanation *e, const struct survey *v,
                        struct op_explain_reply *out)
 {
@@ -274,6 +290,7 @@ void explain_answer(struct dispatch *d, const struct dispatch_session *s,
     if (reply->error.status == HF_OK) {
         reply->error.status = add_pace(d, &v);
     }
+    add_room(d, &v, viewer);
     fill_reply(&e, &v, &reply->explain);
     reply->explain.explanation = explain_words(op, &e, &v.found, v.now_ms, &d->arena);
     if (reply->explain.explanation.data == NULL) {

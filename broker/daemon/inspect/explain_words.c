@@ -307,6 +307,8 @@ static void say_ready(struct words *w)
             ". The consumers are busy, and the queue's budget has little or no room "
             "left. Jobs that send messages or store results may be waiting for room");
         say_command(w, ": see ", "policy list", (struct message_id){0});
+    } else if (c->room.cluster_why != NULL) {
+        say(w, ". The consumers are busy, and their jobs may be waiting for room.");
     } else {
         say(w, ". The consumers are busy; add more if this takes too long.");
     }
@@ -708,6 +710,7 @@ struct slice explain_words(const struct op_explain *op, const struct explanation
     }
     say_all(&w);
     say_pace(&w);
+    explain_room_say(w.out, &consumers->room);
     failed = ferror(w.out) != 0;
     if (fclose(w.out) == 0 && !failed) {
         copy = arena_copy(arena, text, len);

@@ -3,6 +3,7 @@
 #ifndef HF_BROKER_DAEMON_INSPECT_EXPLAIN_WORDS_H
 #define HF_BROKER_DAEMON_INSPECT_EXPLAIN_WORDS_H
 
+#include "broker/daemon/inspect/explain_room.h"
 #include "broker/daemon/inspect/run_pace.h"
 #include "raftlog/machine/history/explain.h"
 
@@ -22,6 +23,7 @@ struct explain_consumers {
     /* Both are set only if the consumers' speed is what the message waits for. */
     struct run_pace pace;
     int64_t backlog_ms;
+    struct explain_room room; /* What is full, and may hold up the consumers' sends. */
 };
 
 /* One line of UTF-8 in the arena, without control characters. Absent: out of memory. */

@@ -138,8 +138,13 @@ struct leader {
     struct {
         /* The earliest time of the next check, by this node's monotonic clock. */
         int64_t look_ms;
-        int64_t logged_ms;
-        int64_t history_logged_ms;
+        /* When a warning was last logged, by a hash of the queue and the kind of data. */
+        int64_t logged_ms[1024];
+        /* The next budget to check and when, and until when each has nothing that is old enough. */
+        uint32_t budget;
+        int64_t budget_look_ms;
+        int64_t budget_idle_ms[LIMIT_POLICIES];
+        bool purging_budget;
         /* How much must still be removed after the purge that is in flight. */
         uint64_t left_bytes;
         bool purging;

@@ -3,6 +3,7 @@
 
 #include "broker/base/consumer_group.h"
 #include "proto/pack.h"
+#include "raftlog/machine/admission/room.h"
 #include "raftlog/rules/labels.h"
 
 #include <string.h>
@@ -152,13 +153,19 @@ bool broadcast_needs_reader(const struct auth *a, struct machine *m, struct slic
            machine_level(m) >= 2;
 }
 
-int broadcast_add_reader(const struct auth *a, struct op_queue_create *op,
+int broadcast_add_reader(struct auth *a, struct machine *m, struct op_queue_create *op,
                          struct arena *arena, struct op_error *error)
 {
+    const bool is_guest =
+        (auth_rights(a, m, topic_of(op->queue), false) & RIGHT_MANAGE) == 0;
     struct op_buffer label = {0};
     int rc = HF_E_MEMORY_LOW;
 
-    pack_map(&label, 1);
+    pack_map(&label, is_guest ? 2 : 1);
+    if (is_guest) {
+        pack_text(&label, slice_text(ROOM_GUEST_LABEL));
+        pack_text(&label, slice_text("yes"));
+    }
     pack_text(&label, slice_text(READER_LABEL));
     pack_text(&label, slice_text(a->user));
     if (!label.failed) {

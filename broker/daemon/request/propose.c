@@ -2,6 +2,7 @@
 #include "broker/daemon/request/dispatch_inside.h"
 #include "broker/daemon/request/access.h"
 #include "proto/planted.h"
+#include "raftlog/machine/admission/room.h"
 
 #include <stdlib.h>
 
@@ -186,9 +187,13 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
     if (routes) {
         return raftlog_lacks_space(d->log, SPACE_FOR_ROUTING);
     }
-    return command_needs_room(request) &&
-           raftlog_lacks_space(d->log, command_uses_reserve(request) ? SPACE_FOR_WORKER
-                                                                     : SPACE_FOR_SEND);
+    if (!command_needs_room(request) || !raftlog_lacks_space(d->log, SPACE_FOR_SEND) ||
+        (command_uses_reserve(request) &&
+         !raftlog_lacks_space(d->log, SPACE_FOR_WORKER))) {
+        return false;
+    }
+    return raftlog_lacks_space(d->log, SPACE_FOR_DRAIN) ||
+           !room_serves_drain(raftlog_machine(d->log), request);
 }
 
 void propose_request(struct dispatch *d, struct dispatch_session *s,

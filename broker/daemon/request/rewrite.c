@@ -4,6 +4,7 @@
 #include "broker/base/zoneinfo.h"
 #include "broker/daemon/request/access.h"
 #include "broker/daemon/request/broadcast.h"
+#include "raftlog/machine/admission/room.h"
 
 int dispatch_encode(struct dispatch *d, const struct op_request *request,
                     struct slice *fields)
@@ -59,6 +60,23 @@ static int add_zone(struct dispatch *d, struct op_recur_set *rule,
     return rc;
 }
 
+static bool may_receive(void *auth, struct machine *m, struct slice queue)
+{
+    return (auth_rights(auth, m, queue, false) & RIGHT_RECEIVE) != 0;
+}
+
+/* Only a queue's consumers may overfill it. A publisher cannot know the subscribers, so it is not
+ * denied, but gets their ordinary limits. Returns whether the request has changed. */
+static bool limit_overfill(struct machine *m, struct auth *auth, struct op_publish *op)
+{
+    if (!op->overfill || !auth->known || auth->root ||
+        room_may_overfill_topic(m, op->topic, may_receive, auth)) {
+        return false;
+    }
+    op->overfill = false;
+    return true;
+}
+
 /* Add what only the leader knows about the caller and the state. True: the request changed. */
 static bool add_context(struct dispatch *d, struct dispatch_session *s,
                         struct op_request *request)
@@ -97,7 +115,8 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
                     machine_topic_is_restricted(m, request->publish.topic)
                 ? gate_publisher(d, s)
                 : (struct slice){0};
-        return request->publish.user.data != NULL;
+        return limit_overfill(m, &s->auth, &request->publish) ||
+               request->publish.user.data != NULL;
     case OP_TOPIC_PREPARE:
         request->topic_prepare.user = gate_publisher(d, s);
         return request->topic_prepare.user.data != NULL;
@@ -154,8 +173,8 @@ int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
     if (request->op == OP_QUEUE_CREATE &&
         broadcast_needs_reader(&s->auth, raftlog_machine(d->log),
                                request->queue_create.queue)) {
-        int rc =
-            broadcast_add_reader(&s->auth, &request->queue_create, &d->arena, error);
+        int rc = broadcast_add_reader(&s->auth, raftlog_machine(d->log),
+                                      &request->queue_create, &d->arena, error);
 
         (void)add_context(d, s, request);
         return rc == HF_OK ? encode_again(d, request, fields) : rc;

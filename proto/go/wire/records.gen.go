@@ -609,7 +609,7 @@ type QueuePurgeRequest struct {
 	Before time.Time
 	// Cursor: from the previous response; messages that arrived after the first step are kept.
 	Cursor []byte
-	// History: delete no messages, but the history of the jobs that have ended, or that ended before that time. Not
+	// History: delete no messages, but the jobs and bundles that have ended, or that ended before that time. Not
 	// together with states.
 	History bool
 }
@@ -9723,6 +9723,10 @@ type PolicyInfo struct {
 	TotalBytes uint64
 	// TotalQueues: with a budget: the queues and topics that count towards limit.
 	TotalQueues uint32
+	// ExpendableBytes: the part of total_bytes that gives way to new messages.
+	ExpendableBytes uint64
+	// BacklogBytes: the part of total_bytes for messages that are not acked.
+	BacklogBytes uint64
 }
 
 func (r *PolicyInfo) encode(e *encoder) {
@@ -9759,6 +9763,14 @@ func (r *PolicyInfo) encode(e *encoder) {
 		e.field(&m, 255)
 		e.uint(uint64(r.TotalQueues))
 	}
+	if r.ExpendableBytes != 0 {
+		e.field(&m, 930)
+		e.uint(r.ExpendableBytes)
+	}
+	if r.BacklogBytes != 0 {
+		e.field(&m, 931)
+		e.uint(r.BacklogBytes)
+	}
 	e.endRecord(m)
 }
 
@@ -9781,6 +9793,10 @@ func (r *PolicyInfo) decode(d *decoder) {
 			r.TotalBytes = d.uint()
 		case 255:
 			r.TotalQueues = uint32(d.uint())
+		case 930:
+			r.ExpendableBytes = d.uint()
+		case 931:
+			r.BacklogBytes = d.uint()
 		default:
 			d.skip()
 		}

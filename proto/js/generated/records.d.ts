@@ -184,8 +184,8 @@ export interface QueuePurgeInput {
   /** from the previous response; messages that arrived after the first step are kept */
   cursor?: Uint8Array;
   /**
-   * delete no messages, but the history of the jobs that have ended, or that ended `before` that time. Not
-   * together with `states`
+   * delete no messages, but the jobs and bundles that have ended, or that ended `before` that time. Not together
+   * with `states`
    */
   history?: boolean;
 }
@@ -2422,6 +2422,10 @@ export interface PolicyInfo {
   totalBytes: number;
   /** with a budget: the queues and topics that count towards `limit` */
   totalQueues: number;
+  /** the part of `total_bytes` that gives way to new messages */
+  expendableBytes: number;
+  /** the part of `total_bytes` for messages that are not acked */
+  backlogBytes: number;
 }
 
 export interface PolicyListReply {

@@ -1547,6 +1547,8 @@ const policyInfoRecord = {
   maxTotalBytes: { number: 253, type: "uint" },
   totalBytes: { number: 254, type: "uint" },
   totalQueues: { number: 255, type: "uint" },
+  expendableBytes: { number: 930, type: "uint" },
+  backlogBytes: { number: 931, type: "uint" },
 };
 
 /** @type {Table} */

@@ -509,6 +509,9 @@ class Field:
     SECURITY: Final = 680
     STREAM: Final = 700
     AFTER_ATTEMPT: Final = 701
+    EXPENDABLE_BYTES: Final = 930
+    BACKLOG_BYTES: Final = 931
+    UNUSED_FOR: Final = 932
 
 
 class Limit:

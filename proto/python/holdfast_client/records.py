@@ -2314,6 +2314,10 @@ class PolicyInfo:
     """with a budget: how much of it is used"""
     total_queues: int
     """with a budget: the queues and topics that count towards `limit`"""
+    expendable_bytes: int
+    """the part of `total_bytes` that gives way to new messages"""
+    backlog_bytes: int
+    """the part of `total_bytes` for messages that are not acked"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2326,6 +2330,8 @@ class PolicyInfo:
             max_total_bytes=fields.get(253, 0),
             total_bytes=fields.get(254, 0),
             total_queues=fields.get(255, 0),
+            expendable_bytes=fields.get(930, 0),
+            backlog_bytes=fields.get(931, 0),
         )
 
 

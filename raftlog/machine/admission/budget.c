@@ -5,14 +5,19 @@
 #include "proto/error_text.h"
 #include "proto/slice_ops.h"
 #include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/admission/expendable.h"
+#include "raftlog/machine/admission/room.h"
 #include "raftlog/machine/push/target.h"
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/rules/refuse.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* A budget is overdrawn when it is exceeded by this part of itself. */
 #define OVERDRAFT_DIVISOR 8U
+/* Expendable data that waits for its purge may exceed a budget by its size, or by this much. */
+#define UNPURGED_BYTES (64U << 20)
 
 struct budget {
     uint64_t max_bytes;
@@ -20,6 +25,8 @@ struct budget {
     bool override;
     struct charge use;
     uint64_t reserved_bytes;
+    /* Only during a transaction that acks: firm_bytes at its start, and what its later acks free. */
+    uint64_t before_tx_bytes, credit_bytes;
     struct slice pattern; /* It points into `pattern_bytes`. */
     struct slice stem;
     uint8_t pattern_bytes[LIMIT_PATTERN];
@@ -31,11 +38,6 @@ static bool covers(const struct budget *b, struct slice name)
 {
     return b != NULL && slice_starts_with(name, b->stem) &&
            pattern_run(&b->automaton, name);
-}
-
-static bool has_bit(const struct queue *q, uint32_t place)
-{
-    return ((q->budgets[place / 64] >> (place % 64)) & 1U) != 0;
 }
 
 static void set_bit(struct queue *q, uint32_t place, bool value)
@@ -70,6 +72,8 @@ static void replace_charge(struct charge *sum, struct charge before,
                            struct charge after)
 {
     sum->bytes += after.bytes - before.bytes;
+    sum->expendable_bytes += after.expendable_bytes - before.expendable_bytes;
+    sum->backlog_bytes += after.backlog_bytes - before.backlog_bytes;
     sum->unswept_bytes += after.unswept_bytes - before.unswept_bytes;
     sum->queues += after.queues - before.queues;
     sum->topics += after.topics - before.topics;
@@ -262,15 +266,60 @@ void budget_table_done(struct budget_table *t)
 
 /* ---- asking ---- */
 
-static bool has_room(const struct machine *m, const struct budget *b, uint64_t bytes)
+/* The use that does not give way. */
+static uint64_t firm_bytes(const struct machine *m, const struct budget *b)
 {
-    uint64_t most = b->max_bytes;
+    return b->use.bytes - (m->level >= LEVEL_EXPENDABLE ? b->use.expendable_bytes : 0);
+}
 
-    if (m->activity.request != NULL && command_uses_reserve(m->activity.request)) {
-        most += b->max_bytes / OVERDRAFT_DIVISOR;
+/* A team must not outrun the removal of what no longer counts. */
+static bool awaits_removal(const struct machine *m, const struct budget *b)
+{
+    const uint64_t yielding = b->use.bytes - firm_bytes(m, b);
+
+    return b->use.unswept_bytes > b->max_bytes ||
+           yielding > b->max_bytes + MAX(b->max_bytes, UNPURGED_BYTES);
+}
+
+/* `to` is the queue that gets a new message, or else NULL. reserve.h explains the steps. */
+static bool has_room(const struct machine *m, const struct budget *b,
+                     const struct queue *to, uint64_t bytes)
+{
+    const uint64_t reserve = b->max_bytes / OVERDRAFT_DIVISOR;
+    const uint64_t use = firm_bytes(m, b) + b->reserved_bytes;
+
+    if (awaits_removal(m, b)) {
+        return false;
     }
-    return b->use.bytes + b->reserved_bytes + bytes <= most &&
-           b->use.unswept_bytes <= b->max_bytes;
+    if (use + bytes <= b->max_bytes) {
+        return true;
+    }
+    if (!reserve_is_claimed(m)) {
+        return false;
+    }
+    if (use + bytes <=
+        MAX(b->max_bytes + reserve, b->before_tx_bytes) + b->credit_bytes) {
+        return true;
+    }
+    return to != NULL && reserve_feeds_short_queue(m, to, reserve) &&
+           (m->reserve_tx.acks ? b->before_tx_bytes : use) <=
+               b->max_bytes + 2 * reserve;
+}
+
+static const char *advice_for(const struct machine *m, const struct budget *b)
+{
+    if (awaits_removal(m, b)) {
+        return "wait until the purged messages are removed";
+    }
+    if (m->level < LEVEL_EXPENDABLE) {
+        return "consume or delete messages, purge the history of jobs, or ask an "
+               "administrator to raise max_total_bytes";
+    }
+    return b->use.backlog_bytes >= firm_bytes(m, b) / 2
+               ? "consume or delete messages, or ask an administrator to raise "
+                 "max_total_bytes"
+               : "see what uses it with 'holdfast explain', or ask an administrator to "
+                 "raise max_total_bytes";
 }
 
 static int refuse_bytes(struct machine *m, const struct budget *b, int status,
@@ -278,15 +327,11 @@ static int refuse_bytes(struct machine *m, const struct budget *b, int status,
 {
     const bool sweeps = b->use.unswept_bytes > b->max_bytes;
 
-    return refuse(
-        &m->arena, error, status, "max_total_bytes",
-        "the budget of %.*s is used up (%llu of %llu bytes): %s", (int)b->pattern.len,
-        (const char *)b->pattern.data,
-        (unsigned long long)(sweeps ? b->use.unswept_bytes : b->use.bytes),
-        (unsigned long long)b->max_bytes,
-        sweeps ? "wait until the purged messages are removed"
-               : "consume or delete messages, purge the history of jobs, or ask an "
-                 "administrator to raise max_total_bytes");
+    return refuse(&m->arena, error, status, "max_total_bytes",
+                  "the budget of %.*s is used up (%llu of %llu bytes): %s",
+                  (int)b->pattern.len, (const char *)b->pattern.data,
+                  (unsigned long long)(sweeps ? b->use.unswept_bytes : b->use.bytes),
+                  (unsigned long long)b->max_bytes, advice_for(m, b));
 }
 
 static int check_shares(struct machine *m, const struct budget *b, struct charge more,
@@ -330,7 +375,7 @@ static int check_definition(struct machine *m, const struct budget *b,
                       (int)b->pattern.len, (const char *)b->pattern.data,
                       b->max_queues);
     }
-    if (more.bytes > 0 && !has_room(m, b, more.bytes)) {
+    if (more.bytes > 0 && !has_room(m, b, NULL, more.bytes)) {
         return refuse_bytes(m, b, HF_E_INVALID_ARGUMENT, error);
     }
     return check_shares(m, b, more, error);
@@ -361,7 +406,8 @@ static const struct budget *find_full(struct machine *m, const struct queue *fro
     }
     budget_book(m);
     for (uint32_t place = 0; (b = next_of(m, to, &place)) != NULL;) {
-        if ((from == NULL || !has_bit(from, place - 1)) && !has_room(m, b, bytes)) {
+        if ((from == NULL || !budget_has_queue(from, place - 1)) &&
+            !has_room(m, b, from == NULL ? to : NULL, bytes)) {
             break;
         }
     }
@@ -391,6 +437,27 @@ void budget_reserve(struct machine *m, const struct queue *q, uint64_t bytes)
     }
 }
 
+void budget_mark_tx(struct machine *m, bool begins)
+{
+    for (uint32_t place = 0; place < m->budgets.end; place++) {
+        struct budget *b = m->budgets.items[place];
+
+        if (b != NULL) {
+            b->before_tx_bytes = begins ? firm_bytes(m, b) : 0;
+            b->credit_bytes = 0;
+        }
+    }
+}
+
+void budget_credit(struct machine *m, const struct queue *q, uint64_t bytes)
+{
+    struct budget *b;
+
+    for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
+        b->credit_bytes += bytes;
+    }
+}
+
 void budget_release(struct machine *m, const struct queue *q)
 {
     struct budget *b;
@@ -400,30 +467,74 @@ void budget_release(struct machine *m, const struct queue *q)
     }
 }
 
-/* Whether a budget of the queue is used beyond the mark an eighth above or below its limit. */
-static bool is_used_beyond(struct machine *m, const struct queue *q, bool is_above)
+bool budget_describe_fullest(struct machine *m, const struct queue *q, uint32_t *found,
+                             struct op_policy_info *policy)
+{
+    const struct budget *fullest = NULL;
+    const struct budget *b;
+
+    budget_book(m);
+    for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
+        if (firm_bytes(m, b) > b->max_bytes - b->max_bytes / OVERDRAFT_DIVISOR &&
+            (fullest == NULL || b->max_bytes + firm_bytes(m, fullest) <
+                                    fullest->max_bytes + firm_bytes(m, b))) {
+            fullest = b;
+            *found = place - 1;
+        }
+    }
+    if (fullest != NULL && policy != NULL) {
+        *policy = (struct op_policy_info){.pattern = fullest->pattern,
+                                          .override = fullest->override,
+                                          .max_total_bytes = fullest->max_bytes};
+        budget_describe(m, policy);
+    }
+    return fullest != NULL;
+}
+
+bool budget_is_nearly_used(struct machine *m, const struct queue *q)
+{
+    uint32_t place;
+
+    return budget_describe_fullest(m, q, &place, NULL);
+}
+
+bool budget_is_overdrawn_with(struct machine *m, const struct queue *q,
+                              struct slice name)
 {
     const struct budget *b;
 
     budget_book(m);
     for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
-        const uint64_t part = b->max_bytes / OVERDRAFT_DIVISOR;
-
-        if (b->use.bytes > (is_above ? b->max_bytes + part : b->max_bytes - part)) {
+        if (firm_bytes(m, b) > b->max_bytes + b->max_bytes / OVERDRAFT_DIVISOR &&
+            (name.data == NULL || covers(b, name))) {
             return true;
         }
     }
     return false;
 }
 
-bool budget_is_nearly_used(struct machine *m, const struct queue *q)
-{
-    return is_used_beyond(m, q, false);
-}
-
 bool budget_is_overdrawn(struct machine *m, const struct queue *q)
 {
-    return is_used_beyond(m, q, true);
+    return budget_is_overdrawn_with(m, q, (struct slice){0});
+}
+
+bool room_find_shortage(struct machine *m, uint32_t place, struct shortage *out)
+{
+    for (; m->level >= LEVEL_EXPENDABLE && place < m->budgets.end; place++) {
+        const struct budget *b = m->budgets.items[place];
+
+        if (b != NULL && b->use.bytes > b->max_bytes && b->use.expendable_bytes > 0) {
+            const uint64_t spared = b->max_bytes / OVERDRAFT_DIVISOR;
+
+            *out = (struct shortage){.pattern = b->pattern,
+                                     .budget = place,
+                                     .bytes = b->use.bytes - b->max_bytes,
+                                     .spared_bytes = spared,
+                                     .is_urgent = b->use.expendable_bytes > spared};
+            return true;
+        }
+    }
+    return false;
 }
 
 void budget_shorten_error(struct machine *m, const struct queue *q, struct slot *slot)
@@ -454,6 +565,8 @@ void budget_describe(const struct machine *m, struct op_policy_info *policy)
         const struct charge *use = &m->budgets.items[place]->use;
 
         policy->total_bytes = use->bytes;
+        policy->expendable_bytes = use->bytes - firm_bytes(m, m->budgets.items[place]);
+        policy->backlog_bytes = use->backlog_bytes;
         policy->total_queues = use->queues + use->topics;
     }
 }

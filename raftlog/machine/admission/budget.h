@@ -12,7 +12,8 @@
  * Whatever adds data asks first. A message gets QueueFull, for which all clients already wait and
  * retry, and a definition gets InvalidArgument, as at other limits. Whatever consumes or deletes
  * never asks. It can still add a little, such as the error of a failed attempt, so such texts are
- * shortened once a budget is clearly exceeded.
+ * shortened once a budget is clearly exceeded. Data that can give way (expendable.h) is part of the
+ * sums, but none of these questions counts it.
  *
  * A purge or deletion frees the budget at once, although its records are swept later. Those are
  * summed apart, and nothing is added while they alone exceed the budget.
@@ -66,6 +67,9 @@ int budget_check_message(struct machine *m, struct queue *q, uint64_t bytes,
  * it stores the first. */
 void budget_reserve(struct machine *m, const struct queue *q, uint64_t bytes);
 void budget_release(struct machine *m, const struct queue *q);
+/* A transaction that acks begins or ends (reserve.h). In between, its sends may use the credit. */
+void budget_mark_tx(struct machine *m, bool begins);
+void budget_credit(struct machine *m, const struct queue *q, uint64_t bytes);
 /* May a charge of these bytes enter `to`? If it moves there, budgets that also cover `from` are not
  * asked. Otherwise `from` is NULL. */
 bool budget_admits(struct machine *m, const struct queue *from, const struct queue *to,
@@ -73,13 +77,24 @@ bool budget_admits(struct machine *m, const struct queue *from, const struct que
 
 /* Whether less than an eighth of a budget of the queue is left. */
 bool budget_is_nearly_used(struct machine *m, const struct queue *q);
+/* The same, with the place of the one that has least room, and its figures unless `policy` is NULL. */
+bool budget_describe_fullest(struct machine *m, const struct queue *q, uint32_t *found,
+                             struct op_policy_info *policy);
 /* Whether a budget of the queue is exceeded by more than an eighth. Then commands that cannot be
  * rejected should store as little as they can. */
 bool budget_is_overdrawn(struct machine *m, const struct queue *q);
+/* The same among the budgets that also cover this name, unless it is absent. */
+bool budget_is_overdrawn_with(struct machine *m, const struct queue *q,
+                              struct slice name);
 /* Shorten the slot's error to BUDGET_ERROR_BYTES if a budget of the queue is overdrawn. */
 void budget_shorten_error(struct machine *m, const struct queue *q, struct slot *slot);
 /* Whether a budget covers both names. */
 bool budget_covers_both(const struct machine *m, struct slice a, struct slice b);
+
+static inline bool budget_has_queue(const struct queue *q, uint32_t place)
+{
+    return ((q->budgets[place / 64] >> (place % 64)) & 1U) != 0;
+}
 
 /* One team or user may take a further place in a shared table while it has fewer than are free.
  * So it gets half of what the others leave, and a newcomer always finds a place. */

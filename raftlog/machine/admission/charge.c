@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "proto/pack.h"
+#include "raftlog/machine/admission/expendable.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/routing/topic.h"
@@ -20,6 +21,20 @@ uint64_t queue_purgeable_bytes(const struct queue *q)
            q->acked_bytes + q->side_bytes;
 }
 
+uint64_t queue_retained_bytes(const struct queue *q)
+{
+    if (q->acked == 0) {
+        return 0;
+    }
+    return q->acked * CHARGE_MESSAGE_BYTES + q->acked_bytes + q->side_bytes -
+           q->side_bytes / (queue_messages(q) + q->acked) * queue_messages(q);
+}
+
+uint64_t queue_backlog_bytes(const struct queue *q)
+{
+    return queue_purgeable_bytes(q) - queue_retained_bytes(q);
+}
+
 uint64_t queue_charged_bytes(const struct queue *q)
 {
     return CHARGE_QUEUE_BYTES + q->config.labels.len + queue_purgeable_bytes(q) +
@@ -34,6 +49,8 @@ struct charge charge_of_queue(const struct queue *q)
                                    q->unswept_bytes + queue_charged_bytes(q)};
     }
     return (struct charge){.bytes = queue_charged_bytes(q),
+                           .expendable_bytes = expendable_bytes(q),
+                           .backlog_bytes = queue_backlog_bytes(q),
                            .unswept_bytes = q->unswept_bytes,
                            .queues = 1,
                            .rules = q->rules,

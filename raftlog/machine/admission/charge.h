@@ -33,6 +33,9 @@
 
 /* The part of queue_charged_bytes that a purge of the whole queue removes. */
 uint64_t queue_purgeable_bytes(const struct queue *q);
+/* Its parts for acked messages and for the others. They share `side_bytes` by their number. */
+uint64_t queue_retained_bytes(const struct queue *q);
+uint64_t queue_backlog_bytes(const struct queue *q);
 /* Everything that is stored for a queue, or for a topic's timers or prepared messages. */
 uint64_t queue_charged_bytes(const struct queue *q);
 

@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "proto/planted.h"
 #include "raftlog/machine/admission/budget.h"
+#include "raftlog/machine/admission/expendable.h"
 #include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/cost/steps.h"
@@ -57,12 +58,13 @@ static bool exceeds_retained_bytes(const struct queue *q)
 static int64_t forget_at(struct machine *m, const struct queue *q, int64_t ended_ms)
 {
     const int64_t keep_ms = history_keep_ms(m, q);
+    const bool minds_budget = m->level < LEVEL_EXPENDABLE;
 
-    if (budget_is_overdrawn(m, q)) {
+    if (minds_budget && budget_is_overdrawn(m, q)) {
         return ended_ms;
     }
     if (keep_ms > HISTORY_SHORT_MS &&
-        (exceeds_retained_bytes(q) || budget_is_nearly_used(m, q))) {
+        (exceeds_retained_bytes(q) || (minds_budget && budget_is_nearly_used(m, q)))) {
         return ended_ms + HISTORY_SHORT_MS;
     }
     return ended_ms + keep_ms;
@@ -71,6 +73,7 @@ static int64_t forget_at(struct machine *m, const struct queue *q, int64_t ended
 static void put_job(struct machine *m, struct queue *q, const struct history_job *job)
 {
     const uint64_t number = q->history.next++;
+    const uint64_t bytes = history_charge(job);
     uint8_t key[HISTORY_KEY_BYTES];
     uint8_t *value = store_put_space(m->store, TREE_HISTORY,
                                      history_key(key, q->number, HISTORY_JOB, number),
@@ -81,7 +84,8 @@ static void put_job(struct machine *m, struct queue *q, const struct history_job
     }
     history_job_encode(job, value);
     put_indexes(m, q, job, number);
-    q->history.bytes += history_charge(job);
+    q->history.bytes += bytes;
+    expendable_add(m, &q->finished_job_bytes, bytes);
     queue_changed(&m->queues, q);
     queue_expect(&m->queues, q, LANE_CHORE, forget_at(m, q, m->now_ms));
 }
@@ -245,6 +249,8 @@ static uint32_t forget_oldest(struct machine *m, struct queue *q,
     store_expect(m->store, q->history.bytes >= bytes);
     q->history.bytes -= bytes;
     q->history.first++;
+    expendable_subtract(&q->finished_job_bytes,
+                        history_count(q) > 0 ? bytes : UINT64_MAX);
     queue_changed(&m->queues, q);
     return 1 + count / KEYS_PER_UNIT + result_cost;
 }
@@ -290,33 +296,4 @@ void history_expect(struct machine *m, struct queue *q)
     if (find_oldest(m, q, &job)) {
         queue_expect(&m->queues, q, LANE_CHORE, forget_at(m, q, job.ended_ms));
     }
-}
-
-bool history_find_expendable(struct machine *m, uint64_t bytes,
-                             struct machine_expendable *out)
-{
-    const struct queue *q = NULL;
-    struct history_job job;
-
-    for (uint32_t i = 0; i < m->queues.count; i++) {
-        const struct queue *other = m->queues.all[i];
-
-        if (history_count(other) > 0 && queue_is_in_service(other) &&
-            (q == NULL || other->history.bytes > q->history.bytes)) {
-            q = other;
-        }
-    }
-    if (q == NULL) {
-        return false;
-    }
-    *out = (struct machine_expendable){.queue = slice_of(q->name, q->name_len),
-                                       .is_history = true};
-    for (uint64_t n = 0; n < history_count(q) && out->bytes < bytes &&
-                         !STEP_REACHED(EXPENDABLE_RECORDS, n) &&
-                         history_get(m, q, q->history.first + n, &job);
-         n++) {
-        out->bytes += history_charge(&job);
-        out->before_ms = job.ended_ms + 1;
-    }
-    return out->bytes > 0;
 }

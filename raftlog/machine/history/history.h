@@ -6,9 +6,8 @@
  * and the times at which its jobs ended never fall.
  *
  * Recording a job never fails and never removes anything, so that an ack has a fixed cost. The
- * chore of the queue forgets the oldest records when their time has passed. It forgets them after
- * HISTORY_SHORT_MS while the team's budget is nearly used, so that they do not block its sends, and
- * at once while the budget is overdrawn. When the disk is nearly full, the leader purges them.
+ * chore of the queue forgets the oldest records when their time has passed. When room is short, the
+ * leader purges them earlier (expendable.h). Below LEVEL_EXPENDABLE, the chore does that for budgets.
  *
  * I32: the records of a queue have the numbers from history.first to history.next - 1. Each is
  *      found by its keys, and the latest of a message by its id. `history.notes` and
@@ -19,7 +18,7 @@
 #include "raftlog/machine/history/record.h"
 
 /* When space gets short, finished jobs are still kept this long, so that a waiting caller gets its
- * result. Only an overdrawn budget or a nearly full disk removes them sooner. */
+ * result. They go sooner only if they take much room themselves. */
 #define HISTORY_SHORT_MS 60000
 
 /* How long the queue keeps a job that has ended; 0 = it keeps no history. */
@@ -69,8 +68,5 @@ uint64_t history_forget(struct machine *m, struct queue *q, int64_t before_ms,
 void history_sweep(struct machine *m, struct queue *q, uint32_t *budget);
 /* Keep the bound of LANE_CHORE below the next removal. */
 void history_expect(struct machine *m, struct queue *q);
-/* Choose about `bytes` of the oldest jobs of the queue that has most. False: there are none. */
-bool history_find_expendable(struct machine *m, uint64_t bytes,
-                             struct machine_expendable *out);
 
 #endif

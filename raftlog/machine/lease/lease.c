@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/error_text.h"
 #include "proto/planted.h"
+#include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/lease/consumer.h"
@@ -123,6 +124,14 @@ int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot
     q->received++;
     q->redelivered += slot->deliveries > 1;
     charge_rates(m, q, id, slot);
+    if (q->leased >= STEP(LOOKUP_LEASES) - STEP(LOOKUP_LEASES) / 4 &&
+        m->level >= LEVEL_INDEXED_LEASES) {
+        place.extended = true; /* This gives it a `moved` record. */
+        place_index_leases(m, q);
+    } else {
+        q->indexed_lease_ms = 0;
+        q->indexed_lease_id = 0;
+    }
     place_put(m, q, id, slot, place);
     return place.due_ms;
 }

@@ -293,11 +293,13 @@ const struct queue *publish_frozen_subscriber(const struct audience *audience)
 
 struct queue *publish_overdrawn_subscriber(struct machine *m, const struct audience *audience)
 {
+    const struct slice team = m->level >= LEVEL_OWN_TIMERS ? audience->topic : (struct slice){0};
+
     for (uint32_t i = 0; i < audience->count; i++) {
         struct queue *q = audience->subs[i].queue;
 
         if (q->has_budget && !audience->subs[i].skippable && queue_messages(q) > 0 &&
-            budget_is_overdrawn(m, q)) {
+            budget_is_overdrawn_with(m, q, team)) {
             return q;
         }
     }

@@ -38,7 +38,11 @@ void publish_backlog(struct machine *m, const struct queue *from, struct queue *
 /* A subscriber that is frozen, or NULL. */
 const struct queue *publish_frozen_subscriber(const struct audience *audience);
 /* A subscriber whose budget is overdrawn (budget.h), or NULL. An empty queue does not count: its
- * consumers could not make room, and the held messages themselves may fill the budget. */
+ * consumers could not make room, and the held messages themselves may fill the budget.
+ *
+ * From this level on, only the topic's own budgets count, so that no team stops the timers of
+ * another. The excess is bounded, because the topic accepts no more for a full subscriber. */
+#define LEVEL_OWN_TIMERS 8u
 struct queue *publish_overdrawn_subscriber(struct machine *m,
                                            const struct audience *audience);
 

@@ -203,6 +203,22 @@ int topic_subscriptions(struct machine *m, struct slice name, struct arena *aren
     return HF_OK;
 }
 
+const struct queue *topic_next_subscriber(struct machine *m, struct slice name,
+                                          const struct queue *after)
+{
+    const uint32_t number = after != NULL ? after->number + 1 : 0;
+    uint8_t from[TOPIC_SUB_KEY_MAX];
+    struct slice key;
+    struct slice value;
+
+    if (!queue_name_valid(name) ||
+        !store_seek(m->store, TREE_TOPICSUB, topic_sub_key(from, name, number), &key, &value) ||
+        !is_sub_of(key, name)) {
+        return NULL;
+    }
+    return queue_find_number(&m->queues, bytes_get_u32(key.data + name.len + 1));
+}
+
 uint32_t topic_sum_subscriptions(struct machine *m, struct slice name,
                                  uint32_t (*each)(const struct topic_subscription *sub))
 {

@@ -67,6 +67,10 @@ int topic_refuse(struct machine *m, struct slice name, struct op_error *error);
 int topic_subscriptions(struct machine *m, struct slice name, struct arena *arena,
                         struct topic_subscription *out, uint32_t *count);
 
+/* The subscriber after this one, or the first for NULL. Returns NULL at the end. */
+const struct queue *topic_next_subscriber(struct machine *m, struct slice name,
+                                          const struct queue *after);
+
 /* The sum of `each` over them. It gets only their filters, which are not compiled. */
 uint32_t topic_sum_subscriptions(struct machine *m, struct slice name,
                                  uint32_t (*each)(const struct topic_subscription *sub));

@@ -4,6 +4,7 @@
 
 #include "proto/check.h"
 #include "proto/field.h"
+#include "raftlog/machine/admission/room.h"
 #include "raftlog/machine/history/explain.h"
 #include "raftlog/machine/undo/removable.h"
 #include "raftlog/store/store.h"
@@ -151,7 +152,7 @@ static void read_as_leader(struct run *run)
     struct machine *machine = e->rig.machine;
     const struct slice queue = draw_queue(run);
     struct op_request removal = {.op = OP_QUEUE_DELETE, .queue_delete.queue = queue};
-    struct machine_expendable expendable;
+    struct expendable expendable;
     struct machine_monitored monitored;
     struct machine_deletion deletion;
     struct machine_outlook outlook;
@@ -161,7 +162,8 @@ static void read_as_leader(struct run *run)
         printf("      the leader's reads\n");
         (void)fflush(stdout);
     }
-    (void)machine_find_expendable(machine, UINT32_MAX, &expendable);
+    (void)room_find_expendable(machine, &(struct shortage){.bytes = UINT32_MAX},
+                               INT64_MAX / 2, &expendable);
     (void)machine_deletes_soon(machine, e->rig.now_ms, &deletion);
     (void)machine_redrive_origins(machine, queue, (struct slice){0}, allow_any, NULL);
     CHECK(machine_monitored(machine, e->rig.now_ms, &e->rig.arena, &monitored));

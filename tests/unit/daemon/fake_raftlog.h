@@ -9,6 +9,7 @@
 #define HF_TESTS_FAKE_RAFTLOG_H
 
 #include "proto/check.h"
+#include "raftlog/machine/admission/room.h"
 #include "raftlog/machine/history/explain.h"
 #include "raftlog/machine/frozen/frozen.h"
 #include "raftlog/raftlog.h"
@@ -461,7 +462,8 @@ bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *ou
     const struct fake_queue *q = &fake.queues[queue - 1];
 
     (void)m;
-    *out = (struct machine_use){slice_text(q->name), q->unused_after_ms, q->use_mark};
+    *out = (struct machine_use){
+        .name = slice_text(q->name), .after_ms = q->unused_after_ms, .mark = q->use_mark};
     return !q->deleted && q->unused_after_ms != 0;
 }
 
@@ -669,13 +671,53 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
     return true;
 }
 
-bool machine_find_expendable(struct machine *m, uint64_t bytes,
-                             struct machine_expendable *out)
+bool room_find_expendable(struct machine *m, const struct shortage *shortage, int64_t now_ms,
+                          struct expendable *out)
 {
     (void)m;
-    (void)bytes;
+    (void)shortage;
+    (void)now_ms;
     (void)out;
     return false;
+}
+
+bool room_find_shortage(struct machine *m, uint32_t place, struct shortage *out)
+{
+    (void)m;
+    (void)place;
+    (void)out;
+    return false;
+}
+
+bool room_serves_drain(struct machine *m, const struct op_request *request)
+{
+    (void)m;
+    (void)request;
+    return false;
+}
+
+bool room_may_overfill_topic(struct machine *m, struct slice topic,
+                             bool (*may)(void *, struct machine *, struct slice), void *ctx)
+{
+    (void)m;
+    (void)topic;
+    (void)may;
+    (void)ctx;
+    return true;
+}
+
+void room_report(struct machine *m, uint32_t queue, bool cluster_is_full, struct room_report *out)
+{
+    (void)m;
+    (void)queue;
+    (void)cluster_is_full;
+    *out = (struct room_report){0};
+}
+
+uint64_t machine_store_bytes(const struct machine *m)
+{
+    (void)m;
+    return 0;
 }
 
 /* Most of level 4 is tested with real nodes, in tests/clients/cases/heartbeats.py. */

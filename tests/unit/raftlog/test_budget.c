@@ -3,6 +3,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/admission/reserve.h"
+#include "raftlog/machine/admission/room.h"
 #include "raftlog/machine/admission/session_share.h"
 #include "tests/lib/rig.h"
 #include "tests/lib/test.h"
@@ -554,6 +555,201 @@ static void workers_overfill_a_queue_within_a_bound(void **state)
     restart(r);
 }
 
+/* ---- draining ---- */
+
+static struct rig *begin_at_level_8(void **state)
+{
+    struct rig *r = begin(state);
+
+    rig_level(r, 8);
+    assert_int_equal(rig_create(r, "a-r"), HF_OK);
+    assert_int_equal(rig_create(r, "a-s"), HF_OK);
+    return r;
+}
+
+/* Finish a job with up to three empty messages, and the ack last. If that fails, it is released. */
+static bool finish(struct rig *r, const char *from, const char *to, uint32_t sends)
+{
+    const struct op_receive_reply *got = rig_receive(r, from, 1);
+    struct op_send_entry next = {.body = T("")};
+    struct op_settle_entry ack = {0};
+    struct op_tx_item items[4];
+    int rc;
+
+    if (got->count == 0) {
+        return false;
+    }
+    ack.receipt = got->messages[0].receipt;
+    for (uint32_t i = 0; i < sends; i++) {
+        items[i] = (struct op_tx_item){.queue = T(to), .kind = TX_SEND, .send = &next};
+    }
+    items[sends] =
+        (struct op_tx_item){.queue = T(from), .kind = TX_ACK, .settle = &ack};
+    rc = STATUS(r, TX, tx, .items = items, .count = sends + 1);
+    if (rc != HF_OK) {
+        assert_int_equal(rc, HF_E_QUEUE_FULL);
+        rig_settle(r, from, SETTLE_RELEASE, ack.receipt, 0);
+    }
+    rig_fresh(r);
+    return rc == HF_OK;
+}
+
+static void a_growing_pipeline_drains_although_earlier_stages_go_first(void **state)
+{
+    struct rig *r = begin_at_level_8(state);
+    const uint64_t pages = fill(r, "a-q");
+
+    while (finish(r, "a-q", "a-r", 3) || finish(r, "a-r", "a-s", 3) ||
+           finish(r, "a-s", "", 0)) {
+        assert_true(used(r) <= BUDGET + BUDGET / 4);
+    }
+    assert_int_equal(rig_stats(r, "a-s")->acked_total, 9 * pages);
+}
+
+static void a_transaction_has_the_reserve_from_level_8_on(void **state)
+{
+    struct rig *r = begin(state);
+
+    (void)fill(r, "a-q");
+    assert_false(finish(r, "a-q", "a-q", 2));
+    rig_level(r, 8);
+    assert_true(finish(r, "a-q", "a-q", 2));
+    assert_int_equal(send_bytes(r, "a-q", 0), HF_E_QUEUE_FULL);
+}
+
+static void far_above_a_budget_a_job_may_send_what_it_frees(void **state)
+{
+    struct rig *r = begin_at_level_8(state);
+
+    (void)fill(r, "a-q");
+    set_budget(r, BUDGET / 4, 0);
+    assert_false(finish(r, "a-q", "a-r", 2));
+    assert_true(finish(r, "a-q", "a-r", 1));
+}
+
+static void only_a_full_queue_of_the_same_team_lets_its_jobs_overfill(void **state)
+{
+    static const char *const full[] = {"a-q", "a-r", "b-q"};
+    struct rig *r = begin_at_level_8(state);
+
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(rig_set(r, full[i], "max_messages", 2), HF_OK);
+        assert_int_equal(fill(r, full[i]), 2);
+    }
+    (void)rig_send(r, "a-s", "");
+    assert_false(finish(r, "a-s", "a-r", 1));
+    assert_false(finish(r, "b-q", "a-r", 1));
+    assert_true(finish(r, "a-q", "a-r", 1));
+}
+
+/* ---- what gives way ---- */
+
+static void run_jobs(struct rig *r, const char *queue, int count, uint32_t result_bytes)
+{
+    for (int i = 0; i < count; i++) {
+        struct op_settle_entry ack = {.result = filler(result_bytes)};
+
+        r->now_ms++;
+        assert_int_equal(send_bytes(r, queue, 100), HF_OK);
+        ack.receipt = rig_receive(r, queue, 1)->messages[0].receipt;
+        MUST(r, SETTLE, settle, .queue = T(queue), .kind = SETTLE_ACK, .entries = &ack,
+             .count = 1);
+    }
+}
+
+/* Do what the leader does after this time. */
+static void give_way(struct rig *r, int64_t later_ms)
+{
+    struct shortage shortage;
+    struct expendable found;
+
+    r->now_ms += later_ms;
+    rig_fire_due(r);
+    while (room_find_shortage(r->machine, 0, &shortage) &&
+           room_find_expendable(r->machine, &shortage, r->now_ms, &found)) {
+        const struct op_request purge = {.op = OP_QUEUE_PURGE,
+                                         .queue_purge = found.purge};
+
+        assert_true(rig_apply(r, &purge)->count.count > 0);
+        rig_fire_due(r);
+    }
+}
+
+static void the_largest_history_gives_way_and_only_as_far_as_needed(void **state)
+{
+    struct rig *r = begin_at_level_8(state);
+    uint64_t small_bytes;
+
+    assert_int_equal(rig_set(r, "a-r", "keep_finished", 86400000), HF_OK);
+    assert_int_equal(rig_set(r, "a-s", "keep_finished", 86400000), HF_OK);
+    run_jobs(r, "a-s", 10, 1);
+    small_bytes = rig_stats(r, "a-s")->history_bytes;
+    run_jobs(r, "a-r", 100, KIB);
+    assert_int_equal(send_bytes(r, "a-q", BUDGET / 2), HF_OK);
+    restart(r);
+    give_way(r, 600000);
+    assert_in_range(used(r), BUDGET - 2 * KIB, BUDGET);
+    assert_int_equal(rig_stats(r, "a-s")->history_bytes, small_bytes);
+}
+
+static void a_result_outlasts_a_full_budget_for_a_minute(void **state)
+{
+    struct rig *r = begin_at_level_8(state);
+
+    assert_int_equal(rig_set(r, "a-r", "keep_finished", 86400000), HF_OK);
+    run_jobs(r, "a-r", 1, KIB);
+    (void)fill(r, "a-q");
+    give_way(r, 59000);
+    assert_true(rig_stats(r, "a-r")->history_bytes > KIB);
+    give_way(r, 2000);
+    assert_int_equal(rig_stats(r, "a-r")->history_bytes, 0);
+}
+
+static void no_kind_of_expendable_data_takes_room_from_a_send(void **state)
+{
+    struct rig *r = begin(state);
+    uint64_t room;
+
+    assert_int_equal(rig_create(r, "a-r"), HF_OK);
+    assert_int_equal(rig_set(r, "a-r", "retain_acked", 86400000), HF_OK);
+    assert_int_equal(rig_set_text(r, "a-r", "retain_acked_low_disk", "delete"), HF_OK);
+    MUST(r, QUEUE_CREATE, queue_create, .queue = T("a-guest"),
+         .attributes = rig_attribute_text(r, "on_full", "delete_oldest"),
+         .labels = rig_attribute_text(r, ROOM_GUEST_LABEL, "yes"));
+    room = (BUDGET - used(r)) / CHARGE_MESSAGE_BYTES;
+    run_jobs(r, "a-r", 20, 100);
+    for (uint32_t i = 1; i <= 20; i++) {
+        r->now_ms++;
+        MUST(r, BUNDLE_OPEN, bundle_open, .queue = T("a-r"), .bundle = filler(i),
+             .on_dead = ON_DEAD_WAIT, .close_within_ms = 86400000);
+        MUST(r, BUNDLE_CANCEL, bundle_cancel, .queue = T("a-r"), .bundle = filler(i));
+    }
+    (void)fill(r, "a-guest");
+    assert_int_equal(fill(r, "a-q"), 0);
+    rig_level(r, 8);
+    assert_int_equal(fill(r, "a-q"), room);
+    restart(r);
+    give_way(r, 61000);
+    assert_true(used(r) <= BUDGET);
+    assert_int_equal(rig_stats(r, "a-q")->ready, room);
+}
+
+static void another_teams_budget_stops_no_timer_from_level_8_on(void **state)
+{
+    struct rig *r = begin(state);
+
+    subscribe(r, "b-t", "a-q");
+    subscribe(r, "b-t", "b-q");
+    assert_int_equal(publish(r, "b-t", 1, 1000)->error.status, HF_OK);
+    (void)fill(r, "a-q");
+    set_budget(r, BUDGET / 2, 0);
+    give_way(r, 2000);
+    assert_int_equal(rig_stats(r, "b-q")->ready, 0);
+    rig_level(r, 8);
+    give_way(r, 60000);
+    assert_int_equal(rig_stats(r, "b-q")->ready, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -577,6 +773,14 @@ int main(void)
         TEST(a_team_gets_half_of_the_rules_and_redrives),
         TEST(a_user_gets_half_of_the_sessions),
         TEST(a_user_with_too_many_results_gets_a_shorter_window),
+        TEST(a_growing_pipeline_drains_although_earlier_stages_go_first),
+        TEST(a_transaction_has_the_reserve_from_level_8_on),
+        TEST(far_above_a_budget_a_job_may_send_what_it_frees),
+        TEST(only_a_full_queue_of_the_same_team_lets_its_jobs_overfill),
+        TEST(the_largest_history_gives_way_and_only_as_far_as_needed),
+        TEST(a_result_outlasts_a_full_budget_for_a_minute),
+        TEST(no_kind_of_expendable_data_takes_room_from_a_send),
+        TEST(another_teams_budget_stops_no_timer_from_level_8_on),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

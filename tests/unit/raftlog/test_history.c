@@ -1,5 +1,6 @@
 /* test_history.c: the status of a job in each state, its attempts, progress and result. */
 #include "tests/lib/rig.h"
+#include "raftlog/machine/admission/room.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -300,16 +301,18 @@ static void test_retain_acked_implies_a_history_from_level_7_on(void **state)
 static void test_the_history_gives_way_first(void **state)
 {
     struct rig *r = *state;
-    struct machine_expendable found;
+    struct expendable found;
 
-    assert_false(machine_find_expendable(r->machine, 1, &found));
+    assert_false(room_find_expendable(r->machine, &(struct shortage){.bytes = 1},
+                                      r->now_ms, &found));
     for (int i = 0; i < 2; i++) {
         (void)rig_send(r, "q", "x");
         (void)report(r, SETTLE_ACK, receive_one(r), "");
     }
-    assert_true(machine_find_expendable(r->machine, 1, &found));
-    assert_true(found.is_history);
-    assert_int_equal(found.before_ms, r->now_ms - 20 + 1);
+    assert_true(room_find_expendable(r->machine, &(struct shortage){.bytes = 1},
+                                     r->now_ms, &found));
+    assert_true(found.purge.history);
+    assert_int_equal(found.purge.before.value, r->now_ms - 20 + 1);
 }
 
 int main(void)

@@ -1,6 +1,7 @@
 /* test_keep.c: pauses, expiry to the dead-letter queue, purging a part, and messages that
  * are kept after their ack. */
 #include "tests/unit/raftlog/queue_rig.h"
+#include "raftlog/machine/admission/room.h"
 
 static int pause(struct rig *r, enum pause_mode mode, int64_t until_ms)
 {
@@ -709,7 +710,7 @@ static void a_replay_selects_by_the_first_due_time(void **state)
 static void only_queues_that_allow_it_lose_acked_messages_early(void **state)
 {
     struct rig *r = *state;
-    struct machine_expendable found;
+    struct expendable found;
 
     rig_level(r, 4);
     assert_int_equal(rig_set(r, "q", "retain_acked", 3600000), HF_OK);
@@ -718,14 +719,18 @@ static void only_queues_that_allow_it_lose_acked_messages_early(void **state)
         rig_send(r, "q", "x");
         ack_all(r, "q");
     }
-    assert_false(machine_find_expendable(r->machine, 1, &found));
+    assert_false(room_find_expendable(r->machine, &(struct shortage){.bytes = 1},
+                                     r->now_ms, &found));
     assert_int_equal(rig_set_text(r, "q", "retain_acked_low_disk", "delete"), HF_OK);
-    assert_true(machine_find_expendable(r->machine, 1, &found));
-    assert_int_equal(found.before_ms, r->now_ms - 19);
-    assert_true(machine_find_expendable(r->machine, 2 * found.bytes, &found));
-    assert_int_equal(found.before_ms, r->now_ms - 9);
-    assert_true(machine_find_expendable(r->machine, UINT64_MAX, &found));
-    assert_int_equal(found.before_ms, r->now_ms + 1);
+    assert_true(room_find_expendable(r->machine, &(struct shortage){.bytes = 1},
+                                     r->now_ms, &found));
+    assert_int_equal(found.purge.before.value, r->now_ms - 19);
+    assert_true(room_find_expendable(r->machine, &(struct shortage){.bytes = 2 * found.bytes},
+                                     r->now_ms, &found));
+    assert_int_equal(found.purge.before.value, r->now_ms - 9);
+    assert_true(room_find_expendable(r->machine, &(struct shortage){.bytes = UINT64_MAX},
+                                     r->now_ms, &found));
+    assert_int_equal(found.purge.before.value, r->now_ms + 1);
 }
 
 int main(void)

@@ -94,6 +94,37 @@ static void it_is_found_behind_any_number_of_leases(void **state)
     assert_int_equal(settle_any(r, first, -1), HF_OK);
 }
 
+static void any_of_very_many_leases_is_revoked_by_its_id(void **state)
+{
+    static struct op_send_entry entries[LIMIT_BATCH];
+    struct rig *r = *state;
+    struct op_request send = {
+        .op = OP_SEND,
+        .send = {.queue = slice_text("q"), .entries = entries, .count = LIMIT_BATCH}};
+    struct op_request revoke = {.op = OP_MODIFY,
+                                .modify = {.queue = slice_text("q"),
+                                           .kind = MODIFY_CANCEL,
+                                           .has_id = true,
+                                           .revoke = true}};
+    uint64_t first;
+
+    rig_level(r, 8);
+    first = rig_send(r, "q", "it is leased first, and ends last");
+    assert_int_equal(rig_receive_for(r, "q", 2, 2 * LEASE_MS)->count, 2);
+    for (uint32_t i = 0; i < LIMIT_BATCH; i++) {
+        entries[i].body = slice_text("other");
+    }
+    for (uint32_t leases = 0; leases <= LOOKUP_LEASES; leases += LIMIT_BATCH) {
+        revoke.modify.id = rig_apply(r, &send)->send.results[LIMIT_BATCH - 1].id;
+        assert_int_equal(rig_receive_for(r, "q", LIMIT_BATCH, LEASE_MS)->count,
+                         LIMIT_BATCH);
+    }
+    assert_int_equal(rig_apply(r, &revoke)->error.status, HF_OK);
+    revoke.modify.id = (struct message_id){.low = first};
+    assert_int_equal(rig_apply(r, &revoke)->error.status, HF_OK);
+    rig_verify(r);
+}
+
 static void a_dead_letter_is_acked_until_somebody_receives_it(void **state)
 {
     struct rig *r = *state;
@@ -208,6 +239,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(an_earlier_receipt_acks_from_level_4_on),
         T(it_is_found_behind_any_number_of_leases),
+        T(any_of_very_many_leases_is_revoked_by_its_id),
         T(a_dead_letter_is_acked_until_somebody_receives_it),
         T(an_extend_takes_a_dead_letter_back),
         T(a_redriven_message_is_a_new_job),

@@ -10,7 +10,7 @@ import { losses, readSettings, settingLines, settingsTable } from "./settings.js
 const allPolicies = async () => (await call("policy-list").catch(when(["Unsupported"], {}))).policies ?? [];
 
 /** To the last step. Gives what became of the queues that exist. */
-async function setPolicy({ key, total_bytes, total_queues, ...policy }) {
+async function setPolicy({ key, total_bytes, total_queues, expendable_bytes, backlog_bytes, ...policy }) {
   let [changed, skipped, after] = [0, 0];
   do {
     const step = await call("policy-set", { ...policy, after });

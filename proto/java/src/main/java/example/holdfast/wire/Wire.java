@@ -1835,7 +1835,7 @@ public final class Wire {
 
         Boolean history;
         /**
-         * Delete no messages, but the history of the jobs that have ended, or that ended before that time. Not
+         * Delete no messages, but the jobs and bundles that have ended, or that ended before that time. Not
          * together with states.
          */
         public boolean history() { return history == null ? false : history; }
@@ -10318,9 +10318,19 @@ public final class Wire {
         public long totalQueues() { return totalQueues == null ? 0 : totalQueues; }
         public PolicyInfo totalQueues(long value) { totalQueues = value; return this; }
 
+        Long expendableBytes;
+        /** The part of total_bytes that gives way to new messages. */
+        public long expendableBytes() { return expendableBytes == null ? 0 : expendableBytes; }
+        public PolicyInfo expendableBytes(long value) { expendableBytes = value; return this; }
+
+        Long backlogBytes;
+        /** The part of total_bytes for messages that are not acked. */
+        public long backlogBytes() { return backlogBytes == null ? 0 : backlogBytes; }
+        public PolicyInfo backlogBytes(long value) { backlogBytes = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {pattern, attributes, limit, priority, override, maxTotalBytes, totalBytes,
-                totalQueues});
+                totalQueues, expendableBytes, backlogBytes});
             out.text(234, pattern);
             out.values(4, attributes);
             out.unsigned(31, limit);
@@ -10329,6 +10339,8 @@ public final class Wire {
             out.unsigned(253, maxTotalBytes);
             out.unsigned(254, totalBytes);
             out.unsigned(255, totalQueues);
+            out.unsigned(930, expendableBytes);
+            out.unsigned(931, backlogBytes);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -10341,6 +10353,8 @@ public final class Wire {
                 case 253 -> maxTotalBytes = in.unsigned();
                 case 254 -> totalBytes = in.unsigned();
                 case 255 -> totalQueues = in.unsigned();
+                case 930 -> expendableBytes = in.unsigned();
+                case 931 -> backlogBytes = in.unsigned();
                 default -> in.skip();
             }
         }

@@ -1,0 +1,47 @@
+/* room.c: the report of room.h. Its other functions are in the files of their rules. */
+#include "raftlog/machine/admission/room.h"
+
+#include "raftlog/machine/admission/charge.h"
+
+static void report_limit(const struct queue *q, struct room_report *out)
+{
+    const uint64_t count = queue_messages(q);
+    const struct queue_excess excess =
+        queue_excess(q, 1, count > 0 ? q->bytes / count : 0);
+
+    if (excess.messages > 0) {
+        out->limit_name = "max_messages";
+        out->limit = (uint64_t)q->config.value[QUEUE_max_messages];
+        out->limit_use = count;
+    } else if (excess.bytes > 0) {
+        out->limit_name = "max_bytes";
+        out->limit = (uint64_t)q->config.value[QUEUE_max_bytes];
+        out->limit_use = q->bytes;
+    }
+}
+
+void room_report(struct machine *m, uint32_t queue, bool cluster_is_full,
+                 struct room_report *out)
+{
+    const struct queue *q = queue_find_number(&m->queues, queue);
+    uint32_t place = 0;
+    bool in_budget;
+
+    *out = (struct room_report){0};
+    if (q->config.value[QUEUE_on_full] == FULL_REFUSES) {
+        report_limit(q, out);
+    }
+    in_budget = budget_describe_fullest(m, q, &place, &out->budget);
+    for (uint32_t i = 0; (in_budget || cluster_is_full) && i < m->queues.count; i++) {
+        const struct queue *other = m->queues.all[i];
+
+        if (!in_budget || budget_has_queue(other, place)) {
+            const struct charge charge = charge_of_queue(other);
+
+            if (charge.bytes - charge.expendable_bytes > out->largest_bytes) {
+                out->largest = slice_of(other->name, other->name_len);
+                out->largest_bytes = charge.bytes - charge.expendable_bytes;
+            }
+        }
+    }
+}
