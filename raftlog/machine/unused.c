@@ -88,5 +88,8 @@ bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *ou
     out->after_ms = q->config.value[QUEUE_delete_unused_after];
     out->after_ms = out->after_ms != 0 ? out->after_ms : LIMIT_TEMPORARY_MS;
     out->mark = unused_mark(m, q);
+    out->unused_ms = out->mark == q->unused_mark || out->mark == 0 ? q->unused_ms : 0;
+    out->is_recorded = m->level >= LEVEL_UNUSED_RECORDED && !queue_is_frozen(q) &&
+                       q->config.value[QUEUE_delete_unused_after] != 0;
     return true;
 }

@@ -13,6 +13,8 @@
 
 #include "raftlog/machine/state.h"
 
+#define LEVEL_UNUSED_RECORDED 8u
+
 bool unused_is_temporary(const struct machine *m, const struct queue *q);
 /* Whether the leader should watch this queue for being unused. This does not depend on the level,
  * because raising the level does not tell the leader about any queue. */

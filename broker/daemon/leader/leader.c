@@ -261,11 +261,9 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     q->stalled = seen->stalled;
     q->active = seen->active;
     leader_update_allowance(q, seen);
-    if (seen->ends_unused && !wheel_armed(&q->look)) {
-        q->asked = true;
+    q->asked = q->asked || !touched;
+    if (seen->ends_unused && (!wheel_armed(&q->look) || (q->asked && q->has_unused_time))) {
         wheel_arm(&l->looks, &q->look, raftlog_now_ms(l->log));
-    } else if (!touched) {
-        q->asked = true;
     }
     q->deleted = q->deleted || seen->deleted; /* numbers are never used again */
     q->only_sweeps = q->deleted || seen->purged;

@@ -74,6 +74,8 @@ struct leader_queue {
     uint64_t use_mark;
     /* Since when the queue has been unused, by this node's monotonic clock. */
     int64_t unused_since_ms;
+    bool was_looked_at;   /* This leader has taken over the recorded unused time. */
+    bool has_unused_time; /* Some is recorded, so a use must be recorded at once. */
     struct wheel_item look;
     struct leader_queue *hash_next;
     struct leader_queue *pending_next;
