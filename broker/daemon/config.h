@@ -130,7 +130,7 @@
     X(requests_per_second, "max-requests-per-second", NUMBER, "0", 0, 10000000, true,  \
       "maximum request rate per user, or per address if logins are off; 0 = no " \
       "limit")                   \
-    X(unsent_bytes, "max-unsent-bytes", BYTES, "1GiB", 16 * CONFIG_MIB, CONFIG_TIB,    \
+    X(unsent_bytes, "max-unsent-bytes", BYTES, "128MiB", 16 * CONFIG_MIB, CONFIG_TIB,  \
       true, "maximum size of the responses that clients have not read yet, over " \
             "all connections")             \
     X(auto_rejoin, "auto-rejoin", FLAG, "yes", 0, 1, false,                            \

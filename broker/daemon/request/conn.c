@@ -796,7 +796,8 @@ static void conn_sweep(struct conn *c, uint64_t now_ms)
         if (backlog != c->backlog) {
             c->backlog = backlog;
             c->moved_ms = now_ms;
-        } else if (now_ms - c->moved_ms > c->set->stall_ms) {
+        } else if (now_ms - c->moved_ms >
+                   c->set->stall_ms / (conn_set_is_tight(c->set) ? CONN_STALL_DIVISOR : 1)) {
             c->set->metrics->connections_slow++;
             conn_close(c, "the client is not reading its responses");
             return;

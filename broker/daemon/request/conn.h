@@ -48,6 +48,8 @@
 
 #define CONN_HELLO_MS    10000
 #define CONN_STALL_MS    30000
+/* That time is this many times shorter while unread responses take most of their limit. */
+#define CONN_STALL_DIVISOR 10
 #define CONN_LINGER_MS   1000
 #define CONN_VANISHED_MS 30000
 #define CONN_TRIM_MS     5000  /* memory of a quiet connection is given back after */

@@ -112,6 +112,9 @@ void conn_relay_read_more(struct conn *c);
 /* ---- conn_write.c ---- */
 
 size_t conn_unsent(const struct conn *c);
+/* Whether unread responses take most of their limit. The clients that do not read then give way, so
+ * that the others can use the rest. */
+bool conn_set_is_tight(const struct conn_set *set);
 void conn_recount(struct conn *c);
 void conn_mark(struct conn *c);
 void conn_unmark(struct conn *c);

@@ -246,6 +246,11 @@ void conn_send(struct conn *c)
     conn_put(c, c->tls != NULL ? tls_out(c->tls) : &c->out);
 }
 
+bool conn_set_is_tight(const struct conn_set *set)
+{
+    return set->unsent_max != 0 && set->unsent > set->unsent_max / 4 * 3;
+}
+
 /* Whether too many responses are unsent to add a large one. Half of the hard limit is reserved
  * for responses that cannot be rejected. */
 bool conn_is_full(void *ctx)
@@ -258,5 +263,6 @@ bool conn_is_full(void *ctx)
         conn_send(c);
     }
     return conn_unsent(c) > LIMIT_OUT_HARD_BYTES / 2 ||
+           (c->writing && conn_set_is_tight(c->set)) ||
            (c->set->unsent_max != 0 && c->set->unsent > c->set->unsent_max);
 }
