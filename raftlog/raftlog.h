@@ -183,6 +183,8 @@ bool raftlog_hands_over(const struct raftlog *r);
  * below disk_refuse_bytes, here or on so many voters that the others are no majority, or the store
  * is above its quota. */
 bool raftlog_lacks_space(const struct raftlog *r, enum space_use use);
+/* By how much the state can still grow before this node must stop. */
+uint64_t raftlog_space_left_bytes(const struct raftlog *r);
 /* What there is space for in a FIRE of this queue. */
 enum fire_scope {
     FIRE_ALL,

@@ -234,7 +234,7 @@ uint64_t driver_entry_term(const struct driver *d, uint64_t index);
 /* Does the entry hold commands? It must be in the log. */
 bool driver_entry_is_command(const struct driver *d, uint64_t index);
 /* Read from disk as wal_read does, from `first` (at least driver_first_index) to `last` (at most
- * driver_committed_here). `done` may call only the functions above, and those that report state. */
+ * the last stored entry). `done` may call only the functions above, and those that report state. */
 int driver_read(struct driver *d, uint64_t first, uint64_t last,
                 void (*done)(void *ctx, uint64_t first, const struct slice *payloads, uint32_t count),
                 void *ctx);

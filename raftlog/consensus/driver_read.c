@@ -32,6 +32,6 @@ int driver_read(struct driver *d, uint64_t first, uint64_t last, wal_read_fn don
                 void *ctx)
 {
     CHECK(first >= wal_first(d->journal.wal) && first <= last &&
-          last <= driver_committed_here(d));
+          last <= wal_stored(d->journal.wal));
     return d->failed ? HF_E_IO : wal_read(d->journal.wal, first, last, done, ctx);
 }

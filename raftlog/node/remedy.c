@@ -21,11 +21,13 @@ bool remedy_for_full_disk(const struct raftlog *r, char *text, size_t size)
         free_bytes >= least) {
         return false;
     }
-    (void)snprintf(text, size,
-                   "free disk space for at least %" PRIu64
-                   " MiB more in %s, without deleting "
-                   "the node's own files, then restart the node",
-                   (uint64_t)(least + WORK_BYTES - free_bytes) >> 20, r->config.dir);
+    (void)snprintf(
+        text, size,
+        "free disk space for at least %" PRIu64 " MiB more in %s, without deleting "
+        "the node's own files, then restart the node",
+        (uint64_t)(least + WORK_BYTES + replay_size_lacking_bytes(r) - free_bytes) >>
+            20,
+        r->config.dir);
     return true;
 }
 

@@ -8,6 +8,7 @@ add_executable(bench_cost bench_cost.c ${COST_SCENARIOS})
 target_compile_options(bench_cost PRIVATE ${ASKING} -Wno-missing-field-initializers)
 target_link_libraries(bench_cost PRIVATE testlib raftlog Threads::Threads)
 add_layer_test(machine bench_cost bench_cost slow unsanitized)
+add_cluster_test(cluster_costly_bursts "$<TARGET_FILE:bench_cost>;--burst" slow)
 
 # Filter expressions beside tag filters; filters.sh runs it.
 add_executable(bench_filter bench_filter.c)

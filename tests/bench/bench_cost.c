@@ -1,12 +1,13 @@
 /* bench_cost.c: the costliest log entry that we can build for each operation and timer.
  *
- * usage: bench_cost [--level N] [--at-limits] [WORD]...
+ * usage: bench_cost [--level N] [--at-limits | --burst] [WORD]...
  *
  * Each scenario (cost/) stores the data that makes its command costly, and fills one entry as
  * the leader would. The data is committed, and the entry is then applied as on a leader that
  * has just been elected: with outcomes, and without compiled filter expressions. A WORD selects
  * the scenarios whose operation or name contains it. The scenarios in which one command uses a
  * documented limit in full are an open fault (tests/known_faults), and run only with --at-limits.
+ * With --burst, all scenarios run on a real cluster instead (cost/burst.h).
  *
  * It prints the CPU time of the entry and of its longest step, the growth of the process's own
  * memory, and the counts of the costliest command beside its declared worst case.
@@ -18,7 +19,7 @@
 #include "raftlog/level.h"
 #include "raftlog/machine/cost/cost.h"
 #include "raftlog/machine/state.h"
-#include "tests/bench/cost/scene.h"
+#include "tests/bench/cost/burst.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -254,7 +255,7 @@ static bool judge(const struct scenario *s, const struct measurement *got,
 }
 
 /* In a process of its own, so that no memory is left from another scenario. */
-static bool run(const struct scenario *s, uint32_t level)
+static bool run(const struct scenario *s, uint32_t level, bool bursts)
 {
     pid_t child;
     int status;
@@ -262,6 +263,9 @@ static bool run(const struct scenario *s, uint32_t level)
     (void)fflush(stdout);
     child = fork();
     CHECK(child >= 0);
+    if (child == 0 && bursts) {
+        exit(burst_run(s) ? EXIT_SUCCESS : EXIT_FAILURE);
+    }
     if (child == 0) {
         struct measurement got = {0};
 
@@ -326,22 +330,29 @@ int main(int argc, char **argv)
     const int after_level = has_level ? 3 : 1;
     const bool at_limits =
         argc > after_level && strcmp(argv[after_level], "--at-limits") == 0;
-    const int first_word = after_level + at_limits;
+    const bool bursts = argc > after_level && strcmp(argv[after_level], "--burst") == 0;
+    const int first_word = after_level + at_limits + bursts;
     bool passed = covers_every_command();
 
     if (level < 6 || level > LEVEL_HIGHEST ||
         (argc > first_word && argv[first_word][0] == '-')) {
-        (void)fprintf(stderr,
-                      "usage: bench_cost [--level 6..%u] [--at-limits] [WORD]...\n",
-                      LEVEL_HIGHEST);
+        (void)fprintf(
+            stderr,
+            "usage: bench_cost [--level 6..%u] [--at-limits | --burst] [WORD]...\n",
+            LEVEL_HIGHEST);
         return 2;
     }
-    print_heading();
+    if (!bursts) {
+        print_heading();
+    } else if (!burst_prepare()) {
+        printf("skipped: mounting a file system needs root\n");
+        return 77;
+    }
     for (size_t i = 0; i < SUBJECTS; i++) {
         for (const struct scenario *s = subjects[i]; s->name != NULL; s++) {
-            if ((s->limit != NULL) == at_limits &&
+            if ((bursts || (s->limit != NULL) == at_limits) &&
                 is_selected(s, argv + first_word, argc - first_word)) {
-                passed = run(s, level) && passed;
+                passed = run(s, level, bursts) && passed;
             }
         }
     }

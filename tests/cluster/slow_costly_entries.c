@@ -3,8 +3,8 @@
  *
  *     cluster_costly_entries [CASE [upgrade]]
  *
- * With "upgrade", the requests stop the nodes of release 0.5.0, and this tree must start on the same
- * disks with nothing lost. */
+ * With "upgrade", the requests stop the nodes of the release HOLDFAST_RELEASE, and this tree must
+ * start on the same disks with nothing lost, or say how much more space it needs. */
 #include "tests/lib/cases.h"
 #include "tests/lib/cluster.h"
 #include "tests/lib/image.h"
@@ -39,11 +39,16 @@ static int call(struct op_request request, struct answer *a)
 
 static int setup(void **state)
 {
-    struct cluster_options o = {.program =
-                                    scene.upgrades ? "released/0.5.0/holdfastd" : NULL};
+    static char program[64];
+    struct cluster_options o = {.program = scene.upgrades ? program : NULL};
     static char data[NODES + 1][4200];
 
     (void)state;
+    if (scene.upgrades) {
+        assert_non_null(getenv("HOLDFAST_RELEASE"));
+        (void)snprintf(program, sizeof program, "released/%s/holdfastd",
+                       getenv("HOLDFAST_RELEASE"));
+    }
     for (int i = 1; i <= NODES; i++) {
         assert_true(image_make_in_memory(&scene.images[i], DISK_BYTES));
         (void)snprintf(data[i], sizeof data[i], "%s/data", scene.images[i].mount);
@@ -108,7 +113,7 @@ static int running_nodes(void)
     return count;
 }
 
-static void upgrade_stopped_nodes(void)
+static void await_stopped_nodes(void)
 {
     const int64_t end = probe_deadline();
 
@@ -119,10 +124,9 @@ static void upgrade_stopped_nodes(void)
     scene.cluster->program = "holdfastd";
     for (int i = 1; i <= NODES; i++) {
         node_kill(scene.cluster, i);
-        print_message("0.5.0 has left %" PRIu64 " MiB free\n",
+        print_message("the release has left %" PRIu64 " MiB free\n",
                       image_free(&scene.images[i]) / MIB);
     }
-    start_with_little_memory();
 }
 
 /* The leader is paused while they are written, so that it reads them in one turn. */
@@ -140,7 +144,8 @@ static void post_together(uint32_t count, int expected)
     }
     node_resume(scene.cluster, leader);
     if (scene.upgrades) {
-        upgrade_stopped_nodes();
+        await_stopped_nodes();
+        start_with_little_memory();
     }
     for (uint32_t i = 0; i < count && !scene.upgrades; i++) {
         assert_status(wire_take(w, ids[i], scene.requests[i].op, PATIENCE_MS, &a),
@@ -290,12 +295,135 @@ static void commits_with_dedup_ids(void **state)
     commit_all(true);
 }
 
+/* ---- publishes ---- */
+
+#define PUBLISHERS 24
+
+/* The space that the last advice in a node's log asks for. */
+static uint64_t advised_bytes(int node)
+{
+    static const char advice[] = "free disk space for at least ";
+    FILE *log = fopen(scene.cluster->node[node].log, "r");
+    uint64_t mib = 0;
+    char line[2048];
+
+    assert_non_null(log);
+    while (fgets(line, sizeof line, log) != NULL) {
+        const char *at = strstr(line, advice);
+
+        mib = at != NULL ? strtoull(at + strlen(advice), NULL, 10) : mib;
+    }
+    (void)fclose(log);
+    print_message("node %d asks for %" PRIu64 " MiB\n", node, mib);
+    return mib * MIB;
+}
+
+/* Each node may stop once more, and then gets exactly the space that it asks for. */
+static void start_and_follow_advice(void)
+{
+    const int64_t end = probe_deadline();
+    bool enlarged[NODES + 1] = {false};
+    int ready = 0;
+
+    for (int i = 1; i <= NODES; i++) {
+        node_start(scene.cluster, i);
+    }
+    for (int i = 1; ready < NODES; i = i % NODES + 1) {
+        char size[64];
+
+        assert_true(probe_mono_ms() < end);
+        if (!probe_alive(scene.cluster->node[i].pid)) {
+            assert_false(enlarged[i]);
+            enlarged[i] = true;
+            node_kill(scene.cluster, i);
+            (void)snprintf(size, sizeof size, "size=%" PRIu64,
+                           DISK_BYTES + advised_bytes(i));
+            assert_int_equal(mount("", scene.images[i].mount, "", MS_REMOUNT, size), 0);
+            node_start(scene.cluster, i);
+        }
+        ready = node_ready(scene.cluster, i) ? ready + 1 : 0;
+        probe_pause(100);
+    }
+}
+
+static void subscribe_all(struct slice topic)
+{
+    struct answer a = {0};
+
+    assert_status(
+        call((struct op_request){.op = OP_TOPIC_CREATE, .topic_create.topic = topic},
+             &a),
+        HF_OK);
+    for (unsigned i = 0; i < LIMIT_SUBSCRIBERS; i++) {
+        struct op_request request = {.op = OP_TOPIC_SUBSCRIBE,
+                                     .topic_subscribe.topic = topic};
+        char name[16];
+
+        (void)snprintf(name, sizeof name, "s%u", i);
+        assert_status(queue_create(&scene.caller, name, ""), HF_OK);
+        request.topic_subscribe.queue = slice_text(name);
+        assert_status(call(request, &a), HF_OK);
+    }
+    answer_done(&a);
+}
+
+/* The requests have 220 KB in all, and their copies would take more than the free space. */
+static void publishes(void **state)
+{
+    struct op_send_entry entries[LIMIT_SMALL_PUBLISH];
+    struct op_request request = {.op = OP_PUBLISH,
+                                 .publish = {.topic = slice_text("t"),
+                                             .entries = entries,
+                                             .count = LIMIT_SMALL_PUBLISH}};
+    struct wire *wires[PUBLISHERS];
+    uint64_t ids[PUBLISHERS];
+    uint64_t confirmed = 0;
+    struct answer a = {0};
+    int leader;
+
+    (void)state;
+    for (unsigned i = 0; i < LIMIT_SMALL_PUBLISH; i++) {
+        entries[i] = (struct op_send_entry){
+            .body = slice_of(scene.body, 100),
+            .keys = slice_text("\x91\xbfthe key of each of the messages")};
+    }
+    subscribe_all(request.publish.topic);
+    make_space_scarce();
+    leader = cluster_leader(scene.cluster, PATIENCE_MS);
+    for (int i = 0; i < PUBLISHERS; i++) {
+        wires[i] = wire_open(scene.cluster->node[leader].client_port, "test");
+        assert_non_null(wires[i]);
+    }
+    node_pause(scene.cluster, leader);
+    for (int i = 0; i < PUBLISHERS; i++) {
+        ids[i] = wire_post(wires[i], &request);
+    }
+    node_resume(scene.cluster, leader);
+    for (int i = 0; i < PUBLISHERS; i++) {
+        const int rc = wire_take(wires[i], ids[i], OP_PUBLISH, PATIENCE_MS, &a);
+        const int status = rc == HF_OK ? a.reply.error.status : rc;
+
+        assert_true(scene.upgrades || status == HF_OK || status == HF_E_DISK_LOW ||
+                    status == HF_E_RATE_LIMITED);
+        confirmed += status == HF_OK ? LIMIT_SMALL_PUBLISH : 0;
+        wire_close(wires[i]);
+    }
+    answer_done(&a);
+    if (scene.upgrades) {
+        await_stopped_nodes();
+        start_and_follow_advice();
+    }
+    assert_in_range(confirmed, 1, queue_stats(&scene.caller, "s0", NULL).ready);
+    expect_sound_cluster();
+    print_message("%" PRIu64 " MiB are left\n", image_free(&scene.images[1]) / MIB);
+}
+
 int main(int argc, char **argv)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(one_transaction), TEST(many_transactions),      TEST(cancels),
-        TEST(commits),         TEST(commits_with_dedup_ids),
+        TEST(commits),         TEST(commits_with_dedup_ids), TEST(publishes),
     };
 
     /* The mounts end with this process. */
@@ -308,7 +436,7 @@ int main(int argc, char **argv)
         cmocka_set_test_filter(argv[1]);
     }
     scene.upgrades = argc > 2 && strcmp(argv[2], "upgrade") == 0;
-    if (probe_timing()) {
+    if (probe_timing() && !scene.upgrades) {
         cluster_use_default_election_timeout();
     } else {
         cluster_use_long_election_timeout();

@@ -46,7 +46,7 @@ BOUND_DURATIONS = """cluster_failover cluster_members cluster_partition cluster_
     docker_machine kubernetes_restarts systemd_hosts cluster_costly_entries""".split()
 # Beyond CI, these have the machine to themselves: their bounds on durations or rates leave no room for other load.
 NEED_IDLE_MACHINE = """cluster_delays* cluster_hot cluster_schedules* celery_results remoting_memory slow_nodes_*
-    overload_* readme_* cluster_partition_long celery_canvas cluster_costly_entries cluster_failover
+    overload_* readme_* cluster_partition_long celery_canvas cluster_costly_* cluster_failover
     kubernetes_restarts kubernetes_upgrade""".split()
 # The tests of a group share a build folder, or need much memory, disk or CPU time, so they take turns.
 LOCKS = {

@@ -120,6 +120,13 @@ add_layer_test(upgrade upgrade_nemesis_relays
                "${SEEDED};3;${released};${build}/nemesis;--relays;--duration;8m;--seed;SEED"
                slow HOLDFAST_RELEASE=${version} HOLDFAST_RELEASE_LEVEL=${level} ${either})
 
+# Concurrent publishes fill the disks of this release.
+set(version 0.6.0)
+set(level 7)
+if(TARGET cluster_costly_entries)
+    release_test(upgrade_costly_publishes holdfastd "$<TARGET_FILE:cluster_costly_entries>;publishes;upgrade" slow)
+endif()
+
 # Valid requests stop all nodes of this release, and stop them again at each start.
 set(version 0.5.0)
 set(level 6)

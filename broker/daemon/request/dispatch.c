@@ -118,7 +118,38 @@ struct share *dispatch_share(struct dispatch *d)
 
 static bool leads_to_commands(enum op_code op)
 {
-    return op_is_logged(op) || op == OP_SUBSCRIBE || op == OP_CREDIT;
+    return op_is_logged(op) || op == OP_SUBSCRIBE || op == OP_CREDIT || op == OP_TOPIC_RECALL;
+}
+
+/* A request that will be rejected weighs nothing. Nor does a receive, which is weighed when it
+ * claims messages. */
+static uint32_t weigh(struct dispatch *d, struct slice message)
+{
+    struct machine *m = raftlog_machine(d->log);
+    struct op_error error = {0};
+    struct op_request request;
+    struct slice fields;
+
+    arena_reset(&d->arena);
+    if (op_decode_request(message, &d->arena, &request, &fields, &error) != HF_OK ||
+        !op_is_logged(request.op) || op_polls(request.op) ||
+        machine_check(m, &request, &error) != HF_OK) {
+        return 0;
+    }
+    return share_weight(machine_records(m, &request), fields.len);
+}
+
+/* The cheap tests come first, so that a request is decoded twice only to pass a full window. */
+static bool may_propose(struct dispatch *d, const struct dispatch_session *s, struct slice message)
+{
+    const struct share_account *a = &s->account;
+
+    if (share_has_turn(&d->share, a) || a->overdue || !dispatch_leads(d) ||
+        !leads_to_commands(op_of_request(message))) {
+        return true;
+    }
+    return share_is_light(&d->share, a, share_weight(1, message.len)) &&
+           (!dispatch_session_is_in(d, s) || share_is_light(&d->share, a, weigh(d, message)));
 }
 
 bool dispatch_admits(struct dispatch *d, struct dispatch_session *s, uint32_t frame_bytes,
@@ -127,8 +158,7 @@ bool dispatch_admits(struct dispatch *d, struct dispatch_session *s, uint32_t fr
     if (arrived.len < frame_bytes) {
         return share_may_read(&d->share, &s->account, frame_bytes);
     }
-    if (share_admits(&d->share, &s->account, frame_bytes) || !dispatch_leads(d) ||
-        !leads_to_commands(op_of_request(arrived))) {
+    if (may_propose(d, s, arrived)) {
         share_frame_done(&d->share, &s->account);
         return true;
     }
@@ -149,6 +179,7 @@ enum turn_lane dispatch_lane(enum op_code op)
     case OP_QUEUE_HISTORY:
     case OP_QUEUE_SEARCH:
     case OP_CONNECTION_LIST:
+    case OP_TOPIC_RECALL: /* It searches every subscriber. */
         return TURN_READS;
     default:
         return op_is_read(op) ? TURN_READS : TURN_REQUESTS;
@@ -197,6 +228,9 @@ bool dispatch_go_on(struct dispatch *d)
                  machine_count_dead_letters(raftlog_machine(d->log), LIMIT_FIRE);
 
     turn_begin(&d->turn, !turn_has_time(&d->turn, TURN_READS) && has_backlog(d));
+    if (d->log != NULL) {
+        share_set_space(&d->share, raftlog_space_left_bytes(d->log));
+    }
     handover_go_on(d);
     again = read_go_on(d) || again;
     job_wait_go_on(d);

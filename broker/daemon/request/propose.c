@@ -6,6 +6,9 @@
 
 #include <stdlib.h>
 
+/* Up to this weight, a published message counts like a sent one. */
+#define PUBLISH_CHEAP_RECORDS 8U
+
 /* Count a transaction's items in the metrics. A result without an id is a settle. One with an id
  * is a send if its count is 0, and otherwise a cancel. */
 static void count_tx(struct metrics *m, const struct op_tx_reply *tx)
@@ -196,6 +199,16 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
            !room_serves_drain(raftlog_machine(d->log), request);
 }
 
+/* Whether the work is out of proportion to the request, so that the bound on waiting bytes does not
+ * bound it. Settles are what makes room, so they are never turned away for their weight. */
+static bool is_costly(const struct op_request *request, uint32_t records)
+{
+    if (request->op == OP_PUBLISH) {
+        return records > PUBLISH_CHEAP_RECORDS * request->publish.count;
+    }
+    return records > LIMIT_BATCH && request->op != OP_SETTLE;
+}
+
 void propose_request(struct dispatch *d, struct dispatch_session *s,
                      const struct op_request *request, struct slice fields,
                      uint64_t start_ns)
@@ -203,6 +216,7 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
     struct op_error error = {0};
     struct command command;
     struct request *r;
+    uint32_t records;
     int rc;
 
     if (lacks_space(d, request)) {
@@ -211,9 +225,6 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
         raftlog_status(d->log, &status);
         error.message = slice_text(status.disk_why);
         rc = HF_E_DISK_LOW;
-    } else if (share_sheds(&d->share, &s->account, fields.len)) {
-        error.message = slice_text(LOG_FULL_TEXT);
-        rc = HF_E_RATE_LIMITED;
     } else {
         rc = machine_check(raftlog_machine(d->log), request, &error);
     }
@@ -223,6 +234,12 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
         session_refuse(d, s, request, rc, &error, start_ns);
         return;
     }
+    records = machine_records(raftlog_machine(d->log), request);
+    if (share_sheds(&d->share, &s->account, fields.len, is_costly(request, records))) {
+        error = (struct op_error){.message = slice_text(LOG_FULL_TEXT)};
+        session_refuse(d, s, request, HF_E_RATE_LIMITED, &error, start_ns);
+        return;
+    }
     r = request_new(d, s, request, start_ns);
     if (r == NULL) {
         return;
@@ -230,7 +247,7 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
     command = request->op == OP_MODIFY ? command_for_consumer(d, s, OP_MODIFY, fields,
                                                               request->modify.consumer)
                                        : command_of(d, s, request->op, fields);
-    command.records = machine_records(raftlog_machine(d->log), request);
+    command.records = records;
     if (PLANTED(ack_before_commit) && request->op == OP_SETTLE &&
         request->settle.kind == SETTLE_ACK) {
         answer_early(d, r, &request->settle);

@@ -8,6 +8,7 @@ static void on_cancelled(void *ctx, int status, const struct op_reply *outcome)
     struct request *r = ctx;
     struct op_reply reply;
 
+    request_settle(r, status);
     if (status != HF_OK) {
         request_refuse(r, status);
         return;
@@ -25,6 +26,7 @@ static void answer_timers(struct request *r, int status, const struct op_reply *
 {
     struct op_reply reply;
 
+    request_settle(r, status);
     if (status != HF_OK) {
         request_refuse(r, status);
         return;
@@ -57,13 +59,18 @@ static int propose_cancels(struct dispatch *d, struct request *r,
 {
     struct command command;
     struct slice fields;
+    int rc;
 
     if (dispatch_encode(d, tx, &fields) != HF_OK) {
         return HF_E_MEMORY_LOW;
     }
     command = command_of(d, r->session, tx->op, fields);
     command.records = machine_records(raftlog_machine(d->log), tx);
-    return raftlog_propose(d->log, &command, done, r);
+    rc = raftlog_propose(d->log, &command, done, r);
+    if (rc == HF_OK) {
+        request_charge(r, share_weight(command.records, fields.len));
+    }
+    return rc;
 }
 
 void recall_begin(struct dispatch *d, struct dispatch_session *s,

@@ -14,6 +14,11 @@
 #define DEBT_MAX ((int64_t)LIMIT_COPIES)
 /* The largest modest load: one full batch of small messages, and a little more. */
 #define MODEST_MAX 320u
+/* The most that one unit of weight adds to the state: a copy with eight long keys and a group. */
+#define GROWTH_BYTES_PER_WEIGHT 4096u
+/* The heavy and the light load may each take one of this many parts of the space that is left. The
+ * rest is for the command that exceeds the window, and for the log. */
+#define SPACE_PARTS 4u
 
 /* The window aims at a latency of this many floors, plus a slack. A busy disk makes a command
  * wait for two syncs. The third floor and the slack keep the leader, the followers and the disks
@@ -44,6 +49,7 @@ void share_init(struct share *s, int64_t (*now_us)(void))
 {
     *s = (struct share){.now_us = now_us,
                         .window_max = SHARE_WINDOW_MAX,
+                        .load_max = UINT64_MAX,
                         .window = SHARE_WINDOW_LOOSE,
                         .period = 2,
                         .floor_us = {FLOOR_MAX_US, FLOOR_MAX_US}};
@@ -134,9 +140,16 @@ static void round_end(struct share *s)
     s->limiting = s->for_log.first != NULL;
 }
 
+void share_set_space(struct share *s, uint64_t left_bytes)
+{
+    s->load_max =
+        larger(left_bytes / SPACE_PARTS / GROWTH_BYTES_PER_WEIGHT, SHARE_WINDOW_MIN);
+}
+
 static bool window_has_room(const struct share *s)
 {
-    return s->heavy_load < (s->probe_rounds > 0 ? 1 : s->window);
+    return s->heavy_load < (s->probe_rounds > 0 ? 1 : s->window) &&
+           s->heavy_load < s->load_max;
 }
 
 /* ---- commands ---- */
@@ -163,7 +176,8 @@ static bool is_light(const struct share *s, const struct share_account *a,
     uint64_t load = a->load + weight;
     uint64_t accounts = s->loaded + s->waiting + (a->load == 0);
 
-    return s->light_load < larger(s->window, SHARE_WINDOW_LOOSE) && load <= LIGHT_MAX &&
+    return s->light_load < larger(s->window, SHARE_WINDOW_LOOSE) &&
+           s->light_load < s->load_max && load <= LIGHT_MAX &&
            (load <= LIGHT_MIN || 2 * load * accounts <= s->window);
 }
 
@@ -290,13 +304,16 @@ void share_frame_done(struct share *s, struct share_account *a)
 
 /* ---- turns ---- */
 
-bool share_admits(const struct share *s, const struct share_account *a,
-                  uint32_t frame_bytes)
+bool share_has_turn(const struct share *s, const struct share_account *a)
 {
-    bool its_turn = s->for_log.first == NULL || (a == s->serving && a->credit > 0);
+    return (s->for_log.first == NULL || (a == s->serving && a->credit > 0)) &&
+           window_has_room(s);
+}
 
-    return (its_turn && window_has_room(s)) || a->overdue ||
-           is_light(s, a, larger(a->last_weight, share_weight(1, frame_bytes)));
+bool share_is_light(const struct share *s, const struct share_account *a,
+                    uint32_t weight)
+{
+    return is_light(s, a, larger(a->last_weight, weight));
 }
 
 void share_wait(struct share *s, struct share_account *a, uint32_t frame_bytes)
@@ -308,8 +325,12 @@ void share_wait(struct share *s, struct share_account *a, uint32_t frame_bytes)
     s->limiting = true;
 }
 
-bool share_sheds(const struct share *s, const struct share_account *a, size_t bytes)
+bool share_sheds(const struct share *s, const struct share_account *a, size_t bytes,
+                 bool is_costly)
 {
+    if (a->overdue && is_costly && !window_has_room(s)) {
+        return true;
+    }
     return a->overdue && bytes > SHARE_SMALL_BYTES &&
            s->for_memory.large_bytes + s->overdue.large_bytes + s->reserved[0] +
                    s->reserved[1] >

@@ -7,7 +7,9 @@
  *     header of a large frame --for_memory--> whole frame --for_log--> proposed --> applied
  *
  * WEIGHT. A command weighs the records that it touches or its bytes, whichever fills an
- * entry sooner. The load is the weight that is proposed and not yet applied.
+ * entry sooner. The load is the weight that is proposed and not yet applied. A small frame
+ * can be heavy, as a publish to many subscribers is, so a request is decoded and weighed before
+ * it passes as light.
  *
  * THE LOG. A connection with a small load is light and does not wait. The others are heavy:
  * they wait while their load together fills the window, and then propose SHARE_TURN each,
@@ -24,13 +26,16 @@
  * while that helps somebody: while a modest connection, one whose load has stayed small
  * and far below that of others, proposes beside heavy load.
  *
+ * SPACE. The disk is measured only after a command is applied, so the load counts as space that is
+ * taken. On a nearly full disk both windows are smaller, and what is in flight always fits.
+ *
  * MEMORY. A large frame is read only while large frames take less than SHARE_FRAMES_BYTES.
  * A relayed connection gets the credit for such a frame at the same moment (tunnel.h).
  * A reservation lapses after a short time, so that slow senders cannot block the others.
  *
  * PATIENCE. A client's ping waits behind its requests, and clients give up a leader that is
  * silent for two seconds. So a connection that waits and gets no answer becomes overdue, and
- * is read without limits until it gets one.
+ * is read without limits until it gets one. Its costly requests then get RateLimited.
  * WEAK: after a stall of the log, the backlog of overdue connections delays everybody once.
  *
  * Knows neither sockets nor the log. */
@@ -103,6 +108,8 @@ struct share {
     /* This is SHARE_WINDOW_MAX, unless a test lowers it. */
     uint32_t window_max;
     uint32_t window;
+    /* The load of each kind for which the disk has space. */
+    uint64_t load_max;
     uint64_t heavy_load;
     uint64_t light_load;
     uint32_t loaded; /* accounts with a load */
@@ -135,6 +142,9 @@ void share_init(struct share *s, int64_t (*now_us)(void));
  * a NULL account. */
 void share_leave(struct share *s, struct share_account *a);
 
+/* The state can grow by this much before the node must stop. */
+void share_set_space(struct share *s, uint64_t left_bytes);
+
 /* ---- commands ---- */
 
 uint32_t share_weight(uint32_t records, size_t bytes);
@@ -153,16 +163,19 @@ void share_settle(struct share *s, struct share_account *a, struct share_ticket 
 /* Whether the rest of an incomplete frame of this length may be read. If not, the account joins
  * the line for memory. */
 bool share_may_read(struct share *s, struct share_account *a, uint32_t frame_bytes);
-/* May the next frame, which is whole, be proposed now? */
-bool share_admits(const struct share *s, const struct share_account *a,
-                  uint32_t frame_bytes);
-/* Call this if share_admits said no. The account joins the line for the log. */
+/* Whether the account may now propose a command of any weight. */
+bool share_has_turn(const struct share *s, const struct share_account *a);
+/* Whether it may propose one of this weight without its turn. */
+bool share_is_light(const struct share *s, const struct share_account *a,
+                    uint32_t weight);
+/* Call this if neither is so, and the account is not overdue. It joins the line for the log. */
 void share_wait(struct share *s, struct share_account *a, uint32_t frame_bytes);
 /* The frame was handled, which ends its reservation. */
 void share_frame_done(struct share *s, struct share_account *a);
-/* Whether to reject this large request, because its account is overdue and more bytes are waiting
- * than the log would queue. */
-bool share_sheds(const struct share *s, const struct share_account *a, size_t bytes);
+/* Whether to reject this request of an overdue account: a costly one while the window is full, or
+ * a large one while more bytes are waiting than the log would queue. */
+bool share_sheds(const struct share *s, const struct share_account *a, size_t bytes,
+                 bool is_costly);
 
 /* The next account that may go on; its turn lasts until the next call. Call this until it
  * returns NULL, in each turn of the loop and at least once in SHARE_STEP_US. */

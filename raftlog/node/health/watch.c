@@ -54,7 +54,9 @@ static void watch_handover(struct raftlog *r, int64_t now)
         return;
     }
     heir = watch_heir(r);
-    if (heir == 0 || report_of(r, heir)->disk_low) {
+    /* The entries that have filled this disk may still fill that of the other node. */
+    if (heir == 0 || report_of(r, heir)->disk_low ||
+        report_of(r, heir)->applied < r->space.low_index) {
         return;
     }
     r->disk_handover_ms = now + WATCH_HANDOVER_PAUSE_MS;

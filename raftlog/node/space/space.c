@@ -114,6 +114,9 @@ void space_judge(struct raftlog *r)
     if (!r->space.disk_is_full && r->space.verdict.fullness >= SPACE_FULL) {
         r->second_ms = 0; /* the next tick tells the other nodes */
     }
+    if (!r->space.facts.is_low) {
+        r->space.low_index = machine_applied(r->machine);
+    }
     r->space.disk_is_full = r->space.verdict.fullness >= SPACE_FULL;
     r->space.facts.is_low = r->space.disk_is_full || machine_store_full(r->machine);
     explain(r, node_leads(r) ? full : 0, repacks);
@@ -176,6 +179,11 @@ enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
     return raftlog_lacks_space(r, SPACE_FOR_LEASE) && has_ready_messages(m, q)
                ? saving_scope(r, due_next_saving_ms(m, q))
                : FIRE_ALL;
+}
+
+uint64_t raftlog_space_left_bytes(const struct raftlog *r)
+{
+    return r->space.verdict.left_bytes;
 }
 
 void raftlog_note_removal(struct raftlog *r)
@@ -322,6 +330,7 @@ void space_tick(struct raftlog *r)
         readers_yield(r, YIELD_PAGES);
     }
     repacker_tick(r);
+    (void)replay_size_step(r); /* Only a stop waits for its end. */
 }
 
 void space_status(const struct raftlog *r, struct raftlog_status *out)
@@ -346,7 +355,8 @@ void space_watch(struct raftlog *r)
 {
     look(r, true);
     space_judge(r);
-    if (r->space.verdict.fullness == SPACE_NONE && !jobs_have_files(r)) {
+    if (r->space.verdict.fullness == SPACE_NONE && !jobs_have_files(r) &&
+        !replay_size_step(r)) {
         stop_node(r);
     }
 }

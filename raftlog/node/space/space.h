@@ -11,13 +11,23 @@
 #include "raftlog/raftlog.h"
 #include "raftlog/store/repack.h"
 
+struct replay_size {
+    uint64_t next,
+        last; /* The entries that are not counted yet. Both are 0 before the first step. */
+    uint64_t state_bytes;
+    bool is_reading;
+};
+
 struct space {
+    struct replay_size replay;
     struct space_facts facts;
     struct space_verdict verdict;
     bool disk_is_full;          /* This node's disk has no room for sends. */
     char why[RAFTLOG_DISK_WHY]; /* Why sends are rejected, or "" if they are not. */
     /* Bytes of entries that were applied since the disk was last measured. */
     uint64_t unseen_bytes;
+    uint64_t
+        low_index; /* The entry at which this node last ran out of room for sends. */
     uint64_t removal_index; /* The last removal of acked messages to make room. */
     int64_t punch_ms;       /* The end of the pause after a pass that punched holes. */
     /* The checkpoints after which the last complete pass of punching holes began, and after which
@@ -54,6 +64,13 @@ bool space_is_scarce(const struct raftlog *r);
 uint64_t space_refill_bytes(const struct raftlog *r);
 /* Cut the log at the newest checkpoint, if the log is long or space is scarce. */
 void space_cut_log(struct raftlog *r);
+
+/* ---- replay_size.c ---- */
+
+/* Count further entries of the log. Returns false when there are no more. */
+bool replay_size_step(struct raftlog *r);
+/* By how much the entries that the node started with will still grow the state. */
+uint64_t replay_size_lacking_bytes(const struct raftlog *r);
 
 /* ---- repacker.c ---- */
 

@@ -237,6 +237,12 @@ uint64_t raftlog_excess_bytes(const struct raftlog *r)
     return 0;
 }
 
+uint64_t raftlog_space_left_bytes(const struct raftlog *r)
+{
+    (void)r;
+    return UINT64_MAX;
+}
+
 bool raftlog_lacks_space(const struct raftlog *r, enum space_use use)
 {
     (void)r;

@@ -1,7 +1,7 @@
 /* test_conn.c: real sockets in front of the fakes of fake_raftlog.h: frames,
  * back-pressure, and every way a connection ends; all of it in plain text and again
  * with TLS. */
-#include "broker/daemon/request/conn.h"
+#include "broker/daemon/request/conn_inside.h"
 #include "broker/base/log.h"
 #include "tests/lib/certificates.h"
 #include "tests/lib/folder.h"
@@ -604,6 +604,77 @@ static void client_that_never_reads_is_closed(void **state)
     assert_int_equal(metrics.connections_slow, 1);
     op_buffer_done(&peek);
     peer_close(p);
+}
+
+static void stalled_client_gives_way_when_memory_is_short(void **state)
+{
+    struct op_buffer peek = {0};
+    struct peer *p = greeted();
+
+    (void)state;
+    frame_peek(&peek, 900, 10);
+    while (metrics.reads_paused == 0 || set.unsent == 0) {
+        (void)peer_try(p, peek.data, peek.len);
+        turn();
+    }
+    conn_set_sweep(&set);
+    set.first->moved_ms -= CONN_STALL_MS / CONN_STALL_DIVISOR + 1;
+    conn_set_sweep(&set);
+    assert_int_equal(metrics.connections_slow, 0);
+    set.unsent_max = set.unsent;
+    conn_set_sweep(&set);
+    assert_int_equal(metrics.connections_slow, 1);
+    assert_int_equal(set.unsent, 0);
+    op_buffer_done(&peek);
+    peer_close(p);
+}
+
+static int64_t stopped_clock_us(void)
+{
+    return 1;
+}
+
+/* Each frame is small, and is the first of its connection. */
+static void publishes_to_many_subscribers_wait_and_let_a_send_pass(void **state)
+{
+    static struct op_send_entry entries[LIMIT_BATCH];
+    const struct slice topic = slice_text("t");
+    struct op_request publish = {
+        .op = OP_PUBLISH, .publish = {.topic = topic, .entries = entries, .count = LIMIT_BATCH}};
+    struct op_buffer heavy = {0};
+    struct op_buffer light = {0};
+    struct peer *peers[] = {greeted(), greeted(), greeted(), greeted()};
+
+    (void)state;
+    fake.topic_subscriptions = LIMIT_COPIES / LIMIT_BATCH;
+    for (unsigned i = 0; i < LIMIT_BATCH; i++) {
+        entries[i].body = slice_text("x");
+    }
+    frame_request(&heavy, &publish, 10);
+    frame_send(&light, 11);
+    dispatch_share(set.dispatch)->now_us = stopped_clock_us;
+    for (unsigned i = 0; i < 4; i++) {
+        const struct op_buffer *frame = i < 3 ? &heavy : &light;
+
+        peer_write(peers[i], frame->data, frame->len);
+        while (fake.count + dispatch_share(set.dispatch)->waiting <= i) {
+            turn();
+        }
+        assert_int_equal(fake.count, i < 3 ? 1 : 2);
+    }
+    while (fake.count + dispatch_share(set.dispatch)->waiting > 0) {
+        if (fake.count > 0) {
+            apply();
+        }
+        turn();
+    }
+    for (unsigned i = 0; i < 4; i++) {
+        peer_await_answers(peers[i], 2);
+        assert_int_equal(peers[i]->last_status, HF_OK);
+        peer_close(peers[i]);
+    }
+    op_buffer_done(&heavy);
+    op_buffer_done(&light);
 }
 
 /* ---- ends ---- */
@@ -1330,6 +1401,8 @@ int main(void)
         TEST(large_requests_of_many_peers_take_bounded_memory),
         TEST(client_that_does_not_read_is_not_read_from),
         TEST(client_that_never_reads_is_closed),
+        TEST(stalled_client_gives_way_when_memory_is_short),
+        TEST(publishes_to_many_subscribers_wait_and_let_a_send_pass),
         TEST(peer_that_closes_takes_its_waiters_along),
         TEST(peer_that_half_closes_gets_the_replies_that_were_ready),
         TEST(peer_that_closes_with_requests_in_the_log_harms_nobody),

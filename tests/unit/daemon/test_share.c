@@ -52,11 +52,17 @@ static int setup(void **state)
     return 0;
 }
 
+static bool is_admitted(const struct client *c)
+{
+    return share_has_turn(&w.share, &c->account) || c->account.overdue ||
+           share_is_light(&w.share, &c->account, c->weight);
+}
+
 static void propose(struct client *c)
 {
     while (c->flying < c->depth && !share_waits(&c->account)) {
         c->asked_us = c->asked_us != 0 ? c->asked_us : w.now_us;
-        if (!share_admits(&w.share, &c->account, 100)) {
+        if (!is_admitted(c)) {
             share_wait(&w.share, &c->account, 100);
             return;
         }
@@ -194,10 +200,11 @@ static void a_stalled_log_does_not_silence_a_connection(void **state)
     assert_null(share_next(&w.share));
     w.now_us += SHARE_STEP_US;
     assert_ptr_equal(share_next(&w.share), &c->account);
-    assert_true(share_admits(&w.share, &c->account, 100));
-    assert_false(share_sheds(&w.share, &c->account, LIMIT_MESSAGE_BYTES));
+    assert_true(is_admitted(c));
+    assert_false(share_sheds(&w.share, &c->account, LIMIT_MESSAGE_BYTES, false));
+    assert_true(share_sheds(&w.share, &c->account, 100, true));
     share_answered(&c->account);
-    assert_false(share_admits(&w.share, &c->account, 100));
+    assert_false(is_admitted(c));
 }
 
 static void only_large_overdue_requests_are_shed_in_an_overload(void **state)
@@ -208,11 +215,26 @@ static void only_large_overdue_requests_are_shed_in_an_overload(void **state)
     for (int i = 0; i < 32; i++) {
         (void)share_may_read(&w.share, &a[i], LIMIT_MESSAGE_BYTES);
     }
-    assert_false(share_sheds(&w.share, &a[2], LIMIT_MESSAGE_BYTES));
+    assert_false(share_sheds(&w.share, &a[2], LIMIT_MESSAGE_BYTES, false));
     w.now_us += SHARE_PATIENCE_US;
     assert_ptr_equal(share_next(&w.share), &a[2]);
-    assert_true(share_sheds(&w.share, &a[2], LIMIT_MESSAGE_BYTES));
-    assert_false(share_sheds(&w.share, &a[2], SHARE_SMALL_BYTES));
+    assert_true(share_sheds(&w.share, &a[2], LIMIT_MESSAGE_BYTES, false));
+    assert_false(share_sheds(&w.share, &a[2], SHARE_SMALL_BYTES, false));
+}
+
+static void the_load_fits_into_the_space_that_is_left(void **state)
+{
+    const uint64_t left_bytes = 32U << 20;
+
+    (void)state;
+    share_set_space(&w.share, left_bytes);
+    add(0, 256, 1024);
+    propose(&w.clients[0]);
+    assert_in_range((w.share.heavy_load + w.share.light_load) * 4096, 1,
+                    left_bytes / 2);
+    assert_null(share_next(&w.share));
+    share_set_space(&w.share, 100 * left_bytes);
+    assert_ptr_equal(share_next(&w.share), &w.clients[0].account);
 }
 
 #define TEST(name) cmocka_unit_test_setup(name, setup)
@@ -220,6 +242,7 @@ static void only_large_overdue_requests_are_shed_in_an_overload(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(the_load_fits_into_the_space_that_is_left),
         TEST(a_modest_client_waits_for_a_small_window_only),
         TEST(slow_links_get_a_larger_window),
         TEST(equal_clients_keep_the_window_loose),
