@@ -348,6 +348,10 @@ def properties_come_back(mns):
     values = [{"Name": name, "Value": value, "Type": kind} for name, value, kind in given]
     queue.send("x", UserProperties=[("PropertyValue", value) for value in values],
                SystemProperties=[("SystemPropertyValue", values[0])])  # fmt: skip
+    # The PHP SDK needs the system properties first, and white space after each field.
+    peeked = mns.raw("GET", queue.path + "/messages?peekonly=true")[1]
+    assert [name for name in shown(peeked) if "Properties" in name] == ["SystemProperties", "UserProperties"]
+    assert [field.tail for field in peeked.findall("*/*/*")] == ["\n"] * 3 * (len(values) + 1)
     message = queue.receive()
     assert sorted(message["UserProperties"], key=str) == sorted(values, key=str)
     assert message["SystemProperties"]["SystemPropertyValue"] == values[0]

@@ -21,6 +21,10 @@ if can_use_tool mns-python; then
     "$build/holdfast" queue create full max_messages=1 >/dev/null
     "$tools/mns-python/bin/python" tests/doors/mns/rejections.py "$url" "$key_id" "$key_secret"
 fi
+if can_use node && can_use_tool mns-js; then
+    "$build/holdfast" queue create three max_messages=3 >/dev/null
+    NODE_PATH=$tools/mns-js/node_modules node tests/doors/mns/node.js "$url" "$key_id" "$key_secret"
+fi
 if can_use javac && can_use_tool mns-java; then
     day 'Java client' java -cp "$tools/mns-java/jars/*" tests/doors/mns/Day.java "$url" "$key_id" "$key_secret"
 fi

@@ -14,16 +14,16 @@ from behaviour import Mns, refused
 VERSION = "x-mns-version:2015-06-06\n"
 
 
-def first_form(key, secret, now, path="/queues"):
-    text = f"GET\n\n\n{formatdate(now, usegmt=True)}\n{VERSION}{path}"
+def first_form(key, secret, now, path="/queues", headers=VERSION):
+    text = f"GET\n\n\n{formatdate(now, usegmt=True)}\n{headers}{path}"
     return f"MNS {key}:" + base64.b64encode(hmac.digest(secret.encode(), text.encode(), "sha1")).decode()
 
 
-def second_form(key, secret, now, path="/queues"):
+def second_form(key, secret, now, path="/queues", headers=VERSION):
     moment = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(now))
     scope = f"{moment[:8]}/cn-hangzhou/mns/aliyun_v4_request"
     signature = ("aliyun_v4" + secret).encode()
-    for part in (*scope.split("/"), f"MNS4-HMAC-SHA256\n{moment}\n{scope}\nGET\n{path}\n\n{VERSION}\n"):
+    for part in (*scope.split("/"), f"MNS4-HMAC-SHA256\n{moment}\n{scope}\nGET\n{path}\n\n{headers}\n"):
         signature = hmac.digest(signature, part.encode(), "sha256")
     return f"MNS4-HMAC-SHA256 Credential={key}/{scope},Signature={signature.hex()}"
 
@@ -34,6 +34,8 @@ def main(url, key, secret, *revoked):
     for form in (first_form, second_form):
         right = form(key, secret, now)
         assert mns("GET", "/queues", Authorization=right, **date)[0] == 200
+        signed = form(key, secret, now, headers=f"x-mns-date:{date['Date']}\n{VERSION}")
+        assert mns("GET", "/queues", Authorization=signed, x_mns_date=date["Date"])[0] == 200
         for code, status, authorization, headers in (
             ("SignatureDoesNotMatch", 403, form(key, "another", now), date),
             ("InvalidAccessKeyId", 403, form(*revoked, now), date),

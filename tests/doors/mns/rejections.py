@@ -19,6 +19,7 @@ topic.get_subscription("full").subscribe(SubscriptionMeta("acs:mns:0:0:queues/fu
 
 for send, message in (
     (queue.batch_send_message, [Message("stored"), Message("rejected")]),
+    (queue.batch_send_message, [Message("rejected"), Message("rejected")]),
     (queue.send_message, Message("rejected")),
     (topic.publish_message, TopicMessage("rejected")),
 ):

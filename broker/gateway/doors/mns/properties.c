@@ -175,6 +175,8 @@ void mns_properties_value(struct op_buffer *body, const char *name, struct slice
     xml_close(body, name);
 }
 
+/* The PHP SDK loses properties, and the later messages of a batch, unless white space follows each
+ * field of a property and the system properties come first. */
 static void write_list(const struct message_view *view, bool system,
                        struct op_buffer *body)
 {
@@ -195,8 +197,11 @@ static void write_list(const struct message_view *view, bool system,
         }
         xml_open(body, item);
         xml_text(body, "Name", slice_of(a->name.data + skip, a->name.len - skip));
+        op_buffer_append(body, "\n", 1);
         mns_properties_value(body, "Value", a->text);
+        op_buffer_append(body, "\n", 1);
         xml_text(body, "Type", type_of(a));
+        op_buffer_append(body, "\n", 1);
         xml_close(body, item);
     }
     if (begun) {
@@ -224,8 +229,8 @@ void mns_properties_write(const struct message_view *view, struct op_buffer *bod
     if (view->tag.len > 0) {
         xml_text(body, "MessageTag", view->tag);
     }
-    write_list(view, false, body);
     write_list(view, true, body);
+    write_list(view, false, body);
 }
 
 struct slice mns_properties_topic(const struct op_message *m)

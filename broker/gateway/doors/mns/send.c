@@ -81,16 +81,38 @@ static void one_sent(struct mns_call *c, const struct op_send_result *r)
     mns_answer(c, 201, &body);
 }
 
+/* Some SDKs raise no error for the failed messages of a batch. So, as with SQS, a batch fails as a
+ * whole if nothing was stored and a retry could help. Returns that error, or NULL. */
+static const struct op_error *error_of_all(const struct op_send_reply *sent)
+{
+    const struct op_error *transient = NULL;
+
+    for (uint32_t i = 0; i < sent->count; i++) {
+        const struct op_error *error = &sent->results[i].error;
+
+        if (error->status == HF_OK) {
+            return NULL;
+        }
+        transient = error_is_client(error_kind_of(error->status)) ? transient : error;
+    }
+    return transient;
+}
+
 static void on_sent(void *ctx, const struct op_reply *reply)
 {
     struct mns_call *c = ctx;
     const struct sending *s = c->state;
     struct op_buffer body = {0};
     struct mns_refusal refusal;
+    const struct op_error *error = error_of_all(&reply->send);
     bool failed = false;
 
     if (!s->several) {
         one_sent(c, &reply->send.results[0]);
+        return;
+    }
+    if (error != NULL) {
+        call_refuse(&c->call, error);
         return;
     }
     mns_open(&body, "Messages");

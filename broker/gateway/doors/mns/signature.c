@@ -97,10 +97,16 @@ static void write_header(const struct mns_call *c, const char *name,
 
 /* ---- the date ---- */
 
+/* A client that cannot set Date, such as a browser, sends x-mns-date in its place. */
+static const char *date_header(const struct mns_call *c)
+{
+    return http_header(c->call.http, "Date") != NULL ? "Date" : "x-mns-date";
+}
+
 static bool read_date(const struct mns_call *c, struct tm *out,
                       struct mns_refusal *refusal)
 {
-    const char *text = http_header(c->call.http, "Date");
+    const char *text = http_header(c->call.http, date_header(c));
     const char *end;
     time_t now = time(NULL);
     time_t then;
@@ -136,7 +142,7 @@ static bool is_signed_1(struct mns_call *c, const char *secret, const char *pref
     write_line(&text, c->call.http->method);
     write_header(c, "Content-MD5", &text);
     write_header(c, "Content-Type", &text);
-    write_header(c, "Date", &text);
+    write_header(c, date_header(c), &text);
     write_headers(c, false, &text);
     op_buffer_append(&text, prefix, strlen(prefix));
     op_buffer_append(&text, c->call.http->target, strlen(c->call.http->target));
