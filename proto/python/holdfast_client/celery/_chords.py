@@ -79,6 +79,16 @@ def _header(group_id: str, body: Any) -> dict[str, Any]:
     return {"keys": keys, "started": time.time()}
 
 
+def _first_task(body: Any, app: Any) -> Any:
+    """The signature of the first real task of a body, which may be a chain, a group or a chord."""
+    while body.subtask_type in ("chain", "group", "chord"):
+        first = next(iter(getattr(body.tasks, "tasks", body.tasks)), None)  # the header of a chord may be a group
+        if first is None:
+            break
+        body = maybe_signature(first, app=app)
+    return body
+
+
 def run_check(task: Any, unlock: Callable[..., object], /, group_id: str, callback: Any, **options: Any) -> None:
     """Replaces the function of Celery's task, which is `unlock`."""
     chords, unfinished = getattr(task.backend, "chords", None), []
@@ -135,13 +145,20 @@ class Chords:
             headers={CHORD: _header(header.id, body)},
             priority=body.options.get("priority", getattr(self._app.tasks.get(body.task), "priority", 0)),
             queue=body.options.get("queue") or queue,
+            serializer=self._option_of(_first_task(body, self._app), "serializer"),
             **{name: value for name, value in route.items() if value is not None and name not in stamps},
         )
 
+    def _option_of(self, signature: Any, name: str) -> Any:
+        return signature.options.get(name) or getattr(self._app.tasks.get(signature.task), name, None)
+
     def _queue_of(self, body: Any) -> str:
-        """Like Celery, this sends the check to the queue of the body."""
-        queue = body.options.get("queue") or getattr(self._app.tasks.get(body.task), "queue", None)
-        queue = queue or self._app.amqp.router.route({}, body.name)["queue"]
+        """The check goes to the queue of the body's first task, because that one is sure to have a worker."""
+        first = _first_task(body, self._app)
+        queue = body.options.get("queue") or self._option_of(first, "queue")
+        if not queue:
+            task, args = self._app.tasks.get(first.task), first.args if first.immutable else ([], *first.args)
+            queue = self._app.amqp.router.route({}, first.task, args, first.kwargs, task)["queue"]
         return str(getattr(queue, "name", queue))
 
     @contextmanager
@@ -218,6 +235,7 @@ class Chords:
             countdown=self._sleep_seconds(queue, at_least, 0 if header.get("taken_over") else LONGEST_SLEEP),
             expires=None,
             headers={**(request.headers or {}), CHORD: header},
+            serializer=self._option_of(_first_task(body, self._app), "serializer"),
             throw=False,
             **({"exchange_type": "topic"} if request.delivery_info.get("exchange") else {}),  # keeps the exchange
         )
