@@ -8,9 +8,9 @@
 
 #include "raftlog/machine/frozen/frozen.h"
 
-/* A copy has its record and its place. Its keys, group and tag stand in up to three records each.
- * Both figures allow for pages that are not full. */
-#define COPY_BYTES   512U
+/* A copy has its record and its place, and a group takes as much again. Its keys, group and tag
+ * stand in up to three records each. Both figures allow for pages that are not full. */
+#define COPY_BYTES   320U
 #define INDEX_FACTOR 4U
 #define ARENA_BYTES  (1U << 20)
 
@@ -31,6 +31,7 @@ static uint64_t copies_bytes(struct machine *m, struct slice fields,
     for (uint32_t i = 0; i < request.publish.count; i++) {
         const struct op_send_entry *e = &request.publish.entries[i];
 
+        bytes += e->group.len > 0 ? COPY_BYTES : 0;
         bytes += COPY_BYTES + INDEX_FACTOR * (e->keys.len + e->group.len + e->tag.len +
                                               e->dedup_id.len);
     }
