@@ -45,14 +45,17 @@ static int64_t timer_step(struct pace_timer *t, uint64_t done, uint64_t wanted,
 static void measure_disk(struct raftlog *r, uint64_t writes, int64_t step_ms)
 {
     struct pace *p = &r->pace;
+    /* The others cannot compare themselves with this disk until it has enough samples. */
+    const bool has_figure =
+        pace_meter_worst(&p->meters[PACE_SYNC], PACE_SYNC) != PACE_UNKNOWN;
 
     if (writes != p->writes) {
         p->writes = writes;
         p->written_ms = p->tick_ms;
         pace_meter_add(&p->meters[PACE_SYNC], disk_posix_last_write_ms(r->disk));
     }
-    if (p->tick_ms - p->written_ms >= PROBE_MS && node_may(r, MAY_BEGIN_WORK) &&
-        !PLANTED(idle_disk_trusted)) {
+    if (p->tick_ms - p->written_ms >= (has_figure ? PROBE_MS : NODE_SECOND_MS / 2) &&
+        node_may(r, MAY_BEGIN_WORK) && !PLANTED(idle_disk_trusted)) {
         driver_probe_disk(r->driver);
     }
     (void)timer_step(&p->sync, writes, writes + driver_disk_busy(r->driver), step_ms);
