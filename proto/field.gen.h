@@ -395,6 +395,14 @@
     X(SECURITY, 680, "security", "uint") \
     X(STREAM, 700, "stream", "bytes") \
     X(AFTER_ATTEMPT, 701, "after_attempt", "bytes") \
+    X(MEANS, 900, "means", "uint") \
+    X(REQUIRE_SUCCESS, 901, "require_success", "bool") \
+    X(STUCK, 902, "stuck", "bool") \
+    X(DUPLICATES, 903, "duplicates", "uint") \
+    X(JOB_STATE, 904, "job_state", "uint") \
+    X(DIED_IN, 905, "died_in", "text") \
+    X(DEAD_AFTER, 906, "dead_after", "id") \
+    X(STUCK_BUNDLES, 907, "stuck_bundles", "uint") \
     X(EXPENDABLE_BYTES, 930, "expendable_bytes", "uint") \
     X(BACKLOG_BYTES, 931, "backlog_bytes", "uint") \
     X(UNUSED_FOR, 932, "unused_for", "uint")

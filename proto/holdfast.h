@@ -1222,8 +1222,10 @@ enum hf_bundle_state {
     HF_BUNDLE_ABANDONED = 5 /* It was not closed in time. */
 };
 
-/* Whether a dead part holds the final job back until it is retried or deleted. */
-enum hf_on_dead { HF_ON_DEAD_WAIT = 1, HF_ON_DEAD_CONTINUE = 2 };
+/* Whether a dead part holds the final job back until it is retried or deleted. With
+ * HF_ON_DEAD_REQUIRE_SUCCESS a removed part does so too, until hf_bundle_release. Such a bundle is
+ * shown with HF_ON_DEAD_WAIT. */
+enum hf_on_dead { HF_ON_DEAD_WAIT = 1, HF_ON_DEAD_CONTINUE = 2, HF_ON_DEAD_REQUIRE_SUCCESS = 3 };
 
 /* All zero: dead parts hold the final job back, and the bundle must be closed within a day. */
 struct hf_bundle_options {
@@ -1882,6 +1884,12 @@ HF_API int hf_topic_configure(struct hf_client *client, const char *topic,
                               const int64_t *check_after, int64_t check_interval_ms,
                               unsigned check_max, const int64_t *max_held,
                               unsigned access, struct hf_error *error);
+
+/* Let a final job run although parts did not succeed. The bundle must be closed, and
+ * still waits for the parts that are pending. Fails with BundleEnded if it was
+ * cancelled or abandoned. */
+HF_API int hf_bundle_release(struct hf_client *client, const char *queue,
+                             const char *bundle, struct hf_error *error);
 /* END functions */
 
 #ifdef __cplusplus

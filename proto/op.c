@@ -1235,6 +1235,10 @@ static int check_settle_entry(struct decode *d, enum settle_kind kind,
         return refuse(d, HF_E_INVALID_ARGUMENT, "result",
                       "is not allowed here: it applies only to ack");
     }
+    if ((entry->means != 0 || entry->last_error.data != NULL) && kind != SETTLE_ACK) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, entry->means != 0 ? "means" : "last_error",
+                      "is not allowed here: it applies only to ack");
+    }
     if (entry->progress.data != NULL && kind != SETTLE_EXTEND) {
         return refuse(d, HF_E_INVALID_ARGUMENT, "progress",
                       "is not allowed here: it applies only to extend");

@@ -114,6 +114,7 @@
     X(BUNDLE_CANCEL, 116, LOGGED) \
     X(BUNDLE_SHOW, 117, READ) \
     X(BUNDLE_LIST, 118, READ) \
+    X(BUNDLE_RELEASE, 119, LOGGED) \
     X(RECEIVE_WITHDRAW, 127, OTHER)
 
 #define OP_AUDITED_MAP(X) \
@@ -164,7 +165,8 @@
     X(RETRYING_CHANGE) \
     X(RECUR_RUN) \
     X(RECOVER) \
-    X(BUNDLE_CANCEL)
+    X(BUNDLE_CANCEL) \
+    X(BUNDLE_RELEASE)
 
 /* The state of a message. DELETED never appears in a listing; it is the result of an
  * ack. */
@@ -364,7 +366,8 @@ enum job_state {
     JOB_WAITING = 1, /* it is ready, or scheduled for later */
     JOB_RUNNING = 2,
     JOB_RETRYING = 3, /* an attempt has failed, and it waits for the next one */
-    JOB_DEAD = 4, /* it is parked, or has moved to the dead-letter queue */
+    /* it has failed for good; usually it is parked or in the dead-letter queue */
+    JOB_DEAD = 4,
     JOB_DONE = 5,
     JOB_CANCELLED = 6,
     JOB_EXPIRED = 7,
@@ -394,6 +397,19 @@ enum bundle_state {
 enum bundle_on_dead {
     ON_DEAD_WAIT = 1,
     ON_DEAD_CONTINUE = 2,
+    ON_DEAD_REQUIRE_SUCCESS = 3, /* dead and removed parts hold it back */
+};
+
+/* What an ack means if it is no success. Celery acks a message whatever became of
+ * its task. */
+enum ack_meaning {
+    ACK_MEANS_FAILED = 1, /* the job has failed for good, and is dead */
+    /* the worker chose not to finish the job, which is cancelled */
+    ACK_MEANS_SKIPPED = 2,
+    /* the job goes on as a new message with the same first key */
+    ACK_MEANS_CONTINUED = 3,
+    /* the worker cannot tell, for example because the job has not run yet */
+    ACK_MEANS_UNREPORTED = 4,
 };
 
 /* The detail of a status other than OK, of a reply or of one entry. Absent fields
@@ -776,6 +792,12 @@ struct op_settle_entry {
     /* a short text on the job's progress, which JOB_STATUS returns; a longer one is
      * cut. Only for extend. Ignored below cluster level 7; 0..LIMIT_PROGRESS bytes */
     struct slice progress;
+    /* the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported.
+     * Only for ack. Ignored below cluster level 8; 1..4 */
+    enum ack_meaning means;
+    /* the job's error; a longer string loses its middle. Only for ack, and ignored
+     * without `means`; 0..LIMIT_ERROR bytes */
+    struct slice last_error;
 };
 
 struct op_settle {
@@ -1784,7 +1806,9 @@ struct op_bundle_open {
     struct slice queue;
     struct slice bundle; /* name of the bundle; 1..LIMIT_KEY bytes */
     /* 1 = a dead part holds the final job back until it is retried or deleted; 2 =
-     * it does not. Default 1; 1..2; default 1 */
+     * it does not; 3 = every part must succeed, so a removed one holds it back too,
+     * until BUNDLE_RELEASE. Default 1. The value 3 needs cluster level 8; 1..3;
+     * default 1 */
     enum bundle_on_dead on_dead;
     /* the bundle is abandoned unless it is closed within this many ms; default one
      * day; 1000..LIMIT_RETENTION_MAX_MS; default 86400000 */
@@ -1810,6 +1834,9 @@ struct op_bundle_show {
     struct slice bundle; /* name of the bundle; 1..LIMIT_KEY bytes */
     /* maximum number of `parts`; default 10; 1..LIMIT_LIST; default 10 */
     uint32_t limit;
+    bool has_dead_after;
+    /* list only the dead parts after this id; all zeros = from the first */
+    struct message_id dead_after;
 };
 
 struct op_bundle_list {
@@ -1818,6 +1845,13 @@ struct op_bundle_list {
     struct slice after;
     /* maximum number of results; 1..LIMIT_LIST; default LIMIT_LIST_DEFAULT */
     uint32_t limit;
+    /* list only the bundles that are `stuck`. It finds none below cluster level 8 */
+    bool stuck;
+};
+
+struct op_bundle_release {
+    struct slice queue; /* the queue of the bundle; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice bundle; /* name of the bundle; 1..LIMIT_KEY bytes */
 };
 
 struct op_receive_withdraw {
@@ -2056,6 +2090,9 @@ struct op_queue_info {
     /* bytes of that history, and of the attempts and the progress of its live jobs */
     uint64_t history_bytes;
     uint64_t active_bundles; /* number of its bundles that are open or closed */
+    /* number of its bundles that are abandoned, or held up by parts that did not
+     * succeed */
+    uint64_t stuck_bundles;
     uint64_t runs; /* the same */
     uint64_t run_ms; /* the same */
     const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */
@@ -2164,6 +2201,8 @@ struct op_dead_letter {
     int64_t dead_lettered_at; /* Unix ms of the move */
     struct slice consumer; /* the last consumer that held it */
     struct slice last_error; /* reason of the last failure */
+    /* Unix ms of its first delivery in that queue; 0 or absent = none, or unknown */
+    int64_t first_received_at;
 };
 
 /* A message as receive and peek show it. */
@@ -2711,6 +2750,8 @@ struct op_explain_reply {
     /* estimated ms until the ready messages are processed, or those before this one;
      * 0 or absent = unknown */
     int64_t backlog_time;
+    /* with `id` or `key`: the state of the job, as in JOB_STATUS */
+    enum job_state job_state;
 };
 
 struct op_error_count {
@@ -2813,9 +2854,10 @@ struct op_job {
     struct message_id id;
     enum job_state state; /* the job's state */
     /* of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`,
-     * `displaced` or `parked`. Of a removed one: `purged`, `displaced`, `deleted`
-     * (as a dead letter) or `moved`. `bundle` if it is a final job that was not
-     * sent. It may be absent if the queue keeps no history */
+     * `displaced`, `parked` or `failed`. Of a removed one: `purged`, `displaced`,
+     * `deleted` (as a dead letter), `moved` or `continued`. A cancelled one may have
+     * `skipped`, and an unknown one `unreported`. `bundle` if it is a final job that
+     * was not sent */
     struct slice reason;
     struct slice moved_to; /* the queue that a dead or moved job went to */
     /* the keys by which it can be found; raw msgpack; 0..LIMIT_KEYS */
@@ -2862,15 +2904,16 @@ struct op_bundle_info {
     struct slice bundle; /* its name */
     /* 1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned */
     enum bundle_state state;
-    enum bundle_on_dead on_dead; /* as in BUNDLE_OPEN */
+    /* 1 or 2, as in BUNDLE_OPEN; see also `require_success` */
+    enum bundle_on_dead on_dead;
     uint64_t total; /* number of parts that have joined */
     /* parts that wait or run. Purged ones count here until they are swept, which
      * takes moments */
     uint64_t pending;
     uint64_t succeeded; /* parts that were acked */
     uint64_t dead; /* parts that are parked or in a dead-letter queue */
-    /* parts that were cancelled, expired, displaced, purged, replaced, or deleted as
-     * dead letters */
+    /* parts that were cancelled, expired, displaced, purged, replaced, deleted as
+     * dead letters, or `duplicates` */
     uint64_t removed;
     int64_t created_at; /* Unix ms when it was opened */
     /* Unix ms when an open bundle is abandoned; otherwise 0 or absent */
@@ -2880,6 +2923,15 @@ struct op_bundle_info {
      * not ended */
     int64_t ended_at;
     struct message_id final_id; /* id of the final job, once that was sent */
+    /* it was opened with `on_dead` 3, and has not been released */
+    bool require_success;
+    /* it is abandoned, or parts that did not succeed hold its final job back */
+    bool stuck;
+    /* those of `removed` that their queue dropped as duplicates of messages outside
+     * this bundle */
+    uint64_t duplicates;
+    /* BUNDLE_SHOW and BUNDLE_LIST: the state of its final job, as in JOB_STATUS */
+    enum job_state job_state;
 };
 
 struct op_bundle_part {
@@ -2887,6 +2939,8 @@ struct op_bundle_part {
     /* the queue that it is in now; absent if that is frozen or deleted */
     struct slice queue;
     bool is_dead; /* it is parked or in a dead-letter queue */
+    /* the queue in which a dead part has failed, which FAILED_RETRY takes */
+    struct slice died_in;
 };
 
 struct op_bundle_reply {
@@ -3011,6 +3065,7 @@ struct op_bundle_list_reply {
     struct op_bundle_cancel bundle_cancel; \
     struct op_bundle_show bundle_show; \
     struct op_bundle_list bundle_list; \
+    struct op_bundle_release bundle_release; \
     struct op_receive_withdraw receive_withdraw;
 
 #define OP_REPLY_MEMBERS \

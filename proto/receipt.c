@@ -66,15 +66,30 @@ static int alias_parse(const char *text, struct message_id *id)
     return HF_OK;
 }
 
+bool message_id_read(struct slice text, uint8_t bytes[MESSAGE_ID_BYTES])
+{
+    uint8_t digits[2 * MESSAGE_ID_BYTES];
+    size_t len = 0;
+
+    if (text.len != sizeof digits + 4) {
+        return text.len == sizeof digits && encoding_from_hex(text, bytes);
+    }
+    for (uint32_t i = 0; i < text.len && len < sizeof digits; i++) {
+        if (i != 8 && i != 13 && i != 18 && i != 23) {
+            digits[len++] = text.data[i];
+        } else if (text.data[i] != '-') {
+            return false;
+        }
+    }
+    return encoding_from_hex(slice_of(digits, len), bytes);
+}
+
 int message_id_parse(const char *text, struct message_id *id)
 {
     uint8_t bytes[MESSAGE_ID_BYTES];
 
-    if (strlen(text) != 2 * sizeof bytes) {
+    if (!message_id_read(slice_text(text), bytes)) {
         return alias_parse(text, id);
-    }
-    if (!encoding_from_hex(slice_text(text), bytes)) {
-        return HF_E_INVALID_ARGUMENT;
     }
     *id = message_id_unpack(bytes);
     return HF_OK;

@@ -13,6 +13,8 @@ void message_id_format(struct message_id id, char text[MESSAGE_ID_TEXT]);
 /* Accepts 32 hex digits, or a decimal alias (then high is 0). HF_E_INVALID_ARGUMENT:
  * neither. */
 int message_id_parse(const char *text, struct message_id *id);
+/* Read 32 hex digits, which may have the hyphens of a UUID, as SQS shows them. */
+bool message_id_read(struct slice text, uint8_t bytes[MESSAGE_ID_BYTES]);
 
 /* The 16 bytes of the wire: high, then low, big-endian. */
 void message_id_pack(struct message_id id, uint8_t bytes[MESSAGE_ID_BYTES]);

@@ -33,6 +33,7 @@ _Static_assert(sizeof(enum job_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum attempt_outcome) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum bundle_state) == 4, "decoded as KIND_U32");
 _Static_assert(sizeof(enum bundle_on_dead) == 4, "decoded as KIND_U32");
+_Static_assert(sizeof(enum ack_meaning) == 4, "decoded as KIND_U32");
 
 static const struct enumeration message_state_names = {"message_state",
                                                        "deleted|ready|leased|scheduled|parked|acked"};
@@ -44,6 +45,8 @@ static const struct enumeration pause_mode_names = {"pause_mode",
                                                     "none|receive|send|both"};
 static const struct enumeration queue_order_names = {"queue_order",
                                                      "name|ready|leased|scheduled|parked|bytes|oldest_ready|sent|acked|failed"};
+static const struct enumeration ack_meaning_names = {"ack_meaning",
+                                                     "|failed|skipped|continued|unreported"};
 static const struct enumeration settle_kind_names = {"settle_kind",
                                                      "|ack|extend|release|fail|reject|park"};
 static const struct enumeration isolation_names = {"isolation", "|begin|end"};
@@ -66,7 +69,7 @@ static const struct enumeration retrying_action_names = {"retrying_action",
 static const struct enumeration job_state_names = {"job_state",
                                                    "unknown|waiting|running|retrying|dead|done|cancelled|expired|removed"};
 static const struct enumeration bundle_on_dead_names = {"bundle_on_dead",
-                                                        "|wait|continue"};
+                                                        "|wait|continue|require_success"};
 static const struct enumeration node_role_names = {"node_role",
                                                    "blank|spare|standby|voter"};
 static const struct enumeration condition_names = {"condition",
@@ -593,6 +596,14 @@ static const struct field op_settle_entry_fields[] = {
      .flags = FIELD_CUT | FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_settle_entry, progress), .high = LIMIT_PROGRESS,
      .meaning = "a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. Ignored below cluster level 7"},
+    {.number = FIELD_MEANS, .kind = KIND_U32, .flags = FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_settle_entry, means), .low = 1, .high = 4,
+     .words = "failed|skipped|continued|unreported", .enumeration = &ack_meaning_names,
+     .meaning = "the ack is [no success](jobs.md#acks-that-are-no-success): 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored below cluster level 8"},
+    {.number = FIELD_LAST_ERROR, .kind = KIND_TEXT,
+     .flags = FIELD_CUT | FIELD_CUT_MIDDLE | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_settle_entry, last_error), .high = LIMIT_ERROR,
+     .meaning = "the job's error; a longer string loses its middle. Only for ack, and ignored without `means`"},
 };
 
 static const struct record op_settle_entry_record = RECORD(op_settle_entry, 0x1U);
@@ -2127,9 +2138,10 @@ static const struct field op_bundle_open_fields[] = {
      .offset = offsetof(struct op_bundle_open, bundle), .low = 1, .high = LIMIT_KEY,
      .meaning = "name of the bundle"},
     {.number = FIELD_ON_DEAD, .kind = KIND_U32,
-     .offset = offsetof(struct op_bundle_open, on_dead), .low = 1, .high = 2,
-     .absent = 1, .words = "wait|continue", .enumeration = &bundle_on_dead_names,
-     .meaning = "1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not. Default 1"},
+     .offset = offsetof(struct op_bundle_open, on_dead), .low = 1, .high = 3,
+     .absent = 1, .words = "wait|continue|require_success",
+     .enumeration = &bundle_on_dead_names,
+     .meaning = "1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not; 3 = every part must succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1. The value 3 needs cluster level 8"},
     {.number = FIELD_CLOSE_WITHIN, .kind = KIND_I64,
      .offset = offsetof(struct op_bundle_open, close_within_ms), .low = 1000,
      .high = LIMIT_RETENTION_MAX_MS, .absent = 86400000,
@@ -2171,6 +2183,11 @@ static const struct field op_bundle_show_fields[] = {
     {.number = FIELD_LIMIT, .kind = KIND_U32,
      .offset = offsetof(struct op_bundle_show, limit), .low = 1, .high = LIMIT_LIST,
      .absent = 10, .meaning = "maximum number of `parts`; default 10"},
+    {.number = FIELD_DEAD_AFTER, .kind = KIND_OPTIONAL_ID,
+     .offset = offsetof(struct op_bundle_show, dead_after),
+     .offset_more = offsetof(struct op_bundle_show, has_dead_after), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "list only the dead parts after this id; all zeros = from the first"},
 };
 
 static const struct field op_bundle_list_fields[] = {
@@ -2184,6 +2201,19 @@ static const struct field op_bundle_list_fields[] = {
     {.number = FIELD_LIMIT, .kind = KIND_U32,
      .offset = offsetof(struct op_bundle_list, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
+    {.number = FIELD_STUCK, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_bundle_list, stuck), .high = 1,
+     .meaning = "list only the bundles that are `stuck`. It finds none below cluster level 8"},
+};
+
+static const struct field op_bundle_release_fields[] = {
+    {.number = FIELD_QUEUE, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_bundle_release, queue), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "the queue of the bundle"},
+    {.number = FIELD_BUNDLE, .kind = KIND_TEXT, .flags = FIELD_REQUIRED,
+     .offset = offsetof(struct op_bundle_release, bundle), .low = 1, .high = LIMIT_KEY,
+     .meaning = "name of the bundle"},
 };
 
 static const struct field op_receive_withdraw_fields[] = {
@@ -2673,6 +2703,10 @@ static const struct field op_queue_info_fields[] = {
      .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, active_bundles),
      .meaning = "number of its [bundles](bundles.md) that are open or closed"},
+    {.number = FIELD_STUCK_BUNDLES, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_queue_info, stuck_bundles),
+     .meaning = "number of its bundles that are abandoned, or held up by parts that did not succeed"},
 };
 
 static const struct record op_queue_info_record = RECORD(op_queue_info, 0x0U);
@@ -2899,6 +2933,10 @@ static const struct field op_dead_letter_fields[] = {
     {.number = FIELD_DEAD_LETTERED_AT, .kind = KIND_I64, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_dead_letter, dead_lettered_at), .low = INT64_MIN,
      .high = INT64_MAX, .meaning = "Unix ms of the move"},
+    {.number = FIELD_FIRST_RECEIVED_AT, .kind = KIND_I64,
+     .offset = offsetof(struct op_dead_letter, first_received_at), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "Unix ms of its first delivery in that queue; 0 or absent = none, or unknown"},
 };
 
 static const struct record op_dead_letter_record = RECORD(op_dead_letter, 0x0U);
@@ -4014,6 +4052,10 @@ static const struct field op_explain_reply_fields[] = {
      .offset = offsetof(struct op_explain_reply, backlog_time), .low = INT64_MIN,
      .high = INT64_MAX,
      .meaning = "estimated ms until the ready messages are processed, or those before this one; 0 or absent = unknown"},
+    {.number = FIELD_JOB_STATE, .kind = KIND_U32,
+     .offset = offsetof(struct op_explain_reply, job_state), .high = UINT32_MAX,
+     .enumeration = &job_state_names,
+     .meaning = "with `id` or `key`: the [state](#states-of-a-job) of the job, as in JOB_STATUS"},
 };
 
 static const struct field op_error_count_fields[] = {
@@ -4185,7 +4227,7 @@ static const struct field op_job_fields[] = {
      .enumeration = &job_state_names, .meaning = "the job's [state](#states-of-a-job)"},
     {.number = FIELD_REASON, .kind = KIND_TEXT,
      .offset = offsetof(struct op_job, reason), .high = LIMIT_FRAME_BYTES,
-     .meaning = "of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. `bundle` if it is a final job that was not sent. It may be absent if the queue keeps no history"},
+     .meaning = "of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced`, `parked` or `failed`. Of a removed one: `purged`, `displaced`, `deleted` (as a dead letter), `moved` or `continued`. A cancelled one may have `skipped`, and an unknown one `unreported`. `bundle` if it is a final job that was not sent"},
     {.number = FIELD_MOVED_TO, .kind = KIND_TEXT,
      .offset = offsetof(struct op_job, moved_to), .high = LIMIT_FRAME_BYTES,
      .meaning = "the queue that a dead or moved job went to"},
@@ -4262,7 +4304,8 @@ static const struct field op_bundle_info_fields[] = {
      .meaning = "1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned"},
     {.number = FIELD_ON_DEAD, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_bundle_info, on_dead), .high = UINT32_MAX,
-     .enumeration = &bundle_on_dead_names, .meaning = "as in BUNDLE_OPEN"},
+     .enumeration = &bundle_on_dead_names,
+     .meaning = "1 or 2, as in BUNDLE_OPEN; see also `require_success`"},
     {.number = FIELD_TOTAL, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_bundle_info, total),
      .meaning = "number of parts that have joined"},
@@ -4277,7 +4320,7 @@ static const struct field op_bundle_info_fields[] = {
      .meaning = "parts that are parked or in a dead-letter queue"},
     {.number = FIELD_REMOVED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_bundle_info, removed),
-     .meaning = "parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters"},
+     .meaning = "parts that were cancelled, expired, displaced, purged, replaced, deleted as dead letters, or `duplicates`"},
     {.number = FIELD_CREATED_AT, .kind = KIND_I64,
      .offset = offsetof(struct op_bundle_info, created_at), .low = INT64_MIN,
      .high = INT64_MAX, .meaning = "Unix ms when it was opened"},
@@ -4296,6 +4339,19 @@ static const struct field op_bundle_info_fields[] = {
     {.number = FIELD_FINAL_ID, .kind = KIND_ID,
      .offset = offsetof(struct op_bundle_info, final_id),
      .meaning = "[id](#message-ids) of the final job, once that was sent"},
+    {.number = FIELD_REQUIRE_SUCCESS, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_bundle_info, require_success), .high = 1,
+     .meaning = "it was opened with `on_dead` 3, and has not been released"},
+    {.number = FIELD_STUCK, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_bundle_info, stuck), .high = 1,
+     .meaning = "it is abandoned, or parts that did not succeed hold its final job back"},
+    {.number = FIELD_DUPLICATES, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
+     .offset = offsetof(struct op_bundle_info, duplicates),
+     .meaning = "those of `removed` that their queue dropped as duplicates of messages outside this bundle"},
+    {.number = FIELD_JOB_STATE, .kind = KIND_U32,
+     .offset = offsetof(struct op_bundle_info, job_state), .high = UINT32_MAX,
+     .enumeration = &job_state_names,
+     .meaning = "BUNDLE_SHOW and BUNDLE_LIST: the [state](#states-of-a-job) of its final job, as in JOB_STATUS"},
 };
 
 static const struct record op_bundle_info_record = RECORD(op_bundle_info, 0x0U);
@@ -4310,6 +4366,9 @@ static const struct field op_bundle_part_fields[] = {
     {.number = FIELD_IS_DEAD, .kind = KIND_BOOL,
      .offset = offsetof(struct op_bundle_part, is_dead), .high = 1,
      .meaning = "it is parked or in a dead-letter queue"},
+    {.number = FIELD_DIED_IN, .kind = KIND_TEXT,
+     .offset = offsetof(struct op_bundle_part, died_in), .high = LIMIT_FRAME_BYTES,
+     .meaning = "the queue in which a dead part has failed, which FAILED_RETRY takes"},
 };
 
 static const struct record op_bundle_part_record = RECORD(op_bundle_part, 0x0U);
@@ -4446,6 +4505,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_BUNDLE_CANCEL] = RECORD(op_bundle_cancel, 0x3U),
     [OP_BUNDLE_SHOW] = RECORD(op_bundle_show, 0x7U),
     [OP_BUNDLE_LIST] = RECORD(op_bundle_list, 0x5U),
+    [OP_BUNDLE_RELEASE] = RECORD(op_bundle_release, 0x3U),
     [OP_RECEIVE_WITHDRAW] = RECORD(op_receive_withdraw, 0x1U),
 };
 
@@ -4557,6 +4617,7 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_BUNDLE_CANCEL] = RECORD(op_bundle_reply, 0x0U),
     [OP_BUNDLE_SHOW] = RECORD(op_bundle_reply, 0x0U),
     [OP_BUNDLE_LIST] = RECORD(op_bundle_list_reply, 0x0U),
+    [OP_BUNDLE_RELEASE] = {.name = "nothing"},
     [OP_RECEIVE_WITHDRAW] = {.name = "nothing"},
 };
 

@@ -59,7 +59,8 @@
     X(RECOVER, recover, request->recover.count, true) \
     X(BUNDLE_OPEN, bundle_open, 1, true) \
     X(BUNDLE_CLOSE, bundle_close, 8, true) \
-    X(BUNDLE_CANCEL, bundle_cancel, 1, false)
+    X(BUNDLE_CANCEL, bundle_cancel, 1, false) \
+    X(BUNDLE_RELEASE, bundle_release, 8, false)
 
 /* The highest level that any operation or field needs. */
 #define COMMAND_LEVEL_NEEDED 8u

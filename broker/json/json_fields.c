@@ -16,6 +16,7 @@
 #include "proto/pack.h"
 #include "proto/push_settings.h"
 #include "proto/queue_attributes.h"
+#include "proto/receipt.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -371,6 +372,18 @@ static int write_list(struct writer *w, const struct field *f, const char *name,
     return HF_OK;
 }
 
+static int write_id(struct writer *w, const char *name, const json_t *value)
+{
+    uint8_t id[MESSAGE_ID_BYTES];
+
+    if (!json_is_string(value) || !message_id_read(text_of(value), id)) {
+        return refuse(w, name, "%s must be an id of %u hexadecimal digits", name,
+                      2 * MESSAGE_ID_BYTES);
+    }
+    pack_bytes(&w->out, slice_of(id, sizeof id));
+    return HF_OK;
+}
+
 static int write_value(struct writer *w, const struct field *f, const char *name,
                        const json_t *value)
 {
@@ -412,13 +425,7 @@ static int write_value(struct writer *w, const struct field *f, const char *name
         return HF_OK;
     case KIND_ID:
     case KIND_OPTIONAL_ID:
-        if (!json_is_string(value) || !hex_read(text_of(value), w->arena, &bytes) ||
-            bytes.len != MESSAGE_ID_BYTES) {
-            return refuse(w, name, "%s must be an id of %u hexadecimal digits", name,
-                          2 * MESSAGE_ID_BYTES);
-        }
-        pack_bytes(&w->out, bytes);
-        return HF_OK;
+        return write_id(w, name, value);
     case KIND_MAP:
         return write_map(w, f, name, value);
     case KIND_TEXTS_RAW:

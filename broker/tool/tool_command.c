@@ -241,7 +241,21 @@ static const struct tool_flag job_list_flags[] = {
     {NULL, NULL, false, NULL},
 };
 
+static const struct tool_flag job_change_flags[] = {
+    {"key", "KEY", false, "select by a key that the job was sent with, or by a bundle's name"},
+    {NULL, NULL, false, NULL},
+};
+
+static const struct tool_flag bundle_list_flags[] = {
+    {"stuck", NULL, false,
+     "only those that are abandoned, or held up by parts that did not succeed"},
+    STALE_FLAG,
+    {NULL, NULL, false, NULL},
+};
+
 static const struct tool_flag bundle_open_flags[] = {
+    {"require-success", NULL, false,
+     "send the final job only if every part has succeeded, or after 'bundle release'"},
     {"on-dead", "WHAT", false,
      "wait: a dead part holds the final job back until it is retried or deleted; continue: it "
      "does not (default: wait)"},
@@ -835,6 +849,16 @@ const struct tool_command tool_commands[] = {
      "Requires the queue attribute keep_finished or retain_acked. Parked messages are still in the "
      "queue, so use 'failed list' for them.",
      job_list_flags, tool_job_list},
+    {"job cancel", "QUEUE [ID]", 1, 2, "cancel a job, whether it waits or runs",
+     "Give a message ID, or --key for all jobs with that key. The worker of a running job is told "
+     "to stop it. If the key is the name of a bundle, that bundle is cancelled with its parts. A job "
+     "that has moved to a dead-letter queue is deleted with 'failed delete'.",
+     job_change_flags, tool_job_cancel},
+    {"job retry", "QUEUE [ID]", 1, 2, "run a job again that has failed",
+     "Selects the job as 'job status' does. A dead job becomes ready with its counters at 0, and one "
+     "that waits for its next attempt gets it now. If the key is the name of a bundle whose final "
+     "job was not sent, its dead parts are retried. For many jobs, use 'failed retry'.",
+     job_change_flags, tool_job_retry},
     {"bundle open", "QUEUE NAME", 2, 2, "open a bundle, whose final job runs after all its parts",
      "The bundle belongs to QUEUE, which gets its final job. Send its parts to any queues with "
      "'send --bundle NAME --bundle-queue QUEUE', and then use 'bundle close'. If QUEUE has a "
@@ -846,16 +870,23 @@ const struct tool_command tool_commands[] = {
      "--file, the bundle finishes without a final job. A second close changes nothing.",
      bundle_close_flags, tool_bundle_close},
     {"bundle cancel", "QUEUE NAME", 2, 2, "cancel a bundle and its parts",
-     "The final job is never sent. The parts that wait or run are cancelled in steps, which go on "
-     "after the command has returned. Dead parts stay where they are.",
+     "The final job is never sent. The parts, also the dead ones, are cancelled in steps, which go "
+     "on after the command has returned.",
      NULL, tool_bundle_cancel},
+    {"bundle retry", "QUEUE NAME", 2, 2, "retry all dead parts of a bundle",
+     "Each part becomes ready in the queue in which it has failed, as by 'failed retry'. Exits with "
+     "1 if a part was skipped, or if removed parts still hold the final job back.",
+     NULL, tool_bundle_retry},
+    {"bundle release", "QUEUE NAME", 2, 2, "let the final job run although parts did not succeed",
+     "The bundle must be closed. Its final job still waits for the parts that are pending.",
+     NULL, tool_bundle_release},
     {"bundle show", "QUEUE NAME", 2, 2, "show a bundle's counts, and the parts that hold it up",
-     "Use 'job status' with the queue and the ID of a part to see its errors.",
+     "A dead part is shown with its last error, if you may receive from its queue.",
      bundle_show_flags, tool_bundle_show},
     {"bundle list", "QUEUE", 1, 1, "list a queue's bundles, by name",
      "A bundle that has ended is listed for a day, or for the queue's keep_finished if that is "
      "longer.",
-     look_flags, tool_bundle_list},
+     bundle_list_flags, tool_bundle_list},
     {"failed list", "QUEUE", 1, 1, "list a queue's dead letters or waiting retries, by error",
      "Dead letters are the queue's parked messages, and the messages in its dead-letter "
      "queue that came from it. Without --error, --task and --all, they are counted by error. "

@@ -94,6 +94,7 @@ int tool_read_target(struct tool *t, struct hf_id *id, const char **key);
 int tool_schedule_list(struct tool *t);
 int tool_schedule_count(struct tool *t);
 int tool_schedule_get(struct tool *t);
+int tool_job_cancel(struct tool *t);
 int tool_schedule_cancel(struct tool *t);
 int tool_schedule_reschedule(struct tool *t);
 int tool_schedule_fire(struct tool *t);
@@ -103,12 +104,18 @@ int tool_schedule_priority(struct tool *t);
 int tool_bundle_open(struct tool *t);
 int tool_bundle_close(struct tool *t);
 int tool_bundle_cancel(struct tool *t);
+int tool_bundle_release(struct tool *t);
+int tool_bundle_retry(struct tool *t);
+/* Retry the dead parts of this bundle of the queue t->words[0]. */
+int tool_bundle_retry_parts(struct tool *t, const char *name);
 int tool_bundle_show(struct tool *t);
 int tool_bundle_list(struct tool *t);
 
 /* tool_job.c */
+const char *tool_job_state_name(int state);
 int tool_job_status(struct tool *t);
 int tool_job_wait(struct tool *t);
+int tool_job_retry(struct tool *t);
 int tool_job_list(struct tool *t);
 
 /* tool_recur.c */

@@ -1,4 +1,5 @@
-/* tool_job.c: `job status`, `job wait` and `job list`. */
+/* tool_job.c: `job status`, `wait`, `list` and `retry`. tool_schedule.c has `job cancel`. */
+#include "broker/tool/tool_ask.h"
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_json.h"
@@ -24,7 +25,7 @@ static const char *const outcomes[] = {[0] = "unknown",
                                        [HF_ATTEMPT_RELEASED] = "released",
                                        [HF_ATTEMPT_INTERRUPTED] = "interrupted"};
 
-static const char *state_name(int state)
+const char *tool_job_state_name(int state)
 {
     return states[state > 0 && state <= HF_JOB_REMOVED ? state : 0];
 }
@@ -63,7 +64,8 @@ static json_t *json_of(const struct hf_job *job)
         hf_id_format(job->id, id);
         (void)json_object_set_new(object, "id", json_string(id));
     }
-    (void)json_object_set_new(object, "state", json_string(state_name(job->state)));
+    (void)json_object_set_new(object, "state",
+                              json_string(tool_job_state_name(job->state)));
     format_json_bytes(object, "reason", job->reason);
     format_json_bytes(object, "moved_to", job->moved_to);
     tool_json_add_contents(object, &keyed);
@@ -123,7 +125,7 @@ static void print_details(const struct hf_job *job)
     char id[HF_ID_TEXT];
 
     hf_id_format(job->id, id);
-    printf("%-11s %s\n%-11s %s\n", "id", id, "state", state_name(job->state));
+    printf("%-11s %s\n%-11s %s\n", "id", id, "state", tool_job_state_name(job->state));
     print_text("reason", job->reason);
     print_text("moved to", job->moved_to);
     for (size_t i = 0; i < job->key_count; i++) {
@@ -154,7 +156,7 @@ static void print_line(const struct hf_job *job)
 
     hf_id_format(job->id, id);
     format_time(job->ended_at, ended);
-    printf("%s %s %s", ended, id, state_name(job->state));
+    printf("%s %s %s", ended, id, tool_job_state_name(job->state));
     if (job->reason.len > 0) {
         printf(" (");
         format_text(stdout, job->reason);
@@ -188,16 +190,21 @@ static int show(const struct tool *t, struct hf_jobs *answer)
 {
     const struct hf_job *job = answer->items;
     const int state = job->state;
+    const bool is_known = state != HF_JOB_UNKNOWN || job->reason.len > 0;
 
     if (t->json) {
         tool_print(json_of(job));
     } else if (tool_flag(t, "result-only") != NULL && job->result.len > 0) {
         format_body(stdout, job->result);
-    } else if (tool_flag(t, "result-only") == NULL && state != HF_JOB_UNKNOWN) {
+    } else if (tool_flag(t, "result-only") == NULL && is_known) {
         print_details(job);
     }
     hf_jobs_free(answer);
-    if (state == HF_JOB_UNKNOWN) {
+    if (state == HF_JOB_UNKNOWN && is_known) {
+        (void)tool_failed(t, "the job's outcome is unknown",
+                          "its worker acked it without reporting an outcome; for "
+                          "Celery, set task_acks_late");
+    } else if (state == HF_JOB_UNKNOWN) {
         (void)tool_failed(
             t, "the queue knows no such job",
             "it was never sent, or it ended earlier than the queue's keep_finished "
@@ -247,8 +254,74 @@ int tool_job_wait(struct tool *t)
     }
     (void)fflush(stdout); /* A failed write shows in ferror at the end. */
     fprintf(stderr, "holdfast: job wait: the job is %s%s\n",
-            state < HF_JOB_DEAD ? "still " : "", state_name(state));
+            state < HF_JOB_DEAD ? "still " : "", tool_job_state_name(state));
     return state < HF_JOB_DEAD ? TOOL_UNREACHABLE : TOOL_REFUSED;
+}
+
+static int retry_message(struct tool *t, const struct hf_job *job)
+{
+    struct op_failed_entry entry = {true, {job->id.high, job->id.low}};
+    const struct slice queue = slice_text(t->words[0]);
+    const struct op_request dead = {
+        .op = OP_FAILED_RETRY,
+        .failed_retry = {.queue = queue, .entries = &entry, .count = 1}};
+    const struct op_request waiting = {
+        .op = OP_RETRYING_CHANGE,
+        .retrying_change = {
+            .queue = queue, .kind = RETRYING_RETRY, .entries = &entry, .count = 1}};
+    struct client_answer *answer;
+    char id[HF_ID_TEXT];
+    int rc = tool_ask(t, job->state == HF_JOB_DEAD ? &dead : &waiting, NULL, &answer);
+
+    if (rc != TOOL_DONE) {
+        return rc;
+    }
+    hf_id_format(job->id, id);
+    if (answer->reply.failed.count == 0) {
+        const struct slice why = answer->reply.failed.explanation;
+
+        format_print(stderr, "holdfast: job retry: %s was not retried because %.*s\n",
+                     id, (int)why.len, (const char *)why.data);
+        rc = TOOL_REFUSED;
+    } else if (t->json) {
+        tool_print(
+            json_pack("{s:s, s:s, s:i}", "queue", t->words[0], "id", id, "retried", 1));
+    } else {
+        printf("%s retried\n", id);
+    }
+    client_answer_free(answer);
+    return rc;
+}
+
+int tool_job_retry(struct tool *t)
+{
+    struct hf_id id = {0, 0};
+    struct hf_error error;
+    struct hf_jobs *answer;
+    const struct hf_job *job;
+    const char *key = NULL;
+    int rc = TOOL_REFUSED;
+
+    if (read_target(t, &id, &key) != TOOL_DONE) {
+        return TOOL_USAGE;
+    }
+    if (hf_job_status(t->client, t->words[0], key == NULL ? &id : NULL, key, &answer,
+                      &error) != HF_OK) {
+        return tool_refused(t, t->words[0], &error);
+    }
+    job = answer->items;
+    if (key != NULL && slice_equal(client_slice(job->reason), slice_text("bundle"))) {
+        rc = tool_bundle_retry_parts(t, key);
+    } else if (job->state == HF_JOB_DEAD || job->state == HF_JOB_RETRYING) {
+        rc = retry_message(t, job);
+    } else {
+        fprintf(stderr,
+                "holdfast: job retry: the job is %s: only a job that is dead or "
+                "retrying can be retried\n",
+                tool_job_state_name(job->state));
+    }
+    hf_jobs_free(answer);
+    return rc;
 }
 
 static int read_filter(struct tool *t, struct hf_job_filter *filter)

@@ -370,6 +370,13 @@ int tool_schedule_cancel(struct tool *t)
     return change(t, &what);
 }
 
+int tool_job_cancel(struct tool *t)
+{
+    struct hf_change what = {.kind = HF_CHANGE_CANCEL, .include_ready = 1, .revoke = 1};
+
+    return change(t, &what);
+}
+
 int tool_schedule_reschedule(struct tool *t)
 {
     struct hf_change what = {.kind = HF_CHANGE_RESCHEDULE};

@@ -83,6 +83,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.queue }} is dead-lettering messages"
+      - alert: HoldfastBundleStuck
+        expr: max by (queue) (holdfast_queue_bundles_stuck) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.queue }} has bundles whose final job will not run unless somebody acts"
       - alert: HoldfastBacklogAging
         # Messages are meant to wait in a dead-letter queue, and while deliveries are paused (1 and 3).
         # Nobody reads the queue in which a new RocketMQ topic keeps copies for later groups.

@@ -269,6 +269,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations: {summary: "0 leaders instead of one: the cluster is unavailable"}
+  - name: a bundle is stuck, and is then repaired
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_queue_bundles_stuck{queue="imports"}', values: "0 1x9 0x5"}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: HoldfastBundleStuck, exp_alerts: []}
+      - eval_time: 8m
+        alertname: HoldfastBundleStuck
+        exp_alerts:
+          - exp_labels: {severity: warning, queue: imports}
+            exp_annotations: {summary: "imports has bundles whose final job will not run unless somebody acts"}
+      - {eval_time: 13m, alertname: HoldfastBundleStuck, exp_alerts: []}
   - name: a team comes near its budget
     interval: 1m
     input_series:

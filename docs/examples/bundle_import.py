@@ -1,27 +1,26 @@
-"""An import with a progress bar, a bad row that is repaired, and a final step."""
-
-import time
-import uuid
+"""An import with a progress bar and a final step. If it is killed, start it again: no row is sent twice."""
 
 import holdfast_client as holdfast
 
 client = holdfast.Client()
 rows, imports = client.queue("rows"), client.queue("imports")
-rows.ensure(max_failures=1)
-imports.ensure()
-table = ["1", "2", "three", "4"]
+rows.ensure(max_failures=5)
+imports.ensure(keep_finished=7 * 86400)
 
-bundle = imports.bundle(f"import-{uuid.uuid4()}")
-bundle.open()
-rows.send_batch(holdfast.Outgoing(json=number, bundle=bundle) for number in range(len(table)))
+bundle = imports.bundle("prices-march")  # The name and the dedup ids are the same at every start.
+bundle.open(require_success=True)
+for first in range(0, 100, 25):
+    parts = [holdfast.Outgoing(json=n, dedup_id=f"{bundle.name}/{n}", bundle=bundle) for n in range(first, first + 25)]
+    for result in rows.send_batch(parts):
+        if isinstance(result, Exception):
+            raise result  # Never close a bundle that lacks a part.
 bundle.close("build the index")
 
-with rows.worker(lambda row: int(table[row.json()])):
-    while (status := bundle.status()).state != holdfast.BundleState.FINISHED:
-        print(f"[{'#' * status.succeeded:{status.total}}] {status.dead} dead")
-        if status.dead:
-            table[2] = "3"  # Repair the row, and retry it.
-            client.ops.kick(queue="rows", id=bundle.parts()[0].id)
-        time.sleep(0.1)
-with imports.worker(lambda job: print(job.text(), job.bundle_counts)):
-    imports.wait(key=bundle.name)
+with (
+    rows.worker(lambda row: print("row", row.json())),
+    imports.worker(lambda job: print(job.text(), "of", job.attributes["bundle_succeeded"], "rows")),
+):
+    while (status := bundle.status()).state == holdfast.BundleState.CLOSED:
+        print(f"[{'#' * status.succeeded:{status.total}}]", "stuck" if status.stuck else "")
+        imports.wait(key=bundle.name, timeout=1)
+    print("the import is", imports.wait(key=bundle.name).state.name.lower())

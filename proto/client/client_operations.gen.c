@@ -80,6 +80,7 @@ bool client_may_repeat(const struct op_request *r)
     case OP_BUNDLE_CANCEL:
     case OP_BUNDLE_SHOW:
     case OP_BUNDLE_LIST:
+    case OP_BUNDLE_RELEASE:
         return true;
     case OP_QUEUE_PURGE:
         return r->queue_purge.before.set ||
@@ -513,6 +514,29 @@ int hf_topic_configure(struct hf_client *client, const char *topic,
         call->request.topic_set.has_max_held = true;
     }
     call->request.topic_set.access = (enum topic_access)access;
+    rc = client_ask_numbers(client, call, &reply, error);
+    return rc;
+}
+
+int hf_bundle_release(struct hf_client *client, const char *queue, const char *bundle,
+                      struct hf_error *error)
+{
+    struct client_call *call;
+    struct op_reply reply;
+    int rc;
+
+    rc = client_check_name(queue, error);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call = client_call_new(OP_BUNDLE_RELEASE);
+    if (call == NULL) {
+        return client_out_of_memory(error);
+    }
+    call->request.bundle_release.queue = slice_text(queue);
+    if (bundle != NULL) {
+        call->request.bundle_release.bundle = slice_text(bundle);
+    }
     rc = client_ask_numbers(client, call, &reply, error);
     return rc;
 }

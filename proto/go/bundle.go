@@ -35,7 +35,8 @@ func (b *Bundle) Queue() string { return b.queue }
 
 // BundleOptions configure [Bundle.Open].
 type BundleOptions struct {
-	// OnDead is wire.OnDeadContinue if dead parts should not hold the final job back.
+	// OnDead is wire.OnDeadContinue if dead parts should not hold the final job back. With
+	// wire.OnDeadRequireSuccess, the final job is sent only if every part has succeeded, or after [Bundle.Release].
 	OnDead wire.BundleOnDead
 	// CloseWithin is the time after which the bundle is abandoned unless it was closed. The default is a day.
 	CloseWithin time.Duration
@@ -72,6 +73,11 @@ func (b *Bundle) CloseWithoutJob(ctx context.Context) error {
 func (b *Bundle) Cancel(ctx context.Context) error {
 	_, err := b.client.Ops.BundleCancel(ctx, wire.BundleCancelRequest{Queue: b.queue, Bundle: b.name})
 	return err
+}
+
+// Release lets the final job of a closed bundle run although parts did not succeed. It still waits for pending ones.
+func (b *Bundle) Release(ctx context.Context) error {
+	return b.client.Ops.BundleRelease(ctx, wire.BundleReleaseRequest{Queue: b.queue, Bundle: b.name})
 }
 
 // Status returns the bundle's state and counts, or [ErrNotFound] if it was never opened or has been forgotten.

@@ -659,8 +659,8 @@ func (o Ops) BundleClose(ctx context.Context, request wire.BundleCloseRequest) (
 }
 
 // BundleCancel: Cancel a bundle and its parts. The final job is never sent, and no further part can join. The
-// parts that wait or run are cancelled in steps after the response. Dead parts stay where they are. Fails with
-// BundleEnded if the bundle has finished.
+// parts are cancelled in steps after the response; below cluster level 8, dead parts stay where they are. Fails
+// with BundleEnded if the bundle has finished.
 func (o Ops) BundleCancel(ctx context.Context, request wire.BundleCancelRequest) (*wire.BundleReply, error) {
 	return ask[wire.BundleReply](ctx, o.client, &request)
 }
@@ -675,6 +675,12 @@ func (o Ops) BundleShow(ctx context.Context, request wire.BundleShowRequest) (*w
 // ended is kept for a day, or for as long as the queue keeps finished jobs if that is longer.
 func (o Ops) BundleList(ctx context.Context, request wire.BundleListRequest) (*wire.BundleListReply, error) {
 	return ask[wire.BundleListReply](ctx, o.client, &request)
+}
+
+// BundleRelease: Let a final job run although parts did not succeed. The bundle must be closed, and still waits
+// for the parts that are pending. Fails with BundleEnded if it was cancelled or abandoned.
+func (o Ops) BundleRelease(ctx context.Context, request wire.BundleReleaseRequest) error {
+	return o.client.do(ctx, &request, &wire.Empty{})
 }
 
 // ReceiveWithdraw: End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response

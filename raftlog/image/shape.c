@@ -48,7 +48,7 @@ static const struct {
     [TREE_SESSION] = {SESSION_ID_BYTES, SESSION_ID_BYTES, SESSION_BYTES, SESSION_OWNED_BYTES},
     [TREE_SENT] = {16, 16, 10, ANY},
     [TREE_ATTEMPT] = {ATTEMPT_KEY_BYTES, ATTEMPT_NUMBERED_KEY_BYTES, 10, ANY},
-    [TREE_GONE] = {13, GONE_CANCEL_KEY_BYTES, 5, 32},
+    [TREE_GONE] = {13, GONE_CANCEL_KEY_BYTES, 5, GONE_VALUE_BYTES_MAX},
     [TREE_DEAD] = {12, 12, 28, ANY},
     [TREE_KEY] = {4 + 1 + 8, 4 + 1 + LIMIT_KEY + 8, 1, 1},
     [TREE_PLAN] = {17, 17, 8, 8},
@@ -83,7 +83,7 @@ static const struct {
     [TREE_PUSH] = {1, LIMIT_QUEUE_NAME, TARGET_HEAD_BYTES, TARGET_BYTES_MAX},
     [TREE_RETRYING] = {RETRYING_KEY_BYTES, RETRYING_KEY_BYTES, 8, 8},
     [TREE_CHECKS] = {4 + 1 + 1 + 20, 4 + 1 + LIMIT_USER + 20, 1, 1},
-    [TREE_BUNDLE] = {BUNDLE_PREFIX_BYTES + 1, BUNDLE_NAME_KEY_BYTES, 1, BUNDLE_FINAL_BYTES},
+    [TREE_BUNDLE] = {BUNDLE_PREFIX_BYTES + 1, BUNDLE_REPEAT_KEY_BYTES, 1, BUNDLE_FINAL_BYTES},
     [TREE_DEFERRED] = {1, ANY, 1, ANY},
     [TREE_HISTORY] = {HISTORY_KEY_BYTES, HISTORY_KEY_BYTES_MAX, 1, ANY},
     [TREE_SKIPPING] = {1 + 1 + 4, LIMIT_QUEUE_NAME + 1 + 4, 8, 8},
@@ -208,9 +208,7 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         return attempt_key_is_sound(key) &&
                value.len == 10 + 24 * (uint32_t)bytes_get_u16(value.data + 8);
     case TREE_GONE:
-        return key.data[4] == GONE_KIND_CANCEL
-                   ? key.len == GONE_CANCEL_KEY_BYTES && gone_is_cancel_length(value.len)
-                   : key.len == 13 && value.len == (key.data[4] == 1 ? 32 : 5);
+        return gone_is_sound(key, value);
     case TREE_KEY:
         return is_prefixed(key, 8);
     case TREE_TAGGED:

@@ -103,6 +103,18 @@ bool acked_when(struct machine *m, const struct queue *q, uint64_t id, int64_t *
     return true;
 }
 
+bool acked_has_succeeded(struct machine *m, const struct queue *q, uint64_t id,
+                         int64_t *acked_ms)
+{
+    uint8_t key[ACKED_KEY_BYTES];
+    struct slice value;
+    struct slot slot;
+
+    return acked_when(m, q, id, acked_ms) &&
+           store_get(m->store, TREE_ACKED, acked_key(key, q->number, *acked_ms, id), &value) &&
+           place_slot(m, value, &slot) && (slot.flags & SLOT_NO_SUCCESS) == 0;
+}
+
 bool acked_has_record(struct machine *m, const struct queue *q, uint64_t id)
 {
     uint8_t key[12];

@@ -29,6 +29,9 @@ bool acked_holds(struct machine *m, const struct queue *q, uint64_t id);
 bool acked_has_record(struct machine *m, const struct queue *q, uint64_t id);
 /* As acked_holds, with the time of its ack. */
 bool acked_when(struct machine *m, const struct queue *q, uint64_t id, int64_t *acked_ms);
+/* The same, but false if its ack said that it was no success. */
+bool acked_has_succeeded(struct machine *m, const struct queue *q, uint64_t id,
+                         int64_t *acked_ms);
 /* The entry of a message for which acked_has_record is true, with the cursor on it. */
 bool acked_find(struct machine *m, const struct queue *q, uint64_t id, struct slot *slot);
 /* The oldest from this time and id on; the cursor is on it. */

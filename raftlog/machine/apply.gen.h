@@ -245,4 +245,8 @@ int check_bundle_cancel(struct machine *m, const struct op_bundle_cancel *op,
                         struct op_error *error);
 void apply_bundle_cancel(struct machine *m, const struct apply *a);
 
+int check_bundle_release(struct machine *m, const struct op_bundle_release *op,
+                         struct op_error *error);
+void apply_bundle_release(struct machine *m, const struct apply *a);
+
 #endif

@@ -53,6 +53,7 @@ static void describe_letters(struct machine *m, uint64_t id, struct arena *arena
             .failures = from->failures,
             .deliveries = from->deliveries,
             .dead_lettered_at = from->at_ms,
+            .first_received_at = from->first_received_ms,
             .consumer =
                 copy_bytes(arena, from->consumer.data, from->consumer.len, status),
             .last_error = copy_bytes(arena, error.data, error.len, status),

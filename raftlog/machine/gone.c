@@ -9,6 +9,10 @@
 #define BUCKET_MS 60000
 #define KIND_BITS 1u
 #define KIND_ONE  2u
+#define KIND_ENDINGS 4u
+#define IDS_PER_RECORD 32u /* of KIND_ENDINGS */
+#define ROW_BYTES 32u
+#define ROW_WITH_QUEUE_BYTES 36u
 
 static uint32_t bucket_of(int64_t ms)
 {
@@ -32,9 +36,12 @@ static struct slice gone_key(uint8_t key[13], uint32_t bucket, uint8_t kind,
 static void row_write(struct machine *m, struct gone_row *row)
 {
     uint8_t key[13];
+    uint8_t value[ROW_WITH_QUEUE_BYTES];
 
+    memcpy(value, row->bits, ROW_BYTES);
+    bytes_put_u32(value + ROW_BYTES, row->queue);
     store_put(m->store, TREE_GONE, gone_key(key, row->bucket, KIND_BITS, row->number),
-              slice_of(row->bits, sizeof row->bits));
+              slice_of(value, row->queue != 0 ? ROW_WITH_QUEUE_BYTES : ROW_BYTES));
     row->dirty = false;
 }
 
@@ -55,13 +62,15 @@ static struct gone_row *row_get(struct machine *m, uint32_t bucket, uint64_t num
     row->used = true;
     row->bucket = bucket;
     row->number = number;
+    row->queue = 0;
     memset(row->bits, 0, sizeof row->bits);
     if (store_get(m->store, TREE_GONE, gone_key(key, bucket, KIND_BITS, number),
                   &value)) {
-        if (value.len != sizeof row->bits) {
+        if (!gone_is_sound(slice_of(key, sizeof key), value)) {
             store_fail(m->store, HF_E_CORRUPT);
         } else {
             memcpy(row->bits, value.data, sizeof row->bits);
+            row->queue = value.len > ROW_BYTES ? bytes_get_u32(value.data + ROW_BYTES) : 0;
         }
     }
     return row;
@@ -127,13 +136,18 @@ void gone_acked(struct machine *m, uint64_t id, uint32_t epoch)
     expect(m, bucket);
 }
 
+static bool has_bit(const struct gone_row *row, uint64_t id)
+{
+    return (row->bits[(id & 0xff) >> 3] & (1u << (id & 7))) != 0;
+}
+
 static bool find_in_bucket(struct machine *m, uint32_t bucket, uint64_t id,
                            enum gone_reason *reason, uint32_t *word)
 {
     struct slice value;
     uint8_t key[13];
     const struct gone_row *row = row_get(m, bucket, id >> 8);
-    bool acked = (row->bits[(id & 0xff) >> 3] & (1u << (id & 7))) != 0;
+    bool acked = has_bit(row, id);
     bool one = store_get(m->store, TREE_GONE, gone_key(key, bucket, KIND_ONE, id), &value);
 
     if (one && value.len != 5) {
@@ -179,6 +193,97 @@ enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,
     *word = 0;
     *minute_ms = 0;
     return GONE_UNKNOWN;
+}
+
+/* Is this the queue of the id's row? An empty row is given to it. */
+static bool claim_row(struct machine *m, uint64_t id, uint32_t queue)
+{
+    static const uint8_t empty[ROW_BYTES];
+    struct gone_row *row = row_get(m, bucket_of(m->now_ms), id >> 8);
+
+    if (row->queue == 0 && memcmp(row->bits, empty, ROW_BYTES) == 0) {
+        row->queue = queue;
+        mark_dirty(m, row);
+    }
+    return row->queue == queue;
+}
+
+/* The record of endings that an id belongs to. */
+struct endings {
+    uint8_t key[13];
+    struct slice value;
+    uint32_t at; /* Where the id's ending in the queue is; value.len if it has none. */
+    bool has_id; /* It has an ending in some queue. */
+};
+
+static struct endings load_endings(struct machine *m, uint32_t bucket, uint64_t id,
+                                   uint32_t queue)
+{
+    struct endings e = {.at = 0};
+    const struct slice key = gone_key(e.key, bucket, KIND_ENDINGS, id / IDS_PER_RECORD);
+    struct slice value;
+
+    if (!store_get(m->store, TREE_GONE, key, &value)) {
+        return e;
+    }
+    if (!gone_is_sound(key, value)) {
+        store_fail(m->store, HF_E_CORRUPT);
+        return e;
+    }
+    for (e.value = value; e.at < value.len; e.at += GONE_ENDING_BYTES) {
+        if (value.data[e.at] == id % IDS_PER_RECORD) {
+            e.has_id = true;
+            if (bytes_get_u32(value.data + e.at + 1) == queue) {
+                break;
+            }
+        }
+    }
+    return e;
+}
+
+void gone_put_ending(struct machine *m, uint64_t id, uint32_t queue, uint8_t how,
+                     bool is_ordinary_ack)
+{
+    uint8_t value[GONE_VALUE_BYTES_MAX];
+    struct endings e;
+
+    if (is_ordinary_ack && claim_row(m, id, queue)) {
+        return;
+    }
+    e = load_endings(m, bucket_of(m->now_ms), id, queue);
+    if (e.at == sizeof value) {
+        return;
+    }
+    if (e.value.len > 0) {
+        memcpy(value, e.value.data, e.value.len);
+    }
+    value[e.at] = (uint8_t)(id % IDS_PER_RECORD);
+    bytes_put_u32(value + e.at + 1, queue);
+    value[e.at + 5] = how;
+    store_put(m->store, TREE_GONE, slice_of(e.key, sizeof e.key),
+              slice_of(value, e.at < e.value.len ? e.value.len : e.at + GONE_ENDING_BYTES));
+    expect(m, bucket_of(m->now_ms));
+}
+
+uint8_t gone_find_ending(struct machine *m, uint64_t id, uint32_t queue, int64_t *minute_ms)
+{
+    for (int64_t b = bucket_of(m->now_ms); b >= 0 && forget_ms((uint32_t)b) > m->now_ms; b--) {
+        const struct gone_row *row = row_get(m, (uint32_t)b, id >> 8);
+        const struct endings e = load_endings(m, (uint32_t)b, id, queue);
+
+        *minute_ms = b * BUCKET_MS;
+        if (e.at < e.value.len) {
+            return e.value.data[e.at + 5];
+        }
+        if (e.value.len == GONE_VALUE_BYTES_MAX) {
+            break; /* Its ending may have found no room. */
+        }
+        if (!e.has_id && row->queue == queue && has_bit(row, id)) {
+            return GONE_HOW_ACKED;
+        }
+    }
+    *minute_ms = 0;
+    return 0;
 }
 
 static struct slice cancel_key(uint8_t key[GONE_CANCEL_KEY_BYTES], uint32_t bucket,
@@ -270,4 +375,19 @@ uint32_t gone_sweep(struct machine *m, uint32_t budget)
         more = store_next(m->store, TREE_GONE, &key, &value);
     }
     return done;
+}
+
+bool gone_is_sound(struct slice key, struct slice value)
+{
+    switch (key.data[4]) {
+    case GONE_KIND_CANCEL:
+        return key.len == GONE_CANCEL_KEY_BYTES && gone_is_cancel_length(value.len);
+    case KIND_BITS:
+        return key.len == 13 && (value.len == ROW_BYTES || value.len == ROW_WITH_QUEUE_BYTES);
+    case KIND_ENDINGS:
+        return key.len == 13 && value.len % GONE_ENDING_BYTES == 0 &&
+               value.len <= GONE_VALUE_BYTES_MAX;
+    default:
+        return key.len == 13 && value.len == 5;
+    }
 }

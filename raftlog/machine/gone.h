@@ -5,12 +5,19 @@
  * has a record of its own.
  *
  * `gone`, key: bucket u32 (minute of the event), kind u8, number u64
- *     kind 1: number = id / 256; value: 32 bytes, one bit per id: acked with epoch 1
+ *     kind 1: number = id / 256; value: 32 bytes, one bit per id: acked with epoch 1.
+ *             From level 8 on, the row's queue may follow as u32.
  *     kind 2: number = id; value: u8 reason (enum gone_reason), u32 epoch of the
  *             ack, number of the queue it moved to (GONE_DEAD_LETTERED), mark of a
  *             decision (routing/prepared.c), or 0
  *             With the top bit set, the id is the number of a swept queue (numbering.h).
  *     kind 3: the result of a cancel, with a longer key (cancel_attempt.h)
+ *     kind 4: number = id / 32; value: endings, each of 6 bytes: u8 id % 32, u32 queue, u8 how
+ *
+ * Kinds 1 and 2 answer receipts, and do not say in which queue a message has ended. From level 8
+ * on, kind 4 does, for the status of jobs. The ordinary ack still costs only its bit: the first
+ * queue that acks in a row becomes the row's queue, and a bit without an ending is that queue's.
+ *
  * Buckets are in time order: forgetting is a bounded delete at the low end. A record
  * is forgotten when LIMIT_ACK_MEMORY_MS have passed since the end of its minute.
  *
@@ -24,6 +31,10 @@
 #include "raftlog/store/store.h"
 
 struct machine;
+
+#define GONE_ENDING_BYTES 6u
+/* A record has room for four endings of each of its ids. Further ones are unknown. */
+#define GONE_VALUE_BYTES_MAX (32u * 4u * GONE_ENDING_BYTES)
 
 #define GONE_KIND_CANCEL        3u
 #define GONE_CANCEL_NAME_BYTES  20u
@@ -42,6 +53,7 @@ struct gone_row {
     uint32_t bucket;
     uint64_t number;
     uint8_t bits[32];
+    uint32_t queue; /* 0 = none */
 };
 
 struct gone_cache {
@@ -62,6 +74,16 @@ enum gone_reason gone_find(struct machine *m, uint64_t id, uint32_t *word);
 enum gone_reason gone_find_when(struct machine *m, uint64_t id, uint32_t *word,
                                 int64_t *minute_ms);
 
+/* The `how` of an ack. Its other values belong to the caller, and 0 means unknown. */
+#define GONE_HOW_ACKED 1u
+
+/* Remember how a message has left this queue. `is_ordinary_ack` promises that it has ended nowhere
+ * before, and that gone_acked follows with epoch 1. */
+void gone_put_ending(struct machine *m, uint64_t id, uint32_t queue, uint8_t how,
+                     bool is_ordinary_ack);
+/* How it left this queue last, and the start of that minute. */
+uint8_t gone_find_ending(struct machine *m, uint64_t id, uint32_t queue, int64_t *minute_ms);
+
 void gone_put_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES],
                      struct slice value);
 /* Borrows the value until the next write; absent if there is none. */
@@ -71,5 +93,7 @@ struct slice gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_
 uint32_t gone_sweep(struct machine *m, uint32_t budget);
 
 void gone_flush(struct machine *m);
+
+bool gone_is_sound(struct slice key, struct slice value);
 
 #endif

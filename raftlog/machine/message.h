@@ -87,6 +87,7 @@ enum part_state { PART_NONE, PART_PENDING, PART_PARKED, PART_DEAD_LETTER };
 #define SLOT_GIVEN_BACK                                                                \
     2048u /* its last receipt ended the attempt, and cannot ack it any more; from level 2 on */
 #define SLOT_TENANT 4096u /* it is in a group only while READY: lease/tenant.h; level 7 */
+#define SLOT_NO_SUCCESS 8192u /* its last ack was no success: history/ending.h; level 8 */
 #define SLOT_INDEPENDENT                                                               \
     16384u /* it has a group, and its last receive was `independent` (group.h); level 4 */
 #define SLOT_STRANDED                                                                  \

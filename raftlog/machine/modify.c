@@ -27,6 +27,7 @@
 
 #include "raftlog/machine/apply.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/bundle/bundle.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/history/ending.h"
 #include "raftlog/machine/schedule/due.h"
@@ -473,6 +474,27 @@ static int change_keyed(struct change *c, struct modify_result *result,
     return first;
 }
 
+/* A bundle stands for its final job, which has its name as a key. Cancelling only the parts with
+ * that key would start the final job. A cancel without include_ready is meant for timers. */
+static void cancel_bundle(struct change *c, struct op_modify_reply *out)
+{
+    const struct op_modify *op = c->op;
+    struct bundle b;
+
+    if (c->m->level < LEVEL_SAFE_BUNDLES || op->kind != MODIFY_CANCEL || !op->include_ready ||
+        op->if_version != 0 ||
+        !(op->has_id ? op->id.high != 0 && bundle_find_by_id(c->m, c->q, op->id, &b)
+                     : bundle_find(c->m, c->q, op->key, &b)) ||
+        b.state == BUNDLE_FINISHED || b.state == BUNDLE_CANCELLED) {
+        return;
+    }
+    bundle_cancel(c->m, &b);
+    out->count = 1;
+    out->id = machine_message_id(c->m, b.opened_ms, b.number);
+    out->state_before = MESSAGE_SCHEDULED;
+    out->state = MESSAGE_DELETED;
+}
+
 /* When it is to become READY: the bounds of a send hold. */
 static int decide_due(struct change *c, struct op_error *error)
 {
@@ -496,8 +518,12 @@ int modify_do(struct machine *m, struct queue *q, const struct op_modify *op,
 
     memset(out, 0, sizeof *out);
     if (rc == HF_OK && !(recorded && cancel_attempt_find(m, q, op, &result))) {
-        rc = op->has_id ? change_one(&c, op->id, out, error)
-                        : change_keyed(&c, &result, error);
+        cancel_bundle(&c, out);
+        if (!op->has_id) {
+            rc = change_keyed(&c, &result, error);
+        } else if (out->count == 0) {
+            rc = change_one(&c, op->id, out, error);
+        }
         if (recorded && rc == HF_OK) {
             cancel_attempt_put(m, q, op, &result);
         } else if (recorded) {

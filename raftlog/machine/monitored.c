@@ -139,7 +139,10 @@ static enum urgency urgency_of(const struct queue *q, struct slice last_by_name,
     if (q->parked + q->dead_away > 0) {
         return DEAD_LETTERS;
     }
-    return q->ready > 0 ? BACKLOG : q->sent > 0 ? USED : UNUSED;
+    if (q->ready > 0 || q->bundles > 0) { /* A final job waits too, and may be stuck. */
+        return BACKLOG;
+    }
+    return q->sent > 0 ? USED : UNUSED;
 }
 
 static struct slice add(struct machine *m, const struct queue *q, int64_t now_ms,

@@ -308,6 +308,7 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->finished = history_count(q);
     info->history_bytes = q->history.bytes;
     info->active_bundles = q->bundles;
+    info->stuck_bundles = bundle_count_stuck(m, q);
     info->paused = (enum pause_mode)(pause_holds(m, q, PAUSE_BOTH) ? q->paused : 0);
 }
 

@@ -520,24 +520,12 @@ uint64_t send_regardless(struct machine *m, struct queue *q, const struct op_sen
     return id;
 }
 
-static void send_part(struct machine *m, struct queue *q, const struct op_send_entry *e,
-                      struct op_send_result *result)
-{
-    struct op_send_entry part = *e;
-    uint8_t field[PART_FIELD_BYTES];
-
-    if (part_admit(m, q, e, field, &result->error) == HF_OK) {
-        part.part_of = slice_of(field, sizeof field);
-        send_message(m, q, &part, result);
-    }
-}
-
 void send_entry(struct machine *m, struct queue *q, const struct op_send_entry *e,
                 struct op_send_result *result)
 {
     BLAME(m, q->number);
     if (e->bundle.data != NULL) {
-        send_part(m, q, e, result);
+        part_send(m, q, e, result);
     } else {
         send_message(m, q, e, result);
     }

@@ -184,8 +184,8 @@ static void copy_queue(struct before *b, struct queue *q)
     }
 }
 
-/* The queues of the items, and those that their dead letters go to. NULL: the store has
- * failed. */
+/* The queues of the items, those that their dead letters go to, and those of the bundles that
+ * they join. NULL: the store has failed. */
 static struct before *look_before(struct machine *m, const struct op_tx *op)
 {
     struct before *b = apply_array(m, 1, sizeof *b);
@@ -194,7 +194,7 @@ static struct before *look_before(struct machine *m, const struct op_tx *op)
         return NULL;
     }
     b->count = 0;
-    b->copies = apply_array(m, (size_t)op->count * 2, sizeof *b->copies);
+    b->copies = apply_array(m, (size_t)op->count * 3, sizeof *b->copies);
     if (b->copies == NULL) {
         return NULL;
     }
@@ -205,6 +205,9 @@ static struct before *look_before(struct machine *m, const struct op_tx *op)
         copy_queue(b, q);
         copy_queue(b, queue_find(&m->queues,
                                  queue_config_text(&q->config, QUEUE_dead_letter)));
+        if (op->items[i].send != NULL && op->items[i].send->bundle_queue.data != NULL) {
+            copy_queue(b, queue_find(&m->queues, op->items[i].send->bundle_queue));
+        }
     }
     b->machine = *m;
     return b;

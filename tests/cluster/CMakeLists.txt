@@ -213,6 +213,8 @@ add_cluster_test(read_bursts_long ${CMAKE_SOURCE_DIR}/tests/cluster/read_bursts.
 add_cluster_test(held ${CMAKE_SOURCE_DIR}/tests/cluster/held.py)
 add_cluster_test(bundles_large ${CMAKE_SOURCE_DIR}/tests/cluster/bundles_large.py)
 add_cluster_test(bundles_large_long ${CMAKE_SOURCE_DIR}/tests/cluster/bundles_large.py slow HOLDFAST_LONG=1)
+add_cluster_test(job_endings ${CMAKE_SOURCE_DIR}/tests/cluster/job_endings.py)
+add_cluster_test(job_endings_long ${CMAKE_SOURCE_DIR}/tests/cluster/job_endings.py slow HOLDFAST_LONG=1)
 add_cluster_test(job_waits ${CMAKE_SOURCE_DIR}/tests/cluster/job_waits.py)
 add_cluster_test(jobs ${CMAKE_SOURCE_DIR}/tests/cluster/jobs.py)
 add_cluster_test(damaged_bodies "${CMAKE_SOURCE_DIR}/tests/cluster/damaged_bodies.py;Quick")

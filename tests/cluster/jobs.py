@@ -12,11 +12,12 @@ import sys
 import unittest
 import urllib.error
 import urllib.request
+import uuid
 from pathlib import Path
 from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from support import OPENER, PATIENCE, ROOT, api, enter_temporary_folder, start_cluster, until
+from support import OPENER, PATIENCE, ROOT, api, enter_temporary_folder, node_metrics, start_cluster, until
 
 COUNTS = ("succeeded", "pending", "dead", "removed")
 
@@ -64,7 +65,7 @@ def post(path: str, body: object) -> tuple[int, dict[str, Any]]:
 
 class Pages(unittest.TestCase):
     def test_jobs_page_gives_what_it_states(self) -> None:
-        look_up, lists, result, wait, cancel = blocks_of("jobs.md")
+        look_up, lists, result, wait, cancel, retry = blocks_of("jobs.md")
         self.assertEqual(states_in(shell(look_up)), ["waiting", "done"])
         self.assertEqual(re.findall(r" (\w+) key=(\S+)", shell(lists)), [("done", "order-4711")] * 2)
         output = shell(result)
@@ -72,6 +73,8 @@ class Pages(unittest.TestCase):
         self.assertEqual(output.splitlines()[-1], "3 pages")
         self.assertEqual(states_in(shell(wait)), ["done"])
         self.assertEqual(states_in(shell(cancel)), ["cancelled"])
+        self.assertEqual(states_in(shell(retry)), ["waiting"])
+        self.assertIn("the job is waiting", shell("holdfast job retry reports --key order-4715", code=1))
 
         (queue,) = rows("queue show reports")
         self.assertEqual(queue["finished"], 4)
@@ -83,6 +86,7 @@ class Pages(unittest.TestCase):
     def test_bundles_page_gives_what_it_states(self) -> None:
         create, progress, repair, cancel = blocks_of("bundles.md")
         shell(create)
+        shell(create)
         self.assertEqual(summary("imports", "import-7"), ["closed", 0, 4, 0, 0])
         self.assertIn("active bundles: 1", shell("holdfast queue show imports"))
         wait = ["holdfast", "job", "wait", "imports", "--key", "import-7", "--wait", f"{PATIENCE}s"]
@@ -93,12 +97,16 @@ class Pages(unittest.TestCase):
         self.assertEqual(summary("imports", "import-7"), ["closed", 3, 0, 1, 0])
         (dead,) = rows("peek rows --state parked")
         self.assertEqual(dead["body"], "three")
-        self.assertRegex(output, rf"\ndead part +{dead['id']} in rows\n")
+        self.assertRegex(output, rf"\ndead part +{dead['id']} in rows\n +\S")
         self.assertIn("A dead part holds the final job back", output)
         self.assertIn("last error", shell(f"holdfast job status rows {dead['id']}"))
         self.assertIsNone(waiter.poll())
 
+        self.assertIn('holdfast_queue_bundles_stuck{queue="imports"} 1', node_metrics())
         output = shell(repair)
+        self.assertRegex(output, r"^import-7 +closed .* stuck\n1 dead part retried\n")
+        self.assertEqual(rows("bundle list imports --stuck"), [])
+        shell(create)
         self.assertEqual(output.splitlines()[-1], "build the index")
         self.assertIn("  key import-7\n", output)
         attributes = {"bundle": "import-7", "bundle_succeeded": "4", "bundle_dead": "0", "bundle_removed": "0"}
@@ -154,6 +162,36 @@ class Bundles(unittest.TestCase):
         until(lambda: summary(self.queue, "b")[0] == "abandoned", "the bundle is abandoned")
         self.assertIn("existed already", shell(f"holdfast bundle open {self.queue} b"))
         self.assertIn("BundleEnded", shell(f"holdfast bundle close {self.queue} b last", code=1))
+
+    def test_a_retry_takes_the_dead_parts_of_one_bundle_from_all_queues(self) -> None:
+        shell(f"holdfast queue create {self.parts}-dead; holdfast queue set {self.parts} dead_letter={self.parts}-dead")
+        shell(f"holdfast bundle open {self.queue} b --require-success; holdfast send {self.parts} ordinary")
+        shell(f"seq 300 | holdfast send {self.parts} --lines {self.join}; holdfast send {self.queue} x {self.join}")
+        for queue in self.parts, self.parts, self.queue:
+            entries = [{"receipt": m["receipt"]} for m in api("receive", queues=[queue], max=256)["messages"]]
+            api("settle", queue=queue, kind="reject", entries=entries)
+        self.assertIn(f"job retry {self.parts} ", shell(f"holdfast explain {self.parts}-dead"))
+        self.assertEqual(shell(f"holdfast job retry {self.queue} --key b"), "301 dead parts retried\n")
+        self.assertEqual([message["body"] for message in rows(f"peek {self.parts}-dead")], ["ordinary"])
+
+    def test_a_final_job_that_requires_success_waits_for_a_release(self) -> None:
+        shell(f"holdfast bundle open {self.queue} b --require-success; holdfast send {self.parts} x {self.join}")
+        self.assertIn("still open", shell(f"holdfast bundle release {self.queue} b", code=1))
+        shell(f"holdfast bundle close {self.queue} b last; holdfast queue purge {self.parts}")
+        until(lambda: summary(self.queue, "b") == ["closed", 0, 0, 0, 1], "the part is swept")
+        self.assertIn("bundle release", shell(f"holdfast explain {self.queue} --key b"))
+        self.assertIn("cannot be retried", shell(f"holdfast bundle retry {self.queue} b", code=1))
+        self.assertIn("finished", shell(f"holdfast bundle release {self.queue} b"))
+        self.assertEqual(rows(f"receive {self.queue}")[0]["attributes"]["bundle_removed"], 1)
+
+    def test_http_gives_a_result_to_a_job_whose_id_has_hyphens(self) -> None:
+        shell(f"holdfast queue set {self.queue} keep_finished=1h; holdfast send {self.queue} x")
+        (job,) = rows(f"receive {self.queue}")
+        route, as_in_sqs = f"{os.environ['GATEWAY']}/v1/queues/{self.queue}", str(uuid.UUID(job["id"]))
+        OPENER.open(f"{route}/extend?receipt={job['receipt']}&lease=1m&progress=half", b"").close()
+        self.assertEqual(api("job-status", queue=self.queue, id=as_in_sqs)["job"]["progress"], "half")
+        OPENER.open(f"{route}/ack?receipt={job['receipt']}&result=3+pages", b"").close()
+        self.assertEqual(rows(f"job status {self.queue} {as_in_sqs}")[0]["result"], "3 pages")
 
     def test_a_list_has_every_page(self) -> None:
         names = [f"b{number:03}" for number in range(103)]

@@ -445,6 +445,8 @@ static void make_settle_entry(enum settle_kind kind, struct op_settle_entry *ent
     }
     if (kind != SETTLE_ACK) {
         entry->result = (struct slice){0};
+        entry->means = 0;
+        entry->last_error = (struct slice){0};
     }
     if (kind != SETTLE_EXTEND) {
         entry->progress = (struct slice){0};

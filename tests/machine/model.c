@@ -327,6 +327,7 @@ bool model_apply(struct model *m, const struct op_request *request,
     case OP_BUNDLE_OPEN:
     case OP_BUNDLE_CLOSE:
     case OP_BUNDLE_CANCEL:
+    case OP_BUNDLE_RELEASE:
         return model_bundle_apply(m, request, reply);
     case OP_RECUR_REMOVE:
         return model_recur_remove(m, &request->recur_remove, reply);

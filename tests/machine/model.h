@@ -164,19 +164,28 @@ struct model_job {
     uint32_t deliveries, failures, keys;
     int64_t result_len; /* -1 = it has none */
     uint8_t result_fill;
+    enum ack_meaning means;
+    uint32_t level;
 };
 
 #define MODEL_BUNDLES 64
+#define MODEL_BUNDLE_IDS 128
 
 struct model_bundle {
     uint64_t number; /* 0 = unused */
     uint32_t queue;  /* number */
     enum bundle_state state;
-    bool waits_for_dead, has_final_job, is_cancelling;
+    bool waits_for_dead, has_final_job, is_cancelling, requires_success, remembers_parts;
     bool may_wait; /* Its queue has been frozen since the last FIRE. */
     int64_t deadline_ms, ended_ms;
     uint64_t total, succeeded, removed, final_id;
     uint64_t unswept; /* At most this many of `removed` are not swept yet. */
+    uint64_t duplicates;
+    uint32_t id_count;
+    struct model_part_id {
+        uint64_t hash; /* of its queue, scope and dedup id */
+        uint64_t message;
+    } ids[MODEL_BUNDLE_IDS];
 };
 
 /* A place in the line of a queue. */

@@ -2,6 +2,7 @@
 #include "tests/machine/model_bundle.h"
 
 #include "proto/check.h"
+#include "proto/crc32c.h"
 #include "proto/pack.h"
 #include "tests/machine/episode_inside.h"
 #include "tests/machine/model_inside.h"
@@ -141,12 +142,18 @@ void draw_bundles(struct episode *e, struct op_request *q)
         *q = (struct op_request){.op = OP_BUNDLE_OPEN};
         q->bundle_open.bundle = draw_name(e, &q->bundle_open.queue);
         q->bundle_open.on_dead = one_in(e, 2) ? ON_DEAD_WAIT : ON_DEAD_CONTINUE;
+        if (e->model.level >= 8 && one_in(e, 3)) {
+            q->bundle_open.on_dead = ON_DEAD_REQUIRE_SUCCESS;
+        }
         q->bundle_open.close_within_ms = one_in(e, 6) ? 60000 : DAY_MS;
     } else if (dice < 42) {
         draw_close(e, q);
     } else if (dice < 44) {
         *q = (struct op_request){.op = OP_BUNDLE_CANCEL};
         q->bundle_cancel.bundle = draw_name(e, &q->bundle_cancel.queue);
+    } else if (dice < 48 && e->model.level >= 8) {
+        *q = (struct op_request){.op = OP_BUNDLE_RELEASE};
+        q->bundle_release.bundle = draw_name(e, &q->bundle_release.queue);
     }
     for (uint32_t i = 0; q->op == OP_SEND && i < q->send.count; i++) {
         draw_part(e, q->send.queue, &q->send.entries[i]);
@@ -163,12 +170,14 @@ void draw_bundles(struct episode *e, struct op_request *q)
 static int open_bundle(struct model *m, int queue, const struct op_bundle_open *op)
 {
     if (find(m, queue, op->bundle) == NULL) {
-        m->bundles[place_of_name(op->bundle)] =
-            (struct model_bundle){.number = m->next_id++,
-                                  .queue = m->queues[queue].number,
-                                  .state = BUNDLE_OPEN,
-                                  .waits_for_dead = op->on_dead == ON_DEAD_WAIT,
-                                  .deadline_ms = m->now_ms + op->close_within_ms};
+        m->bundles[place_of_name(op->bundle)] = (struct model_bundle){
+            .number = m->next_id++,
+            .queue = m->queues[queue].number,
+            .state = BUNDLE_OPEN,
+            .waits_for_dead = op->on_dead != ON_DEAD_CONTINUE,
+            .requires_success = op->on_dead == ON_DEAD_REQUIRE_SUCCESS,
+            .remembers_parts = m->level >= 8,
+            .deadline_ms = m->now_ms + op->close_within_ms};
     }
     return HF_OK;
 }
@@ -207,23 +216,40 @@ static int cancel_bundle(struct model *m, int queue, const struct op_bundle_canc
         b->ended_ms = m->now_ms;
     }
     b->state = BUNDLE_CANCELLED;
-    b->is_cancelling = count_parts(m, b, false) > 0 || b->unswept > 0;
+    b->is_cancelling = count_parts(m, b, false) > 0 || b->unswept > 0 ||
+                       (m->level >= 8 && count_parts(m, b, true) > 0);
     return HF_OK;
+}
+
+static int release_bundle(struct model *m, int queue,
+                          const struct op_bundle_release *op)
+{
+    struct model_bundle *b = find(m, queue, op->bundle);
+
+    if (b == NULL || b->state == BUNDLE_OPEN) {
+        return b == NULL ? HF_E_NOT_FOUND : HF_E_INVALID_ARGUMENT;
+    }
+    b->waits_for_dead = false;
+    b->requires_success = false;
+    return b->state > BUNDLE_FINISHED ? HF_E_BUNDLE_ENDED : HF_OK;
 }
 
 bool model_bundle_apply(struct model *m, const struct op_request *q,
                         const struct op_reply *reply)
 {
     const int queue =
-        model_queue_of(m, q->op == OP_BUNDLE_OPEN    ? q->bundle_open.queue
-                          : q->op == OP_BUNDLE_CLOSE ? q->bundle_close.queue
-                                                     : q->bundle_cancel.queue);
+        model_queue_of(m, q->op == OP_BUNDLE_OPEN      ? q->bundle_open.queue
+                          : q->op == OP_BUNDLE_CLOSE   ? q->bundle_close.queue
+                          : q->op == OP_BUNDLE_RELEASE ? q->bundle_release.queue
+                                                       : q->bundle_cancel.queue);
     int wanted = HF_E_QUEUE_NOT_FOUND;
 
     if (queue >= 0 && q->op == OP_BUNDLE_OPEN) {
         wanted = open_bundle(m, queue, &q->bundle_open);
     } else if (queue >= 0 && q->op == OP_BUNDLE_CLOSE) {
         wanted = close_bundle(m, queue, &q->bundle_close);
+    } else if (queue >= 0 && q->op == OP_BUNDLE_RELEASE) {
+        wanted = release_bundle(m, queue, &q->bundle_release);
     } else if (queue >= 0) {
         wanted = cancel_bundle(m, queue, &q->bundle_cancel);
     }
@@ -249,6 +275,53 @@ int model_bundle_verdict(struct model *m, int queue, const struct op_send_entry 
         return e->bundle.data != NULL ? HF_E_NOT_FOUND : HF_OK;
     }
     return b->state >= BUNDLE_FINISHED ? HF_E_BUNDLE_ENDED : HF_OK;
+}
+
+static uint64_t hash_of_id(const struct model *m, int queue,
+                           const struct op_send_entry *e)
+{
+    const struct model_queue *q = &m->queues[queue];
+    const uint64_t group =
+        q->config.dedup_scope == 1 ? (uint64_t)model_group_of(e->group) : 0;
+
+    return (uint64_t)q->number << 40 ^ group << 32 ^
+           crc32c(0, e->dedup_id.data, e->dedup_id.len);
+}
+
+uint64_t model_bundle_first_send(struct model *m, int queue,
+                                 const struct op_send_entry *e)
+{
+    const struct model_bundle *b = e->bundle.data != NULL && e->dedup_id.data != NULL
+                                       ? named_by(m, queue, e)
+                                       : NULL;
+
+    for (uint32_t i = 0; b != NULL && i < b->id_count; i++) {
+        if (b->ids[i].hash == hash_of_id(m, queue, e)) {
+            return b->ids[i].message;
+        }
+    }
+    return 0;
+}
+
+bool model_bundle_sent(struct model *m, int queue, const struct op_send_entry *e,
+                       const struct op_send_result *got)
+{
+    struct model_bundle *b = e->bundle.data != NULL ? named_by(m, queue, e) : NULL;
+
+    if (b == NULL || !b->remembers_parts || got->error.status != HF_OK) {
+        return true;
+    }
+    if (b->id_count == MODEL_BUNDLE_IDS) {
+        return model_differ(m, "the model has no room for the ids of a bundle");
+    }
+    b->ids[b->id_count++] =
+        (struct model_part_id){hash_of_id(m, queue, e), got->id.low};
+    if (got->duplicate && !got->replaced) {
+        b->total++;
+        b->removed++;
+        b->duplicates++;
+    }
+    return true;
 }
 
 void model_bundle_join(struct model *m, struct model_message *msg,
@@ -299,7 +372,7 @@ static struct model_message *next_to_cancel(struct model *m,
     for (uint32_t i = 0; i < m->count; i++) {
         struct model_message *msg = &m->messages[i];
 
-        if (msg->bundle == b->number && !is_dead(msg) &&
+        if (msg->bundle == b->number && (m->level >= 8 || !is_dead(msg)) &&
             !m->queues[msg->queue].frozen && (first == NULL || msg->id < first->id)) {
             first = msg;
         }
@@ -429,9 +502,9 @@ static bool has_right_counts(const struct model *m, const struct model_bundle *b
 {
     const uint64_t unswept = b->removed - info->removed;
 
-    return info->total == b->total && info->succeeded == b->succeeded &&
-           info->removed <= b->removed && unswept <= b->unswept &&
-           info->pending >= count_parts(m, b, false) &&
+    return info->total == b->total && info->duplicates == b->duplicates &&
+           info->succeeded == b->succeeded && info->removed <= b->removed &&
+           unswept <= b->unswept && info->pending >= count_parts(m, b, false) &&
            info->dead >= count_parts(m, b, true);
 }
 
@@ -441,6 +514,7 @@ static bool follow(struct episode *e, int place, const struct op_bundle_info *in
     struct model_bundle *b = &m->bundles[place];
     const bool is_complete = b->state == BUNDLE_CLOSED &&
                              count_parts(m, b, false) == 0 &&
+                             (!b->requires_success || b->removed == 0) &&
                              (!b->waits_for_dead || count_parts(m, b, true) == 0);
 
     if (!has_right_counts(m, b, info)) {

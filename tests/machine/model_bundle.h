@@ -18,6 +18,12 @@ bool model_bundle_apply(struct model *m, const struct op_request *q,
                         const struct op_reply *reply);
 /* The status of a send to `queue` with regard to the bundle that it names. */
 int model_bundle_verdict(struct model *m, int queue, const struct op_send_entry *e);
+/* The id that the first send of this part returned; 0 if its bundle knows of none. */
+uint64_t model_bundle_first_send(struct model *m, int queue,
+                                 const struct op_send_entry *e);
+/* A send with a dedup id had this result, which has been checked. */
+bool model_bundle_sent(struct model *m, int queue, const struct op_send_entry *e,
+                       const struct op_send_result *got);
 /* The message was stored or replaced by this entry. */
 void model_bundle_join(struct model *m, struct model_message *msg,
                        const struct op_send_entry *e);

@@ -169,6 +169,7 @@ bool model_frozen_rejects(struct model *m, const struct op_request *q)
         BY_NAME(BUNDLE_OPEN, bundle_open, queue);
         BY_NAME(BUNDLE_CLOSE, bundle_close, queue);
         BY_NAME(BUNDLE_CANCEL, bundle_cancel, queue);
+        BY_NAME(BUNDLE_RELEASE, bundle_release, queue);
         BY_NAME(FAILED_RETRY, failed_retry, queue);
         BY_NAME(FAILED_DELETE, failed_delete, queue);
         BY_NAME(TOPIC_UNSUBSCRIBE, topic_unsubscribe, topic);

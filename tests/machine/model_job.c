@@ -36,6 +36,7 @@ void model_job_ends(struct model *m, const struct model_message *msg,
     *latest(m) = (struct model_job){
         .id = msg->id,
         .queue = number,
+        .level = m->level,
         .reason = reason,
         .memory = keep_ms(m, msg->queue) != 0 ? MODEL_JOB_KEPT : MODEL_JOB_NOT_KEPT,
         .ended_ms = m->now_ms,
@@ -49,8 +50,11 @@ void model_job_ends(struct model *m, const struct model_message *msg,
     }
 }
 
-void model_job_result(struct model *m, struct slice result)
+void model_job_result(struct model *m, const struct op_settle_entry *ack)
 {
+    const struct slice result = ack->result;
+
+    latest(m)->means = ack->means;
     latest(m)->result_len = result.data != NULL ? (int64_t)result.len : -1;
     latest(m)->result_fill = result.data != NULL && result.len > 0 ? result.data[0] : 0;
 }
@@ -120,6 +124,10 @@ void draw_job_report(struct episode *e, enum settle_kind kind,
 
         memset(bytes, (int)below(e, 256), len);
         entry->result = slice_of(bytes, len);
+        if (e->model.level >= 8 && one_in(e, 3)) {
+            entry->means = (enum ack_meaning)(1 + below(e, ACK_MEANS_UNREPORTED));
+            entry->last_error = one_in(e, 2) ? slice_text("raised") : (struct slice){0};
+        }
     }
 }
 
@@ -254,6 +262,25 @@ static bool is_listed(struct episode *e, int queue, const struct model_job *job)
     return false;
 }
 
+/* From level 8 on, a queue knows for some minutes whether a job has succeeded, history or not. */
+static bool is_remembered(const struct model *m, const struct op_job *got,
+                          const struct model_job *job)
+{
+    static const enum job_state acked[] = {[0] = JOB_DONE,
+                                           [ACK_MEANS_FAILED] = JOB_DEAD,
+                                           [ACK_MEANS_SKIPPED] = JOB_CANCELLED,
+                                           [ACK_MEANS_CONTINUED] = JOB_REMOVED,
+                                           [ACK_MEANS_UNREPORTED] = JOB_UNKNOWN};
+
+    if (job->level < 8 || (got->state == JOB_UNKNOWN &&
+                           job->ended_ms + LIMIT_ACK_MEMORY_MS <= m->now_ms)) {
+        return true;
+    }
+    return job->reason == GONE_ACKED
+               ? got->state == acked[job->means]
+               : got->state != JOB_DONE && got->state != JOB_UNKNOWN;
+}
+
 static bool check_ended(struct episode *e, const struct model_job *job)
 {
     const struct model_message *msg = model_find(&e->model, job->id);
@@ -273,7 +300,13 @@ static bool check_ended(struct episode *e, const struct model_job *job)
     if (got == NULL) {
         return false;
     }
-    if (job->memory == MODEL_JOB_KEPT) {
+    if (job->means == ACK_MEANS_CONTINUED && got->id.low > job->id) {
+        return (model_keys(got->keys) & job->keys) != 0 || job->keys == 0 ||
+               model_differ(&e->model, "a job is continued by one without its key");
+    }
+    if (!is_remembered(&e->model, got, job)) {
+        is_right = false;
+    } else if (job->memory == MODEL_JOB_KEPT && job->means == 0) {
         is_right = is_as_recorded(got, job) &&
                    (job->reason == GONE_UNKNOWN || is_listed(e, queue, job));
     } else if (job->memory == MODEL_JOB_FORGOTTEN) {

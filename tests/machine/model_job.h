@@ -11,7 +11,7 @@ struct episode;
 void model_job_ends(struct model *m, const struct model_message *msg,
                     enum gone_reason reason);
 /* The ack of the job that has just ended carried this. */
-void model_job_result(struct model *m, struct slice result);
+void model_job_result(struct model *m, const struct op_settle_entry *ack);
 /* The queue gets other attributes. */
 void model_job_configure(struct model *m, int queue);
 void model_job_fire(struct model *m, int queue);

@@ -143,11 +143,17 @@ bool model_send_one(struct model *m, int queue, const struct op_send_entry *e,
     int wanted = model_send_verdict(m, queue, e, &due_ms);
     const struct model_message *msg;
 
+    if (model_bundle_first_send(m, queue, e) != 0) {
+        *accepted = true;
+        return (got->error.status == HF_OK && got->duplicate && !got->replaced &&
+                got->id.low == model_bundle_first_send(m, queue, e)) ||
+               model_differ(m, "a repeated part is no duplicate of its first send");
+    }
     if (model_bundle_verdict(m, queue, e) != HF_OK) {
         return model_same_status(m, got->error.status, model_bundle_verdict(m, queue, e));
     }
     if (e->dedup_id.data != NULL) {
-        return model_once_send(m, queue, e, got, accepted);
+        return model_once_send(m, queue, e, got, accepted) && model_bundle_sent(m, queue, e, got);
     }
     if (!model_same_status(m, got->error.status, wanted) || wanted != HF_OK) {
         return wanted == got->error.status;

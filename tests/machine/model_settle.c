@@ -254,12 +254,20 @@ static bool extend(struct model *m, struct model_message *msg,
     return expect_settle(m, got, HF_OK, late, false, capped, MESSAGE_LEASED, due_ms);
 }
 
-static void finish(struct model *m, struct model_message *msg, struct slice result)
+static void finish(struct model *m, struct model_message *msg,
+                   const struct op_settle_entry *ack)
 {
+    if (ack->means != 0) {
+        model_bundle_leave(m, msg, GONE_CANCELLED); /* It is no success. */
+    }
+    if (ack->last_error.data != NULL) {
+        (void)snprintf(msg->error, sizeof msg->error, "%.*s", (int)ack->last_error.len,
+                       (const char *)ack->last_error.data);
+    }
     m->queues[msg->queue].acked_total++;
     model_settled(m, msg);
     model_remember(m, msg->id, GONE_ACKED, msg->epoch);
-    model_job_result(m, result);
+    model_job_result(m, ack);
     model_acked(m, msg);
     model_take_away(m, msg);
 }
@@ -280,7 +288,7 @@ bool model_settle_current(struct model *m, struct model_message *msg,
         if (msg->ended && !any) {
             return expect_settle(m, got, HF_E_STALE_RECEIPT, 0, 0, 0, msg->state, 0);
         }
-        finish(m, msg, e->result);
+        finish(m, msg, e);
         return expect_settle(m, got, HF_OK, late, false, false, MESSAGE_DELETED, 0);
     }
     if (op->kind == SETTLE_EXTEND && e->delay.value > 0) {
@@ -347,7 +355,7 @@ static bool settle_dead_letter(struct model *m, int queue, struct model_message 
     msg->letters[LIMIT_DEAD_LETTERS - 1].queue = 0;
     if (op->kind == SETTLE_ACK) {
         model_enter(m, msg, MESSAGE_PARKED);
-        finish(m, msg, e->result);
+        finish(m, msg, e);
         return expect_settle(m, got, HF_OK, true, false, false, MESSAGE_DELETED, 0);
     }
     msg->due_ms = m->now_ms + lease;

@@ -32,6 +32,13 @@ class Requests(unittest.TestCase):
         self.queue.wait(acked_total=len(entries))
         return endpoint.requests
 
+    def test_a_part_names_its_bundle(self):
+        owner = Queue(self).name
+        support.api("bundle-open", queue=owner, bundle="march")
+        part, plain = self.deliver({"body": "x", "bundle": "march", "bundle_queue": owner}, "y")
+        self.assertEqual((part.headers["Holdfast-Bundle"], part.headers["Holdfast-Bundle-Queue"]), ("march", owner))
+        self.assertIsNone(plain.headers["Holdfast-Bundle"])
+
     def test_the_body_and_its_headers(self):
         data = bytes(range(256))
         odd = 'a b\r\nX-Added: 1%é"'

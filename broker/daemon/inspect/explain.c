@@ -234,6 +234,7 @@ static void fill_reply(const struct explanation *e, const struct survey *v,
     out->reason = slice_text(reasons[e->reason]);
     out->id = e->message.id;
     out->until = e->until_ms != 0 ? e->until_ms : cause->due_ms;
+    out->job_state = e->job_state;
     out->ahead = e->ahead;
     out->moved_to = e->moved_to;
     out->user = v->found.user;
@@ -247,7 +248,7 @@ static void fill_reply(const struct explanation *e, const struct survey *v,
         out->consumer = v->held->consumer;
     }
     if (cause->retry || cause->state == MESSAGE_PARKED ||
-        e->reason == EXPLAIN_DEAD_LETTERED) {
+        e->reason == EXPLAIN_DEAD_LETTERED || e->reason == EXPLAIN_FAILED) {
         out->last_error = cause->error;
     } else if (v->found.push != NULL &&
                (v->found.push->state != PUSH_ACTIVE ||

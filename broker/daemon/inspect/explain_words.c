@@ -280,10 +280,25 @@ static void say_active_push(struct words *w, const struct op_push_target *push)
     say(w, ". Check the endpoint; the gateway tries again within a minute.");
 }
 
+/* A consumer of the dead-letter queue would not do the job's work, so none is recommended. */
+static void say_dead_letter(struct words *w)
+{
+    say_subject(w);
+    say_text(w, " is a dead letter of ", w->e->died_in, "");
+    say_error(w, "; its last error was ", w->e->message.error);
+    say_text(w, ". To run it again, use 'holdfast job retry ", w->e->died_in, "");
+    say_id(w, " ", w->e->message.id);
+    say(w, "'.");
+}
+
 static void say_ready(struct words *w)
 {
     const struct explain_consumers *c = w->consumers;
 
+    if (w->e->reason == EXPLAIN_NO_CONSUMER && w->e->died_in.len > 0) {
+        say_dead_letter(w);
+        return;
+    }
     say_is_ready(w);
     say_ahead(w);
     if (w->e->reason == EXPLAIN_NO_CONSUMER) {
@@ -302,6 +317,11 @@ static void say_ready(struct words *w)
         say_active_push(w, c->push);
     } else if (c->waiting > 0) {
         say(w, ". A consumer is waiting, so delivery is under way.");
+    } else if (w->e->suspect.low != 0) {
+        say_id(w, ". A worker holds the message ", w->e->suspect);
+        say(w, ", whose lease has expired before. It may have crashed a worker, so it "
+               "runs alone. "
+               "Wait for it, cancel it, or start another worker.");
     } else if (w->e->budget_is_nearly_used) {
         say(w,
             ". The consumers are busy, and the queue's budget has little or no room "
@@ -465,7 +485,9 @@ static void say_dead_lettered(struct words *w)
     say_text(w, "The message was dead-lettered to ",
              e->moved_to.len > 0 ? e->moved_to : slice_text("another queue"), "");
     say_when(w);
-    if (strcmp(e->dead_reason, "max_failures") == 0) {
+    if (!e->gone_is_exact && strncmp(e->dead_reason, "max_", 4) == 0) {
+        say(w, " because it had failed too often");
+    } else if (strcmp(e->dead_reason, "max_failures") == 0) {
         say(w, " after %" PRIu32 " failure%s", count, plural(count));
     } else if (strcmp(e->dead_reason, "max_deliveries") == 0) {
         say(w, " after %" PRIu32 " deliver%s", count, count == 1 ? "y" : "ies");
@@ -484,11 +506,14 @@ static void say_dead_lettered(struct words *w)
     }
 }
 
-static void say_gone(struct words *w, const char *what, const char *rest)
+static void say_gone(struct words *w)
 {
-    say(w, "The message %s", what);
+    say(w, "The message %s", w->e->ending);
     say_when(w);
-    say(w, "%s.", rest);
+    if (w->e->reason == EXPLAIN_FAILED) {
+        say_error(w, "; its last error was ", w->e->message.error);
+    }
+    say(w, ".");
 }
 
 static void say_unknown(struct words *w)
@@ -524,6 +549,16 @@ static void say_parts(struct words *w)
         " It has %" PRIu64 " part%s: %" PRIu64 " succeeded, %" PRIu64
         " pending, %" PRIu64 " dead and %" PRIu64 " removed.",
         b->total, plural(b->total), b->succeeded, b->pending, b->dead, b->removed);
+    if (b->duplicates > 0) {
+        say(w,
+            " Of the removed parts, %" PRIu64
+            " had the dedup id of a message outside the bundle.",
+            b->duplicates);
+    }
+    if (b->state < BUNDLE_FINISHED && b->require_success && b->removed > 0) {
+        say(w, " It requires every part to succeed, so use 'holdfast bundle release' "
+               "or 'holdfast bundle cancel'.");
+    }
     if (b->state >= BUNDLE_FINISHED || part->queue.len == 0) {
         return;
     }
@@ -532,7 +567,8 @@ static void say_parts(struct words *w)
            part->id);
     say_text(w, " in ", part->queue, ".");
     if (part->is_dead && b->on_dead == ON_DEAD_WAIT) {
-        say(w, " A dead part holds the final job back until it is retried or deleted.");
+        say(w, " A dead part holds the final job back until it is retried%s.",
+            b->require_success ? "" : " or deleted");
     }
 }
 
@@ -679,18 +715,13 @@ static void say_all(struct words *w)
                  " by a redrive.");
         break;
     case EXPLAIN_ACKED:
-        say_gone(w, "was delivered and acked", "");
-        break;
     case EXPLAIN_CANCELLED:
-        say_gone(w, "was cancelled or deleted", "");
-        break;
     case EXPLAIN_EXPIRED:
-        say_gone(w, "expired",
-                 " because of its ttl or the queue's retention, and was deleted");
-        break;
     case EXPLAIN_PURGED:
-        say_gone(w, w->e->gone_ms != 0 ? "was purged" : "is gone",
-                 w->e->gone_ms != 0 ? "" : ": its queue was purged after it was sent");
+    case EXPLAIN_FAILED:
+    case EXPLAIN_CONTINUED:
+    case EXPLAIN_UNREPORTED:
+        say_gone(w);
         break;
     }
 }

@@ -112,6 +112,7 @@
     [OP_BUNDLE_CANCEL] = {.needs = RIGHT_SCHEDULE, .name = OF(bundle_cancel.queue)}, \
     [OP_BUNDLE_SHOW] = {.needs = RIGHT_RECEIVE | RIGHT_SEND, .name = OF(bundle_show.queue)}, \
     [OP_BUNDLE_LIST] = {.needs = RIGHT_RECEIVE | RIGHT_SEND, .name = OF(bundle_list.queue)}, \
+    [OP_BUNDLE_RELEASE] = {.needs = RIGHT_SCHEDULE, .name = OF(bundle_release.queue)}, \
     [OP_RECEIVE_WITHDRAW] = {.needs = ANYBODY},
 
 #endif

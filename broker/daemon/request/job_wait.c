@@ -4,6 +4,7 @@
  * job is a committed fact, so the response needs no second confirmation. */
 #include "broker/daemon/request/access.h"
 #include "broker/daemon/request/dispatch_inside.h"
+#include "raftlog/machine/history/levels.h"
 
 #include <stdlib.h>
 #include <utlist.h>
@@ -66,7 +67,8 @@ static void leave_job(struct job_watches *all, struct job_wait *w)
     }
 }
 
-/* The final job of a bundle gets its real id when it is sent. Returns false without memory. */
+/* The final job of a bundle gets its real id when it is sent, and a job that was continued has
+ * that of its successor. Returns false without memory. */
 static bool follow_id(struct job_watches *all, struct job_wait *w, struct message_id id)
 {
     struct awaited_job *job = add_job(all, id.low);
@@ -133,12 +135,13 @@ static void on_turn(struct turn_waiter *turn)
         return;
     }
     read_status(w, &reply);
-    if (reply.error.status == HF_OK && reply.job.job->state == JOB_UNKNOWN) {
-        /* The job existed when the wait began. Only a purge leaves no trace. */
+    if (reply.error.status == HF_OK && reply.job.job->state == JOB_UNKNOWN &&
+        machine_level(raftlog_machine(d->log)) < LEVEL_ENDINGS_BY_QUEUE) {
+        /* The job existed when the wait began. At these levels, a purge leaves no trace. */
         reply.job.job->state = JOB_REMOVED;
     }
-    if (reply.error.status != HF_OK || reply.job.job->state >= JOB_DEAD ||
-        !wheel_armed(&w->timeout) ||
+    if (reply.error.status != HF_OK || reply.job.job->state == JOB_UNKNOWN ||
+        reply.job.job->state >= JOB_DEAD || !wheel_armed(&w->timeout) ||
         !follow_id(&d->job_watches, w, reply.job.job->id)) {
         leave(w);
         (void)request_answer(&w->request, &reply);

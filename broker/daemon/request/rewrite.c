@@ -5,6 +5,7 @@
 #include "broker/daemon/request/access.h"
 #include "broker/daemon/request/broadcast.h"
 #include "raftlog/machine/admission/room.h"
+#include "raftlog/machine/history/levels.h"
 
 int dispatch_encode(struct dispatch *d, const struct op_request *request,
                     struct slice *fields)
@@ -234,26 +235,36 @@ static void skip_early_partial(struct dispatch *d, struct op_request *request)
     }
 }
 
-static void skip_outputs(struct op_settle_entry *entry)
+static void skip_outputs(struct op_settle_entry *entry, uint32_t level)
 {
-    if (entry != NULL) {
+    if (entry != NULL && level < 7) {
         entry->result = entry->progress = (struct slice){0};
+    }
+    if (entry != NULL && level < LEVEL_ACK_MEANING) {
+        entry->means = 0;
+        entry->last_error = (struct slice){0};
     }
 }
 
-/* Below level 7, results and progress are skipped, as older nodes do. A rejection would leave all
- * messages of the request unsettled or unrenewed, so that their jobs would run again. */
+/* What a worker reports about a job is skipped below its level, as older nodes do. A rejection would
+ * leave all messages of the request unsettled or unrenewed, so that their jobs would run again. */
 static void skip_early_outputs(struct dispatch *d, struct op_request *request)
 {
+    uint32_t level;
+
     if ((request->op != OP_SETTLE && request->op != OP_TX) || request->level < 7 ||
-        !dispatch_leads(d) || machine_level(raftlog_machine(d->log)) >= 7) {
+        !dispatch_leads(d)) {
+        return;
+    }
+    level = machine_level(raftlog_machine(d->log));
+    if (level >= request->level) {
         return;
     }
     for (uint32_t i = 0; request->op == OP_SETTLE && i < request->settle.count; i++) {
-        skip_outputs(&request->settle.entries[i]);
+        skip_outputs(&request->settle.entries[i], level);
     }
     for (uint32_t i = 0; request->op == OP_TX && i < request->tx.count; i++) {
-        skip_outputs(request->tx.items[i].settle);
+        skip_outputs(request->tx.items[i].settle, level);
     }
     request->skipped = true;
 }

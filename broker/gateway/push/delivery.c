@@ -324,6 +324,7 @@ static int send_request(struct push_delivery *d, const struct hf_message *m)
         .keys = &route->keys,
         .mns_key = route->mns_key,
         .more_headers = route->line->headers,
+        .part_of = hf_consumer_part_of(d->feed->consumer),
         .last_try = hf_consumer_is_last_try(d->feed->consumer) != 0,
         .now_ms = client_cluster_ms(d->feed->client)};
     int rc = push_request_init(&d->request, &source);

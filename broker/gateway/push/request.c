@@ -240,6 +240,11 @@ static void add_message_headers(const struct push_source *from,
     if (m->group.len > 0) {
         push_header_add(headers, "Holdfast-Group", client_slice(m->group));
     }
+    if (from->part_of.bundle.len > 0) {
+        push_header_add(headers, "Holdfast-Bundle", client_slice(from->part_of.bundle));
+        push_header_add(headers, "Holdfast-Bundle-Queue",
+                        client_slice(from->part_of.bundle_queue));
+    }
     if (from->last_try) {
         push_header_add_number(headers, "Holdfast-Last-Try", 1);
     }

@@ -23,6 +23,7 @@ struct push_source {
     const struct push_keys *keys;
     const struct mns_key *mns_key; /* NULL: no signature of MNS */
     struct slice more_headers;     /* of the allow-list's line */
+    struct hf_part_of part_of;
     bool last_try;
     int64_t now_ms; /* cluster time */
 };

@@ -222,6 +222,8 @@ const (
 	OpBundleShow Op = 117
 	// OpBundleList: BUNDLE_LIST.
 	OpBundleList Op = 118
+	// OpBundleRelease: BUNDLE_RELEASE.
+	OpBundleRelease Op = 119
 	// OpReceiveWithdraw: RECEIVE_WITHDRAW.
 	OpReceiveWithdraw Op = 127
 )
@@ -442,6 +444,8 @@ func (v Op) String() string {
 		return "BUNDLE_SHOW"
 	case OpBundleList:
 		return "BUNDLE_LIST"
+	case OpBundleRelease:
+		return "BUNDLE_RELEASE"
 	case OpReceiveWithdraw:
 		return "RECEIVE_WITHDRAW"
 	}
@@ -1441,7 +1445,7 @@ const (
 	JobRunning JobState = 2
 	// JobRetrying: an attempt has failed, and it waits for the next one.
 	JobRetrying JobState = 3
-	// JobDead: it is parked, or has moved to the dead-letter queue.
+	// JobDead: it has failed for good; usually it is parked or in the dead-letter queue.
 	JobDead JobState = 4
 	// JobDone: done.
 	JobDone JobState = 5
@@ -1549,6 +1553,8 @@ const (
 	OnDeadWait BundleOnDead = 1
 	// OnDeadContinue: continue.
 	OnDeadContinue BundleOnDead = 2
+	// OnDeadRequireSuccess: dead and removed parts hold it back.
+	OnDeadRequireSuccess BundleOnDead = 3
 )
 
 func (v BundleOnDead) String() string {
@@ -1557,8 +1563,38 @@ func (v BundleOnDead) String() string {
 		return "wait"
 	case OnDeadContinue:
 		return "continue"
+	case OnDeadRequireSuccess:
+		return "require_success"
 	}
 	return fmt.Sprintf("BundleOnDead(%d)", uint32(v))
+}
+
+// AckMeaning: What an ack means if it is no success. Celery acks a message whatever became of its task.
+type AckMeaning uint32
+
+const (
+	// AckMeansFailed: the job has failed for good, and is dead.
+	AckMeansFailed AckMeaning = 1
+	// AckMeansSkipped: the worker chose not to finish the job, which is cancelled.
+	AckMeansSkipped AckMeaning = 2
+	// AckMeansContinued: the job goes on as a new message with the same first key.
+	AckMeansContinued AckMeaning = 3
+	// AckMeansUnreported: the worker cannot tell, for example because the job has not run yet.
+	AckMeansUnreported AckMeaning = 4
+)
+
+func (v AckMeaning) String() string {
+	switch v {
+	case AckMeansFailed:
+		return "failed"
+	case AckMeansSkipped:
+		return "skipped"
+	case AckMeansContinued:
+		return "continued"
+	case AckMeansUnreported:
+		return "unreported"
+	}
+	return fmt.Sprintf("AckMeaning(%d)", uint32(v))
 }
 
 // LimitFrameBytes is LIMIT_FRAME_BYTES of limits.h.

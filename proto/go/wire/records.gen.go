@@ -1293,6 +1293,11 @@ type SettleEntry struct {
 	// Progress: a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend.
 	// Ignored below cluster level 7.
 	Progress string
+	// Means: the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored
+	// below cluster level 8.
+	Means AckMeaning
+	// LastError: the job's error; a longer string loses its middle. Only for ack, and ignored without means.
+	LastError string
 }
 
 func (r *SettleEntry) encode(e *encoder) {
@@ -1319,6 +1324,14 @@ func (r *SettleEntry) encode(e *encoder) {
 		e.field(&m, 344)
 		e.text(r.Progress)
 	}
+	if r.Means != 0 {
+		e.field(&m, 900)
+		e.uint(uint64(r.Means))
+	}
+	if r.LastError != "" {
+		e.field(&m, 98)
+		e.text(r.LastError)
+	}
 	e.endRecord(m)
 }
 
@@ -1337,6 +1350,10 @@ func (r *SettleEntry) decode(d *decoder) {
 			r.Result = d.bytes()
 		case 344:
 			r.Progress = d.text()
+		case 900:
+			r.Means = AckMeaning(d.uint())
+		case 98:
+			r.LastError = d.text()
 		default:
 			d.skip()
 		}
@@ -5527,8 +5544,9 @@ type BundleOpenRequest struct {
 	Queue string
 	// Bundle: name of the bundle.
 	Bundle string
-	// OnDead: 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not. Default 1.
-	// Default: 1.
+	// OnDead: 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not; 3 = every
+	// part must succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1. The value 3 needs
+	// cluster level 8. Default: 1.
 	OnDead BundleOnDead
 	// CloseWithin: the bundle is abandoned unless it is closed within this many ms; default one day. Default:
 	// 86400000.
@@ -5646,6 +5664,8 @@ type BundleShowRequest struct {
 	Bundle string
 	// Limit: maximum number of parts; default 10. Default: 10.
 	Limit uint32
+	// DeadAfter: list only the dead parts after this id; all zeros = from the first.
+	DeadAfter *ID
 }
 
 func (r *BundleShowRequest) encode(e *encoder) {
@@ -5657,6 +5677,10 @@ func (r *BundleShowRequest) encode(e *encoder) {
 	if r.Limit != 0 {
 		e.field(&m, 31)
 		e.uint(uint64(r.Limit))
+	}
+	if r.DeadAfter != nil {
+		e.field(&m, 906)
+		e.id(*r.DeadAfter)
 	}
 	e.endRecord(m)
 }
@@ -5670,6 +5694,8 @@ func (r *BundleShowRequest) decode(d *decoder) {
 			r.Bundle = d.text()
 		case 31:
 			r.Limit = uint32(d.uint())
+		case 906:
+			r.DeadAfter = Ptr(d.id())
 		default:
 			d.skip()
 		}
@@ -5684,6 +5710,8 @@ type BundleListRequest struct {
 	After string
 	// Limit: maximum number of results. Default: 100.
 	Limit uint32
+	// Stuck: list only the bundles that are stuck. It finds none below cluster level 8.
+	Stuck bool
 }
 
 func (r *BundleListRequest) encode(e *encoder) {
@@ -5698,6 +5726,10 @@ func (r *BundleListRequest) encode(e *encoder) {
 		e.field(&m, 31)
 		e.uint(uint64(r.Limit))
 	}
+	if r.Stuck {
+		e.field(&m, 902)
+		e.bool(r.Stuck)
+	}
 	e.endRecord(m)
 }
 
@@ -5710,6 +5742,38 @@ func (r *BundleListRequest) decode(d *decoder) {
 			r.After = d.text()
 		case 31:
 			r.Limit = uint32(d.uint())
+		case 902:
+			r.Stuck = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// BundleReleaseRequest is the protocol's record bundle_release.
+type BundleReleaseRequest struct {
+	// Queue: the queue of the bundle.
+	Queue string
+	// Bundle: name of the bundle.
+	Bundle string
+}
+
+func (r *BundleReleaseRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 1)
+	e.text(r.Queue)
+	e.field(&m, 356)
+	e.text(r.Bundle)
+	e.endRecord(m)
+}
+
+func (r *BundleReleaseRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 1:
+			r.Queue = d.text()
+		case 356:
+			r.Bundle = d.text()
 		default:
 			d.skip()
 		}
@@ -6772,6 +6836,8 @@ type QueueInfo struct {
 	HistoryBytes uint64
 	// ActiveBundles: number of its bundles that are open or closed.
 	ActiveBundles uint64
+	// StuckBundles: number of its bundles that are abandoned, or held up by parts that did not succeed.
+	StuckBundles uint64
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -6928,6 +6994,10 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 372)
 		e.uint(r.ActiveBundles)
 	}
+	if r.StuckBundles != 0 {
+		e.field(&m, 907)
+		e.uint(r.StuckBundles)
+	}
 	e.endRecord(m)
 }
 
@@ -7010,6 +7080,8 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.HistoryBytes = d.uint()
 		case 372:
 			r.ActiveBundles = d.uint()
+		case 907:
+			r.StuckBundles = d.uint()
 		default:
 			d.skip()
 		}
@@ -7588,6 +7660,8 @@ type DeadLetter struct {
 	LastError string
 	// DeadLetteredAt: Unix ms of the move.
 	DeadLetteredAt time.Time
+	// FirstReceivedAt: Unix ms of its first delivery in that queue; 0 or absent = none, or unknown.
+	FirstReceivedAt time.Time
 }
 
 func (r *DeadLetter) encode(e *encoder) {
@@ -7620,6 +7694,10 @@ func (r *DeadLetter) encode(e *encoder) {
 		e.field(&m, 164)
 		e.time(r.DeadLetteredAt)
 	}
+	if !r.FirstReceivedAt.IsZero() {
+		e.field(&m, 94)
+		e.time(r.FirstReceivedAt)
+	}
 	e.endRecord(m)
 }
 
@@ -7640,6 +7718,8 @@ func (r *DeadLetter) decode(d *decoder) {
 			r.LastError = d.text()
 		case 164:
 			r.DeadLetteredAt = d.time()
+		case 94:
+			r.FirstReceivedAt = d.time()
 		default:
 			d.skip()
 		}
@@ -10602,6 +10682,8 @@ type ExplainReply struct {
 	// BacklogTime: estimated ms until the ready messages are processed, or those before this one; 0 or absent =
 	// unknown.
 	BacklogTime time.Duration
+	// JobState: with id or key: the state of the job, as in JOB_STATUS.
+	JobState JobState
 }
 
 func (r *ExplainReply) encode(e *encoder) {
@@ -10658,6 +10740,10 @@ func (r *ExplainReply) encode(e *encoder) {
 		e.field(&m, 305)
 		e.duration(r.BacklogTime)
 	}
+	if r.JobState != 0 {
+		e.field(&m, 904)
+		e.uint(uint64(r.JobState))
+	}
 	e.endRecord(m)
 }
 
@@ -10690,6 +10776,8 @@ func (r *ExplainReply) decode(d *decoder) {
 			r.EarlierRunTime = d.duration()
 		case 305:
 			r.BacklogTime = d.duration()
+		case 904:
+			r.JobState = JobState(d.uint())
 		default:
 			d.skip()
 		}
@@ -11187,9 +11275,9 @@ type Job struct {
 	ID ID
 	// State: the job's state.
 	State JobState
-	// Reason: of a dead job: max_failures, max_deliveries, rejected, expired, displaced or parked. Of a removed one:
-	// purged, displaced, deleted (as a dead letter) or moved. bundle if it is a final job that was not sent. It may
-	// be absent if the queue keeps no history.
+	// Reason: of a dead job: max_failures, max_deliveries, rejected, expired, displaced, parked or failed. Of a
+	// removed one: purged, displaced, deleted (as a dead letter), moved or continued. A cancelled one may have
+	// skipped, and an unknown one unreported. bundle if it is a final job that was not sent.
 	Reason string
 	// MovedTo: the queue that a dead or moved job went to.
 	MovedTo string
@@ -11403,7 +11491,7 @@ type BundleInfo struct {
 	Bundle string
 	// State: 1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned.
 	State BundleState
-	// OnDead: as in BUNDLE_OPEN.
+	// OnDead: 1 or 2, as in BUNDLE_OPEN; see also require_success.
 	OnDead BundleOnDead
 	// Total: number of parts that have joined.
 	Total uint64
@@ -11413,7 +11501,8 @@ type BundleInfo struct {
 	Succeeded uint64
 	// Dead: parts that are parked or in a dead-letter queue.
 	Dead uint64
-	// Removed: parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters.
+	// Removed: parts that were cancelled, expired, displaced, purged, replaced, deleted as dead letters, or
+	// duplicates.
 	Removed uint64
 	// CreatedAt: Unix ms when it was opened.
 	CreatedAt time.Time
@@ -11425,6 +11514,14 @@ type BundleInfo struct {
 	EndedAt time.Time
 	// FinalID: id of the final job, once that was sent.
 	FinalID ID
+	// RequireSuccess: it was opened with on_dead 3, and has not been released.
+	RequireSuccess bool
+	// Stuck: it is abandoned, or parts that did not succeed hold its final job back.
+	Stuck bool
+	// Duplicates: those of removed that their queue dropped as duplicates of messages outside this bundle.
+	Duplicates uint64
+	// JobState: BUNDLE_SHOW and BUNDLE_LIST: the state of its final job, as in JOB_STATUS.
+	JobState JobState
 }
 
 func (r *BundleInfo) encode(e *encoder) {
@@ -11481,6 +11578,22 @@ func (r *BundleInfo) encode(e *encoder) {
 		e.field(&m, 369)
 		e.id(r.FinalID)
 	}
+	if r.RequireSuccess {
+		e.field(&m, 901)
+		e.bool(r.RequireSuccess)
+	}
+	if r.Stuck {
+		e.field(&m, 902)
+		e.bool(r.Stuck)
+	}
+	if r.Duplicates != 0 {
+		e.field(&m, 903)
+		e.uint(r.Duplicates)
+	}
+	if r.JobState != 0 {
+		e.field(&m, 904)
+		e.uint(uint64(r.JobState))
+	}
 	e.endRecord(m)
 }
 
@@ -11513,6 +11626,14 @@ func (r *BundleInfo) decode(d *decoder) {
 			r.EndedAt = d.time()
 		case 369:
 			r.FinalID = d.id()
+		case 901:
+			r.RequireSuccess = d.bool()
+		case 902:
+			r.Stuck = d.bool()
+		case 903:
+			r.Duplicates = d.uint()
+		case 904:
+			r.JobState = JobState(d.uint())
 		default:
 			d.skip()
 		}
@@ -11527,6 +11648,8 @@ type BundlePart struct {
 	Queue string
 	// IsDead: it is parked or in a dead-letter queue.
 	IsDead bool
+	// DiedIn: the queue in which a dead part has failed, which FAILED_RETRY takes.
+	DiedIn string
 }
 
 func (r *BundlePart) encode(e *encoder) {
@@ -11543,6 +11666,10 @@ func (r *BundlePart) encode(e *encoder) {
 		e.field(&m, 371)
 		e.bool(r.IsDead)
 	}
+	if r.DiedIn != "" {
+		e.field(&m, 905)
+		e.text(r.DiedIn)
+	}
 	e.endRecord(m)
 }
 
@@ -11555,6 +11682,8 @@ func (r *BundlePart) decode(d *decoder) {
 			r.Queue = d.text()
 		case 371:
 			r.IsDead = d.bool()
+		case 905:
+			r.DiedIn = d.text()
 		default:
 			d.skip()
 		}

@@ -219,6 +219,8 @@ func Records(op Op) (Request, Record) {
 		return &BundleShowRequest{}, &BundleReply{}
 	case OpBundleList:
 		return &BundleListRequest{}, &BundleListReply{}
+	case OpBundleRelease:
+		return &BundleReleaseRequest{}, &Empty{}
 	case OpReceiveWithdraw:
 		return &ReceiveWithdrawRequest{}, &Empty{}
 	}
@@ -1834,6 +1836,21 @@ func (r *BundleListRequest) Repeatable() bool {
 // ReadOnly implements [Request].
 func (r *BundleListRequest) ReadOnly() bool {
 	return true
+}
+
+// Op returns OpBundleRelease.
+func (r *BundleReleaseRequest) Op() Op {
+	return OpBundleRelease
+}
+
+// Repeatable implements [Request].
+func (r *BundleReleaseRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *BundleReleaseRequest) ReadOnly() bool {
+	return false
 }
 
 // Op returns OpReceiveWithdraw.

@@ -10,6 +10,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/tinylib/msgp/msgp"
@@ -55,9 +56,9 @@ type ID [16]byte
 // String returns the 32 hex digits that the CLI and the HTTP API use.
 func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
-// ParseID is the inverse of [ID.String].
+// ParseID is the inverse of [ID.String]. It also takes the hyphens with which SQS shows an id.
 func ParseID(text string) (ID, error) {
-	raw, err := hex.DecodeString(text)
+	raw, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
 	if err != nil || len(raw) != len(ID{}) {
 		return ID{}, fmt.Errorf("%q is not a message id of 32 hex digits", text)
 	}

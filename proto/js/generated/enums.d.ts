@@ -213,7 +213,7 @@ export const JobState: {
   readonly RUNNING: 2;
   /** an attempt has failed, and it waits for the next one */
   readonly RETRYING: 3;
-  /** it is parked, or has moved to the dead-letter queue */
+  /** it has failed for good; usually it is parked or in the dead-letter queue */
   readonly DEAD: 4;
   readonly DONE: 5;
   readonly CANCELLED: 6;
@@ -250,4 +250,18 @@ export const BundleState: {
 export const BundleOnDead: {
   readonly WAIT: 1;
   readonly CONTINUE: 2;
+  /** dead and removed parts hold it back */
+  readonly REQUIRE_SUCCESS: 3;
+};
+
+/** What an ack means if it is no success. Celery acks a message whatever became of its task. */
+export const AckMeaning: {
+  /** the job has failed for good, and is dead */
+  readonly FAILED: 1;
+  /** the worker chose not to finish the job, which is cancelled */
+  readonly SKIPPED: 2;
+  /** the job goes on as a new message with the same first key */
+  readonly CONTINUED: 3;
+  /** the worker cannot tell, for example because the job has not run yet */
+  readonly UNREPORTED: 4;
 };

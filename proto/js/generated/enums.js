@@ -212,6 +212,14 @@ const BundleState = Object.freeze({
 const BundleOnDead = Object.freeze({
   WAIT: 1,
   CONTINUE: 2,
+  REQUIRE_SUCCESS: 3,
+});
+
+const AckMeaning = Object.freeze({
+  FAILED: 1,
+  SKIPPED: 2,
+  CONTINUED: 3,
+  UNREPORTED: 4,
 });
 
 module.exports = {
@@ -242,4 +250,5 @@ module.exports = {
   AttemptOutcome,
   BundleState,
   BundleOnDead,
+  AckMeaning,
 };

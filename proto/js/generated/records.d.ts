@@ -401,6 +401,13 @@ export interface SettleEntryInput {
    * below cluster level 7
    */
   progress?: string;
+  /**
+   * the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored below
+   * cluster level 8 (see `AckMeaning`)
+   */
+  means?: number | bigint;
+  /** the job's error; a longer string loses its middle. Only for ack, and ignored without `means` */
+  lastError?: string;
 }
 
 export interface SettleInput {
@@ -1372,8 +1379,9 @@ export interface BundleOpenInput {
   /** name of the bundle */
   bundle: string;
   /**
-   * 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not. Default 1 (see
-   * `BundleOnDead`)
+   * 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not; 3 = every part must
+   * succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1. The value 3 needs cluster level
+   * 8 (see `BundleOnDead`)
    */
   onDead?: number | bigint;
   /** the bundle is abandoned unless it is closed within this many ms; default one day */
@@ -1406,6 +1414,8 @@ export interface BundleShowInput {
   bundle: string;
   /** maximum number of `parts`; default 10 */
   limit?: number | bigint;
+  /** list only the dead parts after this id; all zeros = from the first */
+  deadAfter?: string;
 }
 
 export interface BundleListInput {
@@ -1415,6 +1425,15 @@ export interface BundleListInput {
   after?: string;
   /** maximum number of results */
   limit?: number | bigint;
+  /** list only the bundles that are `stuck`. It finds none below cluster level 8 */
+  stuck?: boolean;
+}
+
+export interface BundleReleaseInput {
+  /** the queue of the bundle */
+  queue: string;
+  /** name of the bundle */
+  bundle: string;
 }
 
 export interface ReceiveWithdrawInput {
@@ -1735,6 +1754,8 @@ export interface QueueInfo {
   historyBytes: number;
   /** number of its bundles that are open or closed */
   activeBundles: number;
+  /** number of its bundles that are abandoned, or held up by parts that did not succeed */
+  stuckBundles: number;
 }
 
 export interface QueueListReply {
@@ -1883,6 +1904,8 @@ export interface DeadLetter {
   lastError: string;
   /** Unix ms of the move */
   deadLetteredAt?: Date;
+  /** Unix ms of its first delivery in that queue; 0 or absent = none, or unknown */
+  firstReceivedAt?: Date;
 }
 
 export interface Message {
@@ -2626,6 +2649,8 @@ export interface ExplainReply {
   earlierRunTime: number;
   /** estimated ms until the ready messages are processed, or those before this one; 0 or absent = unknown */
   backlogTime: number;
+  /** with `id` or `key`: the state of the job, as in JOB_STATUS (see `JobState`) */
+  jobState: number;
 }
 
 export interface ErrorCount {
@@ -2740,9 +2765,9 @@ export interface Job {
   /** the job's state (see `JobState`) */
   state: number;
   /**
-   * of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed
-   * one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. `bundle` if it is a final job that was
-   * not sent. It may be absent if the queue keeps no history
+   * of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced`, `parked` or `failed`. Of
+   * a removed one: `purged`, `displaced`, `deleted` (as a dead letter), `moved` or `continued`. A cancelled one
+   * may have `skipped`, and an unknown one `unreported`. `bundle` if it is a final job that was not sent
    */
   reason: string;
   /** the queue that a dead or moved job went to */
@@ -2792,7 +2817,7 @@ export interface BundleInfo {
   bundle: string;
   /** 1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned (see `BundleState`) */
   state: number;
-  /** as in BUNDLE_OPEN (see `BundleOnDead`) */
+  /** 1 or 2, as in BUNDLE_OPEN; see also `require_success` (see `BundleOnDead`) */
   onDead: number;
   /** number of parts that have joined */
   total: number;
@@ -2802,7 +2827,7 @@ export interface BundleInfo {
   succeeded: number;
   /** parts that are parked or in a dead-letter queue */
   dead: number;
-  /** parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters */
+  /** parts that were cancelled, expired, displaced, purged, replaced, deleted as dead letters, or `duplicates` */
   removed: number;
   /** Unix ms when it was opened */
   createdAt?: Date;
@@ -2814,6 +2839,14 @@ export interface BundleInfo {
   endedAt?: Date;
   /** id of the final job, once that was sent */
   finalId: string;
+  /** it was opened with `on_dead` 3, and has not been released */
+  requireSuccess: boolean;
+  /** it is abandoned, or parts that did not succeed hold its final job back */
+  stuck: boolean;
+  /** those of `removed` that their queue dropped as duplicates of messages outside this bundle */
+  duplicates: number;
+  /** BUNDLE_SHOW and BUNDLE_LIST: the state of its final job, as in JOB_STATUS (see `JobState`) */
+  jobState: number;
 }
 
 export interface BundlePart {
@@ -2823,6 +2856,8 @@ export interface BundlePart {
   queue: string;
   /** it is parked or in a dead-letter queue */
   isDead: boolean;
+  /** the queue in which a dead part has failed, which FAILED_RETRY takes */
+  diedIn: string;
 }
 
 export interface BundleReply {
@@ -3347,9 +3382,9 @@ export interface Ops {
    */
   bundleClose(request: BundleCloseInput): Promise<BundleReply>;
   /**
-   * Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts that wait
-   * or run are cancelled in steps after the response. Dead parts stay where they are. Fails with BundleEnded if
-   * the bundle has finished.
+   * Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts are
+   * cancelled in steps after the response; below cluster level 8, dead parts stay where they are. Fails with
+   * BundleEnded if the bundle has finished.
    */
   bundleCancel(request: BundleCancelInput): Promise<BundleReply>;
   /** Get the state and the counts of a bundle. The response also names the first of the parts that have not ended. */
@@ -3359,6 +3394,11 @@ export interface Ops {
    * for a day, or for as long as the queue keeps finished jobs if that is longer.
    */
   bundleList(request: BundleListInput): Promise<BundleListReply>;
+  /**
+   * Let a final job run although parts did not succeed. The bundle must be closed, and still waits for the parts
+   * that are pending. Fails with BundleEnded if it was cancelled or abandoned.
+   */
+  bundleRelease(request: BundleReleaseInput): Promise<unknown>;
   /**
    * End the wait of a RECEIVE or TOPIC_CHECK of this connection. That request gets its response as if its `wait`
    * were over, so it may still return messages that were being leased. Nothing is logged, and an unknown request

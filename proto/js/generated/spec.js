@@ -217,6 +217,8 @@ const settleEntryRecord = {
   rank: { number: 127, type: "int", staysAbsent: true },
   result: { number: 343, type: "bytes" },
   progress: { number: 344, type: "text" },
+  means: { number: 900, type: "uint" },
+  lastError: { number: 98, type: "text" },
 };
 
 /** @type {Table} */
@@ -937,6 +939,7 @@ const bundleShowRecord = {
   queue: { number: 1, type: "text" },
   bundle: { number: 356, type: "text" },
   limit: { number: 31, type: "uint" },
+  deadAfter: { number: 906, type: "hex", staysAbsent: true },
 };
 
 /** @type {Table} */
@@ -944,6 +947,13 @@ const bundleListRecord = {
   queue: { number: 1, type: "text" },
   after: { number: 33, type: "text" },
   limit: { number: 31, type: "uint" },
+  stuck: { number: 902, type: "bool" },
+};
+
+/** @type {Table} */
+const bundleReleaseRecord = {
+  queue: { number: 1, type: "text" },
+  bundle: { number: 356, type: "text" },
 };
 
 /** @type {Table} */
@@ -1125,6 +1135,7 @@ const queueInfoRecord = {
   finished: { number: 351, type: "uint" },
   historyBytes: { number: 352, type: "uint" },
   activeBundles: { number: 372, type: "uint" },
+  stuckBundles: { number: 907, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1224,6 +1235,7 @@ const deadLetterRecord = {
   consumer: { number: 97, type: "text" },
   lastError: { number: 98, type: "text" },
   deadLetteredAt: { number: 164, type: "time", staysAbsent: true },
+  firstReceivedAt: { number: 94, type: "time", staysAbsent: true },
 };
 
 /** @type {Table} */
@@ -1690,6 +1702,7 @@ const explainReplyRecord = {
   runTime: { number: 303, type: "duration" },
   earlierRunTime: { number: 304, type: "duration" },
   backlogTime: { number: 305, type: "duration" },
+  jobState: { number: 904, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1817,6 +1830,10 @@ const bundleInfoRecord = {
   closedAt: { number: 368, type: "time", staysAbsent: true },
   endedAt: { number: 154, type: "time", staysAbsent: true },
   finalId: { number: 369, type: "hex" },
+  requireSuccess: { number: 901, type: "bool" },
+  stuck: { number: 902, type: "bool" },
+  duplicates: { number: 903, type: "uint" },
+  jobState: { number: 904, type: "uint" },
 };
 
 /** @type {Table} */
@@ -1824,6 +1841,7 @@ const bundlePartRecord = {
   id: { number: 27, type: "hex" },
   queue: { number: 1, type: "text" },
   isDead: { number: 371, type: "bool" },
+  diedIn: { number: 905, type: "text" },
 };
 
 /** @type {Table} */
@@ -2589,6 +2607,13 @@ const Op = {
     reply: bundleListReplyRecord,
     mayRepeat: () => true,
   },
+  BUNDLE_RELEASE: {
+    number: 119,
+    readOnly: false,
+    request: bundleReleaseRecord,
+    reply: noFields,
+    mayRepeat: () => true,
+  },
   RECEIVE_WITHDRAW: {
     number: 127,
     readOnly: false,
@@ -2699,6 +2724,7 @@ const publicOperations = {
   bundleCancel: Op.BUNDLE_CANCEL,
   bundleShow: Op.BUNDLE_SHOW,
   bundleList: Op.BUNDLE_LIST,
+  bundleRelease: Op.BUNDLE_RELEASE,
   receiveWithdraw: Op.RECEIVE_WITHDRAW,
 };
 
@@ -2916,6 +2942,7 @@ module.exports = {
   bundleCancelRecord,
   bundleShowRecord,
   bundleListRecord,
+  bundleReleaseRecord,
   receiveWithdrawRecord,
   helloReplyRecord,
   memberRecord,

@@ -80,8 +80,9 @@ const TYPES = {
   bytes: { expected: "a Uint8Array", accepts: isUint8Array, decode: detach, zero: () => Buffer.alloc(0) },
   hex: {
     expected: "a string of hex digits",
-    accepts: (value) => isText(value) && /^([0-9a-f]{2})*$/i.test(value),
-    encode: (value) => Buffer.from(value, "hex"),
+    // SQS shows an id with the hyphens of a UUID.
+    accepts: (value) => isText(value) && /^([0-9a-f]{2}-?)*$/i.test(value),
+    encode: (value) => Buffer.from(value.replaceAll("-", ""), "hex"),
     decode: (value) => value.toString("hex"),
     zero: () => "",
   },

@@ -42,17 +42,24 @@ def _ask(bundle: BaseBundle, op: int, fields: Fields) -> Plan[Fields]:
 
 
 def open_bundle(
-    self: BaseBundle, *, on_dead: Literal["wait", "continue"] = "wait", close_within: Duration | None = None
+    self: BaseBundle,
+    *,
+    on_dead: Literal["wait", "continue"] = "wait",
+    close_within: Duration | None = None,
+    require_success: bool = False,
 ) -> Plan[bool]:
     """Open the bundle, so that parts can join. Returns False, and changes nothing, if it exists in any state.
 
-    With `on_dead="continue"`, dead parts do not hold the final job back. The bundle is abandoned unless it is closed
-    within `close_within`, by default a day.
+    With `require_success`, the final job is sent only if every part has succeeded, or after `release`. With
+    `on_dead="continue"`, dead parts do not hold it back. The bundle is abandoned unless it is closed within
+    `close_within`, by default a day.
     """
     if on_dead.upper() not in BundleOnDead.__members__:
         raise ValueError("on_dead is wait or continue")
+    if require_success and on_dead != "wait":
+        raise ValueError("require_success and on_dead cannot be used together")
     fields: Fields = {
-        Field.ON_DEAD: BundleOnDead[on_dead.upper()],
+        Field.ON_DEAD: BundleOnDead.REQUIRE_SUCCESS if require_success else BundleOnDead[on_dead.upper()],
         Field.CLOSE_WITHIN: None if close_within is None else milliseconds(close_within, "close_within"),
     }
     return not (yield from _ask(self, Op.BUNDLE_OPEN, fields)).get(Field.EXISTED)
@@ -77,6 +84,11 @@ def cancel(self: BaseBundle) -> Plan[None]:
     yield from _ask(self, Op.BUNDLE_CANCEL, {})
 
 
+def release(self: BaseBundle) -> Plan[None]:
+    """Let the final job of a closed bundle run although parts did not succeed. It still waits for pending ones."""
+    yield from _ask(self, Op.BUNDLE_RELEASE, {})
+
+
 def status(self: BaseBundle) -> Plan[BundleInfo]:
     """The bundle's state and counts. Raises `NotFound` if it was never opened, or has been forgotten."""
     return BundleInfo.decode((yield from _ask(self, Op.BUNDLE_SHOW, {Field.LIMIT: 1}))[Field.BUNDLE_INFO])
@@ -99,6 +111,7 @@ class Bundle(BaseBundle):
     open = blocking(open_bundle)
     close = blocking(close)
     cancel = blocking(cancel)
+    release = blocking(release)
     status = blocking(status)
     parts = blocking(parts)
 
@@ -109,5 +122,6 @@ class AsyncBundle(BaseBundle):
     open = awaitable(open_bundle)
     close = awaitable(close)
     cancel = awaitable(cancel)
+    release = awaitable(release)
     status = awaitable(status)
     parts = awaitable(parts)

@@ -2239,9 +2239,9 @@ def bundle_cancel(
     queue: str,
     bundle: str,
 ) -> Plan[records.BundleReply]:
-    """Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts that wait or
-    run are cancelled in steps after the response. Dead parts stay where they are. Fails with BundleEnded if the bundle
-    has finished."""
+    """Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts are cancelled
+    in steps after the response; below cluster level 8, dead parts stay where they are. Fails with BundleEnded if the
+    bundle has finished."""
     fields: Fields = {}
     fields[1] = queue
     fields[356] = bundle
@@ -2255,6 +2255,7 @@ def bundle_show(
     queue: str,
     bundle: str,
     limit: int | None = None,
+    dead_after: str | None = None,
 ) -> Plan[records.BundleReply]:
     """Get the state and the counts of a bundle. The response also names the first of the parts that have not ended."""
     fields: Fields = {}
@@ -2262,6 +2263,8 @@ def bundle_show(
     fields[356] = bundle
     if limit is not None:
         fields[31] = limit
+    if dead_after is not None:
+        fields[906] = bytes.fromhex(dead_after)
     return records.BundleReply.decode((yield Request(Op.BUNDLE_SHOW, fields)).fields)
 
 
@@ -2272,6 +2275,7 @@ def bundle_list(
     queue: str,
     after: str | None = None,
     limit: int | None = None,
+    stuck: bool | None = None,
 ) -> Plan[records.BundleListReply]:
     """List the bundles of a queue. They are ordered by name, and returned in pages. A bundle that has ended is kept for
     a day, or for as long as the queue keeps finished jobs if that is longer."""
@@ -2281,7 +2285,24 @@ def bundle_list(
         fields[33] = after
     if limit is not None:
         fields[31] = limit
+    if stuck is not None:
+        fields[902] = stuck
     return records.BundleListReply.decode((yield Request(Op.BUNDLE_LIST, fields)).fields)
+
+
+def bundle_release(
+    _: Caller,
+    /,
+    *,
+    queue: str,
+    bundle: str,
+) -> Plan[None]:
+    """Let a final job run although parts did not succeed. The bundle must be closed, and still waits for the parts that
+    are pending. Fails with BundleEnded if it was cancelled or abandoned."""
+    fields: Fields = {}
+    fields[1] = queue
+    fields[356] = bundle
+    yield Request(Op.BUNDLE_RELEASE, fields)
 
 
 def receive_withdraw(
@@ -2400,6 +2421,7 @@ class Ops(SyncCaller):
     bundle_cancel = blocking(bundle_cancel)
     bundle_show = blocking(bundle_show)
     bundle_list = blocking(bundle_list)
+    bundle_release = blocking(bundle_release)
     receive_withdraw = blocking(receive_withdraw)
 
 
@@ -2505,4 +2527,5 @@ class AsyncOps(AsyncCaller):
     bundle_cancel = awaitable(bundle_cancel)
     bundle_show = awaitable(bundle_show)
     bundle_list = awaitable(bundle_list)
+    bundle_release = awaitable(bundle_release)
     receive_withdraw = awaitable(receive_withdraw)

@@ -51,7 +51,7 @@ def unix_ms(time: datetime, name: str = "a time") -> int:
 
 def id_bytes(id: str) -> bytes:
     try:
-        return bytes.fromhex(id)
+        return bytes.fromhex(str.replace(id, "-", ""))  # SQS shows an id with the hyphens of a UUID.
     except (TypeError, ValueError) as error:
         raise type(error)(f"id must be a string of 32 hex digits, not {id!r}") from None
 

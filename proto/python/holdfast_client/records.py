@@ -224,7 +224,7 @@ class JobState(OpenEnum):
     RETRYING = 3
     """an attempt has failed, and it waits for the next one"""
     DEAD = 4
-    """it is parked, or has moved to the dead-letter queue"""
+    """it has failed for good; usually it is parked or in the dead-letter queue"""
     DONE = 5
     CANCELLED = 6
     EXPIRED = 7
@@ -260,6 +260,20 @@ class BundleOnDead(OpenEnum):
     """Whether a dead part holds the final job of its bundle back."""
     WAIT = 1
     CONTINUE = 2
+    REQUIRE_SUCCESS = 3
+    """dead and removed parts hold it back"""
+
+
+class AckMeaning(OpenEnum):
+    """What an ack means if it is no success. Celery acks a message whatever became of its task."""
+    FAILED = 1
+    """the job has failed for good, and is dead"""
+    SKIPPED = 2
+    """the worker chose not to finish the job, which is cancelled"""
+    CONTINUED = 3
+    """the job goes on as a new message with the same first key"""
+    UNREPORTED = 4
+    """the worker cannot tell, for example because the job has not run yet"""
 
 
 class QueueAttributes(TypedDict, total=False):
@@ -517,6 +531,11 @@ class SettleEntry:
     progress: str | None = None
     """a short text on the job's progress, which JOB_STATUS returns; a longer one is cut. Only for extend. Ignored below
     cluster level 7"""
+    means: AckMeaning | None = None
+    """the ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored below
+    cluster level 8"""
+    last_error: str | None = None
+    """the job's error; a longer string loses its middle. Only for ack, and ignored without `means`"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -527,6 +546,8 @@ class SettleEntry:
             rank=fields.get(127),
             result=fields.get(343),
             progress=fields.get(344),
+            means=AckMeaning(fields[900]) if 900 in fields else None,
+            last_error=fields.get(98),
         )
 
     def encode(self) -> Fields:
@@ -542,6 +563,10 @@ class SettleEntry:
             fields[343] = self.result
         if self.progress is not None:
             fields[344] = self.progress
+        if self.means is not None:
+            fields[900] = self.means
+        if self.last_error is not None:
+            fields[98] = self.last_error
         return fields
 
 
@@ -1132,6 +1157,8 @@ class QueueInfo:
     """bytes of that history, and of the attempts and the progress of its live jobs"""
     active_bundles: int
     """number of its bundles that are open or closed"""
+    stuck_bundles: int
+    """number of its bundles that are abandoned, or held up by parts that did not succeed"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1174,6 +1201,7 @@ class QueueInfo:
             finished=fields.get(351, 0),
             history_bytes=fields.get(352, 0),
             active_bundles=fields.get(372, 0),
+            stuck_bundles=fields.get(907, 0),
         )
 
 
@@ -1430,6 +1458,8 @@ class DeadLetter:
     """reason of the last failure"""
     dead_lettered_at: datetime | None
     """Unix ms of the move"""
+    first_received_at: datetime | None
+    """Unix ms of its first delivery in that queue; 0 or absent = none, or unknown"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1441,6 +1471,7 @@ class DeadLetter:
             consumer=fields.get(97, ""),
             last_error=fields.get(98, ""),
             dead_lettered_at=to_datetime(fields[164]) if fields.get(164) else None,
+            first_received_at=to_datetime(fields[94]) if fields.get(94) else None,
         )
 
 
@@ -2688,6 +2719,8 @@ class ExplainReply:
     """the same for the jobs before those, within the last hour"""
     backlog_time: timedelta
     """estimated ms until the ready messages are processed, or those before this one; 0 or absent = unknown"""
+    job_state: JobState
+    """with `id` or `key`: the state of the job, as in JOB_STATUS"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2705,6 +2738,7 @@ class ExplainReply:
             run_time=timedelta(milliseconds=fields.get(303, 0)),
             earlier_run_time=timedelta(milliseconds=fields.get(304, 0)),
             backlog_time=timedelta(milliseconds=fields.get(305, 0)),
+            job_state=JobState(fields.get(904, 0)),
         )
 
 
@@ -2919,9 +2953,9 @@ class Job:
     state: JobState
     """the job's state"""
     reason: str
-    """of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced` or `parked`. Of a removed
-    one: `purged`, `displaced`, `deleted` (as a dead letter) or `moved`. `bundle` if it is a final job that was not
-    sent. It may be absent if the queue keeps no history"""
+    """of a dead job: `max_failures`, `max_deliveries`, `rejected`, `expired`, `displaced`, `parked` or `failed`. Of a
+    removed one: `purged`, `displaced`, `deleted` (as a dead letter), `moved` or `continued`. A cancelled one may have
+    `skipped`, and an unknown one `unreported`. `bundle` if it is a final job that was not sent"""
     moved_to: str
     """the queue that a dead or moved job went to"""
     keys: list[str]
@@ -3008,7 +3042,7 @@ class BundleInfo:
     state: BundleState
     """1 = open, 2 = closed, 3 = finished, 4 = cancelled, 5 = abandoned"""
     on_dead: BundleOnDead
-    """as in BUNDLE_OPEN"""
+    """1 or 2, as in BUNDLE_OPEN; see also `require_success`"""
     total: int
     """number of parts that have joined"""
     pending: int
@@ -3018,7 +3052,7 @@ class BundleInfo:
     dead: int
     """parts that are parked or in a dead-letter queue"""
     removed: int
-    """parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters"""
+    """parts that were cancelled, expired, displaced, purged, replaced, deleted as dead letters, or `duplicates`"""
     created_at: datetime | None
     """Unix ms when it was opened"""
     expires_at: datetime | None
@@ -3029,6 +3063,14 @@ class BundleInfo:
     """Unix ms when it finished, or was cancelled or abandoned; 0 or absent = it has not ended"""
     final_id: str
     """id of the final job, once that was sent"""
+    require_success: bool
+    """it was opened with `on_dead` 3, and has not been released"""
+    stuck: bool
+    """it is abandoned, or parts that did not succeed hold its final job back"""
+    duplicates: int
+    """those of `removed` that their queue dropped as duplicates of messages outside this bundle"""
+    job_state: JobState
+    """BUNDLE_SHOW and BUNDLE_LIST: the state of its final job, as in JOB_STATUS"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -3046,6 +3088,10 @@ class BundleInfo:
             closed_at=to_datetime(fields[368]) if fields.get(368) else None,
             ended_at=to_datetime(fields[154]) if fields.get(154) else None,
             final_id=fields.get(369, b"").hex(),
+            require_success=fields.get(901, False),
+            stuck=fields.get(902, False),
+            duplicates=fields.get(903, 0),
+            job_state=JobState(fields.get(904, 0)),
         )
 
 
@@ -3057,6 +3103,8 @@ class BundlePart:
     """the queue that it is in now; absent if that is frozen or deleted"""
     is_dead: bool
     """it is parked or in a dead-letter queue"""
+    died_in: str
+    """the queue in which a dead part has failed, which FAILED_RETRY takes"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -3064,6 +3112,7 @@ class BundlePart:
             id=fields.get(27, b"").hex(),
             queue=fields.get(1, ""),
             is_dead=fields.get(371, False),
+            died_in=fields.get(905, ""),
         )
 
 

@@ -3,21 +3,37 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/admission/expendable.h"
 #include "raftlog/machine/history/ending.h"
 #include "raftlog/machine/history/history.h"
+#include "raftlog/machine/history/outcome.h"
 #include "raftlog/rules/refuse.h"
 
-#define VERSION    1U
-#define HEAD_BYTES 88U
+#define VERSION           1U
+#define VERSION_REMEMBERS 2U
+#define HEAD_BYTES        88U
+#define HEAD_BYTES_MAX    104U
+#define FLAG_CANCELLING   1U
+#define FLAG_STUCK        2U
 /* A bundle that has ended is kept at least this long, and so is its name. */
 #define KEPT_MS 86400000LL
 
 static const uint8_t nothing[1];
 
+static bool is_held_by_failures(const struct bundle *b)
+{
+    return (b->dead > 0 && b->on_dead != ON_DEAD_CONTINUE) ||
+           (b->removed > 0 && b->on_dead == ON_DEAD_REQUIRE_SUCCESS);
+}
+
 bool bundle_is_complete(const struct bundle *b)
 {
-    return b->state == BUNDLE_CLOSED && b->pending == 0 &&
-           (b->dead == 0 || b->on_dead == ON_DEAD_CONTINUE);
+    return b->state == BUNDLE_CLOSED && b->pending == 0 && !is_held_by_failures(b);
+}
+
+bool bundle_is_stuck(const struct bundle *b)
+{
+    return bundle_has_ended(b) ? b->state == BUNDLE_ABANDONED : is_held_by_failures(b);
 }
 
 int64_t bundle_due_ms(const struct bundle *b)
@@ -30,7 +46,8 @@ int64_t bundle_due_ms(const struct bundle *b)
 
 uint64_t bundle_charge(const struct bundle *b)
 {
-    return CHARGE_BUNDLE_BYTES + 2 * (uint64_t)b->name_len + b->final_bytes;
+    return CHARGE_BUNDLE_BYTES + 2 * (uint64_t)b->name_len + b->final_bytes +
+           b->repeat_bytes;
 }
 
 /* ---- keys ---- */
@@ -50,9 +67,9 @@ struct slice bundle_key(uint8_t at[BUNDLE_KEY_BYTES], uint32_t queue,
 }
 
 struct slice bundle_name_key(uint8_t at[BUNDLE_NAME_KEY_BYTES], uint32_t queue,
-                             struct slice name)
+                             enum bundle_key_kind kind, struct slice name)
 {
-    put_prefix(at, queue, BUNDLE_KEY_NAME);
+    put_prefix(at, queue, kind);
     if (name.len > 0) {
         memcpy(at + BUNDLE_PREFIX_BYTES, name.data, name.len);
     }
@@ -78,12 +95,16 @@ struct slice bundle_due_key(uint8_t at[BUNDLE_DUE_KEY_BYTES], uint32_t queue,
 
 /* ---- the record ---- */
 
-static struct slice encode(const struct bundle *b, uint8_t at[HEAD_BYTES + LIMIT_KEY])
+static struct slice encode(const struct bundle *b,
+                           uint8_t at[HEAD_BYTES_MAX + LIMIT_KEY])
 {
-    at[0] = VERSION;
+    const uint32_t head = b->remembers_parts ? HEAD_BYTES_MAX : HEAD_BYTES;
+
+    at[0] = b->remembers_parts ? VERSION_REMEMBERS : VERSION;
     at[1] = (uint8_t)b->state;
     at[2] = (uint8_t)b->on_dead;
-    at[3] = b->is_cancelling ? 1 : 0;
+    at[3] = (uint8_t)((b->is_cancelling ? FLAG_CANCELLING : 0) |
+                      (b->is_filed_as_stuck ? FLAG_STUCK : 0));
     bytes_put_u32(at + 4, b->final_bytes);
     bytes_put_i64(at + 8, b->opened_ms);
     bytes_put_i64(at + 16, b->closed_ms);
@@ -95,22 +116,29 @@ static struct slice encode(const struct bundle *b, uint8_t at[HEAD_BYTES + LIMIT
     bytes_put_u64(at + 64, b->removed);
     bytes_put_u64(at + 72, b->final_id);
     bytes_put_u64(at + 80, b->next_to_cancel);
-    memcpy(at + HEAD_BYTES, b->name, b->name_len);
-    return slice_of(at, HEAD_BYTES + b->name_len);
+    bytes_put_u64(at + 88, b->repeat_bytes);
+    bytes_put_u64(at + 96, b->duplicates);
+    memcpy(at + head, b->name, b->name_len);
+    return slice_of(at, head + b->name_len);
 }
 
 static bool decode(struct slice value, struct bundle *b)
 {
     const uint8_t *at = value.data;
+    const bool remembers_parts = value.len > 0 && at[0] == VERSION_REMEMBERS;
+    const uint32_t head = remembers_parts ? HEAD_BYTES_MAX : HEAD_BYTES;
 
-    if (value.len <= HEAD_BYTES || value.len > HEAD_BYTES + LIMIT_KEY ||
-        at[0] != VERSION || at[1] < BUNDLE_OPEN || at[1] > BUNDLE_ABANDONED ||
-        at[2] < ON_DEAD_WAIT || at[2] > ON_DEAD_CONTINUE) {
+    if (value.len <= head || value.len > head + LIMIT_KEY ||
+        (at[0] != VERSION && !remembers_parts) || at[1] < BUNDLE_OPEN ||
+        at[1] > BUNDLE_ABANDONED || at[2] < ON_DEAD_WAIT ||
+        at[2] > ON_DEAD_REQUIRE_SUCCESS) {
         return false;
     }
     b->state = (enum bundle_state)at[1];
     b->on_dead = (enum bundle_on_dead)at[2];
-    b->is_cancelling = at[3] != 0;
+    b->is_cancelling = (at[3] & FLAG_CANCELLING) != 0;
+    b->is_filed_as_stuck = (at[3] & FLAG_STUCK) != 0;
+    b->remembers_parts = remembers_parts;
     b->final_bytes = bytes_get_u32(at + 4);
     b->opened_ms = bytes_get_i64(at + 8);
     b->closed_ms = bytes_get_i64(at + 16);
@@ -122,8 +150,10 @@ static bool decode(struct slice value, struct bundle *b)
     b->removed = bytes_get_u64(at + 64);
     b->final_id = bytes_get_u64(at + 72);
     b->next_to_cancel = bytes_get_u64(at + 80);
-    b->name_len = value.len - HEAD_BYTES;
-    memcpy(b->name, at + HEAD_BYTES, b->name_len);
+    b->repeat_bytes = remembers_parts ? bytes_get_u64(at + 88) : 0;
+    b->duplicates = remembers_parts ? bytes_get_u64(at + 96) : 0;
+    b->name_len = value.len - head;
+    memcpy(b->name, at + head, b->name_len);
     b->filed_ms = bundle_due_ms(b);
     return b->filed_ms >= 0;
 }
@@ -136,7 +166,11 @@ bool bundle_is_sound(struct slice key, struct slice value)
     case BUNDLE_KEY_RECORD:
         return key.len == BUNDLE_KEY_BYTES && decode(value, &b);
     case BUNDLE_KEY_NAME:
-        return value.len == 8;
+    case BUNDLE_KEY_STUCK:
+    case BUNDLE_KEY_TOTALS:
+        return key.len <= BUNDLE_NAME_KEY_BYTES && value.len == 8;
+    case BUNDLE_KEY_REPEAT:
+        return key.len > BUNDLE_KEY_BYTES && value.len == BUNDLE_REPEAT_BYTES;
     case BUNDLE_KEY_FINAL:
         return key.len == BUNDLE_KEY_BYTES;
     case BUNDLE_KEY_PART:
@@ -178,8 +212,8 @@ bool bundle_find(struct machine *m, struct queue *q, struct slice name,
     struct slice value;
 
     if (q->bundle_bytes == 0 || name.len == 0 || name.len > LIMIT_KEY ||
-        !store_get(m->store, TREE_BUNDLE, bundle_name_key(key, q->number, name),
-                   &value)) {
+        !store_get(m->store, TREE_BUNDLE,
+                   bundle_name_key(key, q->number, BUNDLE_KEY_NAME, name), &value)) {
         return false;
     }
     if (value.len != 8 || !bundle_load(m, q, bytes_get_u64(value.data), b)) {
@@ -187,6 +221,12 @@ bool bundle_find(struct machine *m, struct queue *q, struct slice name,
         return false;
     }
     return true;
+}
+
+bool bundle_find_by_id(struct machine *m, struct queue *q, struct message_id id,
+                       struct bundle *b)
+{
+    return bundle_load(m, q, id.low, b) && outcome_id_matches(m, id, b->opened_ms);
 }
 
 int bundle_require(struct machine *m, struct queue *q, struct slice name,
@@ -259,7 +299,51 @@ bool bundle_first_due(struct machine *m, const struct queue *q, int64_t *due_ms,
     return true;
 }
 
+uint64_t bundle_count_stuck(struct machine *m, const struct queue *q)
+{
+    uint8_t key[BUNDLE_KEY_BYTES];
+    struct slice value;
+
+    if (q->bundle_bytes == 0 ||
+        !store_get(m->store, TREE_BUNDLE,
+                   bundle_key(key, q->number, BUNDLE_KEY_TOTALS, 0), &value)) {
+        return 0;
+    }
+    return value.len == 8 ? bytes_get_u64(value.data) : 0;
+}
+
 /* ---- changing ---- */
+
+/* Store a number, or delete its record if it is 0. */
+static void put_number(struct machine *m, struct slice key, uint64_t number)
+{
+    uint8_t value[8];
+
+    bytes_put_u64(value, number);
+    if (number != 0) {
+        store_put(m->store, TREE_BUNDLE, key, slice_of(value, sizeof value));
+    } else {
+        (void)store_delete(m->store, TREE_BUNDLE, key);
+    }
+}
+
+static void file_as_stuck(struct machine *m, struct bundle *b, bool is_stuck)
+{
+    const uint32_t queue = b->queue->number;
+    uint8_t key[BUNDLE_NAME_KEY_BYTES];
+    uint64_t count;
+
+    if (is_stuck == b->is_filed_as_stuck) {
+        return;
+    }
+    count = bundle_count_stuck(m, b->queue);
+    store_expect(m->store, is_stuck || count > 0);
+    put_number(m, bundle_key(key, queue, BUNDLE_KEY_TOTALS, 0),
+               is_stuck ? count + 1 : count - 1);
+    put_number(m, bundle_name_key(key, queue, BUNDLE_KEY_STUCK, bundle_name(b)),
+               is_stuck ? b->number : 0);
+    b->is_filed_as_stuck = is_stuck;
+}
 
 static void unfile_chore(struct machine *m, const struct bundle *b)
 {
@@ -276,8 +360,9 @@ void bundle_store(struct machine *m, struct bundle *b)
 {
     const int64_t due_ms = bundle_due_ms(b);
     uint8_t key[BUNDLE_DUE_KEY_BYTES];
-    uint8_t value[HEAD_BYTES + LIMIT_KEY];
+    uint8_t value[HEAD_BYTES_MAX + LIMIT_KEY];
 
+    file_as_stuck(m, b, m->level >= LEVEL_SAFE_BUNDLES && bundle_is_stuck(b));
     store_put(m->store, TREE_BUNDLE,
               bundle_key(key, b->queue->number, BUNDLE_KEY_RECORD, b->number),
               encode(b, value));
@@ -306,12 +391,10 @@ void bundle_expect(struct machine *m, struct queue *q)
 void bundle_create(struct machine *m, struct bundle *b)
 {
     uint8_t key[BUNDLE_NAME_KEY_BYTES];
-    uint8_t number[8];
 
-    bytes_put_u64(number, b->number);
-    store_put(m->store, TREE_BUNDLE,
-              bundle_name_key(key, b->queue->number, bundle_name(b)),
-              slice_of(number, sizeof number));
+    put_number(m,
+               bundle_name_key(key, b->queue->number, BUNDLE_KEY_NAME, bundle_name(b)),
+               b->number);
     bundle_store(m, b);
     b->queue->bundles++;
     b->queue->bundle_bytes += bundle_charge(b);
@@ -332,6 +415,7 @@ void bundle_end(struct machine *m, struct bundle *b, enum bundle_state state)
     q->bundle_bytes -= b->final_bytes;
     queue_changed(&m->queues, q);
     b->final_bytes = 0;
+    expendable_add(m, &q->ended_bundle_bytes, bundle_charge(b));
     b->state = state;
     b->ended_ms = m->now_ms;
     b->deadline_ms = m->now_ms + (history_ms > KEPT_MS ? history_ms : KEPT_MS);
@@ -341,17 +425,35 @@ void bundle_end(struct machine *m, struct bundle *b, enum bundle_state state)
     m->chain = machine_mix(m->chain, b->number ^ ((uint64_t)state << 56));
 }
 
-void bundle_remove(struct machine *m, const struct bundle *b)
+/* The parts of an abandoned bundle go on running, so it can still be cancelled. */
+void bundle_cancel(struct machine *m, struct bundle *b)
+{
+    b->is_cancelling =
+        b->pending > 0 || (m->level >= LEVEL_SAFE_BUNDLES && b->dead > 0);
+    b->next_to_cancel = 0;
+    if (bundle_has_ended(b)) {
+        b->state = BUNDLE_CANCELLED;
+        bundle_store(m, b);
+        bundle_expect(m, b->queue);
+    } else {
+        bundle_end(m, b, BUNDLE_CANCELLED);
+    }
+}
+
+void bundle_remove(struct machine *m, struct bundle *b)
 {
     uint8_t key[BUNDLE_NAME_KEY_BYTES];
     struct queue *q = b->queue;
 
     unfile_chore(m, b);
-    (void)store_delete(m->store, TREE_BUNDLE,
-                       bundle_name_key(key, q->number, bundle_name(b)));
+    file_as_stuck(m, b, false);
+    (void)store_delete(
+        m->store, TREE_BUNDLE,
+        bundle_name_key(key, q->number, BUNDLE_KEY_NAME, bundle_name(b)));
     (void)store_delete(m->store, TREE_BUNDLE,
                        bundle_key(key, q->number, BUNDLE_KEY_RECORD, b->number));
     store_expect(m->store, q->bundle_bytes >= bundle_charge(b));
     q->bundle_bytes -= bundle_charge(b);
+    expendable_subtract(&q->ended_bundle_bytes, bundle_charge(b));
     queue_changed(&m->queues, q);
 }

@@ -7,14 +7,20 @@
  *   BUNDLE_KEY_FINAL   number u64                    the fields of its BUNDLE_CLOSE, until it ends
  *   BUNDLE_KEY_PART    number u64, 0 = dead or 1 = pending, message id u64      one zero byte
  *   BUNDLE_KEY_DUE     time i64, number u64          one zero byte: when its next chore is due
+ *   BUNDLE_KEY_REPEAT  see repeat.h                  the dedup id of a part
+ *   BUNDLE_KEY_STUCK   name                          number u64: it needs a person
+ *   BUNDLE_KEY_TOTALS  0 u64                         u64: how many are stuck, unless that is 0
  *
  * The record:
  *     0  u8 version = 1    1  u8 enum bundle_state    2  u8 enum bundle_on_dead
- *     3  u8 1 = its parts are being cancelled    4  u32 bytes of its BUNDLE_KEY_FINAL
+ *     3  u8 flags: 1 = its parts are being cancelled, 2 = it has a BUNDLE_KEY_STUCK
+ *     4  u32 bytes of its BUNDLE_KEY_FINAL
  *     8  i64 opened   16  i64 closed   24  i64 ended
  *    32  i64 deadline: when it is abandoned if it is open, and forgotten if it has ended
  *    40  u64 pending   48  u64 dead   56  u64 succeeded   64  u64 removed
  *    72  u64 id of the final job   80  u64 the next part to cancel   88  the name
+ * A bundle that is opened from level 8 on has version 2, and remembers the dedup ids of its parts:
+ *    88  u64 the charge of those ids   96  u64 duplicates   104  the name
  *
  * The number is drawn from the message ids, so it is never used again. A part's message holds the
  * queue and the number (FIELD_PART_OF), and a part whose bundle is gone is an ordinary message.
@@ -29,19 +35,28 @@
 
 #include "raftlog/machine/state.h"
 
+/* Parts are remembered, success can be required, stuck bundles are indexed, and a cancel also ends
+ * dead parts. */
+#define LEVEL_SAFE_BUNDLES 8u
+
 enum bundle_key_kind {
     BUNDLE_KEY_RECORD = 1,
     BUNDLE_KEY_NAME = 2,
     BUNDLE_KEY_FINAL = 3,
     BUNDLE_KEY_PART = 4,
-    BUNDLE_KEY_DUE = 5
+    BUNDLE_KEY_DUE = 5,
+    BUNDLE_KEY_REPEAT = 6,
+    BUNDLE_KEY_STUCK = 7,
+    BUNDLE_KEY_TOTALS = 8
 };
 
-#define BUNDLE_PREFIX_BYTES   5U
-#define BUNDLE_KEY_BYTES      13U
-#define BUNDLE_PART_KEY_BYTES 22U
-#define BUNDLE_DUE_KEY_BYTES  21U
-#define BUNDLE_NAME_KEY_BYTES (BUNDLE_PREFIX_BYTES + LIMIT_KEY)
+#define BUNDLE_PREFIX_BYTES     5U
+#define BUNDLE_KEY_BYTES        13U
+#define BUNDLE_PART_KEY_BYTES   22U
+#define BUNDLE_DUE_KEY_BYTES    21U
+#define BUNDLE_NAME_KEY_BYTES   (BUNDLE_PREFIX_BYTES + LIMIT_KEY)
+#define BUNDLE_REPEAT_KEY_BYTES (BUNDLE_KEY_BYTES + 5U + LIMIT_GROUP + LIMIT_DEDUP_ID)
+#define BUNDLE_REPEAT_BYTES     25U
 /* The longest BUNDLE_CLOSE that is stored. */
 #define BUNDLE_FINAL_BYTES (LIMIT_TEMPLATE_BYTES + 8192U)
 
@@ -51,6 +66,8 @@ struct bundle {
     enum bundle_state state;
     enum bundle_on_dead on_dead;
     bool is_cancelling;
+    bool is_filed_as_stuck;
+    bool remembers_parts;
     uint32_t final_bytes;
     int64_t opened_ms;
     int64_t closed_ms;
@@ -60,6 +77,8 @@ struct bundle {
     uint64_t dead;
     uint64_t succeeded;
     uint64_t removed;
+    uint64_t duplicates;   /* Those of `removed` that their queue has dropped. */
+    uint64_t repeat_bytes; /* The charge of its BUNDLE_KEY_REPEAT records. */
     uint64_t final_id;
     uint64_t next_to_cancel;
     int64_t filed_ms; /* The time under which its chore is stored; 0 = it has none. */
@@ -79,6 +98,10 @@ static inline bool bundle_has_ended(const struct bundle *b)
 
 /* It is closed, and no part holds its final job back. */
 bool bundle_is_complete(const struct bundle *b);
+/* Its final job will not be sent unless a person acts: it is abandoned, or parts that did not
+ * succeed hold it back. */
+bool bundle_is_stuck(const struct bundle *b);
+uint64_t bundle_count_stuck(struct machine *m, const struct queue *q);
 /* When its next chore is due; 0 = it has none, because it waits for its parts. */
 int64_t bundle_due_ms(const struct bundle *b);
 /* What it adds to the charge of its queue. */
@@ -87,7 +110,7 @@ uint64_t bundle_charge(const struct bundle *b);
 struct slice bundle_key(uint8_t at[BUNDLE_KEY_BYTES], uint32_t queue,
                         enum bundle_key_kind kind, uint64_t number);
 struct slice bundle_name_key(uint8_t at[BUNDLE_NAME_KEY_BYTES], uint32_t queue,
-                             struct slice name);
+                             enum bundle_key_kind kind, struct slice name);
 struct slice bundle_part_key(uint8_t at[BUNDLE_PART_KEY_BYTES], const struct bundle *b,
                              bool is_dead, uint64_t id);
 struct slice bundle_due_key(uint8_t at[BUNDLE_DUE_KEY_BYTES], uint32_t queue,
@@ -96,7 +119,10 @@ struct slice bundle_due_key(uint8_t at[BUNDLE_DUE_KEY_BYTES], uint32_t queue,
 bool bundle_load(struct machine *m, struct queue *q, uint64_t number, struct bundle *b);
 bool bundle_find(struct machine *m, struct queue *q, struct slice name,
                  struct bundle *b);
-/* The same with an error: HF_E_NOT_FOUND, also if `q` is NULL. */
+/* By the provisional id of its final job. */
+bool bundle_find_by_id(struct machine *m, struct queue *q, struct message_id id,
+                       struct bundle *b);
+/* By its name, with an error: HF_E_NOT_FOUND, also if `q` is NULL. */
 int bundle_require(struct machine *m, struct queue *q, struct slice name,
                    struct arena *arena, struct bundle *b, struct op_error *error);
 /* Returns HF_E_BUNDLE_ENDED, with a message that says how it has ended. */
@@ -119,8 +145,10 @@ bool bundle_first_due(struct machine *m, const struct queue *q, int64_t *due_ms,
 void bundle_create(struct machine *m, struct bundle *b);
 /* Give it one of the three last states, drop its template, and store it. */
 void bundle_end(struct machine *m, struct bundle *b, enum bundle_state state);
+/* Cancel a bundle that has not finished. Its chore then cancels its parts. */
+void bundle_cancel(struct machine *m, struct bundle *b);
 /* Remove a bundle that has ended, and has no records of parts. */
-void bundle_remove(struct machine *m, const struct bundle *b);
+void bundle_remove(struct machine *m, struct bundle *b);
 
 bool bundle_is_sound(struct slice key, struct slice value);
 

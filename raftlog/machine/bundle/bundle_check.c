@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/bundle/part.h"
+#include "raftlog/machine/bundle/repeat.h"
 #include "raftlog/machine/place.h"
 
 #include <stdlib.h>
@@ -12,6 +13,8 @@
 struct tally {
     uint64_t active;
     uint64_t bytes;
+    uint64_t stuck;
+    uint64_t repeat_bytes; /* What its bundles state, less the records that were met. */
 };
 
 struct walk {
@@ -41,12 +44,23 @@ static const char *see_bundle(struct walk *w, const struct bundle *b)
 
     w->tallies[b->queue->position].active += bundle_has_ended(b) ? 0 : 1;
     w->tallies[b->queue->position].bytes += bundle_charge(b);
+    w->tallies[b->queue->position].stuck += b->is_filed_as_stuck ? 1 : 0;
+    w->tallies[b->queue->position].repeat_bytes += b->repeat_bytes;
+    w->unmatched += b->is_filed_as_stuck ? 1 : 0;
     w->unmatched += 1 + (int64_t)(b->pending + b->dead);
     w->unmatched += (b->filed_ms != 0 ? 1 : 0) + (b->final_bytes != 0 ? 1 : 0);
-    if (!store_get(m->store, TREE_BUNDLE, bundle_name_key(key, queue, bundle_name(b)),
+    if (!store_get(m->store, TREE_BUNDLE,
+                   bundle_name_key(key, queue, BUNDLE_KEY_NAME, bundle_name(b)),
                    &value) ||
         bytes_get_u64(value.data) != b->number) {
         return "a bundle is not found by its name";
+    }
+    if (b->is_filed_as_stuck &&
+        (!bundle_is_stuck(b) ||
+         !store_get(m->store, TREE_BUNDLE,
+                    bundle_name_key(key, queue, BUNDLE_KEY_STUCK, bundle_name(b)),
+                    &value))) {
+        return "the index of stuck bundles is wrong";
     }
     if (b->filed_ms != 0 &&
         (!store_get(m->store, TREE_BUNDLE,
@@ -97,6 +111,11 @@ static int visit(void *ctx, struct slice key, struct slice value)
         w->fault = "the queue of a bundle does not exist";
     } else if ((q->flags & QUEUE_DELETED) != 0) {
         return HF_OK; /* Its records are being dropped one by one. */
+    } else if (key.data[4] == BUNDLE_KEY_REPEAT) {
+        w->tallies[q->position].repeat_bytes -= repeat_charge(key);
+    } else if (key.data[4] == BUNDLE_KEY_TOTALS) {
+        w->fault =
+            q->bundle_bytes == 0 ? "a queue without bundles has stuck ones" : NULL;
     } else if (key.data[4] != BUNDLE_KEY_RECORD) {
         w->unmatched--;
         w->fault = key.data[4] == BUNDLE_KEY_PART ? see_part(w->m, key) : NULL;
@@ -115,7 +134,8 @@ static const char *compare(const struct walk *w)
         const struct queue *q = w->m->queues.all[i];
 
         if ((q->flags & QUEUE_DELETED) == 0 &&
-            (q->bundles != w->tallies[i].active ||
+            (q->bundles != w->tallies[i].active || w->tallies[i].repeat_bytes != 0 ||
+             bundle_count_stuck(w->m, q) != w->tallies[i].stuck ||
              q->bundle_bytes != w->tallies[i].bytes)) {
             return "a queue miscounts its bundles";
         }

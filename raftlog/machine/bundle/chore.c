@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/bundle/final_job.h"
+#include "raftlog/machine/bundle/repeat.h"
 #include "raftlog/machine/modify.h"
 #include "raftlog/machine/place.h"
 
@@ -32,15 +33,29 @@ static void cancel_part(struct machine *m, uint64_t id)
     }
 }
 
+/* One walk takes pending and dead parts by their ids, so that none escapes by dying or by a retry. */
+static bool next_to_cancel(struct machine *m, const struct bundle *b, uint64_t *id)
+{
+    uint64_t dead_id = *id;
+    const bool has_dead =
+        m->level >= LEVEL_SAFE_BUNDLES && bundle_next_part(m, b, true, &dead_id);
+    const bool has_pending = bundle_next_part(m, b, false, id);
+
+    if (has_dead && (!has_pending || dead_id < *id)) {
+        *id = dead_id;
+    }
+    return has_dead || has_pending;
+}
+
 static void cancel_parts(struct machine *m, struct bundle *b, uint32_t *budget)
 {
     uint64_t id = b->next_to_cancel;
-    bool has_more = bundle_next_part(m, b, false, &id);
+    bool has_more = next_to_cancel(m, b, &id);
 
     while (has_more && *budget > 0) {
         cancel_part(m, id++);
         spend(budget, CANCEL_COST);
-        has_more = bundle_next_part(m, b, false, &id);
+        has_more = next_to_cancel(m, b, &id);
     }
     /* The cancels have changed the stored counts. */
     if (bundle_load(m, b->queue, b->number, b)) {
@@ -50,7 +65,7 @@ static void cancel_parts(struct machine *m, struct bundle *b, uint32_t *budget)
     }
 }
 
-/* Parts that are left become ordinary messages. They are no longer counted, to keep I36. */
+/* Parts that are left become ordinary messages. They count as removed, to keep I36. */
 static void forget(struct machine *m, struct bundle *b, uint32_t *budget)
 {
     while (*budget > 0 && b->dead + b->pending > 0) {
@@ -63,9 +78,13 @@ static void forget(struct machine *m, struct bundle *b, uint32_t *budget)
         }
         store_drop(m->store, TREE_BUNDLE);
         --*(is_dead ? &b->dead : &b->pending);
+        b->removed += m->level >= LEVEL_SAFE_BUNDLES ? 1 : 0;
         spend(budget, 1);
     }
-    if (b->dead + b->pending > 0) {
+    while (*budget > 0 && b->repeat_bytes > 0 && repeat_forget_one(m, b)) {
+        spend(budget, 1);
+    }
+    if (b->dead + b->pending + b->repeat_bytes > 0) {
         bundle_store(m, b);
     } else {
         bundle_remove(m, b);

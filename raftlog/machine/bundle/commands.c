@@ -1,4 +1,4 @@
-/* commands.c: BUNDLE_OPEN, BUNDLE_CLOSE and BUNDLE_CANCEL. Each can be repeated. */
+/* commands.c: BUNDLE_OPEN, BUNDLE_CLOSE, BUNDLE_CANCEL and BUNDLE_RELEASE. Each can be repeated. */
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/admission/budget.h"
 #include "raftlog/machine/bundle/final_job.h"
@@ -37,12 +37,21 @@ static int prepare_open(struct machine *m, const struct op_bundle_open *op,
         (void)refuse_queue(&m->arena, error, op->queue);
         return HF_E_QUEUE_NOT_FOUND;
     }
+    if (op->on_dead == ON_DEAD_REQUIRE_SUCCESS && m->level < LEVEL_SAFE_BUNDLES) {
+        (void)refuse(
+            &m->arena, error, HF_E_UNSUPPORTED, "on_dead",
+            "require_success needs cluster level %u: upgrade all nodes, then run "
+            "'holdfast cluster upgrade'",
+            LEVEL_SAFE_BUNDLES);
+        return HF_E_UNSUPPORTED;
+    }
     if (bundle_find(m, q, op->bundle, b)) {
         return HF_OK;
     }
     *b = (struct bundle){.queue = q,
                          .state = BUNDLE_OPEN,
                          .on_dead = op->on_dead,
+                         .remembers_parts = m->level >= LEVEL_SAFE_BUNDLES,
                          .opened_ms = m->now_ms,
                          .deadline_ms = m->now_ms + op->close_within_ms,
                          .name_len = op->bundle.len};
@@ -168,7 +177,6 @@ int check_bundle_cancel(struct machine *m, const struct op_bundle_cancel *op,
     return prepare_cancel(m, op, &b, error);
 }
 
-/* The parts of an abandoned bundle go on running, so it can still be cancelled. */
 void apply_bundle_cancel(struct machine *m, const struct apply *a)
 {
     struct bundle b;
@@ -176,14 +184,50 @@ void apply_bundle_cancel(struct machine *m, const struct apply *a)
     if (prepare_cancel(m, &a->request->bundle_cancel, &b, &a->reply->error) != HF_OK) {
         return;
     }
-    b.is_cancelling = b.pending > 0;
-    b.next_to_cancel = 0;
-    if (bundle_has_ended(&b)) {
-        b.state = BUNDLE_CANCELLED;
-        bundle_store(m, &b);
-        bundle_expect(m, b.queue);
-    } else {
-        bundle_end(m, &b, BUNDLE_CANCELLED);
-    }
+    bundle_cancel(m, &b);
     respond(m, a, &b);
+}
+
+/* ---- releasing ---- */
+
+static int prepare_release(struct machine *m, const struct op_bundle_release *op,
+                           struct bundle *b, struct op_error *error)
+{
+    const int rc = find_bundle(m, op->queue, op->bundle, b, error);
+
+    if (rc != HF_OK || b->state == BUNDLE_CLOSED || b->state == BUNDLE_FINISHED) {
+        return rc;
+    }
+    if (b->state == BUNDLE_OPEN) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "bundle",
+                      "the bundle is still open, so it has no final job to release: "
+                      "close it first");
+    }
+    return bundle_refuse_ended(b, &m->arena, error);
+}
+
+int check_bundle_release(struct machine *m, const struct op_bundle_release *op,
+                         struct op_error *error)
+{
+    struct bundle b;
+
+    return prepare_release(m, op, &b, error);
+}
+
+void apply_bundle_release(struct machine *m, const struct apply *a)
+{
+    struct bundle b;
+
+    if (prepare_release(m, &a->request->bundle_release, &b, &a->reply->error) !=
+        HF_OK) {
+        return;
+    }
+    if (b.state == BUNDLE_CLOSED) {
+        b.on_dead = ON_DEAD_CONTINUE;
+        bundle_store(m, &b);
+        if (bundle_is_complete(&b)) {
+            final_job_note(m, &b);
+        }
+        m->chain = machine_mix(m->chain, b.number);
+    }
 }

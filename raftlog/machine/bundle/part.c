@@ -3,7 +3,11 @@
 
 #include "proto/bytes.h"
 #include "proto/planted.h"
+#include "raftlog/machine/admission/budget.h"
+#include "raftlog/machine/apply.h"
 #include "raftlog/machine/bundle/final_job.h"
+#include "raftlog/machine/bundle/repeat.h"
+#include "raftlog/machine/history/outcome.h"
 
 enum count { COUNT_PENDING, COUNT_DEAD, COUNT_SUCCEEDED, COUNT_REMOVED };
 
@@ -58,6 +62,9 @@ static void add(struct machine *m, struct bundle *b, uint64_t id, enum count cou
     bundle_store(m, b);
     if (bundle_is_complete(b)) {
         final_job_note(m, b);
+    } else if (b->state == BUNDLE_FINISHED && b->pending == 0) {
+        ending_announce(m, b->queue,
+                        b->number); /* Dead parts were retried after its end. */
     }
 }
 
@@ -86,23 +93,57 @@ static void recount(struct machine *m, uint64_t id, enum count from, enum count 
 
 /* ---- what happens to a part ---- */
 
-int part_admit(struct machine *m, struct queue *q, const struct op_send_entry *e,
-               uint8_t field[PART_FIELD_BYTES], struct op_error *error)
+/* The send may have changed the stored bundle, so this loads it again. */
+static void remember(struct machine *m, struct slice field, struct slice key,
+                     const struct op_send_result *result)
+{
+    struct bundle b;
+
+    if (!load_by_field(m, field, &b)) {
+        store_fail(m->store, HF_E_CORRUPT);
+        return;
+    }
+    repeat_remember(m, &b, key, result);
+    if (result->duplicate && !result->replaced) {
+        b.duplicates++;
+        b.removed++;
+    }
+    bundle_store(m, &b);
+}
+
+void part_send(struct machine *m, struct queue *q, const struct op_send_entry *e,
+               struct op_send_result *result)
 {
     struct queue *owner =
         e->bundle_queue.data != NULL ? queue_find(&m->queues, e->bundle_queue) : q;
+    uint8_t room[BUNDLE_REPEAT_KEY_BYTES];
+    uint8_t field[PART_FIELD_BYTES];
+    struct op_send_entry part = *e;
+    struct slice key;
     struct bundle b;
-    const int rc = bundle_require(m, owner, e->bundle, &m->arena, &b, error);
 
-    if (rc != HF_OK) {
-        return rc;
+    if (bundle_require(m, owner, e->bundle, &m->arena, &b, &result->error) != HF_OK) {
+        return;
+    }
+    key = repeat_key(room, &b, q, e);
+    if (key.data != NULL && repeat_find(m, key, result)) {
+        return;
     }
     if (bundle_has_ended(&b)) {
-        return bundle_refuse_ended(&b, &m->arena, error);
+        (void)bundle_refuse_ended(&b, &m->arena, &result->error);
+        return;
+    }
+    if (key.data != NULL &&
+        budget_check_message(m, b.queue, repeat_charge(key), &result->error) != HF_OK) {
+        return;
     }
     bytes_put_u32(field, b.queue->number);
     bytes_put_u64(field + 4, b.number);
-    return HF_OK;
+    part.part_of = slice_of(field, sizeof field);
+    send_message(m, q, &part, result);
+    if (key.data != NULL && result->error.status == HF_OK) {
+        remember(m, part.part_of, key, result);
+    }
 }
 
 void part_join(struct machine *m, uint64_t id, struct slot *slot, struct slice field)
@@ -148,7 +189,7 @@ enum part_state part_leaves(struct machine *m, uint64_t id, const struct slot *s
     enum count count = COUNT_REMOVED;
 
     if (is_miscounted(kind) ||
-        (kind == ENDING_DONE && slot->part != PART_DEAD_LETTER)) {
+        (outcome_words(kind)->state == JOB_DONE && slot->part != PART_DEAD_LETTER)) {
         count = COUNT_SUCCEEDED;
     } else if (kind == ENDING_DEAD || kind == ENDING_MOVED) {
         next = kind == ENDING_DEAD ? PART_DEAD_LETTER : PART_PENDING;

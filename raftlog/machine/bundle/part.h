@@ -21,9 +21,10 @@
 /* The value of FIELD_PART_OF: the bundle's queue, u32, and its number, u64. */
 #define PART_FIELD_BYTES 12U
 
-/* May this message, which is sent to `q`, join the bundle that it names? If so, `field` is filled. */
-int part_admit(struct machine *m, struct queue *q, const struct op_send_entry *e,
-               uint8_t field[PART_FIELD_BYTES], struct op_error *error);
+/* Send a message that names a bundle to `q`. If the bundle has had its dedup id, it is a duplicate,
+ * and changes nothing. If `q` drops it as the duplicate of another message, it counts as removed. */
+void part_send(struct machine *m, struct queue *q, const struct op_send_entry *e,
+               struct op_send_result *result);
 /* Count an admitted message, whose record is written, before it enters its first place. */
 void part_join(struct machine *m, uint64_t id, struct slot *slot, struct slice field);
 

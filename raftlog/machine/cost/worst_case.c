@@ -551,6 +551,13 @@ static struct cost worst_bundle_close(const struct op_bundle_close *op)
     return cost;
 }
 
+/* No part is pending, so the largest final job is sent. */
+static struct cost worst_bundle_release(const struct op_bundle_release *op)
+{
+    (void)op;
+    return worst_bundle_close(&(struct op_bundle_close){0});
+}
+
 /* ---- topics ---- */
 
 /* The topic has the most subscriptions. An entry that is too large for one of them is routed a

@@ -13,8 +13,9 @@
 
 #include "raftlog/machine/state.h"
 
-/* The numbers are stored in the history. */
+/* The numbers are stored in the history, and in four bits of a tombstone. */
 enum ending_kind {
+    ENDING_UNKNOWN = 0,
     ENDING_DONE = 1,
     ENDING_CANCELLED = 2,
     ENDING_EXPIRED = 3,
@@ -22,7 +23,13 @@ enum ending_kind {
     ENDING_DISPLACED = 5,
     ENDING_DELETED = 6, /* It was a dead letter, and FAILED_DELETE removed it. */
     ENDING_MOVED = 7,   /* A redrive or a retry took it to another queue. */
-    ENDING_DEAD = 8     /* It moved to the dead-letter queue. */
+    ENDING_DEAD = 8,    /* It moved to the dead-letter queue. */
+    /* These are acks that say that they are no success: see enum ack_meaning. */
+    ENDING_FAILED = 9,
+    ENDING_SKIPPED = 10,
+    ENDING_CONTINUED = 11,
+    ENDING_UNREPORTED = 12,
+    ENDING_KINDS
 };
 
 struct ending {
@@ -42,6 +49,15 @@ enum part_state ending_note(struct machine *m, struct queue *q, uint64_t id,
  * removes its records. Returns how many there were. */
 uint32_t ending_remove(struct machine *m, struct queue *q, uint64_t id,
                        const struct slot *slot, const struct ending *ending);
+
+/* The same for an ack. This also stores the ack's error in the slot, and sets its `part`. */
+void ending_note_ack(struct machine *m, struct queue *q, uint64_t id, struct slot *slot,
+                     const struct op_settle_entry *ack);
+
+/* What the tombstones say of a message that left `q` within the last minutes. Only `kind` and
+ * `dead_reason` are filled. outcome.h consults all other sources too. */
+struct ending ending_recall(struct machine *m, const struct queue *q, uint64_t id,
+                            int64_t *minute_ms);
 
 /* Tell only the leader that a message is parked, that the bundle with this number has ended, or with
  * id 0 that the whole queue was purged or frozen. */

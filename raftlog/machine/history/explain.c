@@ -3,12 +3,13 @@
 
 #include "raftlog/machine/bundle/show.h"
 #include "raftlog/machine/history/history.h"
+#include "raftlog/machine/history/outcome.h"
+#include "raftlog/machine/history/status.h"
 #include "proto/bytes.h"
-#include "raftlog/machine/acked.h"
 #include "raftlog/machine/admission/budget.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
-#include "raftlog/machine/lease/failed.h"
+#include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lookup.h"
@@ -269,6 +270,21 @@ static bool explain_pause(struct explaining *x)
     return true;
 }
 
+/* A worker runs such a message alone for however long it takes, and leaves its other slots idle. */
+static void find_repeated_suspect(struct explaining *x)
+{
+    struct message message;
+    struct scan leases;
+
+    scan_open(&leases, x, MESSAGE_LEASED, 0);
+    while (x->out->suspect.low == 0 && scan_next(&leases)) {
+        if (leases.slot.suspicion == SUSPECT_REPEATED && !leases.slot.excused &&
+            message_peek(x->m->store, leases.id, &message)) {
+            x->out->suspect = machine_message_id(x->m, message.sent_ms, leases.id);
+        }
+    }
+}
+
 static void explain_ready(struct explaining *x, uint64_t id, const struct slot *slot)
 {
     struct group g = {.known = false};
@@ -295,7 +311,19 @@ static void explain_ready(struct explaining *x, uint64_t id, const struct slot *
         describe_other(x, MESSAGE_READY, head);
         return;
     }
+    find_repeated_suspect(x);
     x->out->reason = EXPLAIN_READY;
+}
+
+/* A message that was retried or redriven since its death is no dead letter any more. */
+static void note_death(struct explaining *x, uint64_t id, const struct slot *slot)
+{
+    struct dead_letter letter;
+
+    if (slot->arrival != 0 && dead_letter_last(x->m, id, x->q, &letter) &&
+        slot->redriven_ms < letter.at_ms) {
+        x->out->died_in = keep(x, letter.name.data, letter.name.len);
+    }
 }
 
 static bool explain_live(struct explaining *x, struct message_id id)
@@ -308,6 +336,7 @@ static bool explain_live(struct explaining *x, struct message_id id)
     }
     switch (found.place.state) {
     case MESSAGE_READY:
+        note_death(x, id.low, &found.slot);
         explain_ready(x, id.low, &found.slot);
         break;
     case MESSAGE_SCHEDULED:
@@ -325,115 +354,29 @@ static bool explain_live(struct explaining *x, struct message_id id)
 
 /* ---- a message that has left ---- */
 
-/* It lives in another queue. If it was never in this one, nothing is reported. */
-static void explain_elsewhere(struct explaining *x, const struct queue *holder,
-                              uint64_t id, const struct message *message)
-{
-    struct explanation *out = x->out;
-    struct dead_letter letter;
-
-    if (dead_letter_from(x->m, id, x->q, &letter)) {
-        out->reason = EXPLAIN_DEAD_LETTERED;
-        out->dead_reason = dead_reason_name(letter.reason);
-        out->gone_ms = letter.at_ms;
-        out->gone_is_exact = true;
-        out->message.failures =
-            letter.reason == DEAD_DELIVERIES ? letter.deliveries : letter.failures;
-        out->message.error = keep(x, letter.error.data, letter.error.len);
-    } else if (message->queue == x->q->number) {
-        out->reason = EXPLAIN_MOVED;
-    } else {
-        return;
-    }
-    out->message.id = machine_message_id(x->m, message->sent_ms, id);
-    out->moved_to = keep(x, holder->name, holder->name_len);
-    out->is_retriable = holder == dead_letter_queue(x->m, x->q);
-}
-
-/* WEAK: a tombstone does not name its queue, so for five minutes the id of another queue's
- * message is explained too, as by GET, unless the totals of this queue rule it out. */
-static enum explain_reason reason_of_tombstone(struct explaining *x, uint64_t id)
-{
-    const struct queue *q = x->q;
-    const struct queue *to = dead_letter_queue(x->m, q);
-    bool may_have_left = q->dead_lettered > 0;
-    uint32_t word;
-
-    switch (gone_find_when(x->m, id, &word, &x->out->gone_ms)) {
-    case GONE_ACKED:
-        return q->acked_total > 0 || may_have_left ? EXPLAIN_ACKED : EXPLAIN_UNKNOWN;
-    case GONE_EXPIRED:
-        return q->expired > 0 || may_have_left ? EXPLAIN_EXPIRED : EXPLAIN_UNKNOWN;
-    case GONE_CANCELLED:
-        return EXPLAIN_CANCELLED;
-    case GONE_PURGED:
-        return EXPLAIN_PURGED;
-    case GONE_DEAD_LETTERED: /* to a queue that does not have it any more */
-        x->out->gone_ms = 0;
-        return word == q->number || (to != NULL && word == to->number && may_have_left)
-                   ? EXPLAIN_PURGED
-                   : EXPLAIN_UNKNOWN;
-    default:
-        return id < q->floor_id && q->purged > 0 ? EXPLAIN_PURGED : EXPLAIN_UNKNOWN;
-    }
-}
-
-static void explain_recorded(struct explaining *x, const struct history_job *job)
-{
-    static const enum explain_reason reasons[] = {
-        [ENDING_DONE] = EXPLAIN_ACKED,       [ENDING_CANCELLED] = EXPLAIN_CANCELLED,
-        [ENDING_EXPIRED] = EXPLAIN_EXPIRED,  [ENDING_PURGED] = EXPLAIN_PURGED,
-        [ENDING_DISPLACED] = EXPLAIN_PURGED, [ENDING_DELETED] = EXPLAIN_CANCELLED,
-        [ENDING_MOVED] = EXPLAIN_MOVED,      [ENDING_DEAD] = EXPLAIN_DEAD_LETTERED};
-    struct explanation *out = x->out;
-
-    out->reason = reasons[job->kind];
-    out->message.id = machine_message_id(x->m, job->sent_ms, job->id);
-    out->message.failures =
-        job->dead_reason == DEAD_DELIVERIES ? job->deliveries : job->failures;
-    out->message.error = keep(x, job->error.data, job->error.len);
-    out->moved_to = keep(x, job->moved_to.data, job->moved_to.len);
-    out->dead_reason = dead_reason_name((enum dead_reason)job->dead_reason);
-    out->gone_ms = job->ended_ms;
-    out->gone_is_exact = true;
-}
-
 static void explain_gone(struct explaining *x, struct message_id id)
 {
     struct explanation *out = x->out;
-    struct queue *holder = place_queue(x->m, id.low);
-    struct message message;
-    struct slot slot;
-    struct place place;
-    struct history_job job;
-    bool stored = id.low != 0 && message_peek(x->m->store, id.low, &message);
+    struct outcome outcome;
+    const struct history_job *job = &outcome.job;
 
-    if (id.low == 0 ||
-        (stored && id.high != 0 &&
-         id.high != machine_message_id(x->m, message.sent_ms, id.low).high)) {
+    if (id.low == 0 || !outcome_find(x->m, x->q, id, &outcome)) {
         return;
     }
-    if (stored && holder != NULL && holder != x->q &&
-        (place_find(x->m, holder, id.low, &slot, &place) ||
-         place.state == MESSAGE_LEASED)) {
-        explain_elsewhere(x, holder, id.low, &message);
-        return;
-    }
-    if ((!stored || holder != x->q) && history_find(x->m, x->q, id.low, &job) &&
-        (id.high == 0 ||
-         id.high == machine_message_id(x->m, job.sent_ms, id.low).high)) {
-        explain_recorded(x, &job);
-        return;
-    }
-    if (stored && holder == x->q && acked_when(x->m, x->q, id.low, &out->gone_ms)) {
-        out->reason = EXPLAIN_ACKED;
-        out->gone_is_exact = true;
-    } else if (!stored || holder == x->q || message.queue == x->q->number) {
-        out->reason = reason_of_tombstone(x, id.low);
-    }
-    if (out->reason != EXPLAIN_UNKNOWN) {
-        out->message.id = id;
-    }
+    out->reason = outcome_words(job->kind)->explain_reason;
+    out->ending = outcome_words(job->kind)->phrase;
+    out->message.id = id;
+    out->message.failures =
+        job->dead_reason == DEAD_DELIVERIES ? job->deliveries : job->failures;
+    out->message.error = keep(x, job->error.data, job->error.len);
+    out->moved_to = outcome.holder != NULL
+                        ? keep(x, outcome.holder->name, outcome.holder->name_len)
+                        : keep(x, job->moved_to.data, job->moved_to.len);
+    out->is_retriable =
+        outcome.holder != NULL && outcome.holder == dead_letter_queue(x->m, x->q);
+    out->dead_reason = dead_reason_name((enum dead_reason)job->dead_reason);
+    out->gone_is_exact = job->ended_ms != 0;
+    out->gone_ms = out->gone_is_exact ? job->ended_ms : outcome.minute_ms;
 }
 
 /* ---- the three questions ---- */
@@ -449,37 +392,42 @@ static void explain_bundle(struct explaining *x, const struct bundle *b)
     }
 }
 
-static void explain_key(struct explaining *x, struct slice key)
+static void count_with_key(struct explaining *x, struct slice key)
 {
-    uint64_t number = x->q->history.next;
-    uint64_t first = 0;
     uint64_t id = 0;
-    struct history_job job;
-    struct bundle b;
     struct slot slot;
     struct place place;
-    const bool lacks_final_job = bundle_find(x->m, x->q, key, &b) && b.final_id == 0;
 
-    if (lacks_final_job && !bundle_has_ended(&b)) {
-        explain_bundle(x, &b);
-        return;
-    }
     for (uint32_t n = 0;
          !STEP_REACHED(EXPLAIN_PEERS, n) && keys_next(x->m, x->q->number, key, &id);
          n++) {
-        if (place_find(x->m, x->q, id, &slot, &place) && x->out->peers++ == 0) {
-            first = id;
-        }
+        x->out->peers += place_find(x->m, x->q, id, &slot, &place) ? 1 : 0;
     }
-    if (first != 0) {
-        (void)explain_live(x, (struct message_id){0, first}); /* it was just found */
-    } else if (lacks_final_job) {
+}
+
+/* The status selects the job, so that both always speak of the same one. */
+static void explain_job(struct explaining *x, const struct op_explain *op)
+{
+    const struct op_job_status question = {
+        .queue = op->queue, .has_id = op->has_id, .id = op->id, .key = op->key};
+    struct op_reply status = {.op = OP_JOB_STATUS};
+    struct message_id id;
+    struct bundle b;
+
+    status_read(x->m, &question, x->arena, &status);
+    if (status.error.status != HF_OK) {
+        x->out_of_memory = true;
+        return;
+    }
+    id = status.job.job->id;
+    x->out->job_state = status.job.job->state;
+    if (!op->has_id) {
+        count_with_key(x, op->key);
+    }
+    if (bundle_find_by_id(x->m, x->q, id, &b)) {
         explain_bundle(x, &b);
-    } else if (failed_find_key(x->m, x->q, key, &id) != NULL) {
-        explain_gone(x, (struct message_id){0, id});
-    } else if (history_previous_with_key(x->m, x->q, key, &number) &&
-               history_get(x->m, x->q, number, &job)) {
-        explain_recorded(x, &job);
+    } else if (id.low != 0 && !explain_live(x, id)) {
+        explain_gone(x, id);
     }
 }
 
@@ -553,12 +501,8 @@ int machine_explain(struct machine *m, const struct op_explain *op, int64_t now_
                                 .budget_is_nearly_used = budget_is_nearly_used(m, x.q),
                                 .bundles = x.q->bundles,
                                 .dead = x.q->parked + x.q->dead_away};
-    if (op->has_id) {
-        if (!explain_live(&x, op->id)) {
-            explain_gone(&x, op->id);
-        }
-    } else if (op->key.data != NULL) {
-        explain_key(&x, op->key);
+    if (op->has_id || op->key.data != NULL) {
+        explain_job(&x, op);
     } else {
         explain_queue(&x);
     }

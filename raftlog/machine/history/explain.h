@@ -33,7 +33,10 @@
     X(ACKED, acked)                                                                    \
     X(CANCELLED, cancelled)                                                            \
     X(EXPIRED, expired)                                                                \
-    X(PURGED, purged)
+    X(PURGED, purged)                                                                  \
+    X(FAILED, failed)                                                                  \
+    X(CONTINUED, continued)                                                            \
+    X(UNREPORTED, unreported)
 
 enum explain_reason {
 #define X(name, word) EXPLAIN_##name,
@@ -79,6 +82,14 @@ struct explanation {
     /* When the pause ends, or the rate limit allows the next delivery. */
     int64_t until_ms;
     struct slice pause_reason;
+    /* A leased message of the queue that its worker runs alone, or 0. */
+    struct message_id suspect;
+    /* The state of the job, as JOB_STATUS reports it. */
+    enum job_state job_state;
+    /* How the message has left the queue, in words that follow "The message". */
+    const char *ending;
+    /* The queue in which a ready message has died, if it is a dead letter here. */
+    struct slice died_in;
     /* When the message left the queue, or 0 if unknown. A tombstone knows only the minute. */
     int64_t gone_ms;
     bool gone_is_exact;

@@ -3,6 +3,7 @@
 
 #include "raftlog/machine/admission/budget.h"
 #include "raftlog/machine/history/history.h"
+#include "raftlog/machine/history/outcome.h"
 
 static bool get_stored(struct machine *m, const struct queue *q, uint64_t id,
                        struct slice *value)
@@ -17,9 +18,8 @@ static bool get_stored(struct machine *m, const struct queue *q, uint64_t id,
 struct slice notes_attempts_of(const struct history_job *job,
                                uint8_t room[HISTORY_ATTEMPTS_BYTES])
 {
-    const struct op_job_attempt last = {.outcome = job->kind == ENDING_DONE
-                                                       ? JOB_ATTEMPT_DONE
-                                                       : JOB_ATTEMPT_INTERRUPTED,
+    const struct op_job_attempt last = {.outcome =
+                                            outcome_words(job->kind)->last_attempt,
                                         .started_at = job->started_ms,
                                         .ended_at = job->ended_ms,
                                         .consumer = job->consumer};

@@ -173,7 +173,7 @@ bool history_job_decode(struct slice value, struct history_job *job)
     struct slice rest;
 
     if (value.len < JOB_HEAD_BYTES || at[0] != VERSION || at[1] < ENDING_DONE ||
-        at[1] > ENDING_DEAD) {
+        at[1] >= ENDING_KINDS) {
         return false;
     }
     *job = (struct history_job){.kind = (enum ending_kind)at[1],

@@ -2,10 +2,10 @@
 #include "raftlog/machine/history/status.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/acked.h"
 #include "raftlog/machine/bundle/bundle.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/history/notes.h"
+#include "raftlog/machine/history/outcome.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/failed.h"
@@ -59,36 +59,19 @@ static void show_attempts(struct reading *r, struct slice attempts, struct op_jo
     }
 }
 
-/* ---- a job in the history ---- */
+/* ---- a job that has ended ---- */
 
-static const struct {
-    enum job_state state;
-    const char *reason;
-} endings[] = {
-    [ENDING_DONE] = {JOB_DONE, NULL},
-    [ENDING_CANCELLED] = {JOB_CANCELLED, NULL},
-    [ENDING_EXPIRED] = {JOB_EXPIRED, NULL},
-    [ENDING_PURGED] = {JOB_REMOVED, "purged"},
-    [ENDING_DISPLACED] = {JOB_REMOVED, "displaced"},
-    [ENDING_DELETED] = {JOB_REMOVED, "deleted"},
-    [ENDING_MOVED] = {JOB_REMOVED, "moved"},
-    [ENDING_DEAD] = {JOB_DEAD, NULL},
-};
-
-static void show_ending(enum ending_kind kind, struct op_job *out)
+static void show_ended(struct reading *r, const struct history_job *job,
+                       struct op_job *out)
 {
-    out->state = endings[kind].state;
-    if (endings[kind].reason != NULL) {
-        out->reason = slice_text(endings[kind].reason);
-    }
-}
-
-static void show_recorded(struct reading *r, const struct history_job *job,
-                          struct op_job *out)
-{
+    const struct outcome_words *words = outcome_words(job->kind);
+    const char *reason = job->kind == ENDING_DEAD
+                             ? dead_reason_name((enum dead_reason)job->dead_reason)
+                             : words->reason;
     uint8_t room[HISTORY_ATTEMPTS_BYTES];
 
     *out = (struct op_job){.id = machine_message_id(r->m, job->sent_ms, job->id),
+                           .state = words->state,
                            .moved_to = keep(r, job->moved_to),
                            .keys = keep(r, job->keys),
                            .sent_at = job->sent_ms,
@@ -97,15 +80,15 @@ static void show_recorded(struct reading *r, const struct history_job *job,
                            .kept_until = job->ended_ms + history_keep_ms(r->m, r->q),
                            .consumer = keep(r, job->consumer),
                            .deliveries = job->deliveries,
-                           .failures = job->failures,
+                           .failures =
+                               job->failures + (job->kind == ENDING_FAILED ? 1 : 0),
                            .last_error = keep(r, job->error),
                            .result = keep(r, job->result)};
     if (job->result.data != NULL && job->result.len == 0) {
         out->result = slice_text("");
     }
-    show_ending(job->kind, out);
-    if (job->kind == ENDING_DEAD) {
-        out->reason = slice_text(dead_reason_name((enum dead_reason)job->dead_reason));
+    if (reason != NULL) {
+        out->reason = slice_text(reason);
     }
     show_attempts(r, notes_attempts_of(job, room), out);
 }
@@ -175,92 +158,26 @@ static bool find_live(struct reading *r, uint64_t id, struct lookup *found)
     return found->place.state != MESSAGE_DELETED;
 }
 
-/* A message that still stands in the queue, but is neither live nor kept after its ack. */
-static bool awaits_sweep(struct reading *r, uint64_t id)
-{
-    return (r->q->flags & QUEUE_SWEEPING) != 0 && place_queue(r->m, id) == r->q &&
-           !acked_has_record(r->m, r->q, id);
-}
-
-/* Without a record in the history, the message itself may tell what became of it. */
-static void show_departed(struct reading *r, uint64_t id, struct op_job *out)
-{
-    const struct queue *holder = place_queue(r->m, id);
-    struct dead_letter letter;
-
-    if (acked_has_record(r->m, r->q, id)) {
-        out->state = JOB_DONE;
-        (void)acked_when(r->m, r->q, id, &out->ended_at);
-    } else if (holder != NULL && dead_letter_from(r->m, id, r->q, &letter)) {
-        out->state = JOB_DEAD;
-        out->reason = slice_text(dead_reason_name(letter.reason));
-        out->moved_to = keep(r, slice_of(holder->name, holder->name_len));
-        out->ended_at = letter.at_ms;
-        out->consumer = keep(r, letter.consumer);
-        out->deliveries = letter.deliveries;
-        out->failures = letter.failures;
-        out->last_error = keep(r, letter.error);
-    }
-}
-
-/* A tombstone does not name its queue. So it is asked only for a queue that keeps no history. */
-static void show_tombstone(struct reading *r, uint64_t id, struct op_job *out)
-{
-    uint32_t word;
-
-    if (history_keep_ms(r->m, r->q) != 0 || history_count(r->q) > 0) {
-        return;
-    }
-    switch (gone_find(r->m, id, &word)) {
-    case GONE_ACKED:
-        show_ending(ENDING_DONE, out);
-        break;
-    case GONE_CANCELLED:
-        show_ending(ENDING_CANCELLED, out);
-        break;
-    case GONE_EXPIRED:
-        show_ending(ENDING_EXPIRED, out);
-        break;
-    case GONE_PURGED:
-        out->state = JOB_REMOVED;
-        break;
-    default:
-        break;
-    }
-}
-
-/* An id without its high half is the alias, which matches any time. */
-static bool is_same_id(const struct reading *r, struct message_id id, int64_t sent_ms)
-{
-    return id.high == 0 || id.high == machine_message_id(r->m, sent_ms, id.low).high;
-}
-
 static void show_message_by_id(struct reading *r, struct message_id id,
                                struct op_job *out)
 {
-    struct history_job recorded;
+    struct outcome outcome;
     struct message message;
     struct lookup found;
-    const bool is_stored = id.low != 0 && message_peek(r->m->store, id.low, &message);
+    const bool is_stored = id.low != 0 && message_peek(r->m->store, id.low, &message) &&
+                           !message.is_original &&
+                           outcome_id_matches(r->m, id, message.sent_ms);
 
-    out->id = id;
-    if (id.low == 0 ||
-        (is_stored && (message.is_original || !is_same_id(r, id, message.sent_ms)))) {
-        return;
-    }
+    *out = (struct op_job){.id = id};
     if (is_stored && find_live(r, id.low, &found)) {
         show_live(r, id.low, &found, out);
-    } else if (is_stored && awaits_sweep(r, id.low)) {
-        show_ending(ENDING_PURGED, out);
-    } else if (history_find(r->m, r->q, id.low, &recorded)) {
-        if (is_same_id(r, id, recorded.sent_ms)) {
-            show_recorded(r, &recorded, out);
+    } else if (id.low != 0 && outcome_find(r->m, r->q, id, &outcome)) {
+        show_ended(r, &outcome.job, out);
+        if (outcome.is_in_history) {
+            return;
         }
-        return;
-    } else if (is_stored) {
-        show_departed(r, id.low, out);
-    } else {
-        show_tombstone(r, id.low, out);
+        out->id = id;
+        out->kept_until = 0;
     }
     if (is_stored && out->state != JOB_UNKNOWN) {
         show_message(r, id.low, &message, out);
@@ -269,35 +186,53 @@ static void show_message_by_id(struct reading *r, struct message_id id,
 
 /* ---- the final job of a bundle ---- */
 
+/* A bundle that was closed without a final job ends as its parts did. Dead ones may run again. */
+static enum job_state state_of_parts(const struct bundle *b)
+{
+    if (b->pending > 0) {
+        return JOB_WAITING;
+    }
+    if (b->dead > 0) {
+        return JOB_DEAD;
+    }
+    return b->removed > 0 ? JOB_REMOVED : JOB_DONE;
+}
+
+enum job_state status_of_bundle(struct machine *m, const struct bundle *b)
+{
+    struct outcome outcome;
+    struct lookup found;
+
+    if (b->final_id == 0) {
+        const enum job_state states[] = {[BUNDLE_OPEN] = JOB_WAITING,
+                                         [BUNDLE_CLOSED] = JOB_WAITING,
+                                         [BUNDLE_FINISHED] = state_of_parts(b),
+                                         [BUNDLE_CANCELLED] = JOB_CANCELLED,
+                                         [BUNDLE_ABANDONED] = JOB_EXPIRED};
+
+        return states[b->state];
+    }
+    if (place_find(m, b->queue, b->final_id, &found.slot, &found.place) ||
+        found.place.state == MESSAGE_LEASED) {
+        return state_of(&found);
+    }
+    return outcome_find(m, b->queue, (struct message_id){.low = b->final_id}, &outcome)
+               ? outcome_words(outcome.job.kind)->state
+               : JOB_UNKNOWN;
+}
+
 /* Until the job is sent, the bundle's number serves as its id, so that a caller can wait for it. */
 static void show_final_job(struct reading *r, const struct bundle *b,
                            struct op_job *out)
 {
-    static const enum job_state states[] = {[BUNDLE_OPEN] = JOB_WAITING,
-                                            [BUNDLE_CLOSED] = JOB_WAITING,
-                                            [BUNDLE_FINISHED] = JOB_DONE,
-                                            [BUNDLE_CANCELLED] = JOB_CANCELLED,
-                                            [BUNDLE_ABANDONED] = JOB_EXPIRED};
-
     if (b->final_id != 0) {
         show_message_by_id(r, machine_message_id(r->m, b->ended_ms, b->final_id), out);
         return;
     }
-    out->id = machine_message_id(r->m, b->opened_ms, b->number);
-    out->state = states[b->state];
-    out->reason = slice_text("bundle");
-    out->ended_at = b->ended_ms;
-}
-
-static void show_by_id(struct reading *r, struct message_id id, struct op_job *out)
-{
-    struct bundle b;
-
-    if (bundle_load(r->m, r->q, id.low, &b) && is_same_id(r, id, b.opened_ms)) {
-        show_final_job(r, &b, out);
-    } else {
-        show_message_by_id(r, id, out);
-    }
+    *out = (struct op_job){.id = machine_message_id(r->m, b->opened_ms, b->number),
+                           .state = status_of_bundle(r->m, b),
+                           .reason = slice_text("bundle"),
+                           .ended_at = b->ended_ms};
 }
 
 /* ---- by key ---- */
@@ -324,27 +259,45 @@ static bool find_unfinished(struct reading *r, struct slice key, uint64_t *id,
     return false;
 }
 
-static void show_message_by_key(struct reading *r, struct slice key, struct op_job *out)
+/* A job that was continued may be recorded after its successor, which has a greater id. */
+static bool find_last_recorded(struct reading *r, struct slice key,
+                               struct history_job *job)
 {
     uint64_t number = r->q->history.next;
+    struct history_job earlier;
+
+    *job = (struct history_job){.kind = ENDING_CONTINUED};
+    for (uint32_t n = 0;
+         job->kind == ENDING_CONTINUED && !STEP_REACHED(STATUS_KEYED, n) &&
+         history_previous_with_key(r->m, r->q, key, &number) &&
+         history_get(r->m, r->q, number, &earlier);
+         n++) {
+        if (earlier.id > job->id) {
+            *job = earlier;
+        }
+    }
+    return job->id != 0;
+}
+
+static void show_message_by_key(struct reading *r, struct slice key, struct op_job *out)
+{
     struct history_job recorded;
     uint64_t ended;
     uint64_t id;
 
     if (find_unfinished(r, key, &id, &ended)) {
-        show_by_id(r, (struct message_id){.low = id}, out);
+        show_message_by_id(r, (struct message_id){.low = id}, out);
         return;
     }
     if (ended != 0) {
-        show_by_id(r, (struct message_id){.low = ended}, out);
+        show_message_by_id(r, (struct message_id){.low = ended}, out);
     }
     /* A job that has no time of its end was purged just now, or parked without a history. */
-    if (history_previous_with_key(r->m, r->q, key, &number) &&
-        history_get(r->m, r->q, number, &recorded) &&
+    if (find_last_recorded(r, key, &recorded) &&
         (ended == 0 || (out->ended_at != 0 && recorded.ended_ms > out->ended_at))) {
-        show_recorded(r, &recorded, out);
+        show_ended(r, &recorded, out);
     } else if (ended == 0 && failed_find_key(r->m, r->q, key, &id) != NULL) {
-        show_by_id(r, (struct message_id){.low = id}, out);
+        show_message_by_id(r, (struct message_id){.low = id}, out);
     }
 }
 
@@ -360,8 +313,36 @@ static void show_by_key(struct reading *r, struct slice key, struct op_job *out)
     }
     if (is_bundle && (out->state == JOB_UNKNOWN ||
                       (out->ended_at != 0 && out->ended_at < b.ended_ms))) {
-        *out = (struct op_job){0};
         show_final_job(r, &b, out);
+    }
+}
+
+/* ---- by id ---- */
+
+/* A job that was continued stands for the later message with its first key, if that is known. */
+static void follow_continuation(struct reading *r, struct op_job *out)
+{
+    struct slice keys[LIMIT_KEYS];
+    struct op_job successor = {0};
+
+    if (slice_equal(out->reason, slice_text(outcome_words(ENDING_CONTINUED)->reason)) &&
+        keys_distinct(out->keys, keys) > 0) {
+        show_message_by_key(r, keys[0], &successor);
+    }
+    if (successor.id.low > out->id.low) {
+        *out = successor;
+    }
+}
+
+static void show_by_id(struct reading *r, struct message_id id, struct op_job *out)
+{
+    struct bundle b;
+
+    if (bundle_find_by_id(r->m, r->q, id, &b)) {
+        show_final_job(r, &b, out);
+    } else {
+        show_message_by_id(r, id, out);
+        follow_continuation(r, out);
     }
 }
 
@@ -450,7 +431,7 @@ static void list_page(struct reading *r, const struct op_job_list *op,
          list_previous(r, op->key, &number) && history_get(r->m, r->q, number, &job);
          n++) {
         const bool is_wanted =
-            op->state == JOB_UNKNOWN || endings[job.kind].state == op->state;
+            op->state == JOB_UNKNOWN || outcome_words(job.kind)->state == op->state;
 
         bytes += is_wanted ? history_job_bytes(&job) : 0;
         if (page->count == op->limit || bytes > PAGE_BYTES ||
@@ -462,7 +443,7 @@ static void list_page(struct reading *r, const struct op_job_list *op,
             return;
         }
         if (is_wanted) {
-            show_recorded(r, &job, &page->jobs[page->count++]);
+            show_ended(r, &job, &page->jobs[page->count++]);
         }
         last = number;
     }

@@ -16,4 +16,9 @@ void status_read_for_wait(struct machine *m, const struct op_job_wait *op,
 void status_list(struct machine *m, const struct op_job_list *op, struct arena *arena,
                  struct op_reply *reply);
 
+struct bundle;
+
+/* The state of a bundle's final job, as JOB_STATUS reports it. */
+enum job_state status_of_bundle(struct machine *m, const struct bundle *b);
+
 #endif

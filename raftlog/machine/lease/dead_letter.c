@@ -20,7 +20,7 @@
 #define DEAD_KEY_BYTES 12u
 #define HEAD_BYTES     24u
 #define RECORD_BYTES_MAX                                                               \
-    (HEAD_BYTES + 4u + LIMIT_QUEUE_NAME + LIMIT_ACTOR + LIMIT_ERROR)
+    (HEAD_BYTES + 4u + LIMIT_QUEUE_NAME + LIMIT_ACTOR + LIMIT_ERROR + 8u)
 /* Queues behind one another that a check follows; a longer way is refused. */
 #define CHAIN_MAX LIMIT_DEAD_LETTER_CHAIN
 
@@ -175,6 +175,10 @@ static void remember(struct machine *m, const struct queue *q, uint64_t id,
     bytes_put_u16(p, slot->error_len);
     memcpy(p + 2, slot->error, slot->error_len);
     p += 2 + slot->error_len;
+    if (m->level >= LEVEL_FIRST_RECEIVE_KEPT && slot->first_received_ms != 0) {
+        bytes_put_i64(p, slot->first_received_ms);
+        p += 8;
+    }
     charge_change_slot(m, slot, CHARGE_RECORD_BYTES + (p - at));
     store_put(m->store, TREE_DEAD, dead_key(key, id, number + 1),
               slice_of(at, (size_t)(p - at)));
@@ -206,14 +210,13 @@ int dead_letter_decode(struct slice value, struct dead_letter *out)
     out->failures = bytes_get_u32(at + 16);
     out->deliveries = bytes_get_u32(at + 20);
     rest = slice_of(at + HEAD_BYTES, value.len - HEAD_BYTES);
-    return cut_text(&rest, 1, &len) && cut_text(&rest, len.data[0], &out->name) &&
-                   cut_text(&rest, 1, &len) &&
-                   cut_text(&rest, len.data[0], &out->consumer) &&
-                   cut_text(&rest, 2, &len) &&
-                   cut_text(&rest, bytes_get_u16(len.data), &out->error) &&
-                   rest.len == 0
-               ? HF_OK
-               : HF_E_CORRUPT;
+    if (!cut_text(&rest, 1, &len) || !cut_text(&rest, len.data[0], &out->name) ||
+        !cut_text(&rest, 1, &len) || !cut_text(&rest, len.data[0], &out->consumer) ||
+        !cut_text(&rest, 2, &len) || !cut_text(&rest, bytes_get_u16(len.data), &out->error)) {
+        return HF_E_CORRUPT;
+    }
+    out->first_received_ms = rest.len == 8 ? bytes_get_i64(rest.data) : 0;
+    return rest.len == 0 || rest.len == 8 ? HF_OK : HF_E_CORRUPT;
 }
 
 uint32_t dead_letter_list(struct machine *m, uint64_t id,

@@ -12,11 +12,14 @@
  *     4  u32 number of the queue it came from
  *     8  i64 when    16  u32 failures    20  u32 deliveries
  *    24  u8 length of that queue's name, bytes; u8 length of the consumer who held it
- *        last, bytes; u16 length of the last error, bytes */
+ *        last, bytes; u16 length of the last error, bytes
+ * From level 8 on, i64 follows if the message was delivered in that queue: its first receive. */
 #ifndef HF_RAFTLOG_DEAD_LETTER_H
 #define HF_RAFTLOG_DEAD_LETTER_H
 
 #include "raftlog/machine/place.h"
+
+#define LEVEL_FIRST_RECEIVE_KEPT 8u
 
 /* Stored: never renumbered. */
 enum dead_reason {
@@ -36,6 +39,7 @@ struct dead_letter {
     enum dead_reason reason;
     uint32_t queue; /* where it came from, which may be deleted since */
     int64_t at_ms;
+    int64_t first_received_ms; /* in that queue; 0 = never, or unknown */
     uint32_t failures;
     uint32_t deliveries;
     struct slice name; /* of that queue */

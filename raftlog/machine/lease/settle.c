@@ -155,14 +155,11 @@ static bool takes_any_delivery(const struct settling *s)
 static void ack(struct settling *s, uint64_t id, struct hold *h,
                 struct op_settle_result *r)
 {
-    const struct ending done = {
-        .kind = ENDING_DONE, .was_running = true, .result = s->entry->result};
-
     r->late = h->place.state != MESSAGE_LEASED || h->place.due_ms <= s->m->now_ms;
     place_drop(s->m, s->q, h->place.state);
     consumer_settled(s->m, id, &h->slot);
     run_time_add(s->m, s->q, &h->slot, h->place.state);
-    h->slot.part = (uint8_t)ending_note(s->m, s->q, id, &h->slot, &done);
+    ending_note_ack(s->m, s->q, id, &h->slot, s->entry);
     acked_keep(s->m, s->q, id, &h->slot);
     gone_acked(s->m, id, h->slot.epoch);
     s->q->acked_total++;

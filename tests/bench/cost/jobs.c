@@ -140,6 +140,23 @@ static void ack_last_parts(void)
              LIMIT_BATCH);
 }
 
+static void release_bundles(void)
+{
+    const struct slice queue = queue_with_history();
+
+    for (uint32_t i = 0; scene_has_room(); i++) {
+        const struct op_request request = closing(queue, open_bundle(queue, i));
+        struct op_send_entry part = {.body = slice_text("dead"),
+                                     .bundle = request.bundle_close.bundle};
+
+        (void)scene_apply(REQUEST(SEND, send, .queue = queue, .entries = &part,
+                                  .count = 1, .park = true));
+        (void)scene_apply(&request);
+        scene_add(REQUEST(BUNDLE_RELEASE, bundle_release, .queue = queue,
+                          .bundle = part.bundle));
+    }
+}
+
 static void cancel_parts(void)
 {
     const struct slice queue = queue_with_history();
@@ -161,6 +178,7 @@ const struct scenario job_scenarios[] = {
     {OP_BUNDLE_OPEN, "long names", open_bundles},
     {OP_BUNDLE_CLOSE, "large final jobs", close_empty_bundles},
     {OP_BUNDLE_CANCEL, "empty bundles", cancel_bundles},
+    {OP_BUNDLE_RELEASE, "large final jobs", release_bundles},
     {OP_SETTLE, "the last parts of many bundles", ack_last_parts},
     {COMMAND_FIRE, "cancel the parts of a bundle", cancel_parts},
     {0},

@@ -69,6 +69,4 @@ def test_long_job(holdfast):
 def test_an_import_as_a_bundle(holdfast):
     program = ROOT / "docs/examples/bundle_import.py"
     output = subprocess.check_output([sys.executable, program], timeout=120, text=True)
-    assert "] 1 dead" in output and output.count("build the index") == 1, output
-    assert output.endswith("succeeded=4, dead=0, removed=0)\n"), output
-    assert len(program.read_text().splitlines()) < 30
+    assert output.endswith("build the index of 100 rows\nthe import is done\n"), output

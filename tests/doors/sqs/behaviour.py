@@ -719,10 +719,11 @@ def failed_messages_move_on(sqs):
     queue, dead = with_dead_letters(sqs, "failing", 2)
     assert json.loads(queue.get("RedrivePolicy")["RedrivePolicy"])["maxReceiveCount"] == 2
     sent = queue.send("x", MessageAttributes={"a": {"DataType": "String", "StringValue": "b"}})
-    assert queue.bodies(VisibilityTimeout=0) == ["x"]
+    first = queue.receive(VisibilityTimeout=0, AttributeNames=["All"])[0]["Attributes"]
     assert queue.bodies(VisibilityTimeout=0) == ["x"]
     assert queue.receive() == []
     message = dead.receive(AttributeNames=["All"], MessageAttributeNames=["All"])[0]
+    assert message["Attributes"]["ApproximateFirstReceiveTimestamp"] == first["ApproximateFirstReceiveTimestamp"]
     assert (message["MessageId"], message["Body"]) == (sent["MessageId"], "x")
     assert message["Attributes"]["ApproximateReceiveCount"] == "3"
     assert message["Attributes"]["DeadLetterQueueSourceArn"] == queue.arn

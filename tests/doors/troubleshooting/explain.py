@@ -212,6 +212,16 @@ def another_tag(q):
     return {"id": message}, r'tag "c" matches no consumer.s filter \("a \|\| b"\)', {}
 
 
+@situation("ready")
+def behind_a_repeated_suspect(q):
+    suspect = q.send()
+    for _ in range(2):
+        cli("receive", q.name, "--lease", "1s")
+        until(lambda: q.stats()["ready"])
+    stream(q)[0].readline()
+    return {"id": q.send()}, f"holds the message {suspect}.* runs alone", {}
+
+
 @situation("filter_mismatch")
 def no_tag(q):
     stream(q, filter="a")
@@ -295,7 +305,7 @@ def moved(q):
 def expired(q):
     message = q.send(ttl=1)
     until(lambda: q.stats()["expired"])
-    return {"id": message}, r"expired at 20\S+ \d\d:\d\d UTC", {}
+    return {"id": message}, r"expired .* deleted at 20\S+ \d\d:\d\d UTC", {}
 
 
 @situation("acked")
@@ -314,7 +324,7 @@ def acked_and_kept(q):
 def cancelled(q):
     message = q.send(delay="1h")
     q.call("MODIFY", id=message, kind="cancel")
-    return {"id": message}, "cancelled or deleted at 20", {}
+    return {"id": message}, "cancelled at 20", {}
 
 
 @situation("purged")
@@ -322,6 +332,31 @@ def purged(q):
     message = q.send()
     q.call("QUEUE_PURGE")
     return {"id": message}, "purged", {}
+
+
+@situation("purged", max_messages=1, on_full="delete_oldest")
+def displaced(q):
+    message = q.send()
+    q.send()
+    return {"id": message}, "displaced from its full queue", {}
+
+
+@situation("failed", keep_finished="1h")
+def acked_as_failed(q):
+    q.send()
+    return {"id": q.settle("ack", means="failed", last_error="boom")}, 'failed.* "boom"', {"last_error": "boom"}
+
+
+@situation("continued")
+def acked_as_continued(q):
+    q.send()
+    return {"id": q.settle("ack", means="continued")}, "sent again by its worker", {}
+
+
+@situation("unreported")
+def acked_without_an_outcome(q):
+    q.send()
+    return {"id": q.settle("ack", means="unreported")}, "unknown outcome", {}
 
 
 @situation("unknown")

@@ -305,6 +305,91 @@ static void a_fire_sends_what_the_allowance_leaves(void **state)
     assert_int_equal(sent_finals(r), LIMIT_BATCH);
 }
 
+static const struct op_send_result *send_with_id(struct rig *r, const char *bundle,
+                                                 const char *id)
+{
+    struct op_send_entry entry = part_of(bundle);
+    const struct op_request request = {
+        .op = OP_SEND,
+        .send = {.queue = slice_text("parts"), .entries = &entry, .count = 1}};
+
+    entry.dedup_id = slice_text(id);
+    return rig_apply(r, &request)->send.results;
+}
+
+static void a_repeated_part_is_a_duplicate_while_the_bundle_is_known(void **state)
+{
+    struct rig *r = *state;
+    uint64_t first;
+
+    rig_level(r, 8);
+    open_bundle(r, "b");
+    first = send_with_id(r, "b", "1")->id.low;
+    r->now_ms += DAY_MS / 2;
+    (void)rig_fire_due(r);
+    assert_int_equal(send_with_id(r, "b", "1")->id.low, first);
+    assert_int_equal(close_bundle(r, "b", slice_text("final")), HF_OK);
+    settle_next(r, "parts", SETTLE_ACK);
+    assert_true(send_with_id(r, "b", "1")->duplicate);
+    assert_int_equal(send_with_id(r, "b", "2")->error.status, HF_E_BUNDLE_ENDED);
+    assert_int_equal(info(r)->total, 1);
+    r->now_ms += DAY_MS;
+    (void)rig_fire_due(r);
+    assert_int_equal(send_with_id(r, "b", "1")->error.status, HF_E_NOT_FOUND);
+}
+
+static void the_duplicate_of_another_message_counts_once_as_removed(void **state)
+{
+    struct rig *r = *state;
+
+    rig_level(r, 8);
+    open_bundle(r, "a");
+    open_bundle(r, "b");
+    assert_false(send_with_id(r, "a", "1")->duplicate);
+    assert_true(send_with_id(r, "b", "1")->duplicate);
+    assert_true(send_with_id(r, "b", "1")->duplicate);
+    assert_int_equal(info(r)->removed, 1);
+    assert_int_equal(info(r)->duplicates, 1);
+}
+
+static void a_repeat_across_the_upgrade_is_not_taken_for_a_loss(void **state)
+{
+    struct rig *r = *state;
+
+    open_bundle(r, "b");
+    assert_false(send_with_id(r, "b", "1")->duplicate);
+    rig_level(r, 8);
+    assert_true(send_with_id(r, "b", "1")->duplicate);
+    assert_int_equal(info(r)->total, 1);
+}
+
+static void a_cancel_by_its_name_ends_it_with_its_dead_parts(void **state)
+{
+    struct rig *r = *state;
+    struct op_request cancel = {.op = OP_MODIFY,
+                                .modify = {.queue = slice_text("last"),
+                                           .kind = MODIFY_CANCEL,
+                                           .key = slice_text("b"),
+                                           .include_ready = true}};
+
+    closed_with_parts(r, 3);
+    settle_next(r, "parts", SETTLE_REJECT);
+    assert_int_equal(rig_apply(r, &cancel)->error.status, HF_E_MESSAGE_NOT_FOUND);
+    rig_level(r, 8);
+    assert_int_equal(rig_create(r, "dead"), HF_OK);
+    assert_int_equal(rig_set_text(r, "parts", "dead_letter", "dead"), HF_OK);
+    settle_next(r, "parts", SETTLE_REJECT);
+    assert_int_equal(rig_stats(r, "last")->stuck_bundles, 1);
+    cancel.modify.include_ready = false;
+    assert_int_equal(rig_apply(r, &cancel)->error.status, HF_E_MESSAGE_NOT_FOUND);
+    cancel.modify.include_ready = true;
+    assert_int_equal(rig_apply(r, &cancel)->modify.count, 1);
+    (void)rig_fire_due(r);
+    assert_int_equal(info(r)->removed, 3);
+    assert_int_equal(rig_stats(r, "last")->stuck_bundles, 0);
+    assert_int_equal(sent_finals(r), 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
@@ -318,6 +403,10 @@ int main(void)
         TEST(one_that_is_never_closed_is_abandoned),
         TEST(the_parts_of_a_discarded_queue_are_removed),
         TEST(a_fire_sends_what_the_allowance_leaves),
+        TEST(a_repeated_part_is_a_duplicate_while_the_bundle_is_known),
+        TEST(the_duplicate_of_another_message_counts_once_as_removed),
+        TEST(a_repeat_across_the_upgrade_is_not_taken_for_a_loss),
+        TEST(a_cancel_by_its_name_ends_it_with_its_dead_parts),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -182,7 +182,7 @@ static void mistakes_get_a_suggestion(void **state)
         {"create queue q", "(did you mean 'queue create'?)"},
         {"list topics", "(did you mean 'topic list'?)"},
         {"queue send q", "(did you mean 'send'?)"},
-        {"cancel q", "(did you mean 'bundle cancel', 'schedule cancel' or 'redrive cancel'?)"},
+        {"cancel q", "(did you mean 'job cancel', 'bundle cancel', 'schedule cancel' or 'redrive cancel'?)"},
         {"send q x --dealy=5s", "(did you mean --delay?)"},
         {"--clutser x stats", "(did you mean --cluster?)"},
         {"send q x --line", "(did you mean --lines?)"},

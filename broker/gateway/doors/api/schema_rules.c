@@ -31,6 +31,7 @@ _Static_assert(LIMIT_LEASE_MAX_MS == 43200000, "SETTLING spells it out");
     "kind=extend " in ".!delay, kind=extend " in ".delay>43200000, "                   \
     "!kind=extend|release|fail " in ".delay, "                                         \
     "!kind=ack " in ".result, !kind=ack " in ".result_base64, "                        \
+    "!kind=ack " in ".means, !kind=ack " in ".last_error, "                            \
     "!kind=extend " in ".progress, "                                                   \
     "!kind=release|park " in ".rank, !kind=release|fail|reject|park " in ".reason"
 #define ONE_SUBJECT "queue topic, queue feature, topic feature, !queue !topic !feature"

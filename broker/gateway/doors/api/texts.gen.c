@@ -971,9 +971,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_BUNDLE_CANCEL] = {
         "Bundles",
         "Cancel a bundle and its parts",
-        "The final job is never sent, and no further part can join. The parts that wait or run are\n"
-        "cancelled in steps after the response. Dead parts stay where they are. Fails with BundleEnded if the bundle has\n"
-        "finished.\n"
+        "The final job is never sent, and no further part can join. The parts are cancelled in\n"
+        "steps after the response; below cluster level 8, dead parts stay where they are. Fails with BundleEnded if the bundle\n"
+        "has finished.\n"
         "\n"
         "Permission: `schedule` on `queue`.\n",
     },
@@ -991,6 +991,14 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "or for as long as the queue keeps finished jobs if that is longer.\n"
         "\n"
         "Permission: `receive` or `send` on `queue`.\n",
+    },
+    [OP_BUNDLE_RELEASE] = {
+        "Bundles",
+        "Let a final job run although parts did not succeed",
+        "The bundle must be closed, and still waits for the parts that are\n"
+        "pending. Fails with BundleEnded if it was cancelled or abandoned.\n"
+        "\n"
+        "Permission: `schedule` on `queue`.\n",
     },
     [OP_RECEIVE_WITHDRAW] = {
         "Consuming",

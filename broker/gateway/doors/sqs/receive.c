@@ -114,6 +114,16 @@ static int64_t deliveries_of(const struct sqs_call *c, const struct op_message *
     return deliveries;
 }
 
+static int64_t first_receive_of(const struct sqs_call *c, const struct op_message *m)
+{
+    for (uint32_t i = first_move(c, m); i < m->dead_letter_count; i++) {
+        if (m->dead_letters[i].first_received_at != 0) {
+            return m->dead_letters[i].first_received_at;
+        }
+    }
+    return m->first_received_at;
+}
+
 static json_t *show_system(const struct sqs_call *c, const struct op_message *m,
                            const struct asked *asked, struct slice group)
 {
@@ -123,7 +133,8 @@ static json_t *show_system(const struct sqs_call *c, const struct op_message *m,
     show_text(shown, asked, "SenderId", slice_text(SQS_ACCOUNT));
     show_number(shown, asked, "SentTimestamp",
                 m->redriven_at != 0 ? m->redriven_at : m->sent_at);
-    show_number(shown, asked, "ApproximateFirstReceiveTimestamp", m->first_received_at);
+    show_number(shown, asked, "ApproximateFirstReceiveTimestamp",
+                first_receive_of(c, m));
     show_number(shown, asked, "ApproximateReceiveCount", deliveries_of(c, m));
     show_text(shown, asked, "AWSTraceHeader", sqs_contents_note(m, NOTE_SQS_TRACE));
     show_text(shown, asked, "MessageGroupId", group);

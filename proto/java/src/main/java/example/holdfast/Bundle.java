@@ -65,6 +65,11 @@ public final class Bundle {
         client.ops().bundleCancel(new Wire.BundleCancelRequest().queue(queue).bundle(name));
     }
 
+    /** Lets the final job of a closed bundle run although parts did not succeed. It still waits for pending ones. */
+    public void release() {
+        client.ops().bundleRelease(new Wire.BundleReleaseRequest().queue(queue).bundle(name));
+    }
+
     /** Returns the bundle's state and counts. Throws NotFound if it was never opened, or has been forgotten. */
     public Wire.BundleInfo status() {
         return show(1).bundleInfo();

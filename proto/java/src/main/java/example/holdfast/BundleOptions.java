@@ -15,6 +15,11 @@ public final class BundleOptions {
         return this;
     }
 
+    /** The final job is sent only if every part has succeeded, or after {@link Bundle#release}. */
+    public BundleOptions requireSuccess() {
+        return onDead(Wire.BundleOnDead.REQUIRE_SUCCESS);
+    }
+
     /** The bundle is abandoned unless it is closed within this time. The default is a day. */
     public BundleOptions closeWithin(Duration time) {
         closeWithin = time;

@@ -819,8 +819,8 @@ public final class Ops {
     }
 
     /**
-     * Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts that
-     * wait or run are cancelled in steps after the response. Dead parts stay where they are. Fails with
+     * Cancel a bundle and its parts. The final job is never sent, and no further part can join. The parts are
+     * cancelled in steps after the response; below cluster level 8, dead parts stay where they are. Fails with
      * BundleEnded if the bundle has finished.
      */
     public Wire.BundleReply bundleCancel(Wire.BundleCancelRequest request) {
@@ -841,6 +841,14 @@ public final class Ops {
      */
     public Wire.BundleListReply bundleList(Wire.BundleListRequest request) {
         return caller.call(request);
+    }
+
+    /**
+     * Let a final job run although parts did not succeed. The bundle must be closed, and still waits for the
+     * parts that are pending. Fails with BundleEnded if it was cancelled or abandoned.
+     */
+    public void bundleRelease(Wire.BundleReleaseRequest request) {
+        caller.call(request);
     }
 
     /**

@@ -67,10 +67,11 @@ final class Encoder {
     }
 
     void id(int field, String value) throws IOException {
-        if (value != null && !value.matches("\\p{XDigit}{32}")) {
+        String digits = value == null ? null : value.replace("-", ""); // SQS shows an id like a UUID.
+        if (digits != null && !digits.matches("\\p{XDigit}{32}")) {
             throw new IllegalArgumentException("\"" + value + "\" is not a message id of 32 hex digits");
         }
-        simple(field, value == null ? null : HexFormat.of().parseHex(value));
+        simple(field, digits == null ? null : HexFormat.of().parseHex(digits));
     }
 
     void time(int field, Instant value) throws IOException {

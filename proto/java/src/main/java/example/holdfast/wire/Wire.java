@@ -1072,7 +1072,7 @@ public final class Wire {
         RUNNING(2, "running"),
         /** An attempt has failed, and it waits for the next one. */
         RETRYING(3, "retrying"),
-        /** It is parked, or has moved to the dead-letter queue. */
+        /** It has failed for good; usually it is parked or in the dead-letter queue. */
         DEAD(4, "dead"),
         /** Done. */
         DONE(5, "done"),
@@ -1185,6 +1185,8 @@ public final class Wire {
         WAIT(1, "wait"),
         /** Continue. */
         CONTINUE(2, "continue"),
+        /** Dead and removed parts hold it back. */
+        REQUIRE_SUCCESS(3, "require_success"),
         /** A value that this release does not know. */
         UNRECOGNIZED(-1, "Unrecognized");
 
@@ -1200,6 +1202,39 @@ public final class Wire {
             return switch ((int) number) {
                 case 1 -> WAIT;
                 case 2 -> CONTINUE;
+                case 3 -> REQUIRE_SUCCESS;
+                default -> UNRECOGNIZED;
+            };
+        }
+    }
+
+    /** What an ack means if it is no success. Celery acks a message whatever became of its task. */
+    public enum AckMeaning {
+        /** The job has failed for good, and is dead. */
+        FAILED(1, "failed"),
+        /** The worker chose not to finish the job, which is cancelled. */
+        SKIPPED(2, "skipped"),
+        /** The job goes on as a new message with the same first key. */
+        CONTINUED(3, "continued"),
+        /** The worker cannot tell, for example because the job has not run yet. */
+        UNREPORTED(4, "unreported"),
+        /** A value that this release does not know. */
+        UNRECOGNIZED(-1, "Unrecognized");
+
+        private final long number;
+        private final String label;
+
+        AckMeaning(long number, String label) { this.number = number; this.label = label; }
+
+        public long number() { return number; }
+        public String label() { return label; }
+
+        public static AckMeaning of(long number) {
+            return switch ((int) number) {
+                case 1 -> FAILED;
+                case 2 -> SKIPPED;
+                case 3 -> CONTINUED;
+                case 4 -> UNREPORTED;
                 default -> UNRECOGNIZED;
             };
         }
@@ -2532,14 +2567,29 @@ public final class Wire {
         public String progress() { return progress == null ? "" : progress; }
         public SettleEntry progress(String value) { progress = value; return this; }
 
+        Long means;
+        /**
+         * The ack is no success: 1 = failed, 2 = skipped, 3 = continued, 4 = unreported. Only for ack. Ignored
+         * below cluster level 8.
+         */
+        public AckMeaning means() { return AckMeaning.of(means == null ? 0 : means); }
+        public SettleEntry means(AckMeaning value) { means = value.number(); return this; }
+
+        String lastError;
+        /** The job's error; a longer string loses its middle. Only for ack, and ignored without means. */
+        public String lastError() { return lastError == null ? "" : lastError; }
+        public SettleEntry lastError(String value) { lastError = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {receipt, delay, reason, rank, result, progress});
+            out.begin(new Object[] {receipt, delay, reason, rank, result, progress, means, lastError});
             out.bytes(24, receipt);
             out.duration(11, delay);
             out.text(25, reason);
             out.signed(127, rank);
             out.bytes(343, result);
             out.text(344, progress);
+            out.unsigned(900, means);
+            out.text(98, lastError);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -2550,6 +2600,8 @@ public final class Wire {
                 case 127 -> rank = in.signed();
                 case 343 -> result = in.bytes();
                 case 344 -> progress = in.text();
+                case 900 -> means = in.unsigned();
+                case 98 -> lastError = in.text();
                 default -> in.skip();
             }
         }
@@ -6788,7 +6840,11 @@ public final class Wire {
         public BundleOpenRequest bundle(String value) { bundle = value; return this; }
 
         Long onDead;
-        /** 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not. Default 1. */
+        /**
+         * 1 = a dead part holds the final job back until it is retried or deleted; 2 = it does not; 3 = every part
+         * must succeed, so a removed one holds it back too, until BUNDLE_RELEASE. Default 1. The value 3 needs
+         * cluster level 8.
+         */
         public BundleOnDead onDead() { return BundleOnDead.of(onDead == null ? 1L : onDead); }
         public BundleOpenRequest onDead(BundleOnDead value) { onDead = value.number(); return this; }
 
@@ -6918,6 +6974,11 @@ public final class Wire {
         public long limit() { return limit == null ? 10L : limit; }
         public BundleShowRequest limit(long value) { limit = value; return this; }
 
+        String deadAfter;
+        /** List only the dead parts after this id; all zeros = from the first. Null if absent. */
+        public String deadAfter() { return deadAfter; }
+        public BundleShowRequest deadAfter(String value) { deadAfter = value; return this; }
+
         @Override public int operation() { return 117; }
         @Override public BundleReply newReply() { return new BundleReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -6926,10 +6987,11 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, bundle, limit});
+            out.begin(new Object[] {queue, bundle, limit, deadAfter});
             out.text(1, queue);
             out.text(356, bundle);
             out.unsigned(31, limit);
+            out.id(906, deadAfter);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6937,6 +6999,7 @@ public final class Wire {
                 case 1 -> queue = in.text();
                 case 356 -> bundle = in.text();
                 case 31 -> limit = in.unsigned();
+                case 906 -> deadAfter = in.id();
                 default -> in.skip();
             }
         }
@@ -6959,6 +7022,11 @@ public final class Wire {
         public long limit() { return limit == null ? 100L : limit; }
         public BundleListRequest limit(long value) { limit = value; return this; }
 
+        Boolean stuck;
+        /** List only the bundles that are stuck. It finds none below cluster level 8. */
+        public boolean stuck() { return stuck == null ? false : stuck; }
+        public BundleListRequest stuck(boolean value) { stuck = value; return this; }
+
         @Override public int operation() { return 118; }
         @Override public BundleListReply newReply() { return new BundleListReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -6967,10 +7035,11 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, after, limit});
+            out.begin(new Object[] {queue, after, limit, stuck});
             out.text(1, queue);
             out.text(33, after);
             out.unsigned(31, limit);
+            out.bool(902, stuck);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6978,6 +7047,41 @@ public final class Wire {
                 case 1 -> queue = in.text();
                 case 33 -> after = in.text();
                 case 31 -> limit = in.unsigned();
+                case 902 -> stuck = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record bundle_release. */
+    public static final class BundleReleaseRequest extends Request<Empty> {
+        String queue;
+        /** The queue of the bundle. */
+        public String queue() { return queue == null ? "" : queue; }
+        public BundleReleaseRequest queue(String value) { queue = value; return this; }
+
+        String bundle;
+        /** Name of the bundle. */
+        public String bundle() { return bundle == null ? "" : bundle; }
+        public BundleReleaseRequest bundle(String value) { bundle = value; return this; }
+
+        @Override public int operation() { return 119; }
+        @Override public Empty newReply() { return new Empty(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {queue, bundle});
+            out.text(1, queue);
+            out.text(356, bundle);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 1 -> queue = in.text();
+                case 356 -> bundle = in.text();
                 default -> in.skip();
             }
         }
@@ -8033,12 +8137,17 @@ public final class Wire {
         public long activeBundles() { return activeBundles == null ? 0 : activeBundles; }
         public QueueInfo activeBundles(long value) { activeBundles = value; return this; }
 
+        Long stuckBundles;
+        /** Number of its bundles that are abandoned, or held up by parts that did not succeed. */
+        public long stuckBundles() { return stuckBundles == null ? 0 : stuckBundles; }
+        public QueueInfo stuckBundles(long value) { stuckBundles = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
                 rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying, frozenAt,
-                frozenReason, finished, historyBytes, activeBundles});
+                frozenReason, finished, historyBytes, activeBundles, stuckBundles});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -8077,6 +8186,7 @@ public final class Wire {
             out.unsigned(351, finished);
             out.unsigned(352, historyBytes);
             out.unsigned(372, activeBundles);
+            out.unsigned(907, stuckBundles);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8119,6 +8229,7 @@ public final class Wire {
                 case 351 -> finished = in.unsigned();
                 case 352 -> historyBytes = in.unsigned();
                 case 372 -> activeBundles = in.unsigned();
+                case 907 -> stuckBundles = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -8584,8 +8695,14 @@ public final class Wire {
         public Instant deadLetteredAt() { return deadLetteredAt; }
         public DeadLetter deadLetteredAt(Instant value) { deadLetteredAt = value; return this; }
 
+        Instant firstReceivedAt;
+        /** Unix ms of its first delivery in that queue; 0 or absent = none, or unknown. Null if absent. */
+        public Instant firstReceivedAt() { return firstReceivedAt; }
+        public DeadLetter firstReceivedAt(Instant value) { firstReceivedAt = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, reason, deliveries, failures, consumer, lastError, deadLetteredAt});
+            out.begin(new Object[] {queue, reason, deliveries, failures, consumer, lastError, deadLetteredAt,
+                firstReceivedAt});
             out.text(1, queue);
             out.text(25, reason);
             out.unsigned(90, deliveries);
@@ -8593,6 +8710,7 @@ public final class Wire {
             out.text(97, consumer);
             out.text(98, lastError);
             out.time(164, deadLetteredAt);
+            out.time(94, firstReceivedAt);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8604,6 +8722,7 @@ public final class Wire {
                 case 97 -> consumer = in.text();
                 case 98 -> lastError = in.text();
                 case 164 -> deadLetteredAt = in.time();
+                case 94 -> firstReceivedAt = in.time();
                 default -> in.skip();
             }
         }
@@ -11066,9 +11185,14 @@ public final class Wire {
         public Duration backlogTime() { return backlogTime; }
         public ExplainReply backlogTime(Duration value) { backlogTime = value; return this; }
 
+        Long jobState;
+        /** With id or key: the state of the job, as in JOB_STATUS. */
+        public JobState jobState() { return JobState.of(jobState == null ? 0 : jobState); }
+        public ExplainReply jobState(JobState value) { jobState = value.number(); return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {reason, explanation, id, until, ahead, behind, consumer, user, movedTo,
-                lastError, runTime, earlierRunTime, backlogTime});
+                lastError, runTime, earlierRunTime, backlogTime, jobState});
             out.text(25, reason);
             out.text(490, explanation);
             out.id(27, id);
@@ -11082,6 +11206,7 @@ public final class Wire {
             out.duration(303, runTime);
             out.duration(304, earlierRunTime);
             out.duration(305, backlogTime);
+            out.unsigned(904, jobState);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -11099,6 +11224,7 @@ public final class Wire {
                 case 303 -> runTime = in.duration();
                 case 304 -> earlierRunTime = in.duration();
                 case 305 -> backlogTime = in.duration();
+                case 904 -> jobState = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -11517,9 +11643,9 @@ public final class Wire {
 
         String reason;
         /**
-         * Of a dead job: max_failures, max_deliveries, rejected, expired, displaced or parked. Of a removed one:
-         * purged, displaced, deleted (as a dead letter) or moved. bundle if it is a final job that was not sent.
-         * It may be absent if the queue keeps no history.
+         * Of a dead job: max_failures, max_deliveries, rejected, expired, displaced, parked or failed. Of a
+         * removed one: purged, displaced, deleted (as a dead letter), moved or continued. A cancelled one may have
+         * skipped, and an unknown one unreported. bundle if it is a final job that was not sent.
          */
         public String reason() { return reason == null ? "" : reason; }
         public Job reason(String value) { reason = value; return this; }
@@ -11703,7 +11829,7 @@ public final class Wire {
         public BundleInfo state(BundleState value) { state = value.number(); return this; }
 
         Long onDead;
-        /** As in BUNDLE_OPEN. */
+        /** 1 or 2, as in BUNDLE_OPEN; see also require_success. */
         public BundleOnDead onDead() { return BundleOnDead.of(onDead == null ? 0 : onDead); }
         public BundleInfo onDead(BundleOnDead value) { onDead = value.number(); return this; }
 
@@ -11728,7 +11854,7 @@ public final class Wire {
         public BundleInfo dead(long value) { dead = value; return this; }
 
         Long removed;
-        /** Parts that were cancelled, expired, displaced, purged, replaced, or deleted as dead letters. */
+        /** Parts that were cancelled, expired, displaced, purged, replaced, deleted as dead letters, or duplicates. */
         public long removed() { return removed == null ? 0 : removed; }
         public BundleInfo removed(long value) { removed = value; return this; }
 
@@ -11757,9 +11883,29 @@ public final class Wire {
         public String finalId() { return finalId == null ? "" : finalId; }
         public BundleInfo finalId(String value) { finalId = value; return this; }
 
+        Boolean requireSuccess;
+        /** It was opened with on_dead 3, and has not been released. */
+        public boolean requireSuccess() { return requireSuccess == null ? false : requireSuccess; }
+        public BundleInfo requireSuccess(boolean value) { requireSuccess = value; return this; }
+
+        Boolean stuck;
+        /** It is abandoned, or parts that did not succeed hold its final job back. */
+        public boolean stuck() { return stuck == null ? false : stuck; }
+        public BundleInfo stuck(boolean value) { stuck = value; return this; }
+
+        Long duplicates;
+        /** Those of removed that their queue dropped as duplicates of messages outside this bundle. */
+        public long duplicates() { return duplicates == null ? 0 : duplicates; }
+        public BundleInfo duplicates(long value) { duplicates = value; return this; }
+
+        Long jobState;
+        /** BUNDLE_SHOW and BUNDLE_LIST: the state of its final job, as in JOB_STATUS. */
+        public JobState jobState() { return JobState.of(jobState == null ? 0 : jobState); }
+        public BundleInfo jobState(JobState value) { jobState = value.number(); return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {bundle, state, onDead, total, pending, succeeded, dead, removed, createdAt,
-                expiresAt, closedAt, endedAt, finalId});
+                expiresAt, closedAt, endedAt, finalId, requireSuccess, stuck, duplicates, jobState});
             out.text(356, bundle);
             out.unsigned(29, state);
             out.unsigned(358, onDead);
@@ -11773,6 +11919,10 @@ public final class Wire {
             out.time(368, closedAt);
             out.time(154, endedAt);
             out.id(369, finalId);
+            out.bool(901, requireSuccess);
+            out.bool(902, stuck);
+            out.unsigned(903, duplicates);
+            out.unsigned(904, jobState);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -11790,6 +11940,10 @@ public final class Wire {
                 case 368 -> closedAt = in.time();
                 case 154 -> endedAt = in.time();
                 case 369 -> finalId = in.id();
+                case 901 -> requireSuccess = in.bool();
+                case 902 -> stuck = in.bool();
+                case 903 -> duplicates = in.unsigned();
+                case 904 -> jobState = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -11812,11 +11966,17 @@ public final class Wire {
         public boolean isDead() { return isDead == null ? false : isDead; }
         public BundlePart isDead(boolean value) { isDead = value; return this; }
 
+        String diedIn;
+        /** The queue in which a dead part has failed, which FAILED_RETRY takes. */
+        public String diedIn() { return diedIn == null ? "" : diedIn; }
+        public BundlePart diedIn(String value) { diedIn = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {id, queue, isDead});
+            out.begin(new Object[] {id, queue, isDead, diedIn});
             out.id(27, id);
             out.text(1, queue);
             out.bool(371, isDead);
+            out.text(905, diedIn);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -11824,6 +11984,7 @@ public final class Wire {
                 case 27 -> id = in.id();
                 case 1 -> queue = in.text();
                 case 371 -> isDead = in.bool();
+                case 905 -> diedIn = in.text();
                 default -> in.skip();
             }
         }
