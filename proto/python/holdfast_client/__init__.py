@@ -9,7 +9,7 @@ from ._core.job import WorkOptions
 from ._error import HandlersAbandoned
 from ._hooks import Hooks
 from ._message import AsyncMessage, BaseMessage, Message
-from ._outgoing import Outgoing, SendOptions
+from ._outgoing import Outgoing, RetryPolicy, SendOptions
 from ._settings import ClientOptions
 from ._sync import Client, Queue, Topic
 from ._sync_worker import Consumer, Worker
@@ -90,6 +90,7 @@ __all__ = [
     "Queue",
     "Reject",
     "Retry",
+    "RetryPolicy",
     "SendOptions",
     "Topic",
     "WorkOptions",

@@ -30,8 +30,9 @@ from ._executor import (
 )
 from ._io import Mailbox
 from ._message import AsyncMessage
+from ._reserve import Allowance, current_allowance
 from ._runners import LoopRunner, ThreadRunner
-from ._signals import Override, raised_by_a_signal_handler
+from ._signals import SAME_STOP, Override, loop_handles_stop_signals, one_ctrl_c_at_a_time, raised_by_a_signal_handler
 from ._spec import Field
 from ._subtasks import current_job, guard_subtasks
 from ._verdict import check_handler, check_result, verdict
@@ -87,7 +88,7 @@ class TaskPool(Executor):
         self._mailbox.post(self._start_task)
 
     def cancel(self, job: Job) -> None:
-        self._mailbox.post(lambda: job in self._tasks and self._tasks[job].cancel())
+        self._mailbox.post(partial(self._cancel_task, job))
 
     def give_up(self, job: Job) -> None:
         """Another task can start at any time."""
@@ -112,6 +113,11 @@ class TaskPool(Executor):
         self._remove_guard()
         self.done.set()
 
+    def _cancel_task(self, job: Job) -> None:
+        if task := self._tasks.get(job):
+            job.notice_cancellation()
+            task.cancel()
+
     def _start_task(self) -> None:
         with suppress(IndexError):  # the job was withdrawn
             job = self._queued.popleft()
@@ -129,6 +135,7 @@ class TaskPool(Executor):
         message, hooks = AsyncMessage(self._runner, job.fields, job), self._runner.settings.hooks
         error = None
         current_job.set(job)
+        current_allowance.set(Allowance(self.policy.queue))
         try:
             with hooks.handling(message) if hooks else nullcontext():
                 result: object = self._handler(message)
@@ -173,7 +180,7 @@ async def serve(consumers: Sequence[AsyncConsumer], *, until_sigterm: bool) -> N
     handler = signal.getsignal(signal.SIGTERM)
     takes_sigterm = until_sigterm and (handler == signal.SIG_DFL or isinstance(handler, Override))
     pools: list[TaskPool] = []
-    with stop_signals([signal.SIGTERM] * takes_sigterm, pools) as seen:
+    with stop_signals([signal.SIGTERM] * takes_sigterm, pools) as seen, one_ctrl_c_at_a_time():
         try:
             pools.extend(map(TaskPool, consumers))
             if not seen:
@@ -191,13 +198,15 @@ async def serve(consumers: Sequence[AsyncConsumer], *, until_sigterm: bool) -> N
 
 async def stop(pools: Sequence[TaskPool]) -> None:
     """Stop the workers and wait for them. A cancellation skips the grace period, and is raised at the end."""
-    cancellation = None
+    cancellation, at_once = None, False
+    # If the program turns signals into cancellations, an early one is only a copy of the first.
+    copies_until = time.monotonic() + (SAME_STOP if loop_handles_stop_signals() else 0)
     while waiting := [pool for pool in pools if not pool.done.is_set()]:
         for pool in waiting:
-            pool.stop(at_once=cancellation is not None)
+            pool.stop(at_once)
         try:
             await waiting[0].done.wait()
         except asyncio.CancelledError as error:
-            cancellation = error
+            cancellation, at_once = error, time.monotonic() >= copies_until
     if cancellation:
         raise cancellation

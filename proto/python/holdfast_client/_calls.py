@@ -11,6 +11,7 @@ from ._core.call import Request
 from ._error import HoldfastError
 from ._outgoing import Body, Outgoing, SendOptions, entry, hooked
 from ._plan import Caller, Plan
+from ._reserve import current_allowance
 from ._runners import LoopRunner, ThreadRunner
 from ._spec import DURATION_ATTRIBUTES, Field, Op
 from ._values import Duration, Fields, id_bytes, milliseconds, pack, unix_ms
@@ -42,7 +43,10 @@ def produce(
     hooks = self._runner.settings.hooks
     with hooked(hooks, self.name, entries) if hooks else nullcontext(entries) as ready:
         request = Request(op, destination, list(map(pack, ready)), waits_for_room=waits_for_room)
-        results: list[Any] = (yield request).fields[Field.RESULTS]
+        if waits_for_room and (allowance := current_allowance.get()):
+            results = yield from allowance.send(request)
+        else:
+            results = (yield request).fields[Field.RESULTS]
         first = results[0]
         if isinstance(first, HoldfastError) and all(
             type(other) is type(first) and other.message == first.message for other in results
@@ -92,16 +96,8 @@ def create(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
 
 def ensure(self: Named, **attributes: Unpack[QueueAttributes]) -> Plan[bool]:
     """Create the queue with these attributes if it is missing. Otherwise change nothing, and return False."""
-    return _ensure(_with_attributes(self, attributes))
-
-
-def ensure_with_reserve(self: Named, attributes: QueueAttributes) -> Plan[bool]:
-    """`ensure` for the adapters, whose workers need their queues in a full cluster too."""
-    return _ensure({**_with_attributes(self, attributes), Field.RESERVE: True})
-
-
-def _ensure(queue: Fields) -> Plan[bool]:
-    fields = {**queue, Field.ENSURE: True}
+    # Workers call this when they start, which they must be able to do in a full cluster.
+    fields = {**_with_attributes(self, attributes), Field.ENSURE: True, Field.RESERVE: True}
     try:
         return not (yield Request(Op.QUEUE_CREATE, fields)).fields.get(Field.EXISTED)
     except QueueExists:  # a node of release 0.3.0 ignores `ensure`

@@ -17,7 +17,7 @@ from ._core.job import Job, Policy
 from ._core.worker import Worker
 from ._error import HoldfastError
 from ._runners import EngineThread
-from ._signals import Override, on_fork, remove_loop_handlers
+from ._signals import Override, StopSignals, on_fork, remove_loop_handlers
 
 POLL = 0.01
 
@@ -94,13 +94,15 @@ def raise_first_error(executors: Sequence[Executor]) -> None:
 
 @contextmanager
 def stop_signals(numbers: Sequence[int], executors: Sequence[Executor]) -> Iterator[list[int]]:
-    """In the main thread, let these signals stop the workers, the second one at once. Gives the signals seen."""
+    """In the main thread, let these signals stop the workers, a second stop at once. Gives the signals seen."""
     seen: list[int] = []
+    stops = StopSignals()
 
     def on_signal(number: int) -> None:
         seen.append(number)
-        for executor in executors:
-            executor.stop(at_once=len(seen) > 1)
+        if stops.is_new_stop():
+            for executor in executors:
+                executor.stop(at_once=stops.count > 1)
 
     overrides = [Override(number, partial(on_signal, number)) for number in numbers]
     try:
@@ -130,17 +132,26 @@ def flush_output() -> None:
             stream.flush()
 
 
+def _die_of_sigterm() -> NoReturn:
+    with suppress(ImportError, AttributeError):
+        import ctypes  # signal.signal works only in the main thread
+
+        ctypes.pythonapi.PyOS_setsig(signal.SIGTERM, None)
+        os.kill(os.getpid(), signal.SIGTERM)
+    os._exit(128 + signal.SIGTERM)  # the first process of a container ignores the signal
+
+
 class Process:
     """The running workers of this process. They stop gracefully before it exits or dies of SIGTERM."""
 
     def __init__(self) -> None:
         self.executors: set[Executor] = set()
         self.overrides: list[Override] = []
-        self._terminating = False
+        self._stops = StopSignals()
 
     def add(self, executor: Executor) -> None:
         self.executors.add(executor)
-        if self._terminating:
+        if self._stops.count:
             executor.stop()
         else:
             override_default(signal.SIGTERM, self._terminate)
@@ -153,22 +164,21 @@ class Process:
         self._die_if_done()
 
     def _terminate(self) -> None:
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
-        self._terminating = True
+        if self._stops.is_new_stop() and self._stops.count > 1:
+            _die_of_sigterm()
         for executor in self.executors.copy():
             executor.stop()
         self._die_if_done()
 
     def _die_if_done(self) -> None:
-        if self._terminating and not self.executors:
+        if self._stops.count and not self.executors:
             flush_output()
-            os.kill(os.getpid(), signal.SIGTERM)
-            os._exit(128 + signal.SIGTERM)  # the first process of a container ignores the signal
+            _die_of_sigterm()
 
     def forget_parent(self) -> None:
         if self.executors:
             remove_loop_handlers()
-        self.executors, self.overrides, self._terminating = set(), [], False
+        self.executors, self.overrides, self._stops = set(), [], StopSignals()
 
 
 _process = Process()

@@ -83,10 +83,16 @@ class LoopHost:
     def __init__(self, loop: asyncio.AbstractEventLoop, settings: Settings) -> None:
         self.loop, self.settings = loop, settings
         self.connections: set[Connection] = set()
-        self.inherited = False
-        """It belongs to the parent of this forked process, and must not be used."""
         self.mailbox = Mailbox(loop)
+        self._pid = os.getpid()
         _hosts.add(self)
+
+    @property
+    def inherited(self) -> bool:
+        """It belongs to the parent of this forked process, and must not be used."""
+        if self._pid != os.getpid():  # A server that forks in C, such as uWSGI, runs none of Python's hooks.
+            _inherited.add(self)
+        return self in _inherited
 
     def now(self) -> float:
         return self.loop.time()
@@ -151,16 +157,15 @@ class Mailbox:
 
 
 _hosts: weakref.WeakSet[LoopHost] = weakref.WeakSet()
-_inherited: list[LoopHost] = []  # never collected, because their finalizers would act on the parent's connections
+_inherited: set[LoopHost] = set()  # never collected, because their finalizers would act on the parent's connections
 
 
 def _forget_after_fork() -> None:
     """Let go of the parent's sockets, or its connections would outlive it. The descriptors stay taken."""
     hosts = list(_hosts)
     _hosts.clear()
-    _inherited.extend(hosts)
+    _inherited.update(hosts)
     for host in hosts:
-        host.inherited = True
         for transport in filter(None, (connection.transport for connection in host.connections)):
             with suppress(OSError, AttributeError), open(os.devnull, "rb") as null:
                 os.dup2(null.fileno(), transport.get_extra_info("socket").fileno(), inheritable=False)

@@ -102,8 +102,10 @@ class BaseMessage(Caller):
     @property
     def cancel_cause(self) -> CancelCause | None:
         """Why the worker has cancelled the handler, or None if it has not."""
-        cancellation = self._job.cancellation if self._job else None
-        return cast(CancelCause, cancellation.name.lower()) if cancellation else None
+        if not self._job or not (cancellation := self._job.cancellation):
+            return None
+        self._job.notice_cancellation()
+        return cast(CancelCause, cancellation.name.lower())
 
     @property
     def bundle_counts(self) -> BundleCounts | None:
@@ -273,6 +275,25 @@ def _transact(
     return [records.TxResult.decode(result) for result in results]
 
 
+class _Cancelled(threading.Event):
+    """An event that tells the job when its handler finds it set."""
+
+    def __init__(self, job: Job) -> None:
+        super().__init__()
+        self._job = job
+
+    def is_set(self) -> bool:
+        return self._seen(super().is_set())
+
+    def wait(self, timeout: float | None = None) -> bool:
+        return self._seen(super().wait(timeout))
+
+    def _seen(self, is_set: bool) -> bool:
+        if is_set:
+            self._job.notice_cancellation()
+        return is_set
+
+
 class Message(BaseMessage):
     """A message that a `Client` received."""
 
@@ -284,9 +305,9 @@ class Message(BaseMessage):
 
     @property
     def cancelled(self) -> threading.Event:
-        """A worker sets it when the handler should end. The message is then not acked, even if the handler returns."""
+        """A worker sets it when the handler should end. If the handler sees that and returns, nothing is acked."""
         if not self._events:  # made on demand, because that is slow; threads that race agree on the first
-            self._events.append(threading.Event())
+            self._events.append(_Cancelled(self._job) if self._job else threading.Event())
         return self._events[0]
 
     @property

@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import datetime
-from typing import Any, Protocol, TypedDict, Unpack
+from typing import Any, Literal, Protocol, TypedDict, Unpack
 
 from ._hooks import Hooks
 from ._spec import Field
@@ -18,6 +18,17 @@ class BundleName(Protocol):
 
     queue: str
     name: str
+
+
+class RetryPolicy(TypedDict, total=False):
+    """The waits between the attempts of one job. The keys stand for the queue attributes `retry` and `retry_...`."""
+
+    policy: Literal["exponential", "fixed", "linear", "steps"]
+    initial: Duration
+    multiplier: int
+    max: Duration
+    jitter: int
+    steps: Sequence[Duration]
 
 
 class SendOptions(TypedDict, total=False):
@@ -46,6 +57,8 @@ class SendOptions(TypedDict, total=False):
     """A 32-bit priority, instead of `priority`. The lowest is delivered first."""
     ttl: Duration | None
     """The time until the message expires, counted from when it first becomes ready."""
+    retry_policy: RetryPolicy | None
+    """Overrides the queue's retry policy, as in `{"policy": "fixed", "initial": 30}`."""
     bundle: BundleName | None
     """The bundle that the message becomes a part of, from `Queue.bundle` or `Message.bundle`."""
 
@@ -74,6 +87,12 @@ def encode_body(body: Body | None, options: Mapping[str, Any], what: str = "a me
     raise TypeError(f"a body is bytes or str, not {type(body).__name__}; use json= to send other values")
 
 
+def _retry_setting(name: str, value: Any) -> object:
+    if name == "steps" and not isinstance(value, str):
+        return [milliseconds(step, name) for step in value]
+    return milliseconds(value, name) if name in ("initial", "max") else value
+
+
 def entry(body: Body | None, options: SendOptions) -> Fields:
     """The message as an entry of SEND."""
     fields: Fields = {Field.BODY: encode_body(body, options)}
@@ -91,6 +110,10 @@ def entry(body: Body | None, options: SendOptions) -> Fields:
             fields[_DURATIONS[name]] = milliseconds(value, name)
         elif name == "deliver_at":
             fields[Field.DELIVER_AT] = unix_ms(value, name)
+        elif name == "retry_policy":
+            if not isinstance(value, Mapping):
+                raise TypeError(f'retry_policy is a dict, such as {{"policy": "fixed", "initial": 30}}, not {value!r}')
+            fields[Field.RETRY_POLICY] = {key: _retry_setting(key, setting) for key, setting in value.items()}
         elif name == "bundle":
             if isinstance(value, str):
                 raise TypeError(f"bundle is a handle, such as queue.bundle({value!r}), not a name")

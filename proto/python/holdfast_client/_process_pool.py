@@ -15,8 +15,8 @@ from multiprocessing.connection import Connection, wait
 from queue import SimpleQueue
 from typing import NoReturn
 
-from ._core.job import Cancellation, Job, Policy
-from ._core.worker import AFTER_CANCEL, Verdict
+from ._core.job import AFTER_CANCEL, Cancellation, Job, Policy
+from ._core.worker import Verdict
 from ._error import HoldfastError
 from ._executor import exit_forked_child, flush_output
 from ._fork_server import Child, ForkServer, kill_own_group

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import timedelta
 from functools import partial
 
-from ._calls import ensure_with_reserve, produce
+from ._calls import produce
 from ._core.call import Outcome, Reply, Request
 from ._error import HoldfastError
 from ._outgoing import entry
@@ -48,21 +48,17 @@ class ResultStore:
     """The console and deploy/monitoring/alerts.yml recognize the queue by its name."""
 
     uses_reserve = False
-    """A worker sets this for its process, so that it can finish its tasks in a full cluster."""
+    """A Celery worker sets this for its process, so that it can finish its tasks in a full cluster."""
 
     def __init__(self, client: Client, prefix: str, framework: str) -> None:
         self.name = f"{prefix}results/{framework}"
         self._client, self._queue = client, client.queue(self.name)
 
-    def put(
-        self, key: str, value: bytes | str, seconds: float | None, waits_for_room: bool = True, dedup_id: str = ""
-    ) -> None:
+    def put(self, key: str, value: bytes | str, seconds: float | None, dedup_id: str = "") -> None:
         """Without `seconds`, it is kept for as long as the cluster allows. Another `dedup_id` adds a version."""
-        self.put_all({dedup_id or key: [key]}, value, seconds, waits_for_room)
+        self.put_all({dedup_id or key: [key]}, value, seconds)
 
-    def put_all(
-        self, keys: Mapping[str, list[str]], value: bytes | str, seconds: float | None, waits_for_room: bool = True
-    ) -> None:
+    def put_all(self, keys: Mapping[str, list[str]], value: bytes | str, seconds: float | None) -> None:
         """Store the value once for each dedup id in `keys`, with the keys that it maps to."""
         life = min(timedelta(seconds=seconds), LONGEST_DELAY) if seconds and seconds > 0 else LONGEST_DELAY
         entries = [
@@ -71,12 +67,12 @@ class ResultStore:
         fields: Fields = {Field.QUEUE: self.name}
         if self.uses_reserve:
             fields[Field.RESERVE] = True
-        send = partial(blocking(produce), self._queue, Op.SEND, fields, entries, waits_for_room)
+        send = partial(blocking(produce), self._queue, Op.SEND, fields, entries)
         try:
             results = send() if entries else []
         except QueueNotFound:
             attributes: QueueAttributes = {**LARGEST_LIMITS, "dedup_mode": "replace", "on_expire": "delete"}
-            blocking(ensure_with_reserve)(self._queue, attributes)
+            self._queue.ensure(**attributes)
             results = send()
         for result in results:
             if isinstance(result, HoldfastError):

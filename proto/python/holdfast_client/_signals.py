@@ -3,12 +3,31 @@
 import os
 import signal
 import threading
+import time
 import traceback
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Any
 
 STOP_SIGNALS = signal.SIGTERM, signal.SIGINT
+SAME_STOP = 1.0  # seconds
+
+
+class StopSignals:
+    """Counts stops. A supervisor may signal every process of a service, and a launcher then forwards a second copy."""
+
+    def __init__(self) -> None:
+        self.count = 0
+        self._first_at = 0.0
+
+    def is_new_stop(self) -> bool:
+        """Call this once for each signal."""
+        if not self.count:
+            self._first_at = time.monotonic()
+        elif time.monotonic() - self._first_at < SAME_STOP:
+            return False
+        self.count += 1
+        return True
 
 
 class Override:
@@ -38,6 +57,28 @@ class Override:
         return False
 
 
+class _WithoutCopies(Override):
+    """Passes on each stop to the previous handler once."""
+
+    def __init__(self, number: int, previous: Callable[..., object]) -> None:
+        self.func, stops = _function(previous), StopSignals()
+        super().__init__(number, lambda: stops.is_new_stop() and previous(number, None))
+
+
+@contextmanager
+def one_ctrl_c_at_a_time() -> Iterator[None]:
+    """`asyncio.run` cancels all tasks at a second SIGINT, so it must not see the copy of the first."""
+    handler, override = signal.getsignal(signal.SIGINT), None
+    if callable(handler) and not isinstance(handler, Override):
+        if getattr(_function(handler), "__module__", "") == "asyncio.runners":
+            override = _WithoutCopies(signal.SIGINT, handler)
+    try:
+        yield
+    finally:
+        if override:
+            override.remove()
+
+
 def _function(handler: Any) -> Any:
     return getattr(handler, "func", handler)  # it may be a partial
 
@@ -49,6 +90,10 @@ def raised_by_a_signal_handler(error: BaseException) -> bool:
 
 def _belongs_to_a_loop(number: int) -> bool:
     return str(getattr(_function(signal.getsignal(number)), "__module__", "")).startswith(("asyncio.", "uvloop."))
+
+
+def loop_handles_stop_signals() -> bool:
+    return _belongs_to_a_loop(signal.SIGTERM)
 
 
 def remove_loop_handlers() -> None:

@@ -4,6 +4,7 @@ import inspect
 import threading
 from collections.abc import Callable
 from contextlib import nullcontext
+from contextvars import copy_context
 from functools import partial
 from itertools import count
 from queue import Empty
@@ -14,6 +15,7 @@ from ._error import HoldfastError
 from ._executor import Executor, exit_forked_child
 from ._hooks import Hooks
 from ._message import Message
+from ._reserve import Allowance, current_allowance
 from ._runners import ThreadRunner
 from ._threads import Greenlets, Inbox, Join, inbox, patched, start_thread
 from ._verdict import check_result, verdict
@@ -25,7 +27,13 @@ JOIN_WAIT = 5.0
 
 
 def call_handler(hooks: Hooks | None, handler: Handler, message: Message) -> BaseException | None:
-    """Returns what the handler raised. Even sys.exit() must not end the thread without a verdict."""
+    """Returns what the handler raised. The context variables that it sets do not reach the next job."""
+    return copy_context().run(_call_in_context, hooks, handler, message)
+
+
+def _call_in_context(hooks: Hooks | None, handler: Handler, message: Message) -> BaseException | None:
+    """Even sys.exit() must not end the thread without a verdict."""
+    current_allowance.set(Allowance(message.queue))
     try:
         with hooks.handling(message) if hooks else nullcontext():
             if (result := handler(message)) is not None:

@@ -6,7 +6,8 @@ import traceback
 from contextlib import suppress
 from functools import partial
 
-from ._core.worker import Verdict
+from ._core.call import NO_ROOM
+from ._core.worker import Verdict, postponement
 from ._message import BaseMessage
 from ._spec import Field, Limit
 from ._values import Duration, milliseconds
@@ -14,6 +15,7 @@ from .records import SettleKind
 
 log = logging.getLogger("holdfast")
 
+NO_ROOM_DELAY = 1.0  # seconds after which a job returns whose handler has found no room for a send
 GENERATOR = "the handler is a generator, so its code would not run; remove the yield"
 
 
@@ -72,6 +74,11 @@ def find_verdict(error: BaseException) -> Retry | Later | Reject | None:
     return next((inner for inner in _chain(error) if isinstance(inner, Retry | Later | Reject)), None)
 
 
+def find_lack_of_room(error: BaseException) -> BaseException | None:
+    """The rejection for a full queue, budget or disk that an error is or wraps."""
+    return next((inner for inner in _chain(error) if isinstance(inner, NO_ROOM)), None)
+
+
 def _describe(error: BaseException) -> str:
     """The exceptions come before the traceback as well, because the middle of a long text is not stored."""
     outer, *causes = ("".join(traceback.format_exception_only(inner)) for inner in _chain(error))
@@ -80,6 +87,8 @@ def _describe(error: BaseException) -> str:
 
 def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
     if error is None:
+        if message._job and message._job.obeys_cancellation():
+            return SettleKind.RELEASE, {}
         return SettleKind.ACK, {} if message._result is None else {Field.RESULT: message._result}
     if message.cancel_cause == "cancelled":  # Raising is a normal way to end after a cancel, so nothing is logged.
         return SettleKind.RELEASE, {}
@@ -87,6 +96,9 @@ def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
     with suppress(BaseException):  # the error's own methods may raise anything
         if (request := find_verdict(error)) is not None:
             return request._verdict
+        if (full := find_lack_of_room(error)) is not None:
+            log.warning("message %s of %s waits for room, and will run again: %s", message.id, message.queue, full)
+            return postponement(NO_ROOM_DELAY)
         reason = _reason(_describe(error))
     try:
         log.error("the handler of message %s of %s failed", message.id, message.queue, exc_info=error)

@@ -220,13 +220,23 @@ def test_a_commit_sends_and_the_handler_stores_results(project):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
-def test_a_worker_does_not_wait_for_room_for_results(project, queue, client, prefix):
-    client.queue(f"{prefix}/results/django").create(max_messages=1)
-    project.configure(timeout=10 * PATIENCE)
-    project.shell("query.enqueue(); query.enqueue()")
+def test_results_use_the_reserve_and_then_wait_for_room(project, queue, client, prefix):
+    def set_budget(size):
+        client.ops.policy_set(pattern=f"{prefix}/*", attributes={}, max_total_bytes=size)
+
+    project.configure(timeout=3)
+    task_id = project.shell("print(query.enqueue().id)").strip()
+    ballast = client.queue(f"{prefix}/ballast")
+    ballast.create()
+    client.queue(f"{prefix}/results/django").create()
+    ballast.send_batch(["x" * 50_000] * 80)
+    set_budget(1 << 20)
     worker = project.worker()
-    await_stats(queue, acked_total=2, failed=0)
-    assert worker.log().count("cannot store the result") == 1
+    until(lambda: "cannot store the result" in worker.log(), "the rejection")
+    await_stats(queue, leased=1, acked_total=0)
+    set_budget(3_900_000)  # It is still full, but its reserve is not.
+    await_stats(queue, acked_total=1, received=1, failed=0)
+    assert project.shell(f"print(query.get_result('{task_id}').status)").strip() == "SUCCESSFUL"
 
 
 @pytest.mark.slow

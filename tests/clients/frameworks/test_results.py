@@ -19,7 +19,7 @@ from celery.app.trace import build_tracer
 from celery.exceptions import ChordError, TimeoutError, WorkerLostError
 from conftest import CELERY, await_stats, blocks, kill_leader, start_workers
 from holdfast_client import Client, Outgoing
-from holdfast_client.celery._reserve import RESERVE, room_for, send_counted
+from holdfast_client.celery._reserve import send_as_worker
 from holdfast_client.celery._waiting import running_task
 from holdfast_client.errors import AccessDenied, QueueFull
 from holdfast_client.records import ModifyKind, PauseMode
@@ -320,14 +320,6 @@ def test_a_task_waits_unacked_when_the_reserve_is_used_up(app, programs, queue, 
         until(lambda: store_bytes() < before + (4 << 20), "the sweep")
 
 
-def test_a_task_that_sends_many_others_leaves_the_reserve_to_the_rest():
-    request, granted = Context(), 0
-    while granted < 100 and room_for(request, "", "other", 100_000, set()) == RESERVE:
-        send_counted(request, 100_000, lambda: None)
-        granted += 1
-    assert granted == 16
-
-
 def test_a_task_that_is_called_directly_sends_on_behalf_of_its_caller():
     local = Celery(set_as_current=False)
 
@@ -344,14 +336,17 @@ def test_a_task_that_is_called_directly_sends_on_behalf_of_its_caller():
     assert running_task() is None
 
 
-def test_a_task_that_has_waited_in_vain_gets_the_reserve_again(client, prefix):
-    full, request = client.queue(f"{prefix}/full"), Context(holdfast_sent=(100, 1 << 30))
+@pytest.mark.parametrize("sender", [Context(), None], ids=["task", "thread"])
+def test_a_worker_that_has_waited_in_vain_overfills_the_queue_of_another(client, prefix, sender):
+    """The conformance suite tests the bound of the allowance, which these sends share with the client's handlers."""
+    full = client.queue(f"{prefix}/full")
     full.create(max_messages=1)
     full.send("first")
-    assert room_for(request, "", "other", 1, set()) == {}
-    with Client(timeout=1) as impatient, pytest.raises(QueueFull):
-        send_counted(request, 1, lambda: impatient.queue(full.name).send("second"))
-    assert room_for(request, "", "other", 1, set()) == RESERVE
+    with Client(timeout=2) as impatient:
+        send_as_worker(sender, lambda: impatient.queue(full.name).send("second"))
+        with pytest.raises(QueueFull):
+            impatient.queue(full.name).send("of a producer")
+    assert full.stats().ready == 2
 
 
 @pytest.mark.slow

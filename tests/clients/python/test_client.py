@@ -224,3 +224,13 @@ def test_push_target(holdfast, jobs):
     assert holdfast.client.ops.push_list().targets[0].attributes["timeout"] == 5000
     jobs.remove_push()
     assert not holdfast.client.ops.push_list().targets
+
+
+def test_a_producer_that_slept_for_an_hour_begins_a_new_session(holdfast, jobs, monkeypatch):
+    """The cluster has forgotten the old one, in which a repeated send would have an unknown outcome."""
+    producer, sessions, now = holdfast.client._runner.thread().engine._producer, [], time.time()
+    for slept in 0, 60, 3660:
+        monkeypatch.setattr(time, "time", lambda slept=slept: now + slept)
+        jobs.send("x")
+        sessions.append(producer._session.id)
+    assert sessions[0] == sessions[1] != sessions[2]

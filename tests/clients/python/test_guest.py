@@ -281,3 +281,11 @@ def test_the_end_of_an_asyncio_program_is_no_failure(jobs, run, ending):
     ).ends()
     await_stats(jobs, leased=0)
     assert jobs.stats().failed == jobs.stats().acked_total == 0
+
+
+def test_a_later_second_signal_forces_the_stop(jobs, run):
+    jobs.send("x")
+    program = run("jobs.work(lambda message: print('began') or message.cancelled.wait(), grace=3600)")
+    program.await_line("began")
+    until(lambda: program.process.terminate() or jobs.stats().ready == 1, interval=0.2)
+    assert jobs.stats().failed == 0

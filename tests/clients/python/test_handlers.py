@@ -1,6 +1,7 @@
 """The ways in which a Python handler can be wrong, or can end."""
 
 import asyncio
+from contextvars import ContextVar
 from functools import partial
 
 import holdfast_client as hf
@@ -73,3 +74,10 @@ def test_causes_survive_the_cut_of_a_long_error(holdfast, jobs, drain):
     jobs.send("x")
     drain(handle)
     assert "out of paper" in stored_errors(holdfast)["x"] and "member" in stored_errors(holdfast)["x"]
+
+
+def test_a_job_does_not_see_the_context_of_the_previous_one(jobs, drain):
+    tenant, seen = ContextVar("tenant", default=None), []
+    jobs.send_batch(["ann", "bob"])
+    drain(lambda message: seen.append(tenant.get()) or tenant.set(message.text()))
+    assert seen == [None, None]

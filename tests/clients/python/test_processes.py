@@ -212,3 +212,35 @@ def test_spans_of_children_are_exported(holdfast, jobs, run):
     expected = [f"process jobs {trace} None", f"process jobs {trace} ProcessDied", f"send jobs {trace} None"]
     assert sorted(program.ends()) == expected
     assert "exited with code 3" in stored_errors(holdfast)["_exit"]
+
+
+def test_a_pipeline_drains_a_full_budget(holdfast, jobs, run):
+    holdfast.client.ops.policy_set(pattern="*", attributes={}, max_total_bytes=1 << 20)
+    second, third = stages = [holdfast.client.queue(name) for name in ("second", "third")]
+    for stage in stages:
+        stage.create()
+    jobs.send_batch(["x" * 20_000] * 4)
+    with hf.Client(timeout=1) as impatient:
+        until(lambda: is_rejected(impatient.queue("jobs")), interval=0)
+    count = jobs.stats().ready
+    run(
+        """
+        client.serve(
+            jobs.consumer(lambda message: client.queue("second").send(message.body), processes=2),
+            client.queue("second").consumer(
+                lambda message: message.finish(send=[holdfast.Outgoing(message.body, queue="third")]), processes=1
+            ),
+            client.queue("third").consumer(id, processes=1),
+        )
+        """
+    )
+    for stage in jobs, second, third:
+        await_stats(stage, acked_total=count, failed=0)
+
+
+def is_rejected(queue):
+    try:
+        queue.send("x" * 20_000)
+    except hf.HoldfastError as error:
+        return isinstance(error, hf.QueueFull)
+    return False

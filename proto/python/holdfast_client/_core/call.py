@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING
 from .._error import HoldfastError
 from .._spec import Field, Op
 from .._values import Fields
-from ..errors import InvalidArgument, SequenceTooOld
+from ..errors import DiskLow, InvalidArgument, QueueFull, SequenceTooOld
 
 if TYPE_CHECKING:
     from .link import Link
 
 LONG_POLLS = frozenset({Op.RECEIVE, Op.TOPIC_CHECK, Op.JOB_WAIT})
+NO_ROOM = QueueFull, DiskLow
 
 
 @dataclass(slots=True)

@@ -77,7 +77,7 @@ class Dispatcher:
     def _may_move(self) -> bool:
         """Whether every open call could be repeated on another connection."""
         return all(
-            call.on_more or (call.repeats and not call.abandoned and may_repeat(call.request.op, call.request.fields))
+            call.on_more or (not call.abandoned and may_repeat(call.request.op, call.request.fields))
             for call in self._calls
         )
 

@@ -1,6 +1,7 @@
 """The entrance to the core."""
 
 from collections.abc import Callable
+from functools import partial
 
 from .._settings import Settings
 from .._spec import Field, Op
@@ -35,9 +36,21 @@ class Engine:
         if isinstance(call, Send):
             call.abandoned = True
             return
-        if call.request.op == Op.RECEIVE:
-            call.done = self.release
         self.dispatcher.abandon(call)
+        if call.link and call.request.op in (Op.RECEIVE, Op.TOPIC_CHECK):
+            call.link.send(Request(Op.RECEIVE_WITHDRAW, {Field.REQUEST_ID: call.request_id}), ignore)
+        if call.request.op == Op.RECEIVE and call.link:
+            call.done = partial(self._undo_receive, call)
+        elif call.request.op == Op.RECEIVE and call.request_id:  # Its response was lost, or has only just arrived.
+            self._undo_receive(call, None)
+
+    def _undo_receive(self, call: Call, outcome: Outcome | None) -> None:
+        fields = call.request.fields
+        if isinstance(outcome, Reply) and not outcome.repeated:
+            self.release(outcome)
+        elif attempt := fields.get(Field.ATTEMPT):
+            receive = {Field.QUEUE: fields[Field.QUEUES][0], Field.ATTEMPT: attempt}
+            self.start(Request(Op.RECEIVE_CANCEL, receive), ignore)
 
     def close(self, then: Callable[[], None]) -> None:
         def disconnect() -> None:

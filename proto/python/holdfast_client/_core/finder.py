@@ -22,6 +22,7 @@ PING_AFTER = 0.15  # seconds of silence while a prompt reply is due
 IDLE_PING_AFTER = 1.0  # while only long polls and subscriptions are open
 SEARCH_AFTER_PING = 0.1
 DEAD_AFTER = 5.0  # at least; silence after which a connection is closed
+IDLE_DEAD_MIN, IDLE_DEAD_MAX = 0.5, 2.0  # the same for a connection that was idle, if a caller is waiting
 RETRY, SLOW_RETRY, LONG_SEARCH = 0.05, 0.25, 3.0  # the pause before a node is tried again grows in a long search
 REFUSED_RETRY = 2.0
 MEMBERS_EVERY = 30.0
@@ -81,10 +82,12 @@ class Finder:
 
     def tick(self, elapsed: float, urgent: bool) -> None:
         """Account for time in which calls were open. They are `urgent` unless all of them may wait for long."""
+        if self.leader and not urgent:
+            self.leader.was_idle = True
         for link in list(self._links.values()):
             if link is self.leader or link in self._asked or not link.logged_in:
                 link.silence += elapsed
-                if link.silence > max(DEAD_AFTER, self._settings.timeout / 2):
+                if self._is_dead(link, urgent):
                     link.fail(Timeout("no response"))
         leader = self.leader
         if leader is None or (leader.pinged and leader.silence > PING_AFTER + SEARCH_AFTER_PING):
@@ -97,6 +100,14 @@ class Finder:
             self._members_due = self._host.now() + MEMBERS_EVERY
             self._ask(leader)
 
+    def _is_dead(self, link: Link, urgent: bool) -> bool:
+        timeout = self._settings.timeout
+        if link.was_idle and link.pinged:
+            patience = min(max(timeout / 10, IDLE_DEAD_MIN), IDLE_DEAD_MAX) if urgent else DEAD_AFTER
+            if link.silence > patience and self._may_move():
+                return True
+        return link.silence > max(DEAD_AFTER, timeout / 2)
+
     def demote(self, link: Link, error: HoldfastError) -> None:
         """A node denied that it leads. Its connection stays open for the replies that are still to come."""
         if link is self.leader:
@@ -106,6 +117,8 @@ class Finder:
 
     def rest(self) -> None:
         """No call is open, so the next one begins a new search."""
+        if self.leader:
+            self.leader.was_idle = True
         self._searching_since = None
 
     def refusal(self) -> HoldfastError | None:

@@ -50,6 +50,8 @@ class Link:
         self.silence = 0.0
         """Seconds for which a reply was awaited and nothing came. The finder counts them."""
         self.pinged = False
+        self.was_idle = False
+        """It has been idle since the node was last heard, so a firewall may have dropped it without a sign."""
         self.sends = Admission()
         self._host, self._on_connect, self._on_end = host, on_connect, on_end
         self._pending: dict[int, tuple[int, Done, float]] = {}  # operation, callback, time of sending
@@ -82,7 +84,7 @@ class Link:
             self._on_connect(self)
 
     def received(self, data: bytes) -> None:
-        self.silence, self.pinged = 0.0, False
+        self.silence, self.pinged, self.was_idle = 0.0, False, False
         buffer = self._input
         buffer += data
         while self.open and len(buffer) >= LENGTH.size:

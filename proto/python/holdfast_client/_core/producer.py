@@ -5,6 +5,7 @@ keeps its number through all attempts. A rejected part is sent again in another 
 """
 
 import os
+import time
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -14,13 +15,14 @@ from typing import Any
 from .. import errors
 from .._error import HoldfastError, rejection
 from .._spec import Field, Limit, Op
-from .call import Call, Done, Outcome, Reply, Request, ends_session
+from .call import NO_ROOM, Call, Done, Outcome, Reply, Request, ends_session
 from .dispatcher import Dispatcher
 from .link import Lost
 
 DEADLINE_SPREAD = 0.1  # parts share a request, and so its deadline, only if theirs are this close
 REOPEN_AFTER = 10.0  # for how long sends are unnumbered after the cluster refused a session
 CLOSE_WITHIN = 1.0
+SESSION_IDLE = 1800.0  # half of the time for which the cluster remembers an unused session
 OPEN_BYTES = 16 << 20  # beyond this, messages wait here, where they can still fail unsent
 
 
@@ -57,6 +59,8 @@ class Part:
 class Session:
     id: bytes
     epoch: int
+    used_at: float
+    """By the wall clock, which also runs while the machine is suspended."""
     next: int = 1
     unanswered: dict[int, None] = field(default_factory=dict)  # numbers, lowest first
 
@@ -109,6 +113,8 @@ class Producer:
 
     def _flush(self) -> None:
         self._scheduled = False
+        if self._session and time.time() - self._session.used_at > SESSION_IDLE:
+            self._session = None  # In a forgotten session, a send whose connection breaks has an unknown outcome.
         while self._waiting:
             if self._waiting[0].send.abandoned:
                 self._waiting.popleft()
@@ -144,6 +150,7 @@ class Producer:
         if session:
             number, session.next = session.next, session.next + 1
             session.unanswered[number] = None
+            session.used_at = time.time()
             fields = {**fields, Field.SESSION: session.id, Field.EPOCH: session.epoch, Field.SEQUENCE: number}
         request = Request(send.request.op, fields, [part.entry for part in parts if part.entry] or None)
         size = sum(map(len, request.entries or ()))
@@ -186,7 +193,7 @@ class Producer:
         again, pause = [], 0.0
         for part, error in rejected:
             retriable = error.category == "retriable" and not self._closing
-            if isinstance(error, errors.QueueFull | errors.DiskLow) and not part.send.request.waits_for_room:
+            if isinstance(error, NO_ROOM) and not part.send.request.waits_for_room:
                 retriable = False
             own_pause = self._dispatcher.pause(part.send.deadline, part.rejections, error) if retriable else None
             if own_pause is None:
@@ -218,7 +225,7 @@ class Producer:
         self._opening = False
         now = self._dispatcher.now()
         if isinstance(outcome, Reply):
-            self._session = Session(session_id, outcome.fields[Field.EPOCH])
+            self._session = Session(session_id, outcome.fields[Field.EPOCH], time.time())
         else:
             # No message was written yet, so their outcome is certain even if that of the opening is not.
             error = outcome.__cause__ if isinstance(outcome.__cause__, HoldfastError) else outcome

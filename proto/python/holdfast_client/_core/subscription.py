@@ -5,6 +5,9 @@ The stream also reports cancelled jobs. So a consumer without room subscribes to
 Credit goes to the node in a CREDIT request, or as an offer in a settle. An offer counts only when the settle's response
 reports it, which happens before any message uses it. The next stream begins only when no offer is open, so that it has
 the credit to get a lost delivery again.
+
+A stop needs the leader to confirm the end of the stream. If the stream is lost instead, one more without credit makes
+the leader release what was on its way.
 """
 
 import logging
@@ -23,6 +26,8 @@ from .link import Lost
 
 log = logging.getLogger("holdfast")
 
+STOP_RETRY = 0.05  # seconds between the attempts to end a lost stream
+
 
 class Consumer(Protocol):
     def room(self, freed: int = 0) -> int:
@@ -39,6 +44,9 @@ class Consumer(Protocol):
 
     def advance(self) -> None:
         """The stream has ended after `interrupt`."""
+
+    def keeps_trying(self) -> bool:
+        """Whether its stop is still waiting for jobs, so that there is time to wait for the cluster too."""
 
     def fail(self, error: HoldfastError) -> None:
         """The first attempt to subscribe failed for a lasting reason. There is no other."""
@@ -57,6 +65,8 @@ class Subscription:
         """Runs before each retry that is due to a deleted queue."""
         self._credit = 0  # given and not yet seen to be used
         self._offered = 0  # credit in settles that have no response yet
+        self._unconfirmed = False  # a stream has ended without the leader's word that nothing was lost
+        self._stop_by = 0.0
         self._failures = 0
         self._needs_credit = not fields.get(Field.REPORT_CANCELS)
         # Each delivery is an attempt. Subscribing with the first unseen one brings back what was lost on the way.
@@ -73,11 +83,7 @@ class Subscription:
         if self._on_end or self._timer or not more and (self._call or self._needs_credit):
             return
         if self._call is None and not self._offered:
-            self._credit = more
-            attempt = self._attempt_prefix + self._attempt.to_bytes(8)
-            request = Request(Op.SUBSCRIBE, {**self._fields, Field.CREDIT: more, Field.ATTEMPT: attempt})
-            self._call = Call(request, self._ended, self._dispatcher.deadline(), on_more=self._pushed)
-            self._dispatcher.start(self._call)
+            self._subscribe(more, self._dispatcher.deadline())
         elif self._confirmed:
             self._credit += more
             self._tell(Op.CREDIT, {Field.CREDIT: more})
@@ -101,17 +107,24 @@ class Subscription:
 
     def stop(self, on_end: Callable[[], None]) -> None:
         """End the stream. Messages may still be delivered until `on_end` runs."""
-        self._on_end = on_end
+        self._on_end, self._stop_by = on_end, self._dispatcher.deadline()
         if self._timer and not self._ending:
             self._timer.cancel()
         self._end_stream()
         if not self._ending:
-            on_end()
+            self._resume()
 
     def interrupt(self) -> None:
         """Take back the unused credit. A later `refill` subscribes again."""
         if self._credit > 0 or self._offered:
             self._end_stream()
+
+    def _subscribe(self, credit: int, deadline: float) -> None:
+        self._credit = credit
+        attempt = self._attempt_prefix + self._attempt.to_bytes(8)
+        request = Request(Op.SUBSCRIBE, {**self._fields, Field.CREDIT: credit, Field.ATTEMPT: attempt})
+        self._call = Call(request, self._ended, deadline, on_more=self._pushed)
+        self._dispatcher.start(self._call)
 
     def _end_stream(self) -> None:
         call = self._call
@@ -135,6 +148,8 @@ class Subscription:
         self.rate_limited = bool(reply.fields.get(Field.RATE_LIMITED))
         if first and self._ending:
             self._tell(Op.UNSUBSCRIBE, {})
+        elif first and self._on_end:
+            self._end_stream()
         if first and self._fields.get(Field.REPORT_CANCELS):
             self._needs_credit = False
             self._consumer.subscribed()
@@ -148,6 +163,10 @@ class Subscription:
 
     def _ended(self, outcome: Outcome) -> None:
         was_confirmed = self._confirmed
+        if isinstance(outcome, Reply) or outcome.category == "client" or self._dispatcher.closed:
+            self._unconfirmed = False
+        elif self._call and self._call.request_id:
+            self._unconfirmed = True
         self._call, self._confirmed, self._credit = None, False, 0
         if self._ending:
             if self._timer:
@@ -155,9 +174,12 @@ class Subscription:
             self._timer, self._ending = None, False
             if isinstance(outcome, Reply):  # nothing was lost, and the node has released what it had not sent
                 self._attempt_prefix = os.urandom(8)
-            return (self._on_end or self._consumer.advance)()
+            if not self._on_end:
+                return self._consumer.advance()
         pause = 0.0
-        if isinstance(outcome, InvalidArgument) and outcome.element == "credit" and not self._needs_credit:
+        if self._on_end:
+            pause = STOP_RETRY if self._unconfirmed else 0
+        elif isinstance(outcome, InvalidArgument) and outcome.element == "credit" and not self._needs_credit:
             self._needs_credit = True  # The node is of release 0.5.0 or earlier, and reports no cancels.
         elif isinstance(outcome, HoldfastError) and not isinstance(outcome, Lost | NotLeader):
             if outcome.category in ("client", "fatal") and not self._ever_confirmed:
@@ -170,5 +192,10 @@ class Subscription:
         self._timer = self._dispatcher.host.after(pause, self._resume)
 
     def _resume(self) -> None:
-        self._timer = None
-        self.refill()
+        self._timer, now = None, self._dispatcher.now()
+        if not self._on_end:
+            self.refill()
+        elif self._unconfirmed and (now < self._stop_by or self._consumer.keeps_trying()):
+            self._subscribe(0, self._stop_by if now < self._stop_by else self._dispatcher.deadline())
+        else:
+            self._on_end()

@@ -16,13 +16,13 @@ from .. import records
 from .._error import HandlersAbandoned, HoldfastError
 from .._spec import Field, Limit
 from .._values import Fields
-from ..errors import LeaseCapReached, MessageNotFound, QueueNotFound, StaleReceipt
+from ..errors import DiskLow, LeaseCapReached, MessageNotFound, QueueNotFound, StaleReceipt
 from ..records import GoneReason, MessageState, SettleKind
 from .call import Outcome, Reply
 from .engine import Engine
 from .host import Timer
 from .isolation import Isolation
-from .job import Cancellation, Job, Policy, State
+from .job import AFTER_CANCEL, Cancellation, Job, Policy, State
 from .settler import Settler
 from .subscription import Subscription
 
@@ -30,14 +30,19 @@ log = logging.getLogger("holdfast")
 
 LEASE_TICK = 0.1
 PROGRESS_INTERVAL = 1.0  # seconds between the renewals that are sent early to report progress
-AFTER_CANCEL = 5.0  # seconds for which a cancelled handler is awaited, in a stop or after its time limit
 MOST_HELD = 17  # times the capacity, for nodes that do not limit the length of a run
 FAILOVER_GRACE = Limit.GRACE_MS / 1000  # a new leader prolongs leases, so an overdue one may still be valid
+SETTLE_RETRY = 0.25  # seconds before a settle that has timed out begins again
 REMEMBERED = 4096  # verdicts that may have come too late
 GONE = (StaleReceipt, MessageNotFound, QueueNotFound)
 
 Verdict = tuple[SettleKind, Fields]
 """How to settle a message: the kind, and the entry without its receipt."""
+
+
+def postponement(seconds: float) -> Verdict:
+    """A release that the worker itself chooses. With BACKOFF, the node cuts its delay to the queue's `max_delay`."""
+    return SettleKind.RELEASE, {Field.DELAY: max(round(seconds * 1000), 0), Field.BACKOFF: True}
 
 
 class Executor(Protocol):
@@ -117,7 +122,7 @@ class Worker:
     def returned(self, job: Job, verdict: Verdict | None) -> None:
         """Without a verdict, the handler was not started."""
         if job.state is not State.RUNNING:
-            # It exceeded its time limit, or a stop has left it to its lease.
+            # It exceeded its time limit, or a stop has released its message.
             self._abandoned.discard(job)
             if timer := self._overdue.pop(job, None):
                 timer.cancel()
@@ -131,8 +136,8 @@ class Worker:
             return self._start_handlers()
         if not self._policy.interruptible:
             self._remember(job, verdict)
-        elif job.cancellation:  # the handler may have returned before its work was done
-            verdict = SettleKind.RELEASE, {}
+        elif job.cancellation and (job.cancellation is not Cancellation.LEASE_LOST or verdict[0] != SettleKind.ACK):
+            verdict = SettleKind.RELEASE, {}  # Only the cluster knows whether a lease is lost, so a success is offered.
         if verdict[0] != SettleKind.ACK and job.progress != job.stored_progress and not job.cancellation:
             job.state = State.SETTLING  # The message stays in the queue, so its status shows how far it got.
             self.renew(job, then=partial(self._settle, job, verdict))
@@ -140,7 +145,7 @@ class Worker:
             self._settle(job, verdict)
         self._start_handlers()
 
-    # The subscription calls these six.
+    # The subscription calls these seven.
 
     def room(self, freed: int = 0) -> int:
         policy, held = self._policy, len(self._jobs) - freed
@@ -184,6 +189,10 @@ class Worker:
             job.unverified = True
         self._check_leases()
 
+    def keeps_trying(self) -> bool:
+        # A framework's stop has no grace period that would end the attempts.
+        return bool(self._jobs) and not self._cancelled and self._policy.interruptible
+
     def fail(self, error: HoldfastError) -> None:
         log.error("the worker of %s is ending: %s: %s", self._policy.queue, error.status, error)
         self._error = error
@@ -222,6 +231,8 @@ class Worker:
     # The isolation calls these four.
 
     def make_way(self) -> None:
+        if suspect := self._isolation.suspect:
+            log.warning("%s runs alone, because its last lease expired; other jobs wait", self._name(suspect))
         self._subscription.interrupt()
         self._withdraw()
 
@@ -299,9 +310,9 @@ class Worker:
     def _settle(self, job: Job, verdict: Verdict, untouched: bool = False) -> None:
         def answered(outcome: Outcome) -> None:
             if isinstance(outcome, HoldfastError):
-                temporary = outcome.category in ("retriable", "unknown")
-                if temporary and not self._stopping and self._host.now() < job.expires_at:
-                    return self._settle(job, verdict, untouched)
+                if self._should_settle_again(job, outcome):
+                    self._host.after(SETTLE_RETRY, partial(self._settle, job, verdict, untouched))
+                    return
                 # The cluster does not take back a delivery that it has repeated after a lost connection.
                 leased = isinstance(outcome, StaleReceipt) and outcome.details.message_state == MessageState.LEASED
                 if untouched and leased:
@@ -316,13 +327,22 @@ class Worker:
                 self._finished.pop(_identity(job), None)
             self._settled(job, outcome)
 
-        job.state, (kind, entry) = State.SETTLING, verdict
+        job.state, kind = State.SETTLING, verdict[0]
+        entry = {Field.RECEIPT: job.fields[Field.RECEIPT], **verdict[1]}
         flag = (Field.UNTOUCHED, True) if untouched else None
         if kind == SettleKind.ACK and not self._policy.interruptible:
             flag = Field.ANY_DELIVERY, True
-        # An untouched release may need a second request, so it is not certain to free a place.
-        ends = None if untouched or job.follows else job
-        self._settler.settle(kind, {Field.RECEIPT: job.fields[Field.RECEIPT], **entry}, answered, flag, ends)
+        elif entry.pop(Field.BACKOFF, False):
+            flag = Field.BACKOFF, True
+        # An untouched release may need a second request, and a full disk can reject a failure for a long time.
+        frees_place = kind in (SettleKind.ACK, SettleKind.RELEASE) and not untouched and not job.follows
+        self._settler.settle(kind, entry, answered, flag, job if frees_place else None)
+
+    def _should_settle_again(self, job: Job, error: HoldfastError) -> bool:
+        """A lease outlasts an outage of any length. On a full disk it does end, which counts the failure."""
+        if error.category not in ("retriable", "unknown") or self._stopping and not self.keeps_trying():
+            return False
+        return not isinstance(error, DiskLow) or self._host.now() < job.expires_at
 
     def _settled(self, job: Job, outcome: Outcome | None) -> None:
         self._drop(job)
@@ -370,14 +390,21 @@ class Worker:
                 continue
             elif job.cancellation is Cancellation.CANCELLED:
                 continue
-            elif now >= job.expires_at + FAILOVER_GRACE * job.renewable and not self._outlives_lease(job):
-                self._lose(job)
-            elif not job.renewing and self._needs_renewal(job, now):
-                self.renew(job)
+            else:
+                self._check_lease(job, now)
+
+    def _check_lease(self, job: Job, now: float) -> None:
+        if now >= job.expires_at and not self._outlives_lease(job):
+            if not job.renewable:
+                return self._lose(job)
+            if now >= job.expires_at + FAILOVER_GRACE and job.state is State.RUNNING and not job.self_settling:
+                self._cancel(job, Cancellation.LEASE_LOST)  # Another worker may have it, but the renewals go on.
+        if not job.renewing and self._needs_renewal(job, now):
+            self.renew(job)
 
     def _needs_renewal(self, job: Job, now: float) -> bool:
         if job.unverified or job.progress != job.stored_progress and now >= job.next_progress_at:
-            return job.cancellation is not Cancellation.LEASE_LOST
+            return job.renewable or job.cancellation is not Cancellation.LEASE_LOST
         due_share = self._policy.interval_share + self._policy.min_life_share
         return job.renewable and job.expires_at - now <= job.lease * due_share
 
@@ -436,7 +463,7 @@ class Worker:
         self._executor.give_up(job)
         if job.result is not None:
             self._settled(job, Reply(job.result))
-        elif job.cancellation is Cancellation.LEASE_LOST:
+        elif job.cancellation is Cancellation.LEASE_LOST and not job.renewable:
             self._settled(job, None)
         else:
             self._settle(job, (SettleKind.FAIL, {Field.REASON: reason}))
@@ -469,8 +496,8 @@ class Worker:
 
     def _leave_all(self) -> None:
         for job in self._in_state(State.RUNNING):
-            log.warning("the handler of %s is still running; its lease will expire", self._name(job))
-            self._drop(job)
+            log.warning("the handler of %s is still running; its job returns when its lease ends", self._name(job))
+            self._settle(job, postponement(job.expires_at - self._host.now()))
         self.advance()
 
     def _in_state(self, state: State) -> list[Job]:

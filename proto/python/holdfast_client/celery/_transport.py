@@ -21,7 +21,6 @@ from kombu.exceptions import ChannelError
 from kombu.transport import virtual
 from kombu.utils import json
 
-from .._calls import ensure_with_reserve
 from .._core.call import Request
 from .._error import HoldfastError
 from .._message import BaseMessage, _settle
@@ -41,7 +40,7 @@ from ._feed import Feed, Wakeup
 from ._names import Broker, login, mask_login, shorten, without_login
 from ._options import client_options, forget_clients, shared_client, warn_of_ignored, warn_once
 from ._prefetch import Prefetch
-from ._reserve import RESERVE, room_for, send_counted
+from ._reserve import RESERVE, overfill_for, send_as_worker
 from ._revoke import revoke, revoked_ids
 from ._waiting import retry_in_task, running_task
 
@@ -137,8 +136,7 @@ class Channel(virtual.Channel):
             raise ChannelError(f"NOT_FOUND - {error}", (50, 10), "Channel.queue_declare", "404") from error
 
     def _create(self, queue: str, declaration: Declaration) -> None:
-        """This uses the reserve, because workers and remote control must start in a full cluster too."""
-        blocking(ensure_with_reserve)(self._queue(queue), declaration.attributes)
+        self._queue(queue).ensure(**declaration.attributes)
 
     def describe(self, queue: str, options: dict[str, Any]) -> Declaration:
         arguments, exclusive = options.get("arguments") or {}, bool(options.get("exclusive"))
@@ -227,12 +225,14 @@ class Channel(virtual.Channel):
             except (DiskLow, QueueFull):
                 warn_once(f"while the cluster is full, this worker drops its messages for {exchange}")
         elif task and is_task:
-            room = room_for(task.request, exchange, routing_key, len(body), self.worker_queues)
-            send_counted(task.request, len(body), partial(store, room))
+            room = overfill_for(task.request, exchange, routing_key, self.worker_queues)
+            send_as_worker(task.request, partial(store, room))
         elif task and not exchange and routing_key == task.request.reply_to:  # a result of rpc://
             retry_in_task(partial(store, RESERVE))
-        else:  # outside a task, a worker sends only the results and errbacks of tasks that it has lost or revoked
-            store(RESERVE if is_control or (self.event_exchange and not task) else {})
+        elif self.event_exchange and not task:  # a task's own thread, or the result or errback of a lost task
+            send_as_worker(None, partial(store, {}))
+        else:
+            store(RESERVE if is_control else {})
 
     def _store(
         self,

@@ -6,6 +6,7 @@ import logging
 import os
 import re
 import socket
+import time
 import traceback
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
@@ -25,7 +26,7 @@ from django.utils import timezone
 from django.utils.module_loading import import_string
 
 from .. import records
-from .._core.call import Request
+from .._core.call import NO_ROOM, Request
 from .._error import HoldfastError
 from .._message import Message
 from .._outgoing import Outgoing
@@ -33,7 +34,7 @@ from .._results import LARGEST_LIMITS, OUTAGE, ResultStore, found
 from .._spec import Field, Op
 from .._sync import Client, Queue
 from .._values import seconds
-from .._verdict import Reject, _describe, find_verdict
+from .._verdict import Reject, _describe, find_lack_of_room, find_verdict
 from ..errors import AccessDenied, QueueNotFound, TooLarge
 from ..records import MessageState, QueueAttributes
 
@@ -53,7 +54,7 @@ log = logging.getLogger("holdfast")
 OWN_OPTIONS = {"cluster", "prefix", "retries", "on_commit", "result_ttl"}
 TIMES = ("enqueued_at", "started_at", "last_attempted_at", "finished_at")
 KEPT_ERRORS = 20  # of earlier attempts
-STORE_RETRIES = 20  # during an outage; each lasts for the client's timeout
+STORE_PAUSE = 1.0  # seconds between the attempts to store a result
 QUEUE_NAME = r"\w[\w.:/-]{0,127}"
 
 
@@ -294,14 +295,12 @@ class Backend(BaseTaskBackend):
         record |= {"status": result.status, "value": normalize_json(result._return_value)}
         record["errors"] = [asdict(error) for error in result.errors]
         text = json.dumps(record, separators=(",", ":"))
-        # A full disk must not slow down the workers, whose acks make room.
-        put = partial(self._results.put, result.id, text, self._result_ttl, waits_for_room=False)
-        for _ in range(STORE_RETRIES):
+        while True:  # The task has run, so it keeps its place until its result is stored.
             try:
-                return put()
-            except OUTAGE as error:
+                return self._results.put(result.id, text, self._result_ttl)
+            except OUTAGE + NO_ROOM as error:
                 log.warning("cannot store the result %s, trying again: %s", result.id, error)
-        put()
+                time.sleep(STORE_PAUSE)
 
     # The worker.
 
@@ -339,6 +338,8 @@ class Backend(BaseTaskBackend):
             signals.task_started.send(type(self), task_result=result)
             value = result.task.call(*context, *deepcopy(result.args), **deepcopy(result.kwargs))
         except BaseException as error:
+            if find_lack_of_room(error) and not find_verdict(error):
+                raise  # The task has not failed: the worker runs it again.
             result.errors.append(_task_error(error))
             self._finish(result, status=Status.FAILED)
             if self.options.get("retries") or find_verdict(error):

@@ -1,0 +1,66 @@
+"""Decides how far the sends of a handler may use the cluster's reserve for workers.
+
+Only acks make room in a cluster that a backlog has filled, and a job is acked only after its sends. So a send that finds
+no room is repeated with the reserve. A handler that sends a lot may be the cause of the backlog, and would leave no
+reserve for the rest. Beyond an allowance, it therefore waits for room like any producer. If such handlers occupied all
+slots, no room would come, so a wait that has timed out ends with a last attempt, and renews the allowance.
+"""
+
+from collections.abc import Generator
+from contextvars import ContextVar
+from dataclasses import dataclass, replace
+from typing import Any
+
+from ._core.call import NO_ROOM, Reply, Request
+from ._spec import Field
+from .errors import AccessDenied, QueueFull
+
+# A handler may use the reserve until it has exceeded both of these.
+MOST_MESSAGES = 16
+MOST_BYTES = 256 << 10
+
+
+@dataclass(slots=True)
+class Allowance:
+    """What one run of a handler has taken from the reserve."""
+
+    own_queue: str = ""
+    """Room in this queue may depend on the handler's own ack, so the handler does not wait for it."""
+    messages: int = 0
+    size: int = 0
+
+    def send(self, request: Request) -> Generator[Request, Reply, list[Any]]:
+        """Make a SEND or PUBLISH, and return a field map or an error for each entry."""
+        request.waits_for_room = False
+        results: list[Any] = (yield request).fields[Field.RESULTS]
+        if rejected := _without_room(request, results):
+            self.messages += len(rejected)
+            self.size += sum(map(len, rejected.values()))
+            allowed = self.messages <= MOST_MESSAGES or self.size <= MOST_BYTES
+            is_own = request.fields.get(Field.QUEUE) == self.own_queue
+            yield from _repeat(replace(request, waits_for_room=True), results, reserve=allowed, overfill=is_own)
+        if rejected and _without_room(request, results):
+            self.messages = self.size = 0
+            yield from _repeat(request, results, reserve=True, overfill=any(map(_is_queue_limit, results)))
+        return results
+
+
+current_allowance: ContextVar[Allowance | None] = ContextVar("holdfast_allowance", default=None)
+
+
+def _is_queue_limit(result: object) -> bool:
+    return isinstance(result, QueueFull) and result.element != "max_total_bytes"
+
+
+def _without_room(request: Request, results: list[Any]) -> dict[int, bytes]:
+    return {index: entry for index, entry in enumerate(request.entries or ()) if isinstance(results[index], NO_ROOM)}
+
+
+def _repeat(request: Request, results: list[Any], *, reserve: bool, overfill: bool) -> Generator[Request, Reply, None]:
+    """Send the entries again that have found no room, and update their results."""
+    rejected = _without_room(request, results)
+    fields = {Field.RESERVE: reserve or None, Field.OVERFILL: overfill or None, **request.fields}
+    reply = yield replace(request, fields=fields, entries=list(rejected.values()))
+    for index, result in zip(rejected, reply.fields[Field.RESULTS], strict=True):
+        if not (overfill and isinstance(result, AccessDenied)):  # Overfilling needs the permission to receive.
+            results[index] = result
