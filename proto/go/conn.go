@@ -12,6 +12,9 @@ import (
 	"holdfast.example/proto/go/wire"
 )
 
+// A cancelled receive waits this long for each step that undoes it, because the program may be about to exit.
+const cleanUpWait = 100 * time.Millisecond
+
 // A conn multiplexes requests over one socket, with one goroutine that reads and one that writes.
 type conn struct {
 	socket net.Conn
@@ -109,8 +112,20 @@ func (c *conn) roundTrip(ctx context.Context, op wire.Op, fields []byte) (reply 
 		}
 		return reply, true, nil
 	case <-ctx.Done():
-		c.forget(id)
+		defer c.forget(id)
+		if op == wire.OpReceive || op == wire.OpTopicCheck {
+			c.withdraw(id, replies)
+		}
 		return nil, true, ctx.Err()
+	}
+}
+
+// withdraw ends a long poll that nobody waits for. After its reply, it can take no more messages.
+func (c *conn) withdraw(id uint64, replies <-chan *wire.Reply) {
+	c.post(&wire.ReceiveWithdrawRequest{RequestID: id})
+	select {
+	case <-replies:
+	case <-time.After(cleanUpWait):
 	}
 }
 

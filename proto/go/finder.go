@@ -66,7 +66,7 @@ func (f *finder) leader(ctx context.Context) (*conn, error) {
 			return c, nil
 		}
 		f.current = nil
-		s := f.startSearch(0)
+		s := f.startSearch(0, searchPatience)
 		s.waiters++
 		f.mu.Unlock()
 
@@ -159,6 +159,7 @@ func (f *finder) watch(c *conn, status *wire.NodeStatusReply) {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	var silent, sincePing, retired int
+	patience := searchPatience
 	for age := 1; ; age++ {
 		select {
 		case <-ticker.C:
@@ -174,15 +175,21 @@ func (f *finder) watch(c *conn, status *wire.NodeStatusReply) {
 			}
 			continue
 		}
+		heard := c.heard.Swap(false)
+		if urgent == 0 {
+			patience = idlePatience
+		} else if heard {
+			patience = searchPatience
+		}
 		switch silent++; {
-		case c.heard.Swap(false) || pending == 0:
+		case heard || pending == 0:
 			if sincePing > ticksToSearch {
-				f.suspect(c, term, false)
+				f.suspect(c, term, false, patience)
 			}
 			silent, sincePing = 0, 0
 		case sincePing > 0:
 			if sincePing++; sincePing > ticksToSearch {
-				f.suspect(c, term, true)
+				f.suspect(c, term, true, patience)
 			}
 		case silent >= ticksToPingPolls || urgent > 0 && silent >= ticksToPing:
 			c.post(&wire.PingRequest{})
@@ -210,13 +217,13 @@ func (f *finder) tryDirect(relay *conn, leader *wire.NodeStatusReply) {
 }
 
 // suspect starts or ends the search for a successor of a silent leader.
-func (f *finder) suspect(c *conn, term uint64, silent bool) {
+func (f *finder) suspect(c *conn, term uint64, silent bool, patience time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
 	case f.current != c:
 	case silent:
-		f.startSearch(term)
+		f.startSearch(term, patience)
 	case f.search != nil:
 		f.search.end()
 	}

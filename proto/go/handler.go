@@ -14,8 +14,12 @@ import (
 // the queue's retry policy applies; [Retry], [Later] and [Reject] ask for something else.
 //
 // The context is cancelled with the cause [ErrCancelled], [ErrLeaseLost], [ErrGaveUp] or [ErrStopped]. What
-// the handler returns after that is ignored, even nil. With ErrGaveUp the message has already failed, and with
-// ErrCancelled it is gone; the others release it.
+// the handler returns because of that is ignored, even nil. With ErrGaveUp the message has already failed, and with
+// ErrCancelled it is gone; the others release it. Only a handler that finishes despite ErrLeaseLost is still acked, if
+// no other worker has its message.
+//
+// Pass the context to the handler's sends, so that they can use the reserve of a full cluster. An error that wraps
+// [ErrQueueFull] or [ErrDiskLow] counts no failure: the message is delivered again.
 type Handler func(ctx context.Context, m *Message) error
 
 // The causes with which a handler's context is cancelled; see context.Cause.
@@ -84,6 +88,9 @@ func outcomeOf(err error) (o outcome, unexpected error) {
 	}()
 	var v *verdict
 	if !errors.As(err, &v) {
+		if lacksRoom(err) {
+			return postponement(noRoomDelay), err
+		}
 		return outcome{kind: wire.SettleFail, reason: withCauses(fmt.Sprintf("%s (%T)", err.Error(), err), err)}, err
 	}
 	o = v.outcome

@@ -19,8 +19,8 @@ type job struct {
 	message                  *Message
 	lease, interval, minLife time.Duration
 
-	next     *job                    // the next message of its run
-	cancel   context.CancelCauseFunc // nil until the handler starts
+	next     *job            // the next message of its run
+	ctx      *handlerContext // nil until the handler starts
 	outcome  outcome
 	deadline time.Time // the end of the lease, on the local clock
 	renewAt  time.Time
@@ -68,7 +68,7 @@ func (j *job) setDeadline(deadline time.Time) {
 // lose cancels a job whose lease has ended, with the cause ErrLeaseLost or ErrCancelled. w.mu is held.
 func (w *worker) lose(j *job, cause error) {
 	if j.running && !j.lost {
-		if j.cancel(cause); cause != ErrCancelled {
+		if j.ctx.stop(cause); cause != ErrCancelled {
 			w.logAbout(j, slog.LevelWarn, "the lease of a running handler is lost")
 		}
 	}
@@ -153,11 +153,15 @@ func (w *worker) checkLeases() (due []*job, next time.Time) {
 		return !t.After(now)
 	}
 	for j := range w.jobs {
+		if j.running && j.message.ending.Load() == nil && reached(j.deadline.Add(failoverGrace)) && j.ctx.cause() == nil {
+			j.ctx.stop(ErrLeaseLost) // Another worker may have the job, but the renewals go on.
+			w.logAbout(j, slog.LevelWarn, "the lease of a running handler may have ended")
+		}
 		switch {
 		case j.running && reached(j.giveUpAt):
 			w.giveUp(j)
 		case j.lost || j.settling || j.message.ending.Load() != nil:
-		case j.capped && reached(j.deadline) || reached(j.deadline.Add(failoverGrace)):
+		case j.capped && reached(j.deadline):
 			w.lose(j, ErrLeaseLost)
 		case j.renewing:
 		case j.unverified,
@@ -221,7 +225,7 @@ func (w *worker) extend(jobs []*job, isolation wire.Isolation) {
 			w.lose(j, ErrLeaseLost)
 		default:
 			j.message.unsentProgress.CompareAndSwap(nil, progress[i])
-			j.renewAt = time.Now().Add(max(j.interval/2, 2*tick))
+			j.renewAt = time.Now().Add(min(max(j.interval/2, 2*tick), failoverGrace/5))
 		}
 	}
 	notify(w.reschedule)

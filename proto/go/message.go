@@ -92,6 +92,7 @@ type outcome struct {
 	delay     *time.Duration
 	reason    string
 	untouched bool
+	backoff   bool // the node cuts the delay to the queue's max_delay
 }
 
 // Settles with the same key can share a request.
@@ -99,11 +100,12 @@ type settleKey struct {
 	queue     string
 	kind      wire.SettleKind
 	untouched bool
+	backoff   bool
 	isolation wire.Isolation
 }
 
 func (o outcome) key(queue string) settleKey {
-	return settleKey{queue: queue, kind: o.kind, untouched: o.untouched}
+	return settleKey{queue: queue, kind: o.kind, untouched: o.untouched, backoff: o.backoff}
 }
 
 func (o outcome) entry(m *Message) wire.SettleEntry {
@@ -161,7 +163,7 @@ func (c *Client) settleWithOffer(
 	var reply wire.SettleReply
 	request := &wire.SettleRequest{
 		Queue: key.queue, Kind: key.kind, Untouched: key.untouched, Isolation: key.isolation, Entries: entries,
-		Stream: o.prefix, Credit: uint32(o.credit),
+		Backoff: key.backoff, Stream: o.prefix, Credit: uint32(o.credit),
 	}
 	call := &call{request: request, reply: &reply, gate: g}
 	err := c.run(ctx, call)

@@ -30,7 +30,9 @@ func (w *worker) openOffer(jobs []*job) offer {
 	places := 0
 	for _, j := range jobs {
 		// A follower takes the place of its job, and an untouched release may need a second request.
-		if j.next == nil && !j.outcome.untouched {
+		// A full disk can reject a failure for a long time.
+		kind := j.outcome.kind
+		if j.next == nil && !j.outcome.untouched && (kind == wire.SettleAck || kind == wire.SettleRelease) {
 			places++
 		}
 	}

@@ -2,11 +2,20 @@ package holdfast
 
 import (
 	"context"
+	"time"
 
 	"holdfast.example/proto/go/wire"
 )
 
 var notStarted = outcome{kind: wire.SettleRelease, untouched: true}
+
+// A job returns after this time if its handler has found no room for a send.
+const noRoomDelay = time.Second
+
+// postponement returns a release that the worker itself has chosen.
+func postponement(delay time.Duration) outcome {
+	return outcome{kind: wire.SettleRelease, delay: wire.Ptr(max(delay, 0)), backoff: true}
+}
 
 // settleRequests returns how many requests with outcomes may be unanswered. A slot is idle until its response, so each
 // may have a request of its own, unless prefetched messages keep the slots busy.
@@ -91,7 +100,7 @@ func (w *worker) requestSettles(key settleKey, jobs []*job, credit *offer) []set
 	return results
 }
 
-// settleAnswered ends a job, or tries again until the cluster responds or the worker stops. w.mu is held.
+// settleAnswered ends a job, or tries again until the cluster responds or the grace period is over. w.mu is held.
 func (w *worker) settleAnswered(j *job, result *settled) {
 	if result.err == nil {
 		j.message.ending.Store(result)
@@ -105,11 +114,13 @@ func (w *worker) settleAnswered(j *job, result *settled) {
 		return
 	}
 	expected := j.lost || jobWasCancelled(result.err)
+	// A lease outlasts an outage of any length. On a full disk it does end, which counts the failure.
+	hopeless := w.graceIsOver || hasStatus(result.err, wire.StatusDiskLow) && time.Now().After(j.deadline)
 	go func() { // the logger is the program's code, and may block
 		if !expected {
 			w.log.Warn("holdfast: cannot settle a message", "id", j.message.ID.String(), "error", result.err)
 		}
-		again := (isRetriable(result.err) || isLost(result.err)) && sleep(w.accepting, 5*tick)
+		again := (isRetriable(result.err) || isLost(result.err)) && !hopeless && sleep(w.alive, 5*tick)
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if again {

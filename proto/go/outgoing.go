@@ -3,6 +3,7 @@ package holdfast
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"holdfast.example/proto/go/wire"
@@ -70,6 +71,19 @@ func DedupID(id string) SendOption { return func(e *wire.SendEntry) { e.DedupID 
 
 // Priority sets the priority, from 1 (delivered first) to 16.
 func Priority(priority uint32) SendOption { return func(e *wire.SendEntry) { e.Priority = priority } }
+
+// RetryPolicy gives the message its own waits between attempts, instead of the queue's. It takes [WithRetry],
+// [WithRetryInitial] and the other options whose names begin like that.
+func RetryPolicy(options ...QueueOption) SendOption {
+	policy := map[string]any{}
+	for name, value := range attributes(options) {
+		if name == "retry" {
+			name = "policy"
+		}
+		policy[strings.TrimPrefix(name, "retry_")] = value
+	}
+	return func(e *wire.SendEntry) { e.RetryPolicy = policy }
+}
 
 // Attribute adds a named value: nil, a bool, a number, a string or []byte.
 func Attribute(name string, value any) SendOption {

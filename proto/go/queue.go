@@ -40,7 +40,8 @@ func (q *Queue) Create(ctx context.Context, options ...QueueOption) error {
 // Ensure creates the queue if it is missing, and otherwise changes nothing, whatever its attributes. If the
 // queue exists, the permission to send or receive is enough.
 func (q *Queue) Ensure(ctx context.Context, options ...QueueOption) error {
-	request := wire.QueueCreateRequest{Queue: q.name, Attributes: attributes(options), Ensure: true}
+	// Workers call this when they start, which they must be able to do in a full cluster.
+	request := wire.QueueCreateRequest{Queue: q.name, Attributes: attributes(options), Ensure: true, Reserve: true}
 	_, err := q.client.Ops.QueueCreate(ctx, request)
 	if hasStatus(err, wire.StatusQueueExists) { // nodes of release 0.3.0 ignore the field
 		return nil
@@ -238,6 +239,9 @@ func (q *Queue) Receive(ctx context.Context, options ReceiveOptions) ([]*Message
 		request.Lease = &options.Lease
 	}
 	reply, err := q.client.Ops.Receive(ctx, request)
+	if hasStatus(err, wire.StatusUnknownOutcome) {
+		q.undoReceive(request.Attempt)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -246,4 +250,16 @@ func (q *Queue) Receive(ctx context.Context, options ReceiveOptions) ([]*Message
 		messages[i] = q.newMessage(&reply.Messages[i])
 	}
 	return messages, nil
+}
+
+// undoReceive releases the messages of a receive whose caller did not get them. If that fails, their leases expire.
+func (q *Queue) undoReceive(attempt []byte) {
+	ended := make(chan error, 1)
+	go func() {
+		ended <- q.client.do(context.Background(), &wire.ReceiveCancelRequest{Queue: q.name, Attempt: attempt}, &wire.Empty{})
+	}()
+	select {
+	case <-ended:
+	case <-time.After(cleanUpWait):
+	}
 }

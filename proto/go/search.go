@@ -17,6 +17,8 @@ const (
 	// After this time a silent connection is replaced even by one to the same leader, and a search that
 	// nobody waits for ends.
 	searchPatience = 5 * time.Second
+	// A connection that was idle is replaced sooner, because a firewall may have dropped it without a sign.
+	idlePatience = 500 * time.Millisecond
 	// A node is asked to relay this long after it has named the leader.
 	relayAfter = 200 * time.Millisecond
 	// The same for a given address that names none: a balancer may pick another node.
@@ -29,7 +31,8 @@ type search struct {
 	ctx        context.Context // ends with the search
 	cancel     context.CancelFunc
 	started    time.Time
-	silentTerm uint64 // of the leader that is still connected but silent, or 0
+	silentTerm uint64        // of the leader that is still connected but silent, or 0
+	patience   time.Duration // with that leader's connection
 	// highestTerm is the latest term with a known leader. It is not kept between searches, because a
 	// restored cluster starts from a lower one.
 	highestTerm uint64
@@ -47,9 +50,9 @@ var (
 )
 
 // startSearch returns the current search, or starts one. f.mu is held.
-func (f *finder) startSearch(silentTerm uint64) *search {
+func (f *finder) startSearch(silentTerm uint64, patience time.Duration) *search {
 	if f.search == nil {
-		s := &search{finder: f, started: time.Now(), silentTerm: silentTerm, nodes: map[string]error{}}
+		s := &search{finder: f, started: time.Now(), silentTerm: silentTerm, patience: patience, nodes: map[string]error{}}
 		s.ctx, s.cancel = context.WithCancel(f.ctx)
 		s.named = map[string]chan struct{}{}
 		f.search = s
@@ -186,7 +189,7 @@ func (s *search) consider(c *conn, address string, status *wire.NodeStatusReply)
 	if status.LeaderID != 0 {
 		s.highestTerm = max(s.highestTerm, status.Term)
 	}
-	replaces := f.current == nil || status.Term > s.silentTerm || time.Since(s.started) > searchPatience
+	replaces := f.current == nil || status.Term > s.silentTerm || time.Since(s.started) > s.patience
 	if status.NodeState == "leader" && status.Term >= s.highestTerm && replaces {
 		f.adopt(c, status)
 		s.end()

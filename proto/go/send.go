@@ -3,6 +3,7 @@ package holdfast
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"holdfast.example/proto/go/wire"
@@ -30,6 +31,8 @@ type destination struct {
 	topic bool
 	// whenDue makes the topic hold the messages until they are due.
 	whenDue bool
+	// These two ask for more room than a producer gets.
+	reserve, overfill bool
 }
 
 // Send stores a message, and returns when a majority of the nodes has it. Retries never store it twice.
@@ -66,7 +69,11 @@ func (p *producer) send(ctx context.Context, to destination, messages []Outgoing
 	ctx, cancel := context.WithTimeout(ctx, p.client.options.Timeout)
 	defer cancel()
 	results = p.attempt(ctx, to, entries)
-	p.retryRejected(ctx, to, entries, results)
+	if a, inHandler := ctx.Value(allowanceKey{}).(*allowance); inHandler {
+		p.retryForHandler(ctx, a, to, entries, results)
+	} else {
+		p.retryRejected(ctx, to, entries, results)
+	}
 	for i := range results {
 		if results[i].Err != nil {
 			return results, results[i].Err
@@ -80,17 +87,27 @@ func (p *producer) send(ctx context.Context, to destination, messages []Outgoing
 func (p *producer) retryRejected(ctx context.Context, to destination, entries []wire.SendEntry, results []Result) {
 	var pause backoff
 	for {
-		var places []int
-		var again []wire.SendEntry
-		for i := range results {
-			if isRetriable(results[i].Err) {
-				places, again = append(places, i), append(again, entries[i])
-			}
-		}
-		if len(places) == 0 || !pause.wait(ctx, results[places[0]].Err, p.client.options.Timeout) {
+		first := slices.IndexFunc(results, func(r Result) bool { return isRetriable(r.Err) })
+		if first < 0 || !pause.wait(ctx, results[first].Err, p.client.options.Timeout) {
 			return
 		}
-		for i, result := range p.attempt(ctx, to, again) {
+		p.repeat(ctx, to, entries, results, isRetriable)
+	}
+}
+
+// repeat makes one more attempt for the entries whose errors match, and updates their results.
+func (p *producer) repeat(
+	ctx context.Context, to destination, entries []wire.SendEntry, results []Result, matches func(error) bool,
+) {
+	var places []int
+	var again []wire.SendEntry
+	for i := range results {
+		if matches(results[i].Err) {
+			places, again = append(places, i), append(again, entries[i])
+		}
+	}
+	for i, result := range p.attempt(ctx, to, again) {
+		if !to.overfill || !hasStatus(result.Err, wire.StatusAccessDenied) { // Overfilling needs the permission to receive.
 			results[places[i]] = result
 		}
 	}
@@ -143,13 +160,16 @@ func (p *producer) request(ctx context.Context, g *gate, to destination, entries
 	if to.topic {
 		err = p.run(ctx, g, func(n number) wire.Request {
 			return &wire.PublishRequest{
-				Topic: to.name, Entries: entries, RouteWhenDue: to.whenDue,
+				Topic: to.name, Entries: entries, RouteWhenDue: to.whenDue, Reserve: to.reserve, Overfill: to.overfill,
 				Session: n.session, Epoch: n.epoch, Sequence: n.sequence,
 			}
 		}, &published)
 	} else {
 		err = p.run(ctx, g, func(n number) wire.Request {
-			return &wire.SendRequest{Queue: to.name, Entries: entries, Session: n.session, Epoch: n.epoch, Sequence: n.sequence}
+			return &wire.SendRequest{
+				Queue: to.name, Entries: entries, Reserve: to.reserve, Overfill: to.overfill,
+				Session: n.session, Epoch: n.epoch, Sequence: n.sequence,
+			}
 		}, &sent)
 	}
 	if err != nil {

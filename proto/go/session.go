@@ -12,15 +12,20 @@ import (
 // After the cluster has refused a session, sends go without numbers for this long.
 const sessionRetryInterval = 10 * time.Second
 
+// Half of the time for which the cluster remembers an unused session. In a forgotten session, a send whose connection
+// breaks would have an unknown outcome.
+const sessionIdle = 30 * time.Minute
+
 // A producer numbers sends, publishes and transactions, so that a retry takes effect once. Calls block,
 // so requests that are outstanding together have no order that a retry would have to keep.
 type producer struct {
 	client *Client
 	sends  gatherer[destination, wire.SendEntry, Result]
 
-	opening   chan struct{} // a lock that a context can interrupt; guards the next two
+	opening   chan struct{} // a lock that a context can interrupt; guards the next three
 	session   *session
 	refusedAt time.Time
+	usedAt    time.Time // by the wall clock, which also runs while the machine is suspended
 }
 
 // A session hands out numbers, and stays within the window that the cluster remembers.
@@ -104,6 +109,11 @@ func (p *producer) currentSession(ctx context.Context) (*session, error) {
 	case <-ctx.Done():
 		return nil, p.client.finder.explain(ctx)
 	}
+	now := time.Now().Round(0)
+	if now.Sub(p.usedAt) > sessionIdle {
+		p.session = nil
+	}
+	p.usedAt = now
 	if p.session != nil && !p.session.isGone() {
 		return p.session, nil
 	}

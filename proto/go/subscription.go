@@ -70,24 +70,7 @@ func (w *worker) subscribe(needsCredit bool) (begun bool, err error) {
 		}
 		return false, err
 	}
-	request := &wire.SubscribeRequest{
-		Queue: w.queue.name, Credit: uint32(s.credit), Filter: w.filter, Attempt: w.attempt, ReportCancels: true,
-		Isolate: w.isolateSuspects, MaxRun: uint32(min(wire.LimitBatch, max(usualRun, 1+w.ahead))),
-	}
-	if w.lease != 0 {
-		request.Lease = &w.lease
-	}
-	fields, err := encodeRequest(request)
-	if err != nil {
-		return false, err
-	}
-	id, err := conn.start(wire.OpSubscribe, fields, listener{longPoll: true, receive: func(reply *wire.Reply) bool {
-		more, err := w.receive(s, conn, reply)
-		if !more {
-			s.ended <- err
-		}
-		return more
-	}})
+	id, err := w.startStream(s, conn)
 	if err != nil {
 		return false, err
 	}
@@ -101,13 +84,66 @@ func (w *worker) subscribe(needsCredit bool) (begun bool, err error) {
 				conn.post(&wire.CreditRequest{Subscription: id, Credit: uint32(n)})
 			}
 		case err := <-s.ended:
-			if leaderIsGone(err) {
-				w.client.finder.retire(conn)
-			}
+			w.streamEnded(conn, err)
 			return s.begun, err
 		case <-w.accepting.Done():
 			w.unsubscribe(s, conn, id)
 			return false, nil
+		}
+	}
+}
+
+// startStream sends the SUBSCRIBE, and returns its id.
+func (w *worker) startStream(s *subscription, conn *conn) (uint64, error) {
+	request := &wire.SubscribeRequest{
+		Queue: w.queue.name, Credit: uint32(s.credit), Filter: w.filter, Attempt: w.attempt, ReportCancels: true,
+		Isolate: w.isolateSuspects, MaxRun: uint32(min(wire.LimitBatch, max(usualRun, 1+w.ahead))),
+	}
+	if w.lease != 0 {
+		request.Lease = &w.lease
+	}
+	fields, err := encodeRequest(request)
+	if err != nil {
+		return 0, err
+	}
+	w.unconfirmed = true
+	return conn.start(wire.OpSubscribe, fields, listener{longPoll: true, receive: func(reply *wire.Reply) bool {
+		more, err := w.receive(s, conn, reply)
+		if !more {
+			s.ended <- err
+		}
+		return more
+	}})
+}
+
+// streamEnded learns from the last reply of a subscription.
+func (w *worker) streamEnded(conn *conn, err error) {
+	if leaderIsGone(err) {
+		w.client.finder.retire(conn)
+	}
+	w.unconfirmed = isLost(err) || leaderIsGone(err) || isRetriable(err)
+}
+
+// endLostStream subscribes once more, without credit, which makes the leader release what was on its way to a lost
+// subscription. It tries until the deadline, or for as long as the stop waits for jobs.
+func (w *worker) endLostStream(deadline time.Time) {
+	waitsForJobs := func() bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return !w.graceIsOver
+	}
+	for w.unconfirmed && (time.Now().Before(deadline) || waitsForJobs()) && sleep(w.alive, tick) {
+		ctx, cancel := context.WithTimeout(w.alive, time.Second)
+		conn, err := w.client.finder.leader(ctx)
+		cancel()
+		if isRejection(err) {
+			return
+		} else if err != nil {
+			continue
+		}
+		s := &subscription{ended: make(chan error, 1)}
+		if id, err := w.startStream(s, conn); err == nil {
+			w.unsubscribe(s, conn, id)
 		}
 	}
 }
@@ -118,7 +154,8 @@ func (w *worker) unsubscribe(s *subscription, conn *conn, id uint64) {
 	timer := time.NewTimer(w.client.options.Timeout)
 	defer timer.Stop()
 	select {
-	case <-s.ended:
+	case err := <-s.ended:
+		w.streamEnded(conn, err)
 	case <-timer.C:
 		conn.forget(id)
 		w.mu.Lock()

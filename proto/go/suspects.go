@@ -4,6 +4,7 @@ package holdfast
 // crash is charged to nothing else. docs/clients/README.md states the rules.
 
 import (
+	"log/slog"
 	"time"
 
 	"holdfast.example/proto/go/wire"
@@ -39,6 +40,7 @@ func (w *worker) enqueue(j *job) {
 		}
 		if needsIsolation && w.accepting.Err() == nil {
 			w.suspect = j
+			w.logAbout(j, slog.LevelWarn, "a message runs alone, because its last lease expired; other jobs wait")
 			w.releaseFollowers()
 			w.announce()
 			w.background.Add(1)

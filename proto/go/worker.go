@@ -50,21 +50,26 @@ type worker struct {
 	freed      chan struct{} // the room for messages may have changed
 	reschedule chan struct{} // the renewer has to look at the jobs
 
-	mu        sync.Mutex
-	jobs      map[*job]struct{}
-	followers int    // jobs that wait behind another of their run
-	waiting   []*job // for a handler
-	unsettled []*job // with an outcome that was not sent
-	handlers  pool
-	settlers  pool
-	nextCheck time.Time     // when the renewer wakes by itself
-	stream    *subscription // nil between subscriptions
-	attempt   []byte        // of the first delivery that has not arrived
-	offered   int           // credit in settles that have no response yet
-	prefetch  bool          // the leader has said that the queue has no rate limit
-	overdue   int           // handlers that are past their time limit, but not yet abandoned
-	abandoned int
-	failure   error // why the worker has stopped itself
+	// The leader has not confirmed the end of the last subscription, so a delivery may be lost. Only the goroutine that
+	// subscribes uses it.
+	unconfirmed bool
+
+	mu          sync.Mutex
+	jobs        map[*job]struct{}
+	followers   int    // jobs that wait behind another of their run
+	waiting     []*job // for a handler
+	unsettled   []*job // with an outcome that was not sent
+	handlers    pool
+	settlers    pool
+	nextCheck   time.Time     // when the renewer wakes by itself
+	stream      *subscription // nil between subscriptions
+	attempt     []byte        // of the first delivery that has not arrived
+	offered     int           // credit in settles that have no response yet
+	prefetch    bool          // the leader has said that the queue has no rate limit
+	overdue     int           // handlers that are past their time limit, but not yet abandoned
+	abandoned   int
+	failure     error // why the worker has stopped itself
+	graceIsOver bool
 	isolation
 }
 
@@ -121,18 +126,25 @@ func (q *Queue) Work(ctx context.Context, handler Handler, options ...WorkOption
 }
 
 func (w *worker) run() error {
-	graceEnds := make(chan time.Time, 1)
+	stopped := make(chan time.Time, 1)
 	defer context.AfterFunc(w.accepting, func() {
-		graceEnds <- time.Now().Add(w.grace)
+		stopped <- time.Now()
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.dispatch()
 	})()
 	err := w.keepSubscribed()
 	w.stop()
-	w.awaitJobs(time.Until(<-graceEnds), false)
+	stoppedAt, streamEnded := <-stopped, make(chan struct{})
+	go func() {
+		defer close(streamEnded)
+		w.endLostStream(stoppedAt.Add(w.client.options.Timeout))
+	}()
+	w.awaitJobs(time.Until(stoppedAt.Add(w.grace)), false)
 	w.cancelHandlers()
 	w.awaitJobs(cancelledHandlerWait, false)
+	w.leaveHandlers()
+	<-streamEnded
 	w.awaitJobs(w.client.options.Timeout, true)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -192,9 +204,24 @@ func (w *worker) awaitJobs(limit time.Duration, onlySettling bool) {
 func (w *worker) cancelHandlers() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.graceIsOver = true
 	for j := range w.jobs {
-		if j.cancel != nil {
-			j.cancel(ErrStopped)
+		if j.running {
+			j.ctx.stop(ErrStopped)
+		}
+	}
+}
+
+// leaveHandlers releases the jobs whose handlers ignore the stop. They return no earlier than their leases would end.
+func (w *worker) leaveHandlers() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for j := range w.jobs {
+		if j.running {
+			w.logAbout(j, slog.LevelWarn, "the handler is still running; its job returns when its lease ends")
+			j.running = false
+			w.abandoned++
+			w.settle(j, postponement(time.Until(j.deadline)))
 		}
 	}
 }
@@ -241,23 +268,26 @@ func (w *worker) serve() {
 
 // handle runs the handler, and queues its outcome however it ends. w.mu is held, except meanwhile.
 func (w *worker) handle(j *job, hasSlot *bool) {
-	ctx, cancel := context.WithCancelCause(w.values)
-	j.cancel, j.running = cancel, true
+	ctx := newHandlerContext(w.values, w.queue.name)
+	j.ctx, j.running = ctx, true
 	w.mu.Unlock()
 	err := errGoexit
 	defer func() {
 		if value := recover(); value != nil {
 			stack := string(debug.Stack())
 			err = fmt.Errorf("panic: %s\n\n%s", describePanic(value), stack)
-			if ctx.Err() != nil { // otherwise judge logs it
+			if ctx.cause() != nil { // otherwise judge logs it
 				w.log.Error("holdfast: the handler panicked", "panic", describePanic(value), "stack", stack)
 			}
 		}
-		o := w.judge(j, err, context.Cause(ctx))
+		o := w.judge(j, err, ctx.cause())
 		// Unless it is acked, the message stays in the queue, so its status shows how far it got.
-		flush := o.kind != wire.SettleAck && ctx.Err() == nil && j.message.unsentProgress.Load() != nil
-		cancel(nil)
+		flush := o.kind != wire.SettleAck && ctx.cause() == nil && j.message.unsentProgress.Load() != nil
 		w.mu.Lock()
+		if o.kind == wire.SettleAck && ctx.obeyed() {
+			o = outcome{kind: wire.SettleRelease}
+		}
+		ctx.cancel(nil)
 		if *hasSlot = j.running; j.running {
 			j.running = false // The time limit no longer applies, however long the flush takes.
 			if flush {
@@ -275,19 +305,22 @@ func (w *worker) handle(j *job, hasSlot *bool) {
 	}
 }
 
-// judge ignores the result of a cancelled handler, which may have returned before its work was done.
+// judge ignores the result of a cancelled handler, which may have returned before its work was done. But only the
+// cluster knows whether a lease is lost, so a success is then offered.
 func (w *worker) judge(j *job, err, cancellation error) outcome {
 	o, unexpected := outcomeOf(err)
 	if unexpected != nil {
 		err = unexpected
 	}
-	if cancellation != nil {
+	if cancellation != nil && (cancellation != ErrLeaseLost || err != nil) {
 		if cancellation != ErrCancelled {
 			w.log.Warn("holdfast: the handler was cancelled", "id", j.message.ID.String(), "cause", cancellation, "error", err)
 		}
 		return outcome{kind: wire.SettleRelease}
 	}
-	if unexpected != nil {
+	if unexpected != nil && o.kind == wire.SettleRelease {
+		w.log.Warn("holdfast: the job waits for room, and will run again", "id", j.message.ID.String(), "error", err)
+	} else if unexpected != nil {
 		w.log.Warn("holdfast: the handler failed", "id", j.message.ID.String(), "error", err)
 	}
 	return o

@@ -1,0 +1,57 @@
+package holdfast
+
+// Only acks make room in a cluster that a backlog has filled, and a job is acked only after its sends. So a handler's
+// send that finds no room is repeated with the cluster's reserve for workers. A handler that sends a lot may be the cause
+// of the backlog. Beyond an allowance, it therefore waits for room like any producer. If such handlers occupied all
+// slots, no room would come, so a wait that has timed out ends with a last attempt, and renews the allowance.
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"holdfast.example/proto/go/wire"
+)
+
+// A handler may use the reserve until it has exceeded both of these.
+const (
+	reserveMessages = 16
+	reserveBytes    = 256 << 10
+)
+
+// An allowance counts what one run of a handler has taken from the reserve.
+type allowance struct {
+	// Room in this queue may depend on the handler's own ack, so the handler does not wait for it.
+	ownQueue        string
+	messages, bytes atomic.Int64
+}
+
+type allowanceKey struct{}
+
+func lacksRoom(err error) bool { return errors.Is(err, ErrQueueFull) || errors.Is(err, ErrDiskLow) }
+
+func isQueueLimit(r Result) bool {
+	return hasStatus(r.Err, wire.StatusQueueFull) && asError(r.Err).Element != "max_total_bytes"
+}
+
+// retryForHandler is retryRejected for the send of a handler.
+func (p *producer) retryForHandler(
+	ctx context.Context, a *allowance, to destination, entries []wire.SendEntry, results []Result,
+) {
+	for i := range results {
+		if lacksRoom(results[i].Err) {
+			messages, bytes := a.messages.Add(1), a.bytes.Add(int64(entryBytes(&entries[i])))
+			to.reserve = messages <= reserveMessages || bytes <= reserveBytes
+			to.overfill = !to.topic && to.name == a.ownQueue
+		}
+	}
+	p.repeat(ctx, to, entries, results, lacksRoom)
+	p.retryRejected(ctx, to, entries, results)
+	if slices.ContainsFunc(results, func(r Result) bool { return lacksRoom(r.Err) }) && ctx.Err() == nil {
+		a.messages.Store(0)
+		a.bytes.Store(0)
+		to.reserve, to.overfill = true, slices.ContainsFunc(results, isQueueLimit)
+		p.repeat(ctx, to, entries, results, lacksRoom)
+	}
+}
