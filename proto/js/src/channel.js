@@ -2,6 +2,8 @@
 
 "use strict";
 
+const { nextTick, setImmediate } = require("./timers.js");
+
 /** @import { Cancellation, Ending } from "./core/consumer.js" */
 /** @import { Fields } from "./codec.js" */
 /**
@@ -47,7 +49,7 @@ function openChannel(port, receive) {
       flush();
     } else if (urgency === "soon" && !urgent) {
       urgent = true;
-      process.nextTick(flush);
+      nextTick(flush);
     } else if (waiting.length === 1) {
       setImmediate(flush);
     }

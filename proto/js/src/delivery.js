@@ -2,6 +2,9 @@
 
 "use strict";
 
+const { AFTER_CANCEL } = require("./core/overdue.js");
+const { clearTimeout, performance, setTimeout } = require("./timers.js");
+
 /** @import { Fields } from "./codec.js" */
 
 const NOTICE_INTERVAL = 100; // A handler may set its progress in a tight loop, and each notice crosses threads.
@@ -20,20 +23,46 @@ class Delivery {
   /** @type {NodeJS.Timeout | undefined} Set while the lease thread does not have the latest progress. */
   #noticeTimer;
   #nextNoticeAt = 0;
+  #cancelSeenAt = -Infinity;
   #notify;
+  aborted = false;
 
   /** @param {(text: string) => void} [notify] Passes progress on to the lease thread. */
   constructor(notify) {
     this.#notify = notify;
   }
 
-  get controller() {
+  get signal() {
+    this.#seeCancel();
     this.#controller ??= new AbortController();
-    return this.#controller;
+    return this.#controller.signal;
   }
 
-  get aborted() {
-    return this.#controller?.signal.aborted ?? false;
+  /** Whether a handler that returns now does so because it was told to, with its work perhaps half done. */
+  get obeysCancel() {
+    return this.aborted && performance.now() - this.#cancelSeenAt < AFTER_CANCEL;
+  }
+
+  /** @param {Error} reason */
+  abort(reason) {
+    if (this.aborted) {
+      return;
+    }
+    this.aborted = true;
+    if (this.#controller) {
+      this.#seeCancel(); // The handler may be listening.
+    }
+    this.#controller ??= new AbortController();
+    this.#controller.abort(reason);
+    // It may also have kept the signal, to look at it between its steps.
+    Object.defineProperty(this.#controller.signal, "aborted", { get: () => this.#seeCancel() });
+  }
+
+  #seeCancel() {
+    if (this.aborted) {
+      this.#cancelSeenAt = performance.now();
+    }
+    return this.aborted;
   }
 
   /** @param {string} text */

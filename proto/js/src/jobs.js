@@ -6,6 +6,7 @@ const { AttemptOutcome, JobState } = require("../generated/enums.js");
 const { NoLeader, Timeout } = require("../generated/errors.js");
 const { Limit, Op } = require("../generated/spec.js");
 const { checkTarget } = require("./modify.js");
+const { performance } = require("./timers.js");
 const { choose, milliseconds, wordFor } = require("./values.js");
 
 /** @import * as api from "../types/index.js" */

@@ -63,7 +63,7 @@ class Message {
   }
 
   get signal() {
-    return this.#delivery.controller.signal;
+    return this.#delivery.signal;
   }
 
   text() {

@@ -7,7 +7,8 @@ const { InvalidArgument } = require("../generated/errors.js");
 const { sendEntryRecord } = require("../generated/spec.js");
 const { encode, isObject, msgpack } = require("./codec.js");
 const { HoldfastError } = require("./error.js");
-const { describe, invalid } = require("./values.js");
+const { currentAllowance } = require("./reserve.js");
+const { describe, invalid, milliseconds } = require("./values.js");
 
 /** @import * as api from "../types/index.js" */
 /** @import { Fields } from "./codec.js" */
@@ -25,6 +26,16 @@ function stringify(value, what = "the message") {
     throw invalid("json", "a JSON value", value);
   }
   return text;
+}
+
+/** @param {api.RetryPolicy} policy */
+function inMilliseconds({ initial, max, steps, ...rest }) {
+  return {
+    ...rest,
+    initial: initial && milliseconds(initial, "retryPolicy.initial"),
+    max: max && milliseconds(max, "retryPolicy.max"),
+    steps: Array.isArray(steps) ? steps.map((step) => milliseconds(step, "retryPolicy.steps")) : steps,
+  };
 }
 
 /**
@@ -63,6 +74,9 @@ function toEntry(message) {
     entry.bundle = bundle.name;
     entry.bundleQueue = bundle.queue;
   }
+  if (isObject(entry.retryPolicy)) {
+    entry.retryPolicy = inMilliseconds(entry.retryPolicy);
+  }
   return entry;
 }
 
@@ -98,8 +112,10 @@ function produce(engine, op, fields, messages, signal) {
   const records = messages.map(toEntry);
   return hooked(engine, "queue" in fields ? fields.queue : fields.topic, records, async () => {
     const entries = records.map((record) => msgpack.pack(encode(sendEntryRecord, record)));
-    /** @type {Fields[]} */
-    const results = (await engine.call({ op, fields, entries }, signal)).fields.results;
+    /** @type {(request: import("./core/call.js").Request) => Promise<Fields[]>} */
+    const call = async (request) => (await engine.call(request, signal)).fields.results;
+    const request = { op, fields, entries };
+    const results = await (currentAllowance.getStore()?.send(request, call) ?? call(request));
     const [first] = results;
     if (
       first instanceof HoldfastError &&

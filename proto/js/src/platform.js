@@ -7,6 +7,7 @@ const { join } = require("node:path");
 const { Worker } = require("node:worker_threads");
 
 module.exports = {
+  asyncHooks: require("node:async_hooks"),
   crypto: require("node:crypto"),
   dns: require("node:dns"),
   fs: require("node:fs"),

@@ -2,6 +2,7 @@
 
 import { Worker } from "node:worker_threads";
 
+export { default as asyncHooks } from "node:async_hooks";
 export { default as crypto } from "node:crypto";
 export { default as dns } from "node:dns";
 export { default as fs } from "node:fs";

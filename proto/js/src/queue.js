@@ -65,7 +65,9 @@ class Queue {
   /** @type {api.Queue<T>["ensure"]} */
   async ensure(attributes = {}) {
     try {
-      return !(await this.#call(Op.QUEUE_CREATE, { attributes: queueAttributes(attributes), ensure: true })).existed;
+      // Workers call this when they start, which they must be able to do in a full cluster.
+      const fields = { attributes: queueAttributes(attributes), ensure: true, reserve: true };
+      return !(await this.#call(Op.QUEUE_CREATE, fields)).existed;
     } catch (error) {
       if (error instanceof QueueExists) {
         return false; // A node of release 0.3.0 ignores `ensure`.

@@ -12,6 +12,7 @@ const { MessageState, ModifyKind } = require("../generated/enums.js");
 const { InFlight, InvalidArgument, MessageNotFound, Timeout } = require("../generated/errors.js");
 const { Client } = require("./client.js");
 const { addTestNode, removeTestNode } = require("./redirect.js");
+const { performance } = require("./timers.js");
 const { milliseconds } = require("./values.js");
 
 /** @import * as api from "../types/testing.js" */

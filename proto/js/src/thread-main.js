@@ -26,14 +26,20 @@ const plain = (error, message = error.message) => ({ code: error.code, details: 
 /**
  * Writes to stderr directly, because `console` and `onError` need the program's event loop.
  * @param {import("./policy.js").Policy} policy
+ * @param {string} text
  */
-function logBlocked({ queue, overdueReason }) {
-  const effect = "The worker takes no messages until it returns; restart the process if it does not";
+function log({ queue }, text) {
   try {
-    writeSync(2, `holdfast: worker of ${queue}: ${overdueReason}, and the event loop is blocked. ${effect}.\n`);
+    writeSync(2, `holdfast: worker of ${queue}: ${text}.\n`);
   } catch {
     // There is nowhere else to report it.
   }
+}
+
+/** @param {import("./policy.js").Policy} policy */
+function logBlocked(policy) {
+  const effect = "The worker takes no messages until it returns; restart the process if it does not";
+  log(policy, `${policy.overdueReason}, and the event loop is blocked. ${effect}`);
 }
 
 /**
@@ -66,6 +72,7 @@ function remoteExecutor({ worker, policy, slots }) {
       report({ worker, type: "cancel", receipt, reason });
     },
     warn: (what, error) => report({ worker, type: "warning", error: plain(error, `${what}: ${error.message}`) }),
+    isolates: (id) => log(policy, `message ${id} runs alone, because its last lease expired; other jobs wait`),
     blocked: () => logBlocked(policy),
     ended: (error) => {
       consumers.delete(worker);

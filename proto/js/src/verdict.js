@@ -4,11 +4,13 @@
 
 const { SettleKind } = require("../generated/enums.js");
 const { Limit } = require("../generated/spec.js");
+const { lacksRoom } = require("./core/call.js");
 const { describe, isError, milliseconds } = require("./values.js");
 
 /** @import { Duration } from "../types/values.js" */
 
 const MAX_CAUSES = 32;
+const NO_ROOM_DELAY = 1000; // after which a job returns whose handler has found no room for a send
 
 // Settles share requests, so an invalid value in one would reject the others too.
 
@@ -109,6 +111,9 @@ const findVerdict = (error) => unwrap(error).find(isVerdict);
  */
 function verdictOf(error) {
   const asked = findVerdict(error);
+  if (!asked && attempt(() => unwrap(error).some(lacksRoom))) {
+    return { kind: SettleKind.RELEASE, delay: NO_ROOM_DELAY, backoff: true };
+  }
   if (!asked) {
     return { kind: SettleKind.FAIL, reason: reasonOf(withCausesAndStack(error)) };
   }

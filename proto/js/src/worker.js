@@ -11,7 +11,9 @@ const { Delivery } = require("./delivery.js");
 const { HandlersAbandoned } = require("./error.js");
 const { Message } = require("./message.js");
 const { resolvePolicy } = require("./policy.js");
+const { Allowance, currentAllowance } = require("./reserve.js");
 const { Progress, Slots } = require("./slots.js");
+const { performance, setImmediate } = require("./timers.js");
 const { asBuffer, describe, invalid } = require("./values.js");
 const { findVerdict, isVerdict, verdictOf } = require("./verdict.js");
 
@@ -153,17 +155,19 @@ class Worker {
     const { receipt } = message;
     const { hooks } = this.#engine;
     const handle = async () => {
-      const result = await this.#handler.call(undefined, message);
+      const result = await currentAllowance.run(new Allowance(message.queue), this.#handler, message);
       checkResult(result);
       return result;
     };
     const begunAt = this.#queuedStarts > 0 ? performance.now() : 0;
     this.#running.set(receipt, { message, delivery });
     /** @type {import("./core/consumer.js").Verdict} */
-    let verdict = { kind: SettleKind.ACK };
+    let verdict;
     try {
       await (hooks ? hooks.handling(message, handle) : handle());
-      verdict.jobResult = delivery.jobResult;
+      verdict = delivery.obeysCancel
+        ? { kind: SettleKind.RELEASE }
+        : { kind: SettleKind.ACK, jobResult: delivery.jobResult };
     } catch (error) {
       verdict = verdictOf(error);
       if (!findVerdict(error) && !delivery.aborted) {
@@ -198,11 +202,11 @@ class Worker {
       const text = `${this.#policy.overdueReason} and was cancelled; raise giveUpAfter if it needs longer`;
       const error = abortError(text, "gaveUp");
       this.#thread.send({ worker: this.#id, type: "responded" });
-      job?.delivery.controller.abort(error);
+      job?.delivery.abort(error);
       return this.#report(error, job?.message); // A handler that blocked the event loop has returned by now.
     }
     if (reason === "cancelled") {
-      return job?.delivery.controller.abort(abortError("the job was cancelled", "cancelled"));
+      return job?.delivery.abort(abortError("the job was cancelled", "cancelled"));
     }
     if (reason === "lost") {
       await job?.delivery.settling; // a handler that settles its message ends the lease itself
@@ -210,7 +214,7 @@ class Worker {
     if (job && !job.delivery.aborted && !(reason === "lost" && job.delivery.result)) {
       const why = reason === "lost" ? "its lease was lost" : "the worker is stopping";
       const error = abortError(`the handler was cancelled: ${why}`, reason === "lost" ? "leaseLost" : "stopping");
-      job.delivery.controller.abort(error);
+      job.delivery.abort(error);
       this.#report(error, job.message);
     }
   }

@@ -53,6 +53,16 @@ export class Client {
   close(): Promise<void>;
 }
 
+/** The waits between the attempts of one job. The properties stand for the queue attributes `retry` and `retry...`. */
+export interface RetryPolicy {
+  policy?: "exponential" | "fixed" | "linear" | "steps";
+  initial?: Duration;
+  multiplier?: number;
+  max?: Duration;
+  jitter?: number;
+  steps?: readonly Duration[];
+}
+
 export interface MessageOptions {
   attributes?: Attributes;
   /** The time until the message becomes ready. Default: the queue's `delay`. */
@@ -73,6 +83,8 @@ export interface MessageOptions {
   priority?: number;
   /** The time until the message expires, counted from when it first becomes ready. */
   ttl?: Duration;
+  /** Overrides the queue's retry policy, as in `{ policy: "fixed", initial: "30s" }`. */
+  retryPolicy?: RetryPolicy;
   /** The bundle that the message becomes a part of, from `queue.bundle(name)` or `message.bundle`. */
   bundle?: BundleName | undefined;
 }

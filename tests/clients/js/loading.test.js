@@ -37,7 +37,7 @@ test("require and import give the same objects", async () => {
   }
 });
 
-test("Jest with its default settings", () => {
+test("Jest with its default settings, and with fake timers", () => {
   const suite = `
     const { readFile } = require("node:fs/promises");
     const { Client, MessageState } = require("holdfast-client");
@@ -56,7 +56,10 @@ test("Jest with its default settings", () => {
         await server.close();
       }
     }, 100_000);`;
-  project("jest", { "queue.test.js": suite });
+  project("jest", {
+    "queue.test.js": suite,
+    "fake-timers.test.js": suite.replace("const queue", "jest.useFakeTimers(); const queue"),
+  });
   node("jest", [`${tools}/js-hosts/node_modules/jest/bin/jest.js`, "--cacheDirectory=cache"]);
 });
 

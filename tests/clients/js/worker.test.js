@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { InvalidArgument, Later, MessageState, QueueNotFound, Reject, serve } from "holdfast-client";
 import { scenario, until } from "./scenario.js";
 
@@ -102,4 +104,28 @@ scenario("serve ends when it is aborted, and removes its signal handlers", {}, a
   await queue.send("x");
   await serve([queue.work(() => controller.abort())], { signal: controller.signal });
   assert.deepEqual([(await queue.stats()).ackedTotal, process.listenerCount("SIGTERM")], [1, before]);
+});
+
+scenario("one stop that reaches npm start and its worker is graceful", {}, async (queue) => {
+  // The handler signals npm once it has its own signal, and ends 300 ms later. It adds no listener that would last.
+  const program = `
+    const { once } = require("node:events");
+    const { Client, serve } = require("holdfast-client");
+    serve([new Client().queue("q").work(async () => {
+      const signalled = once(process, "SIGTERM");
+      console.log(String(process.pid));
+      await signalled;
+      process.kill(process.ppid, "SIGTERM");
+      await new Promise((resolve) => setTimeout(resolve, 300));
+    })]);`;
+  mkdirSync("service");
+  writeFileSync("service/worker.js", program);
+  writeFileSync("service/package.json", JSON.stringify({ scripts: { start: "exec node worker.js" } }));
+  await queue.send("x");
+  const options = { cwd: "service", stdio: ["ignore", "pipe", "inherit"], timeout: 120_000, killSignal: "SIGKILL" };
+  const npm = spawn("npm", ["start", "--silent", "--offline", "--no-update-notifier"], options);
+  const [pid] = await once(createInterface(npm.stdout), "line");
+  process.kill(Number(pid), "SIGTERM");
+  await once(npm, "close");
+  assert.equal((await queue.stats()).ackedTotal, 1);
 });

@@ -5,6 +5,7 @@
 const errors = require("../../generated/errors.js");
 const { Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
+const { performance, setTimeout } = require("../timers.js");
 
 /** @import { Fields, Table } from "../codec.js" */
 /**
@@ -20,6 +21,7 @@ const { HoldfastError } = require("../error.js");
  * @property {Fields} fields
  * @property {Table} [reply] Decodes the reply, instead of the operation's own table.
  * @property {Buffer[]} [entries] The packed messages of a SEND or PUBLISH, which the producer may regroup.
+ * @property {boolean} [failsIfFull] A send is not retried while the queue or the disk is full.
  *
  * @typedef {object} Reply
  * @property {Fields} fields
@@ -31,6 +33,9 @@ const { HoldfastError } = require("../error.js");
  */
 
 function ignore() {}
+
+/** @param {unknown} error */
+const lacksRoom = (error) => error instanceof errors.QueueFull || error instanceof errors.DiskLow;
 
 const BY_CODE = new Map(Object.values(errors).map((type) => [type.code, type]));
 
@@ -119,4 +124,4 @@ class Call {
   }
 }
 
-module.exports = { ignore, rejection, backoff, after, Call };
+module.exports = { ignore, lacksRoom, rejection, backoff, after, Call };

@@ -14,7 +14,7 @@ const { Progress } = require("../slots.js");
 const { resultsDropped } = require("../values.js");
 const { after } = require("./call.js");
 const { Isolation } = require("./isolation.js");
-const { Overdue } = require("./overdue.js");
+const { AFTER_CANCEL, Overdue } = require("./overdue.js");
 const { Settler } = require("./settler.js");
 const { Subscription } = require("./subscription.js");
 
@@ -22,7 +22,8 @@ const { Subscription } = require("./subscription.js");
 /** @import { Outcome, Reply } from "./call.js" */
 /**
  * @typedef {"cancelled" | "lost" | "gaveUp" | "stopping"} Cancellation
- * @typedef {{ kind: number, delay?: number, reason?: string, jobResult?: Uint8Array }} Verdict How to settle a message.
+ * @typedef {{ kind: number, delay?: number, backoff?: boolean, reason?: string, jobResult?: Uint8Array }} Verdict How to
+ *   settle a message. With `backoff`, the node cuts the delay to the queue's `maxDelay`.
  * @typedef {Verdict | { result: Fields }} Ending `result` is that of a handler that settled its message itself.
  *
  * @typedef {object} Job Its times are those of `performance.now()`.
@@ -47,6 +48,7 @@ const { Subscription } = require("./subscription.js");
  * @property {(message: Map<number, unknown>, ticket: number) => void} run
  * @property {(receipt: string, reason: Cancellation) => void} cancel
  * @property {(what: string, error: HoldfastError) => void} warn
+ * @property {(id: string) => void} isolates This message is about to run alone.
  * @property {() => void} blocked A handler past its time limit blocks the event loop.
  * @property {(error?: HoldfastError | "abandoned") => void} ended The worker has stopped, or could not start.
  */
@@ -58,7 +60,7 @@ const LEASE_TICK = 100;
 const MIN_TICK = 5;
 const PROGRESS_INTERVAL = 1000; // between the renewals that are sent early to report progress
 const HELD_PER_PLACE = 17; // Bounds the runs from nodes that do not know `maxRun`.
-const AFTER_CANCEL = 5000; // for how long a stop waits for cancelled handlers
+const SETTLE_RETRY = 250; // before a settle that has timed out begins again
 
 /** @param {HoldfastError} error */
 const isGone = (error) => ["StaleReceipt", "MessageNotFound", "QueueNotFound"].includes(error.status);
@@ -78,8 +80,11 @@ class Consumer {
   #following = 0;
   #blocked = false;
   #stopping = false;
+  #stoppedAt = 0;
+  #graceIsOver = false;
   #ended = false;
   #warnedOfResults = false;
+  #timeout;
   #policy;
   #executor;
   #freeTickets;
@@ -97,6 +102,7 @@ class Consumer {
   constructor(dispatcher, policy, executor, turns) {
     const { queue, filter, lease, isolate, maxRun } = policy;
     const tick = Math.max(Math.min(policy.giveUpAfter / 20, LEASE_TICK), MIN_TICK);
+    this.#timeout = dispatcher.timeout;
     this.#policy = policy;
     this.#executor = executor;
     this.#freeTickets = executor.slots.firstTickets();
@@ -138,6 +144,7 @@ class Consumer {
       return;
     }
     this.#stopping = true;
+    this.#stoppedAt = performance.now();
     this.#error = error;
     this.#stopTimer = after(this.#policy.grace, () => this.#cancelAll());
     this.#advance();
@@ -157,7 +164,8 @@ class Consumer {
       this.#settled(job, { fields: ending.result, clockOffset: 0 });
       return this.#advance();
     }
-    if (job.cancellation) {
+    // Only the cluster knows whether a lease is lost, so a success is then offered.
+    if (job.cancellation && (job.cancellation !== "lost" || ending.kind !== SettleKind.ACK)) {
       // The handler may have returned before its work was done, so its verdict does not count.
       this.#settle(job, { kind: SettleKind.RELEASE });
     } else if (ending.kind !== SettleKind.ACK && job.unsentProgress !== undefined) {
@@ -241,7 +249,9 @@ class Consumer {
   /** @param {Job} job Nothing of its run comes before it. */
   #admit(job) {
     this.#stopFollowing(job);
-    if (!this.#isolation.claims(job)) {
+    if (this.#isolation.claims(job)) {
+      this.#executor.isolates(job.message.id);
+    } else {
       this.#startable.push(job);
     }
   }
@@ -261,7 +271,7 @@ class Consumer {
     }
     this.#startHandlers();
     this.#subscription.refill();
-    if (this.#stopping && this.#subscription.drained && this.#jobs.size === 0 && !this.#ended) {
+    if (this.#stopping && this.#subscription.stopped && this.#jobs.size === 0 && !this.#ended) {
       this.#ended = true;
       clearInterval(this.#leaseTimer);
       clearTimeout(this.#stopTimer);
@@ -272,7 +282,10 @@ class Consumer {
   /** Ends the stream. Then it releases the unstarted messages, which would otherwise come straight back. */
   #holdBack() {
     const kept = this.#stopping || this.#blocked ? undefined : this.#isolation.suspect;
-    if (!kept || !this.#subscription.drained) {
+    if (this.#stopping) {
+      const awaitsJobs = this.#jobs.size > 0 && !this.#graceIsOver;
+      this.#subscription.stop(awaitsJobs || performance.now() < this.#stoppedAt + this.#timeout);
+    } else if (!kept || !this.#subscription.drained) {
       this.#subscription.end();
     }
     for (const job of this.#jobs.values()) {
@@ -346,14 +359,14 @@ class Consumer {
    * @param {Verdict} verdict
    */
   #settle(job, verdict, untouched = false, unstarted = untouched) {
-    const { kind, delay, reason, jobResult } = verdict;
+    const { kind, delay, backoff, reason, jobResult } = verdict;
     const { receipt, id } = job.message;
     /** @param {Outcome} outcome */
     const done = (outcome) => {
       if (outcome instanceof HoldfastError) {
-        const temporary = ["retriable", "unknown"].includes(outcome.category);
-        if (temporary && !this.#stopping && performance.now() < job.expiresAt) {
-          return this.#settle(job, verdict, untouched, unstarted);
+        if (this.#shouldSettleAgain(job, outcome)) {
+          after(SETTLE_RETRY, () => this.#settle(job, verdict, untouched, unstarted));
+          return;
         }
         // The cluster does not take back a delivery that it has repeated after a lost connection.
         if (untouched && outcome.status === "StaleReceipt" && outcome.details.messageState === MessageState.LEASED) {
@@ -371,8 +384,21 @@ class Consumer {
     job.state = "settling";
     this.#stopFollowing(job);
     // A follower takes the place of its job, and an untouched release may need a second request.
-    const freesPlace = !job.follower && !untouched && !this.#isolation.probing;
-    this.#settler.add({ kind, untouched, freesPlace, entry: { receipt, delay, reason, result: jobResult }, done });
+    // A full disk can reject a failure for a long time.
+    const needsNoSpace = kind === SettleKind.ACK || kind === SettleKind.RELEASE;
+    const freesPlace = needsNoSpace && !job.follower && !untouched && !this.#isolation.probing;
+    const entry = { receipt, delay, reason, result: jobResult };
+    this.#settler.add({ kind, untouched, backoff, freesPlace, entry, done });
+  }
+
+  /**
+   * A lease outlasts an outage of any length. On a full disk it does end, which counts the failure.
+   * @param {Job} job
+   * @param {HoldfastError} error
+   */
+  #shouldSettleAgain(job, { category, status }) {
+    const hopeless = this.#graceIsOver || (status === "DiskLow" && performance.now() >= job.expiresAt);
+    return ["retriable", "unknown"].includes(category) && !hopeless;
   }
 
   /**
@@ -446,7 +472,7 @@ class Consumer {
       job.giveUpAt = now + this.#policy.giveUpAfter;
       job.undecoded = undefined;
     } else if (now >= job.giveUpAt && job.cancellation !== "stopping") {
-      const lost = job.cancellation === "lost";
+      const lost = job.cancellation === "lost" && !job.renewable;
       job.cancellation = "gaveUp";
       this.#freeSlot(job);
       this.#overdue.add(receipt, now);
@@ -474,9 +500,14 @@ class Consumer {
     if (job.cancellation === "cancelled") {
       return;
     }
-    if (now >= job.expiresAt + (job.renewable ? Limit.GRACE_MS : 0)) {
-      this.#lose(job); // a new leader prolongs leases, so an overdue one may be valid until now
-    } else if (!job.renewing && (isDue || (isEarly && job.cancellation !== "lost"))) {
+    if (now >= job.expiresAt && !job.renewable) {
+      return this.#lose(job);
+    }
+    // A new leader prolongs leases. After that time another worker may have the job, but the renewals go on.
+    if (now >= job.expiresAt + Limit.GRACE_MS && !this.#takeBack(job)) {
+      this.#cancelForLease(job);
+    }
+    if (!job.renewing && (isDue || (isEarly && (job.renewable || job.cancellation !== "lost")))) {
       this.#renew(job);
     }
   }
@@ -539,8 +570,15 @@ class Consumer {
   #lose(job) {
     if (this.#takeBack(job)) {
       this.#forgetRun(job);
-    } else if (job.state === "running" && !job.cancellation) {
+    } else {
       job.renewable = false;
+      this.#cancelForLease(job);
+    }
+  }
+
+  /** @param {Job} job */
+  #cancelForLease(job) {
+    if (job.state === "running" && !job.cancellation) {
       job.cancellation = "lost";
       this.#executor.cancel(job.message.receipt, "lost");
     }
@@ -569,13 +607,16 @@ class Consumer {
   }
 
   #cancelAll() {
+    this.#graceIsOver = true;
     for (const job of this.#inState("running")) {
       job.cancellation ??= "stopping";
       this.#executor.cancel(job.message.receipt, "stopping");
     }
     this.#stopTimer = after(AFTER_CANCEL, () => {
       for (const job of this.#inState("running")) {
-        this.#drop(job); // its lease will expire
+        // The handler may run until the process ends, so the job returns no earlier than its lease would end.
+        const delay = Math.max(job.expiresAt - performance.now(), 0);
+        this.#settle(job, { kind: SettleKind.RELEASE, delay, backoff: true });
       }
       this.#advance();
     });

@@ -4,6 +4,7 @@
 
 const { Closed, InvalidArgument, Timeout, UnknownOutcome } = require("../../generated/errors.js");
 const { HoldfastError } = require("../error.js");
+const { clearTimeout, performance, queueMicrotask, setTimeout } = require("../timers.js");
 const { describe } = require("../values.js");
 const { after, backoff } = require("./call.js");
 const { Finder } = require("./finder.js");
@@ -295,6 +296,7 @@ class Dispatcher {
     }
     if (this.#calls.size === 0) {
       this.#disarm();
+      this.finder.noteIdle();
       return this.finder.rest();
     }
     // A long poll or a subscription has more time left than any other call can have.

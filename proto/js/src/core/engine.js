@@ -125,8 +125,14 @@ class Engine {
     this.#dispatcher.start(call);
     return () => {
       this.#dispatcher.abandon(call);
+      if (op === Op.RECEIVE || op === Op.TOPIC_CHECK) {
+        call.link?.send({ op: Op.RECEIVE_WITHDRAW, fields: { requestId: call.requestId } }, ignore);
+      }
       if (op === Op.RECEIVE) {
-        call.done = (outcome) => this.#release(outcome);
+        call.done = (outcome) => this.#undoReceive(call, outcome);
+        if (!call.link) {
+          this.#undoReceive(call);
+        }
         return false;
       }
       return call.inDoubt || (Boolean(call.link) && !op.readOnly);
@@ -135,10 +141,16 @@ class Engine {
 
   /**
    * Gives back the messages of a receive that nobody waits for.
-   * @param {import("./call.js").Outcome} outcome
+   * @param {Call} call
+   * @param {import("./call.js").Outcome} [outcome]
    */
-  #release(outcome) {
-    for (const { queue, receipt } of outcome instanceof HoldfastError ? [] : outcome.fields.messages) {
+  #undoReceive({ request, inDoubt }, outcome) {
+    const { queues, attempt } = request.fields;
+    if (inDoubt && attempt) {
+      this.#startCall({ op: Op.RECEIVE_CANCEL, fields: { queue: queues[0], attempt } }, ignore);
+      return;
+    }
+    for (const { queue, receipt } of !outcome || outcome instanceof HoldfastError ? [] : outcome.fields.messages) {
       const fields = { queue, kind: SettleKind.RELEASE, untouched: true, entries: [{ receipt }] };
       this.#startCall({ op: Op.SETTLE, fields }, ignore);
     }

@@ -17,6 +17,7 @@ const {
 } = require("../../generated/errors.js");
 const { Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
+const { performance, setTimeout } = require("../timers.js");
 const { describe } = require("../values.js");
 const { ignore, rejection } = require("./call.js");
 const { Link } = require("./link.js");
@@ -26,6 +27,8 @@ const PING_AFTER = 150; // of silence while a prompt reply is due
 const IDLE_PING_AFTER = 1000; // while only long polls and subscriptions are open
 const SEARCH_AFTER_PING = 100;
 const DEAD_AFTER = 5000; // at least; the silence after which a connection is closed
+const IDLE_DEAD_MIN = 500; // These bound that silence for a connection that was idle, if a caller is waiting.
+const IDLE_DEAD_MAX = 2000;
 const RETRY = 50; // the pause before a node is tried again
 const SLOW_RETRY = 250; // in a long search
 const REFUSED_RETRY = 2000;
@@ -123,10 +126,13 @@ class Finder {
    * @param {boolean} urgent False if all of them may wait for long.
    */
   tick(elapsed, urgent) {
+    if (!urgent) {
+      this.noteIdle();
+    }
     for (const link of this.#links.values()) {
       if (link === this.leader || this.#asked.has(link) || !link.loggedIn) {
         link.silence += elapsed;
-        if (link.silence > Math.max(DEAD_AFTER, this.#settings.timeout / 2)) {
+        if (this.#isDead(link, urgent)) {
           link.fail(new Timeout("no response"));
         }
       }
@@ -145,6 +151,22 @@ class Finder {
       this.#membersDue = performance.now() + MEMBERS_EVERY;
       this.#ask(leader);
     }
+  }
+
+  noteIdle() {
+    if (this.leader) {
+      this.leader.wasIdle = true;
+    }
+  }
+
+  /**
+   * @param {Link} link
+   * @param {boolean} urgent
+   */
+  #isDead({ wasIdle, pinged, silence }, urgent) {
+    const { timeout } = this.#settings;
+    const patience = urgent ? Math.min(Math.max(timeout / 10, IDLE_DEAD_MIN), IDLE_DEAD_MAX) : DEAD_AFTER;
+    return (wasIdle && pinged && silence > patience && this.#mayMove()) || silence > Math.max(DEAD_AFTER, timeout / 2);
   }
 
   /**

@@ -6,6 +6,7 @@ const { Closed, IoError, ProtocolError } = require("../../generated/errors.js");
 const { errorRecord, Op } = require("../../generated/spec.js");
 const { decode, msgpack } = require("../codec.js");
 const { HoldfastError } = require("../error.js");
+const { performance, queueMicrotask } = require("../timers.js");
 const { describe } = require("../values.js");
 const { Admission } = require("./admission.js");
 const { rejection } = require("./call.js");
@@ -23,6 +24,8 @@ class Link {
   /** For how long a reply was awaited and nothing came. The finder counts this. */
   silence = 0;
   pinged = false;
+  /** It has been idle since the node was last heard, so a firewall may have dropped it without a sign. */
+  wasIdle = false;
   sends = new Admission();
   /** @type {Map<number, { op: Operation, reply: import("../codec.js").Table, done: Done, sentAt: number }>} */
   #pending = new Map();
@@ -106,6 +109,7 @@ class Link {
   #received(chunk) {
     this.silence = 0;
     this.pinged = false;
+    this.wasIdle = false;
     let replies;
     try {
       replies = this.#reader.read(chunk).map((message) => this.#decode(message));

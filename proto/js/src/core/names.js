@@ -3,6 +3,7 @@
 "use strict";
 
 const { dns } = require("#platform");
+const { setTimeout } = require("../timers.js");
 
 const PATIENCE_MS = 100;
 

@@ -2,7 +2,7 @@
 
 "use strict";
 
-const ABANDONED_AFTER = 5000;
+const AFTER_CANCEL = 5000; // within which a handler is expected to end when it is cancelled
 const BLOCKED_AFTER = 1000;
 
 class Overdue {
@@ -37,8 +37,8 @@ class Overdue {
 
   /** @param {number} now */
   abandoned(now) {
-    return [...this.#since.values()].filter((since) => now - since >= ABANDONED_AFTER).length;
+    return [...this.#since.values()].filter((since) => now - since >= AFTER_CANCEL).length;
   }
 }
 
-module.exports = { Overdue };
+module.exports = { AFTER_CANCEL, Overdue };

@@ -9,8 +9,9 @@ const { randomFillSync } = require("#platform").crypto;
 const { InvalidArgument, NoLeader, Timeout, TooLarge, Unsupported } = require("../../generated/errors.js");
 const { Limit, Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
-const { after, Call, rejection } = require("./call.js");
+const { after, Call, lacksRoom, rejection } = require("./call.js");
 const { isSessionGone } = require("./repeat.js");
+const { setImmediate } = require("../timers.js");
 
 /** @import { Done, Outcome, Request } from "./call.js" */
 /**
@@ -37,6 +38,7 @@ const { isSessionGone } = require("./repeat.js");
 const DEADLINE_SPREAD = 100; // parts share a request, and so its deadline, only if theirs are this close
 const REOPEN_AFTER = 10_000; // for how long sends are unnumbered after the cluster refused a session
 const CLOSE_WITHIN = 1000;
+const SESSION_IDLE = 30 * 60_000; // half of the time for which the cluster remembers an unused session
 const OPEN_BYTES = 16 << 20; // beyond this, messages wait here, where they can still fail unsent
 
 /**
@@ -65,7 +67,10 @@ function hasRoom({ next, unanswered: [oldest = next] }) {
 function mayShare({ send: first, alone }, { send, alone: otherAlone }) {
   const [a, b] = [first.request.fields, send.request.fields];
   const sameDestination = a.queue === b.queue && a.topic === b.topic && a.routeWhenDue === b.routeWhenDue;
-  return sameDestination && !alone && !otherAlone && Math.abs(send.deadline - first.deadline) <= DEADLINE_SPREAD;
+  const sameRoom = a.reserve === b.reserve && a.overfill === b.overfill;
+  return (
+    sameDestination && sameRoom && !alone && !otherAlone && Math.abs(send.deadline - first.deadline) <= DEADLINE_SPREAD
+  );
 }
 
 /** @type {Set<Producer>} Those with a session, which is closed when the program ends without closing its client. */
@@ -91,6 +96,7 @@ class Producer {
   #waiting = [];
   /** @type {Session | undefined} */
   #session;
+  #usedAt = 0; // by the wall clock, which also runs while the machine is suspended
   #order = 0;
   #openBytes = 0;
   #opening = false;
@@ -141,6 +147,10 @@ class Producer {
 
   #flush() {
     this.#scheduled = false;
+    if (Date.now() - this.#usedAt > SESSION_IDLE) {
+      this.#session = undefined; // In a forgotten session, a send whose connection breaks has an unknown outcome.
+    }
+    this.#usedAt = Date.now();
     const parts = this.#waiting.filter((part) => !part.send.abandoned);
     if (this.#unsorted) {
       this.#unsorted = false;
@@ -239,7 +249,7 @@ class Producer {
     let pause; // one for all, so that they keep their order
     for (const [part, error] of rejected) {
       const ownPause = this.#dispatcher.pauseBefore(part.send.deadline, part.rejections++, error);
-      if (ownPause === undefined) {
+      if (ownPause === undefined || (part.send.request.failsIfFull && lacksRoom(error))) {
         finish(part, error);
       } else {
         pause ??= ownPause;

@@ -12,6 +12,7 @@ const { Call, rejection } = require("./call.js");
  * @typedef {object} Settle
  * @property {number} kind
  * @property {boolean} untouched
+ * @property {boolean} [backoff]
  * @property {number} [isolation]
  * @property {boolean} [freesPlace] The request may carry credit for one more message.
  * @property {Fields} entry
@@ -57,7 +58,7 @@ class Settler {
     if (this.#waiting.size === 0) {
       setImmediate(() => this.#flush());
     }
-    const key = `${settle.kind} ${settle.untouched} ${settle.isolation}`;
+    const key = `${settle.kind} ${settle.untouched} ${settle.backoff} ${settle.isolation}`;
     const group = this.#waiting.get(key) ?? [];
     group.push(settle);
     this.#waiting.set(key, group);
@@ -69,9 +70,9 @@ class Settler {
     for (const group of groups) {
       while (group.length > 0) {
         const batch = group.splice(0, fitting(group));
-        const { kind, untouched, isolation } = batch[0];
+        const { kind, untouched, backoff, isolation } = batch[0];
         const entries = batch.map(({ entry }) => entry);
-        const fields = { queue: this.#queue, kind, entries, untouched: untouched || null, isolation };
+        const fields = { queue: this.#queue, kind, entries, untouched: untouched || null, backoff, isolation };
         const offered = this.#subscription.offer(fields, batch.filter(({ freesPlace }) => freesPlace).length);
         const request = { op: Op.SETTLE, fields };
         this.#dispatcher.start(

@@ -5,6 +5,9 @@
 // Credit goes to the node in a CREDIT request, or as an offer in a settle. An offer counts only when the settle's
 // response reports it, which happens before any message uses it. The next stream begins only when no offer is open, so
 // that it has the credit to get a lost delivery again.
+//
+// A stop needs the leader to confirm the end of the stream. If the stream is lost instead, one more without credit
+// makes the leader release what was on its way.
 
 "use strict";
 
@@ -39,6 +42,8 @@ class Subscription {
   #timer;
   /** The latest reply has shown that the queue has no rate limit. */
   mayPrefetch = false;
+  #mayHaveLost = false; // A stream has ended without the leader's word that nothing was lost.
+  #endsLostStream = false;
   #ending = false;
   #confirmed = false;
   #everConfirmed = false;
@@ -72,19 +77,43 @@ class Subscription {
       return;
     }
     if (!this.#call && this.#offered === 0) {
-      const attempt = Buffer.concat([this.#attemptPrefix], 16);
-      attempt.writeBigUInt64BE(this.#attempt, 8);
-      const fields = { ...this.#fields, credit, attempt, reportCancels: true };
-      const request = { op: Op.SUBSCRIBE, fields, reply: DELIVERY };
-      this.#credit = credit;
-      this.#call = new Call(request, (outcome) => this.#ended(outcome), this.#dispatcher.deadline(), {
-        onMore: (reply) => this.#pushed(reply),
-      });
-      this.#dispatcher.start(this.#call);
+      this.#subscribe(credit);
     } else if (this.#confirmed) {
       this.#credit += credit;
       this.#tell(Op.CREDIT, { credit });
     }
+  }
+
+  /** @param {number} credit */
+  #subscribe(credit) {
+    const attempt = Buffer.concat([this.#attemptPrefix], 16);
+    attempt.writeBigUInt64BE(this.#attempt, 8);
+    const fields = { ...this.#fields, credit, attempt, reportCancels: true };
+    const request = { op: Op.SUBSCRIBE, fields, reply: DELIVERY };
+    this.#credit = credit;
+    this.#call = new Call(request, (outcome) => this.#ended(outcome), this.#dispatcher.deadline(), {
+      onMore: (reply) => this.#pushed(reply),
+    });
+    this.#dispatcher.start(this.#call);
+  }
+
+  /**
+   * Takes the next step to end the stream for good. Call it until `stopped` is true.
+   * @param {boolean} awaitsLeader False if the time to find one is up.
+   */
+  stop(awaitsLeader) {
+    this.#mayHaveLost &&= awaitsLeader;
+    if (!this.#endsLostStream || !awaitsLeader) {
+      this.end();
+    }
+    if (this.#mayHaveLost && !this.#call && !this.#timer) {
+      this.#endsLostStream = true;
+      this.#subscribe(0);
+    }
+  }
+
+  get stopped() {
+    return !this.#call && !this.#mayHaveLost;
   }
 
   /**
@@ -168,6 +197,9 @@ class Subscription {
     }
     this.#confirmed = true;
     this.#everConfirmed = true;
+    if (this.#endsLostStream) {
+      this.end();
+    }
     this.#failures = 0;
     this.mayPrefetch = !reply.fields.rateLimited;
     if (reply.fields.messages.length > 0) {
@@ -184,12 +216,17 @@ class Subscription {
   /** @param {Outcome} outcome */
   #ended(outcome) {
     const wasConfirmed = this.#confirmed;
+    const isTemporary = outcome instanceof HoldfastError && outcome.category !== "client";
+    this.#mayHaveLost = isTemporary && (this.#mayHaveLost || Boolean(this.#call?.requestId));
     this.#forgetCall();
     if (this.#ending) {
       this.#ending = false;
       clearTimeout(this.#timer);
       this.#timer = undefined;
       return this.#receiver.drained();
+    }
+    if (this.#endsLostStream) {
+      return; // The receiver calls `stop` again at its next tick.
     }
     let pause = 0;
     if (outcome instanceof InvalidArgument && outcome.element === "credit" && !this.#needsCredit) {
