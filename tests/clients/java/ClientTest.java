@@ -64,6 +64,24 @@ class ClientTest {
     }
 
     @Test
+    void callbacksHaveTheClassLoaderOfTheApplication(TestNode node) {
+        ClassLoader usual = Thread.currentThread().getContextClassLoader();
+        ClassLoader application = new ClassLoader(usual) {};
+        Holdfast.Queue full = node.client().queue("q");
+        full.create(new QueueOptions().maxMessages(1));
+        full.send(Outgoing.text("first"));
+        Thread.currentThread().setContextClassLoader(application);
+        try (Holdfast client = Holdfast.builder().timeout(Duration.ofMinutes(1)).build()) {
+            Thread.currentThread().setContextClassLoader(usual);
+            var seen = new CompletableFuture<ClassLoader>();
+            client.queue("q").sendAsync(Outgoing.text("waits until its callback is set"))
+                    .thenRun(() -> seen.complete(Thread.currentThread().getContextClassLoader()));
+            full.receive(1, Duration.ZERO).get(0).ack();
+            assertEquals(application, seen.join());
+        }
+    }
+
+    @Test
     void topicsHoldTimersAndPreparedMessages(TestNode node) {
         Holdfast.Queue queue = create(node.client());
         Holdfast.Topic orders = node.client().topic("orders");

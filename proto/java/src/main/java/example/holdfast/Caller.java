@@ -5,6 +5,7 @@ import example.holdfast.wire.Request;
 import example.holdfast.wire.Wire;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.concurrent.CountDownLatch;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
@@ -26,6 +27,21 @@ record Caller(Finder finder, Threads threads, long timeout, Hooks hooks) {
                 : request instanceof Wire.TopicCheckRequest check ? check.waitTime()
                 : request instanceof Wire.JobWaitRequest job ? JobCalls.waitOf(job) : null;
         return new Call<>(this, request, deadline() + (wait == null ? 0 : Math.max(Time.millis(wait), 0))).run();
+    }
+
+    /** Releases the messages of a receive whose caller did not get them. */
+    void undoReceive(String queue, byte[] attempt) {
+        CountDownLatch done = new CountDownLatch(1);
+        threads.execute(() -> {
+            try {
+                call(new Wire.ReceiveCancelRequest().queue(queue).attempt(attempt));
+            } catch (HoldfastException e) {
+                // Their leases expire.
+            } finally {
+                done.countDown();
+            }
+        });
+        Time.awaitCleanUp(done);
     }
 
     /** Gives a cancel an attempt id, unless it has one. The caller may use the request again for another cancel. */

@@ -111,9 +111,11 @@ final class Connection {
     final class Exchange {
         private final CountDownLatch answered = new CountDownLatch(1);
         private final long id;
+        private final boolean takesMessages;
         private Reply reply;
 
         Exchange(Request<?> request, byte[] fields) {
+            takesMessages = request instanceof Wire.ReceiveRequest || request instanceof Wire.TopicCheckRequest;
             id = start(request, fields, received -> {
                 reply = received;
                 answered.countDown();
@@ -127,6 +129,10 @@ final class Connection {
                     throw Errors.of(Status.TIMEOUT, "no response in time");
                 }
             } catch (RuntimeException e) {
+                if (takesMessages) {
+                    post(new Wire.ReceiveWithdrawRequest().requestId(id));
+                    Time.awaitCleanUp(answered);
+                }
                 forget(id);
                 throw e;
             }

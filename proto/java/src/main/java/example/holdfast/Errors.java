@@ -4,11 +4,15 @@ import example.holdfast.wire.Wire.Status;
 import example.holdfast.wire.Wire;
 import java.util.Arrays;
 import java.util.Locale;
+import java.util.Objects;
 import java.util.concurrent.CancellationException;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /** Creates and classifies the client's exceptions. */
 final class Errors {
+    private static final int MAX_DEPTH = 100; // causes can form a cycle
+
     private Errors() {}
 
     /** The connection ended before a request was answered. It has the status of the reason, if that has one. */
@@ -96,6 +100,19 @@ final class Errors {
     /** Whether a settle was rejected because a cancel has removed its message. */
     static boolean jobWasCancelled(HoldfastException error) {
         return error != null && error.detail().gone() == Wire.GoneReason.CANCELLED;
+    }
+
+    /** An exception and its causes, outermost first. */
+    static Stream<Throwable> chain(Throwable thrown) {
+        return Stream.iterate(thrown, Objects::nonNull, Throwable::getCause).limit(MAX_DEPTH);
+    }
+
+    static boolean lacksRoom(Throwable error) {
+        return has(error, Status.QUEUE_FULL, Status.DISK_LOW);
+    }
+
+    static boolean isQueueLimit(HoldfastException error) {
+        return error.status() == Status.QUEUE_FULL && !error.detail().element().equals("max_total_bytes");
     }
 
     static boolean isRetriable(Throwable error) {

@@ -54,7 +54,7 @@ final class Finder {
                 return current;
             }
             current = null;
-            Search awaited = startSearch(0);
+            Search awaited = startSearch(0, false);
             awaited.waiters++;
             try {
                 while (!awaited.hasEnded()) {
@@ -150,9 +150,9 @@ final class Finder {
         }
     }
 
-    private Search startSearch(long silentTerm) {
+    private Search startSearch(long silentTerm, boolean wasIdle) {
         if (search == null) {
-            search = new Search(this, silentTerm);
+            search = new Search(this, silentTerm, wasIdle);
             given.forEach(search::add);
             members.forEach(search::add);
         }
@@ -175,6 +175,7 @@ final class Finder {
         int silent = 0;
         int sincePing = 0;
         int retired = 0;
+        boolean wasIdle = false; // since the node was last heard
         for (long age = 1; !connection.awaitEnd(Time.TICK); age++) {
             if (connected() != connection) {
                 if (connection.isIdle() || ++retired > TICKS_TO_DRAIN) {
@@ -182,15 +183,17 @@ final class Finder {
                 }
                 continue;
             }
-            if (connection.takeHeard() || connection.isIdle()) {
+            boolean heard = connection.takeHeard();
+            wasIdle = !connection.isUrgent() || wasIdle && !heard;
+            if (heard || connection.isIdle()) {
                 if (sincePing > TICKS_TO_SEARCH) {
-                    suspect(connection, term, false);
+                    suspect(connection, term, false, wasIdle);
                 }
                 silent = 0;
                 sincePing = 0;
             } else if (sincePing > 0) {
                 if (++sincePing > TICKS_TO_SEARCH) {
-                    suspect(connection, term, true);
+                    suspect(connection, term, true, wasIdle);
                 }
             } else if (++silent >= TICKS_TO_PING_POLLS || silent >= TICKS_TO_PING && connection.isUrgent()) {
                 connection.post(new Wire.PingRequest());
@@ -230,10 +233,10 @@ final class Finder {
     }
 
     /** Starts or ends the search for a successor of a silent leader. */
-    private synchronized void suspect(Connection connection, long term, boolean silent) {
+    private synchronized void suspect(Connection connection, long term, boolean silent, boolean wasIdle) {
         if (current == connection && !closed) {
             if (silent) {
-                startSearch(term);
+                startSearch(term, wasIdle);
             } else {
                 endSearch();
             }

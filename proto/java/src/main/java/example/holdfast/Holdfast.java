@@ -177,7 +177,9 @@ public final class Holdfast implements AutoCloseable {
          */
         public void ensure(QueueOptions options) {
             try {
-                ops.queueCreate(new Wire.QueueCreateRequest().queue(name).attributes(options.values).ensure(true));
+                // Workers call this when they start, which they must be able to do in a full cluster.
+                var request = new Wire.QueueCreateRequest().queue(name).attributes(options.values);
+                ops.queueCreate(request.ensure(true).reserve(true));
             } catch (HoldfastException.QueueExists e) {
                 // Nodes of release 0.3.0 ignore the field.
             }
@@ -329,8 +331,13 @@ public final class Holdfast implements AutoCloseable {
          */
         public List<Message> receive(int max, Duration wait) {
             var request = new Wire.ReceiveRequest().queues(List.of(name)).max(max).waitTime(wait);
-            return ops.receive(request.attempt(Session.randomId())).messages().stream()
-                    .map(record -> new Message(Holdfast.this, name, record)).toList();
+            try {
+                return ops.receive(request.attempt(Session.randomId())).messages().stream()
+                        .map(record -> new Message(Holdfast.this, name, record)).toList();
+            } catch (HoldfastException.UnknownOutcome e) {
+                caller.undoReceive(name, request.attempt());
+                throw e;
+            }
         }
 
         /** The step of a transaction that sends a message to the queue. */

@@ -51,8 +51,13 @@ final class Job {
                 frame -> frame.getClassName().equals("java.lang.Runtime") && frame.getMethodName().equals("exit"));
     }
 
+    boolean isCancelled() {
+        return message.cancelCause != null;
+    }
+
     void cancel(CancelCause cause) {
-        if (!message.isCancelled()) {
+        if (!isCancelled()) {
+            message.cancelNoticedAt = Time.now();
             message.cancelCause = cause;
             if (thread != null) {
                 thread.interrupt();

@@ -18,12 +18,18 @@ final class Jobs {
     static final int USUAL_RUN = 16;
     /** A worker waits this long for a handler that it has cancelled. */
     private static final long CANCELLED_HANDLER_WAIT = 5000;
+    /** A job returns after this time if its handler has found no room for a send. */
+    private static final long NO_ROOM_DELAY = 1000;
     private static final Settler.Result LOST = new Settler.Result(Errors.of(Status.TIMEOUT, "the lease is lost"));
 
     private record Ending(Job job, Outcome outcome, Wire.SettleEntry entry) {
-        /** A follower takes the place of its job, and an untouched release may need a second request. */
+        /**
+         * A follower takes the place of its job, and an untouched release may need a second request. A full disk can
+         * reject a failure for a long time.
+         */
         boolean freesPlace() {
-            return job.next == null && !outcome.untouched();
+            return job.next == null && !outcome.untouched()
+                    && (outcome.kind() == Wire.SettleKind.ACK || outcome.kind() == Wire.SettleKind.RELEASE);
         }
     }
 
@@ -44,6 +50,7 @@ final class Jobs {
     private int running;
     private boolean starting;
     private long graceEnds;
+    private long stoppedAt;
     private volatile boolean stopping;
 
     Jobs(Holdfast client, WorkerBuilder.Options options) {
@@ -58,6 +65,11 @@ final class Jobs {
 
     boolean isStopping() {
         return stopping;
+    }
+
+    /** Whether a stopping worker still waits for a leader: for one timeout, or for as long as it waits for jobs. */
+    synchronized boolean awaitsLeader() {
+        return Time.now() < stoppedAt + client.caller.timeout() || !held.isEmpty() && Time.now() < graceEnds;
     }
 
     /**
@@ -126,6 +138,7 @@ final class Jobs {
             waiting.add(job);
             return;
         }
+        log(Level.WARNING, "a message runs alone, because its last lease expired; other jobs wait", job);
         // The runs behind waiting jobs go back with their first message.
         for (Job first : List.copyOf(held)) {
             if (first.next != null && (first.thread != null || first == job)) {
@@ -147,7 +160,8 @@ final class Jobs {
     synchronized void stopAccepting() {
         if (!stopping) {
             stopping = true;
-            graceEnds = Time.now() + options.grace();
+            stoppedAt = Time.now();
+            graceEnds = stoppedAt + options.grace();
             dispatch();
             notifyAll();
         }
@@ -166,6 +180,12 @@ final class Jobs {
         waitUntil(done, graceEnds);
         held.forEach(job -> job.cancel(CancelCause.STOPPING));
         waitUntil(done, Time.now() + CANCELLED_HANDLER_WAIT);
+        for (Job job : held.stream().filter(job -> job.thread != null).toList()) {
+            log(Level.WARNING, "the handler is still running; its job returns when its lease ends", job);
+            job.thread = null;
+            overdue.add(job, Time.now());
+            settle(job, Outcome.postponement(job.deadline - Time.now()));
+        }
         leases.end();
         notifyAll();
         waitUntil(() -> held.stream().noneMatch(job -> job.settling), client.caller.deadline());
@@ -181,6 +201,14 @@ final class Jobs {
             }
         }
         return true;
+    }
+
+    /** Cancels a handler whose job another worker may have by now. The renewals go on. */
+    synchronized void doubtLease(Job job) {
+        if (job.thread != null && !job.isCancelled()) {
+            job.cancel(CancelCause.LEASE_LOST);
+            log(Level.WARNING, "the lease of a running handler may have ended", job);
+        }
     }
 
     /** Cancels a job whose lease has ended. */
@@ -279,10 +307,11 @@ final class Jobs {
             return true;
         }
         Outcome outcome = Outcome.ACK;
+        Allowance.CURRENT.set(new Allowance(options.queue()));
         try {
             client.caller.hooks().onHandle(job.message, options.handler());
         } catch (Throwable e) {
-            outcome = job.message.isCancelled() ? null : judge(job, e);
+            outcome = job.isCancelled() ? null : judge(job, e);
         }
         synchronized (this) {
             Thread.interrupted(); // a cancellation must not reach the thread's next task
@@ -299,7 +328,10 @@ final class Jobs {
 
     /** Settles the message of a handler that has ended. */
     private void conclude(Job job, Outcome outcome) {
-        if (job.message.isCancelled()) {
+        // Only the cluster knows whether a lease is lost, so the success of a handler that went on is offered.
+        boolean finishedAnyway = outcome == Outcome.ACK && job.message.cancelCause == CancelCause.LEASE_LOST
+                && Time.now() - job.message.cancelNoticedAt >= CANCELLED_HANDLER_WAIT;
+        if (job.isCancelled() && !finishedAnyway) {
             // The handler may have returned early, so its return is no proof that the work is done.
             settle(job, Outcome.release(null));
         } else if (outcome.kind() != Wire.SettleKind.ACK && job.message.unsentProgress.get() != null) {
@@ -320,6 +352,10 @@ final class Jobs {
             if (verdict != null) {
                 return verdict.outcome;
             }
+            if (Errors.chain(thrown).anyMatch(Errors::lacksRoom)) {
+                Holdfast.LOG.log(Level.WARNING, job.message + " waits for room, and will run again: " + thrown);
+                return Outcome.postponement(NO_ROOM_DELAY);
+            }
             outcome = Outcome.fail(thrown);
             Holdfast.LOG.log(Level.WARNING, "the handler failed on " + job.message, thrown);
         } catch (Throwable e) { // from a method of the exception
@@ -339,7 +375,7 @@ final class Jobs {
         return true;
     }
 
-    /** Tries until the cluster responds. A stopping worker tries for one timeout only. */
+    /** Tries until the cluster responds. After the grace period of a stop, it tries for one timeout only. */
     private synchronized void settle(Job job, Outcome outcome) {
         job.settling = true;
         if (job.message.ending != null) {
@@ -386,11 +422,14 @@ final class Jobs {
             settle(job, Outcome.release(null));
             return;
         }
-        if (error != null && !job.message.isCancelled() && !Errors.jobWasCancelled(error)) {
+        if (error != null && !job.isCancelled() && !Errors.jobWasCancelled(error)) {
             client.caller.threads().execute(
                     () -> Holdfast.LOG.log(Level.WARNING, "cannot settle " + job.message + ": " + error.getMessage()));
         }
-        if (!stopping && (Errors.isRetriable(error) || Errors.isLost(error))) {
+        // A lease outlasts an outage of any length. On a full disk it does end, which counts the failure.
+        boolean hopeless =
+                stopping && Time.now() >= graceEnds || Errors.has(error, Status.DISK_LOW) && Time.now() >= job.deadline;
+        if (!hopeless && (Errors.isRetriable(error) || Errors.isLost(error))) {
             client.caller.threads().execute(() -> {
                 Time.sleep(5 * Time.TICK);
                 settle(job, outcome);

@@ -109,11 +109,14 @@ final class Leases {
                 }
                 // A new leader keeps expired leases for a while, so one that could not be extended is not lost sooner.
                 long end = job.deadline + (job.capped ? 0 : Wire.LIMIT_GRACE_MS);
-                if (end <= now) {
+                if (end > now) {
+                    nextCheck = Math.min(nextCheck, end);
+                } else if (job.capped) {
                     worker.lose(job, CancelCause.LEASE_LOST);
                     continue;
+                } else {
+                    worker.doubtLease(job);
                 }
-                nextCheck = Math.min(nextCheck, end);
                 if (job.renewing) {
                     continue;
                 }
@@ -165,7 +168,8 @@ final class Leases {
                     worker.lose(job, CancelCause.LEASE_LOST);
                 } else {
                     job.message.unsentProgress.compareAndSet(null, progress.isEmpty() ? null : progress);
-                    job.renewAt = Time.now() + Math.max(job.interval / 2, 2 * Time.TICK);
+                    long pause = Math.min(Math.max(job.interval / 2, 2 * Time.TICK), Wire.LIMIT_GRACE_MS / 5);
+                    job.renewAt = Time.now() + pause;
                     trouble = result.error();
                 }
             }

@@ -14,6 +14,8 @@ public final class Message {
     /** Set once the delivery is settled. */
     volatile Settler.Result ending;
     volatile CancelCause cancelCause;
+    /** When the handler was interrupted for its cancellation, or has last asked for it since. */
+    volatile long cancelNoticedAt;
     volatile byte[] result;
     final AtomicReference<String> unsentProgress = new AtomicReference<>();
     /** Wakes the worker that renews the lease. It is null after a receive. */
@@ -101,12 +103,16 @@ public final class Message {
 
     /** Whether the handler should stop. {@link #cancelCause} says why. */
     public boolean isCancelled() {
-        return cancelCause != null;
+        return cancelCause() != null;
     }
 
     /** Why the worker has cancelled the handler, or null if it has not. */
     public CancelCause cancelCause() {
-        return cancelCause;
+        CancelCause cause = cancelCause;
+        if (cause != null) {
+            cancelNoticedAt = Time.now();
+        }
+        return cause;
     }
 
     /** Gives the job a result, which is stored with the ack, and only then. Throws TooLarge if it exceeds 64 KiB. */

@@ -9,8 +9,11 @@ import java.util.Objects;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** How to settle a message. The delay and the reason may be null. */
-record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean untouched) {
+/**
+ * How to settle a message. The delay and the reason may be null. With {@code backoff}, the node cuts the delay to the
+ * queue's max_delay.
+ */
+record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean untouched, boolean backoff) {
     static final Outcome ACK = new Outcome(Wire.SettleKind.ACK, null, null, false);
     static final Outcome NOT_STARTED = new Outcome(Wire.SettleKind.RELEASE, null, null, true);
 
@@ -20,6 +23,10 @@ record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean unto
     Outcome {
         delay = delay == null ? null : Time.atLeastZero(delay);
         reason = reason == null ? null : bothEnds(reason);
+    }
+
+    Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean untouched) {
+        this(kind, delay, reason, untouched, false);
     }
 
     /** Bounds a reason. The node shortens it further, and marks the cut. */
@@ -54,6 +61,11 @@ record Outcome(Wire.SettleKind kind, Duration delay, String reason, boolean unto
 
     static Outcome release(Duration delay) {
         return new Outcome(Wire.SettleKind.RELEASE, delay, null, false);
+    }
+
+    /** A release that the worker itself has chosen. */
+    static Outcome postponement(long millis) {
+        return new Outcome(Wire.SettleKind.RELEASE, Duration.ofMillis(millis), null, false, true);
     }
 
     static Outcome reject(String reason) {

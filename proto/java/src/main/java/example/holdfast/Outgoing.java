@@ -79,6 +79,17 @@ public final class Outgoing {
         return new Outgoing(this, entry -> entry.priority(priority));
     }
 
+    /**
+     * Gives the message its own waits between attempts, instead of the queue's. Set only the options whose names begin
+     * with {@code retry}.
+     */
+    public Outgoing retryPolicy(QueueOptions options) {
+        var policy = new LinkedHashMap<String, Object>();
+        options.values.forEach(
+                (name, value) -> policy.put(name.equals("retry") ? "policy" : name.replaceFirst("^retry_", ""), value));
+        return new Outgoing(this, entry -> entry.retryPolicy(policy));
+    }
+
     /** Makes the message a part of a bundle, which must be open or closed. With null, this has no effect. */
     public Outgoing partOf(Bundle bundle) {
         if (bundle == null) {

@@ -12,6 +12,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
 import java.util.function.LongFunction;
+import java.util.function.Predicate;
 
 /** Sends, publishes and runs transactions. */
 final class Producer {
@@ -23,12 +24,48 @@ final class Producer {
 
     enum Route { QUEUE, TOPIC, TOPIC_WHEN_DUE }
 
-    record Destination(String name, Route route) {}
+    /** {@code reserve} and {@code overfill} ask for more room than a producer gets. */
+    record Destination(String name, Route route, boolean reserve, boolean overfill) {
+        Destination(String name, Route route) {
+            this(name, route, false, false);
+        }
+    }
+
+    /** A message with the state of its attempts. */
+    private static final class Part {
+        final Wire.SendEntry entry;
+        final Allowance allowance = Allowance.CURRENT.get();
+        Destination to;
+        SendResult result;
+
+        Part(Destination to, Wire.SendEntry entry) {
+            this.to = to;
+            this.entry = entry;
+        }
+
+        boolean isRetriable() {
+            return Errors.isRetriable(result.error());
+        }
+
+        boolean needsReserve() {
+            return allowance != null && Errors.lacksRoom(result.error());
+        }
+
+        void askWithinAllowance() {
+            boolean isOwn = to.route == Route.QUEUE && to.name.equals(allowance.ownQueue);
+            to = new Destination(to.name, to.route, allowance.take(size(entry)), isOwn);
+        }
+
+        void askForTheLastTime() {
+            allowance.renew();
+            to = new Destination(to.name, to.route, true, Errors.isQueueLimit(result.error()));
+        }
+    }
 
     private final Caller caller;
     private final Session session;
     private final Gatherer<Destination, Wire.SendEntry, SendResult> blocking;
-    private final Gatherer<Destination, Wire.SendEntry, SendResult> ordered;
+    private final Gatherer<Destination, Part, SendResult> ordered;
     private final Threads callbacks = Threads.forCallbacks();
     private final Semaphore backlog = new Semaphore(BACKLOG_BYTES, true);
 
@@ -38,7 +75,7 @@ final class Producer {
         blocking = new Gatherer<>(caller, 4, this::attempt);
         // One request at a time keeps the order of asynchronous sends across failovers.
         ordered = new Gatherer<>(caller, 1,
-                (to, entries, deadline) -> retry(to, entries, attempt(to, entries, deadline), deadline));
+                (to, parts, deadline) -> retry(parts, attempt(to, entriesOf(parts), deadline), deadline));
     }
 
     List<SendResult> send(Destination to, List<Outgoing> messages) {
@@ -50,7 +87,7 @@ final class Producer {
             List<SendResult> results = entries.size() == 1 && size(entries.get(0)) <= GATHER_BYTES
                     ? List.of(blocking.call(to, entries.get(0), size(entries.get(0))))
                     : attempt(to, entries, deadline);
-            results = retry(to, entries, results, deadline);
+            results = retry(entries.stream().map(entry -> new Part(to, entry)).toList(), results, deadline);
             failure = results.stream().map(SendResult::error).filter(Objects::nonNull).findFirst().orElse(null);
             return results;
         } catch (RuntimeException e) {
@@ -69,7 +106,8 @@ final class Producer {
         CompletableFuture<SendResult> sent;
         try {
             backlog.acquire(weight);
-            sent = ordered.submit(to, entry, size).whenComplete((result, error) -> backlog.release(weight));
+            sent = ordered.submit(to, new Part(to, entry), size)
+                    .whenComplete((result, error) -> backlog.release(weight));
         } catch (InterruptedException e) {
             sent = CompletableFuture.failedFuture(Errors.interrupted());
         }
@@ -91,25 +129,57 @@ final class Producer {
     }
 
     /** Sends the entries with a temporary error again, under a new number: the old one would bring the same results. */
-    private List<SendResult> retry(Destination to, List<Wire.SendEntry> entries, List<SendResult> first,
-            long deadline) {
-        List<SendResult> results = new ArrayList<>(first);
+    private List<SendResult> retry(List<Part> parts, List<SendResult> first, long deadline) {
+        if (first.stream().allMatch(result -> result.error() == null)) {
+            return new ArrayList<>(first);
+        }
+        record(parts, first);
+        List<Part> chosen = select(parts, Part::needsReserve);
+        chosen.forEach(Part::askWithinAllowance);
+        repeat(chosen, deadline);
+
         Backoff backoff = new Backoff();
-        while (true) {
-            List<Integer> places = new ArrayList<>();
-            for (int i = 0; i < results.size(); i++) {
-                if (Errors.isRetriable(results.get(i).error())) {
-                    places.add(i);
-                }
+        chosen = select(parts, Part::isRetriable);
+        while (!chosen.isEmpty() && backoff.pause(chosen.get(0).result.error(), deadline, caller.timeout())) {
+            repeat(chosen, deadline);
+            chosen = select(parts, Part::isRetriable);
+        }
+
+        if (!Thread.currentThread().isInterrupted() && Time.now() < deadline) {
+            chosen = select(parts, Part::needsReserve);
+            chosen.forEach(Part::askForTheLastTime);
+            repeat(chosen, deadline);
+        }
+        return new ArrayList<>(parts.stream().map(part -> part.result).toList());
+    }
+
+    /** Makes one more attempt for each part, in order. Neighbours that ask for the same room share a request. */
+    private void repeat(List<Part> parts, long deadline) {
+        for (int start = 0, end = 0; start < parts.size(); start = end) {
+            Destination to = parts.get(start).to;
+            while (end < parts.size() && parts.get(end).to.equals(to)) {
+                end++;
             }
-            if (places.isEmpty() || !backoff.pause(results.get(places.get(0)).error(), deadline, caller.timeout())) {
-                return results;
-            }
-            List<SendResult> again = attempt(to, places.stream().map(entries::get).toList(), deadline);
-            for (int i = 0; i < places.size(); i++) {
-                results.set(places.get(i), again.get(i));
+            List<Part> neighbours = parts.subList(start, end);
+            record(neighbours, attempt(to, entriesOf(neighbours), deadline));
+        }
+    }
+
+    private static void record(List<Part> parts, List<SendResult> results) {
+        for (int i = 0; i < parts.size(); i++) {
+            // Overfilling needs the permission to receive.
+            if (!parts.get(i).to.overfill || !Errors.has(results.get(i).error(), Status.ACCESS_DENIED)) {
+                parts.get(i).result = results.get(i);
             }
         }
+    }
+
+    private static List<Part> select(List<Part> parts, Predicate<Part> condition) {
+        return parts.stream().filter(condition).toList();
+    }
+
+    private static List<Wire.SendEntry> entriesOf(List<Part> parts) {
+        return parts.stream().map(part -> part.entry).toList();
     }
 
     /** Sends each entry once, in order, in as many requests as that takes. */
@@ -131,7 +201,7 @@ final class Producer {
     private void isolate(Destination to, List<Wire.SendEntry> entries, long deadline, List<SendResult> results) {
         try {
             List<SendResult> own =
-                    to.route == Route.QUEUE ? store(to.name, entries, deadline) : publish(to, entries, deadline);
+                    to.route == Route.QUEUE ? store(to, entries, deadline) : publish(to, entries, deadline);
             Errors.checkCount(own.size(), entries.size());
             results.addAll(own);
         } catch (CancellationException e) { // the results of the batch's earlier requests must not be lost
@@ -148,9 +218,12 @@ final class Producer {
         }
     }
 
-    private List<SendResult> store(String queue, List<Wire.SendEntry> entries, long deadline) {
+    private List<SendResult> store(Destination to, List<Wire.SendEntry> entries, long deadline) {
         Wire.SendReply reply = session.call(n -> {
-            var request = new Wire.SendRequest().queue(queue).entries(entries);
+            var request = new Wire.SendRequest().queue(to.name).entries(entries);
+            if (to.reserve || to.overfill) {
+                request.reserve(to.reserve).overfill(to.overfill);
+            }
             return n == null ? request : request.session(n.session()).epoch(n.epoch()).sequence(n.sequence());
         }, deadline);
         return reply.results().stream().map(SendResult::of).toList();
@@ -159,6 +232,9 @@ final class Producer {
     private List<SendResult> publish(Destination to, List<Wire.SendEntry> entries, long deadline) {
         Wire.PublishReply reply = session.call(n -> {
             var request = new Wire.PublishRequest().topic(to.name).entries(entries);
+            if (to.reserve || to.overfill) {
+                request.reserve(to.reserve).overfill(to.overfill);
+            }
             if (to.route == Route.TOPIC_WHEN_DUE) {
                 request.routeWhenDue(true);
             }

@@ -17,6 +17,8 @@ final class Search {
      * for ends.
      */
     private static final long PATIENCE = 5000;
+    /** A connection that was idle is replaced sooner, because a firewall may have dropped it without a sign. */
+    private static final long IDLE_PATIENCE = 500;
     /** A node is asked to relay this long after it has named the leader. */
     private static final long RELAY_AFTER = 200;
     /** The same for a given address that names none: a balancer may pick another node. */
@@ -36,6 +38,7 @@ final class Search {
 
     private final Finder finder;
     private final long silentTerm; // of the leader that is still connected but silent, or 0
+    private final long patience; // with that leader's connection
     private final long started = Time.now();
     private final CountDownLatch ended = new CountDownLatch(1);
     private final Map<String, Node> nodes = new TreeMap<>();
@@ -43,9 +46,10 @@ final class Search {
     // The latest term with a known leader. It is not kept between searches: a restored cluster starts from a lower one.
     private long highestTerm;
 
-    Search(Finder finder, long silentTerm) {
+    Search(Finder finder, long silentTerm, boolean wasIdle) {
         this.finder = finder;
         this.silentTerm = silentTerm;
+        patience = wasIdle ? IDLE_PATIENCE : PATIENCE;
     }
 
     void add(String address) {
@@ -160,7 +164,8 @@ final class Search {
             if (status.leaderId() != 0) {
                 highestTerm = Math.max(highestTerm, status.term());
             }
-            boolean replaces = finder.connected() == null || status.term() > silentTerm || isOld();
+            boolean replaces =
+                    finder.connected() == null || status.term() > silentTerm || Time.now() - started > patience;
             if (status.nodeState().equals("leader") && status.term() >= highestTerm && replaces) {
                 sockets.remove(route); // it outlives the search
                 finder.adopt(connection, status, route.relay);

@@ -16,6 +16,8 @@ import java.util.function.Function;
 final class Session {
     /** After the cluster has refused a session, requests go without numbers for this long. */
     private static final long RETRY_INTERVAL = 10_000;
+    /** Half of the time for which the cluster remembers an unused session. */
+    private static final long IDLE = 30 * 60_000;
     private static final SecureRandom RANDOM = new SecureRandom();
 
     /** Identifies a request to the cluster. */
@@ -28,6 +30,7 @@ final class Session {
     private long next;
     private boolean opening;
     private long refusedUntil;
+    private long usedAt; // by the wall clock, which also runs while the machine is suspended
 
     Session(Caller caller) {
         this.caller = caller;
@@ -69,6 +72,11 @@ final class Session {
                         throw caller.finder().timedOut();
                     }
                 }
+                long now = System.currentTimeMillis();
+                if (now - usedAt > IDLE && open.isEmpty()) {
+                    id = null; // In a forgotten session, a send whose connection breaks has an unknown outcome.
+                }
+                usedAt = now;
                 if (id != null) {
                     open.add(next);
                     return new Ticket(id, epoch, next++);

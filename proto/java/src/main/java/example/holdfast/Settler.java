@@ -21,7 +21,7 @@ final class Settler {
         }
     }
 
-    record Key(String queue, Wire.SettleKind kind, boolean untouched, Wire.Isolation isolation) {}
+    record Key(String queue, Wire.SettleKind kind, boolean untouched, boolean backoff, Wire.Isolation isolation) {}
 
     /** While this many requests of one kind are unanswered, further settles collect for the next one. */
     static final int USUAL_REQUESTS = 4;
@@ -43,11 +43,11 @@ final class Settler {
 
     /** Extends the leases of one queue in one request. {@code isolation} may be null. */
     List<Result> extend(String queue, Wire.Isolation isolation, List<Wire.SettleEntry> entries) {
-        return request(new Key(queue, Wire.SettleKind.EXTEND, false, isolation), entries, caller.deadline());
+        return request(new Key(queue, Wire.SettleKind.EXTEND, false, false, isolation), entries, caller.deadline());
     }
 
     static Key key(Message message, Outcome outcome) {
-        return new Key(message.queue(), outcome.kind(), outcome.untouched(), null);
+        return new Key(message.queue(), outcome.kind(), outcome.untouched(), outcome.backoff(), null);
     }
 
     static Wire.SettleEntry entry(Message message, Outcome outcome) {
@@ -70,6 +70,9 @@ final class Settler {
         var request = new Wire.SettleRequest().queue(key.queue).kind(key.kind).entries(entries);
         if (key.isolation != null) {
             request.isolation(key.isolation);
+        }
+        if (key.backoff) {
+            request.backoff(true);
         }
         if (offer.amount > 0) {
             request.stream(offer.stream).credit(offer.amount);

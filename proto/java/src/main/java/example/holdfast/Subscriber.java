@@ -20,6 +20,8 @@ final class Subscriber {
     private final ByteBuffer attempt = ByteBuffer.wrap(Session.randomId());
     /** The leader is of release 0.5.0 or earlier, and reports no cancels. */
     private boolean needsCredit;
+    /** The leader has not confirmed the end of the last subscription, so a delivery may be lost. */
+    private volatile boolean unconfirmed;
 
     Subscriber(Caller caller, WorkerBuilder.Options options, Jobs jobs) {
         this.caller = caller;
@@ -54,6 +56,21 @@ final class Subscriber {
         }
     }
 
+    /**
+     * Call this when the worker stops. One more subscription, without credit, makes the leader release what was on its
+     * way to a lost one.
+     */
+    void endLostStream() {
+        while (unconfirmed && jobs.awaitsLeader()) {
+            Time.sleep(Time.TICK);
+            new Subscription().runWithoutCredit();
+        }
+    }
+
+    private static boolean isTemporary(HoldfastException error) {
+        return Errors.isLost(error) || Errors.leaderIsGone(error) || Errors.isRetriable(error);
+    }
+
     private void warn(HoldfastException error) {
         Holdfast.LOG.log(Level.WARNING, "cannot receive from " + options.queue() + ": " + error.getMessage());
     }
@@ -85,6 +102,21 @@ final class Subscriber {
             return error;
         }
 
+        void runWithoutCredit() {
+            try {
+                connection = caller.finder().leader(Time.now() + 20 * Time.TICK);
+                synchronized (jobs) {
+                    stream();
+                    jobs.credit.end();
+                }
+            } catch (HoldfastException e) {
+                unconfirmed = isTemporary(e);
+            }
+            if (Errors.leaderIsGone(error)) {
+                caller.finder().retire(connection);
+            }
+        }
+
         /** A lost delivery may need the places of the open offers. */
         private boolean maySubscribe() {
             return !jobs.credit.hasOpenOffers() && (!needsCredit || jobs.freePlaces() > 0);
@@ -112,6 +144,7 @@ final class Subscriber {
                     .maxRun(Math.min(Wire.LIMIT_BATCH, Math.max(Jobs.USUAL_RUN, 1 + options.ahead())))
                     .lease(options.lease() == 0 ? null : Duration.ofMillis(options.lease()));
             long id = connection.start(request, Connection.encode(request), this);
+            unconfirmed = true;
             while (!ended && jobs.mayReceive()) {
                 int free = jobs.missingCredit();
                 if (free > 0) {
@@ -170,6 +203,7 @@ final class Subscriber {
         private boolean end(HoldfastException reason) {
             synchronized (jobs) {
                 error = reason;
+                unconfirmed = isTemporary(reason);
                 ended = true;
                 jobs.notifyAll();
                 return false;

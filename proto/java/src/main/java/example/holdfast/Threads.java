@@ -18,8 +18,13 @@ final class Threads implements Executor {
 
     /** A few threads for many short tasks. It grows only while a task waits for a future. */
     static Threads forCallbacks() {
-        return new Threads(new ForkJoinPool(Math.max(Runtime.getRuntime().availableProcessors(), 2),
-                ForkJoinPool.defaultForkJoinWorkerThreadFactory, null, true));
+        // The default is the system's loader, which does not know the classes inside a Spring Boot jar or a war.
+        ClassLoader loader = Thread.currentThread().getContextClassLoader();
+        return new Threads(new ForkJoinPool(Math.max(Runtime.getRuntime().availableProcessors(), 2), pool -> {
+            var thread = ForkJoinPool.defaultForkJoinWorkerThreadFactory.newThread(pool);
+            thread.setContextClassLoader(loader);
+            return thread;
+        }, null, true));
     }
 
     /** A thread for each task that is running. */

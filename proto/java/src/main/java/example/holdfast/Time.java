@@ -48,6 +48,19 @@ final class Time {
         }
     }
 
+    /** Waits briefly for a step that undoes an interrupted call, because the program may be about to exit. */
+    static void awaitCleanUp(CountDownLatch done) {
+        boolean interrupted = Thread.interrupted();
+        try {
+            done.await(2 * TICK, TimeUnit.MILLISECONDS);
+        } catch (InterruptedException e) {
+            interrupted = true;
+        }
+        if (interrupted) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
     /** Waits once on a monitor that the caller holds. Returns false if the deadline had already passed. */
     static boolean waitOn(Object monitor, long deadline) {
         long left = deadline - now();

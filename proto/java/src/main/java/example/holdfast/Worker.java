@@ -3,6 +3,7 @@ package example.holdfast;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 
 /** Calls a handler for each message of a queue, renews the leases meanwhile, and follows the leader. */
@@ -98,14 +99,18 @@ public final class Worker implements AutoCloseable {
     }
 
     private void work() {
+        Subscriber subscriber = new Subscriber(client.caller, options, jobs);
         try {
             client.caller.threads().execute(jobs.leases::renew);
-            new Subscriber(client.caller, options, jobs).run();
+            subscriber.run();
         } catch (RuntimeException e) {
             fail(e);
         } finally {
             try {
+                jobs.stopAccepting();
+                var streamEnded = CompletableFuture.runAsync(subscriber::endLostStream, client.caller.threads());
                 HandlersAbandonedException abandoned = jobs.finish();
+                streamEnded.join();
                 if (abandoned != null) {
                     fail(abandoned);
                 }
