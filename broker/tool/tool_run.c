@@ -1,9 +1,12 @@
 /* tool_run.c: one run of the tool: parsing, and how refusals are told. */
+#include "proto/client/embed.h" /* It must precede holdfast.h. */
+
 #include "broker/tool/tool_command.h"
 #include "broker/base/invisible.h"
 #include "broker/base/text_input.h"
 #include "broker/tool/tool_login.h"
 #include "broker/tool/tool_near.h"
+#include "broker/tool/tool_spawn.h"
 #include "broker/base/units.h"
 #include "broker/tool/tool_json.h"
 
@@ -191,6 +194,9 @@ int tool_refused(const struct tool *t, const char *subject, const struct hf_erro
         }
     } /* else the node has said what to do */
     fputc('\n', stderr);
+    if ((e->status == HF_E_QUEUE_FULL || e->status == HF_E_DISK_LOW) && spawn_job_queue() != NULL) {
+        fputs(SPAWN_NO_ROOM_LINE "\n", stderr);
+    }
     return e->unreachable || e->status == HF_E_UNKNOWN_OUTCOME ? TOOL_UNREACHABLE
                                                                : TOOL_REFUSED;
 }
@@ -716,6 +722,9 @@ struct hf_client *tool_client(struct tool *t)
     if (tool_open_client(t, &options, &t->client, &error) != HF_OK) {
         (void)tool_usage(t, "cluster %s: %s", t->cluster, error.sentence);
         return NULL;
+    }
+    if (spawn_job_queue() != NULL) {
+        client_work_for(t->client, spawn_job_queue());
     }
     return t->client;
 }

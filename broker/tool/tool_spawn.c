@@ -359,6 +359,16 @@ enum hf_settle_kind spawn_end(struct spawn *s, int status)
     return verdict(s, status);
 }
 
+bool spawn_lacked_room(const struct spawn *s)
+{
+    return memmem(s->reason, s->reason_len, SPAWN_NO_ROOM_LINE, strlen(SPAWN_NO_ROOM_LINE)) != NULL;
+}
+
+const char *spawn_job_queue(void)
+{
+    return getenv("HOLDFAST_RECEIPT") != NULL ? getenv("HOLDFAST_QUEUE") : NULL;
+}
+
 bool spawn_was_stopped(int status)
 {
     int number = WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status) - 128;

@@ -12,6 +12,10 @@
 #define SPAWN_EXIT_RELEASE 75 /* EX_TEMPFAIL */
 #define SPAWN_EXIT_REJECT  65 /* EX_DATAERR */
 
+/* The CLI adds this line to an error for lack of room if a worker runs it. Unlike an exit code, it
+ * reaches the worker through any script. */
+#define SPAWN_NO_ROOM_LINE "holdfast: there is no room, so the job will run again if it fails"
+
 struct spawn {
     pid_t pid;                       /* and the number of its process group */
     int errors;                      /* the read end of its stderr, or -1 */
@@ -40,6 +44,11 @@ bool spawn_read(struct spawn *s);
  * says what is to become of the message: HF_ACK, HF_RELEASE, HF_REJECT or HF_FAIL; for
  * the last two `reason` is the reason. */
 enum hf_settle_kind spawn_end(struct spawn *s, int status);
+
+/* After spawn_end: whether it has reported SPAWN_NO_ROOM_LINE. */
+bool spawn_lacked_room(const struct spawn *s);
+/* In a process that a worker has started: the queue of its job. Otherwise NULL. */
+const char *spawn_job_queue(void);
 
 /* It ended by a signal that asks programs to stop, or with the exit code that a shell makes
  * of one. */

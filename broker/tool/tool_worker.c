@@ -26,6 +26,8 @@
  * A stop is nobody's failure. A supervisor may send its signal to the commands, too, and
  * they may end before this process has its own. So a message whose command was stopped by
  * such a signal waits for DOUBT_MS until it is known what that was. */
+#include "proto/client/embed.h" /* It must precede holdfast.h. */
+
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_level.h"
@@ -77,6 +79,7 @@ struct work {
     int64_t signal_ms;  /* When the command gets its next signal for the time limit. */
     bool overdue;       /* It has had the first one. */
     bool failed;        /* The library has failed the message for the time limit. */
+    bool lacked_room;   /* Its command has failed after a send that found no room. */
     bool lost;          /* its lease was over before its command was */
     bool cancelled;     /* Its job was cancelled, so the end of its command means nothing. */
     struct spawn command;
@@ -284,7 +287,10 @@ static void settle(struct work *work, enum hf_settle_kind kind)
     work->entry.has_delay = kind == HF_RELEASE;
     work->entry.delay_ms = kind == HF_RELEASE ? work->release_ms : 0;
     /* It is held. */
-    (void)hf_consumer_settle_entry(work->source->consumer, outcome, &work->entry);
+    (void)client_consumer_settle(work->source->consumer,
+                                 &(struct client_settlement){.outcome = outcome,
+                                                             .entry = work->entry,
+                                                             .backoff = work->lacked_room});
 }
 
 /* From half of the bound to all of it; the bound doubles with each time that the message
@@ -313,6 +319,9 @@ static enum hf_outcome on_message(void *ctx, struct hf_consumer *consumer,
 
     if (work == NULL) {
         return HF_OUTCOME_RELEASE;
+    }
+    if (client_consumer_runs_alone(consumer)) {
+        warn(m->id, "it runs alone, because its last lease expired", "other jobs wait");
     }
     work->source = source;
     work->id = m->id;
@@ -362,6 +371,10 @@ static void end_command(struct worker *w, struct work *work, int status)
     work->command.pid = 0;
     if (work->cancelled) {
         release_stopped(work);
+    } else if (kind == HF_FAIL && !work->overdue && spawn_lacked_room(&work->command)) {
+        work->lacked_room = true;
+        work->release_ms = CLIENT_NO_ROOM_DELAY_MS;
+        settle(work, HF_RELEASE);
     } else if (kind != HF_FAIL || work->overdue || !(w->told || spawn_was_stopped(status))) {
         settle(work, kind);
     } else if (w->stopping) {

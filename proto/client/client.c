@@ -321,6 +321,7 @@ static void step_finder(struct hf_client *c, int64_t now_ms)
 
     want.leader = waits_for_leader(c);
     want.flying = c->flying_count > 0;
+    want.timeout_ms = c->timeout_ms;
     want.only_waiting = c->flying_count == c->polls_flying;
     client_subscriptions_want(c, &want);
     finder_step(&c->finder, &want, now_ms);
@@ -576,8 +577,9 @@ void hf_options_init(struct hf_options *options)
 static int check_options(const struct hf_options *o, struct hf_error *error)
 {
     if (o->timeout_ms < 1 || o->timeout_ms > TIMEOUT_MAX) {
-        return client_error(error, HF_E_INVALID_ARGUMENT, "timeout_ms must be 1..%d",
-                            TIMEOUT_MAX);
+        return client_error(error, HF_E_INVALID_ARGUMENT, "timeout_ms must be 1..%d%s",
+                            TIMEOUT_MAX,
+                            o->inflight_max == 0 ? ": begin with hf_options_init" : "");
     }
     if (o->inflight_max < 1 || o->inflight_max > CLIENT_INFLIGHT_MAX) {
         return client_error(error, HF_E_INVALID_ARGUMENT, "inflight_max must be 1..%u",

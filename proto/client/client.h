@@ -69,6 +69,11 @@ struct client_list {
 
 enum session_state { SESSION_NONE, SESSION_OPENING, SESSION_OPEN, SESSION_REFUSED };
 
+/* What the sends have taken from the reserve: see client_reserve.c. */
+struct client_allowance {
+    uint64_t messages, bytes;
+};
+
 struct hf_client {
     struct finder finder;
     struct finder_shared shared; /* of the clients that join this one */
@@ -97,6 +102,7 @@ struct hf_client {
     bool session_given; /* by the caller, in session: opened again, not replaced */
     uint8_t session[CLIENT_SESSION_BYTES];
     int64_t session_retry_ms; /* SESSION_REFUSED: sends are unnumbered until then */
+    int64_t session_used_ms; /* By the wall clock, which also runs while the machine is suspended. */
     uint32_t session_generation;
     uint32_t epoch;
     uint64_t next_sequence;
@@ -118,6 +124,8 @@ struct hf_client {
     uint64_t first_own_id;   /* calls below it are a parent's; 0 = there are none */
     struct client_subscription *subscriptions;
     struct hf_consumer *consumers;
+    struct client_allowance allowance;
+    char job_queue[LIMIT_QUEUE_NAME + 1]; /* See client_work_for. */
     uint64_t isolation_turns; /* The last turn given out by consumer_isolation.c. */
     bool consumers_changed; /* client_write has work, though no call may have begun */
     client_lane_fn lane; /* NULL: this one (client_forward.c) */
@@ -181,6 +189,15 @@ int client_make_send(struct hf_client *c, enum op_code op, const char *queue,
 /* A waiting call that gathers is about to be written. Returns the call that stands in its
  * place then: a batch of it and those behind it, or itself (client_gather.c). */
 struct client_call *client_gather(struct hf_client *c, struct client_call *first);
+
+/* ---- the reserve for workers (client_reserve.c) ---- */
+
+/* A call was rejected for now. `is_last`: it has no time left to wait. True: its request now asks for
+ * more room, and should be repeated at once. */
+bool client_reserve_on_rejection(struct hf_client *c, struct client_call *call,
+                                 const struct op_error *error, bool is_last);
+/* A call got AccessDenied. True: that may be due to `overfill`, which is now removed. */
+bool client_reserve_on_denial(struct client_call *call);
 
 /* ---- results of batches (client_batch.c) ---- */
 

@@ -27,20 +27,35 @@ static bool is_lasting(int status)
            status == HF_E_FROZEN;
 }
 
+/* A receive with the queue's own wait allows for the longest one, but a rejected one does not wait. */
+static int64_t retry_until_ms(const struct hf_client *c, const struct client_call *call)
+{
+    const int64_t until_ms = call->first_rejected_ms + c->timeout_ms;
+
+    return call->queue_until_ms != 0 && until_ms < call->deadline_ms ? until_ms : call->deadline_ms;
+}
+
 /* Try again later; false: its time will be over by then, or its caller does not wait. */
 static bool retry_later(struct hf_client *c, struct client_call *call,
                         const struct op_error *error, int64_t now_ms)
 {
     int64_t delay_ms = backoff_delay_ms(&c->backoff, call->tries++);
     bool certain = client_rejection_is_certain(call, error);
+    bool is_last;
 
+    if (call->tries == 1) {
+        call->first_rejected_ms = now_ms;
+    }
     if ((call->forwarded && certain && is_lasting(error->status)) ||
         client_is_out_of_sessions(call, error)) {
         return false;
     }
     client_error_from_op(&call->refusal, error);
     delay_ms = delay_ms > error->retry_after_ms ? delay_ms : error->retry_after_ms;
-    if (delay_ms >= call->deadline_ms - now_ms - answer_reserve_ms(c, call)) {
+    is_last = delay_ms >= retry_until_ms(c, call) - now_ms - answer_reserve_ms(c, call);
+    if (client_reserve_on_rejection(c, call, error, is_last)) {
+        delay_ms = 0;
+    } else if (is_last) {
         return false;
     }
     client_land(c, call);
@@ -182,6 +197,12 @@ static void on_refusal(struct hf_client *c, struct client_call *call, unsigned n
             end_with(c, call, error);
         }
         return;
+    case HF_E_ACCESS_DENIED:
+        if (client_reserve_on_denial(call)) {
+            client_land(c, call);
+            return;
+        }
+        break;
     case HF_E_DISK_LOW:
         if (call->request.op == OP_BACKUP_READ) { /* it has come to nothing */
             end_with(c, call, error);

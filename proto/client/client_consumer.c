@@ -28,6 +28,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #define CONCURRENCY_MAX 256u
 #define GIVE_UP_MS      43200000 /* 12 h: no lease lasts longer */
@@ -133,6 +134,7 @@ void client_consumer_begin(struct held *h)
     h->answer = NULL;
     client_consumer_move(h, HELD_BEGUN);
     client_limit_start(h, now_ms);
+    c->client->allowance = (struct client_allowance){0};
     c->in_probe = h->probe;
     c->in_last_try = h->last_try;
     c->in_message = ((struct client_answer *)answer->messages)->reply.subscribe.messages +
@@ -316,6 +318,21 @@ static uint32_t wanted(const struct hf_consumer *c)
     return c->isolation.probing && room > 1 ? 1 : room;
 }
 
+bool client_consumer_awaits_leader(const struct hf_consumer *c)
+{
+    if (c->closed || c->subscription.push_version != 0) {
+        return false;
+    }
+    return !c->closing || c->count[HELD_BEGUN] > 0 ||
+           client_now_ms() < c->stopped_ms + c->client->timeout_ms;
+}
+
+/* One more subscription, without credit, makes the leader release what was on its way to a lost one. */
+static bool must_end_stream(const struct hf_consumer *c)
+{
+    return c->closing && c->subscription.unconfirmed && client_consumer_awaits_leader(c);
+}
+
 /* The subscription also reports cancelled jobs, so a consumer without room needs one too. */
 static bool listens(const struct hf_consumer *c)
 {
@@ -343,7 +360,7 @@ void client_step_consumers(struct hf_client *client, int64_t now_ms)
         }
         begin_waiting(c);
         release_waiting(c, now_ms);
-        c->subscription.listens = listens(c);
+        c->subscription.listens = listens(c) || must_end_stream(c);
         client_subscription_step(client, &c->subscription, wanted(c), now_ms);
         c->calls--;
         client_consumer_let_go(c);
@@ -425,6 +442,7 @@ void client_disown_consumers(struct hf_client *client)
 {
     for (struct hf_consumer *c = client->consumers; c != NULL; c = c->next) {
         c->closing = c->closing || c->subscription.asked_ms != 0;
+        c->subscription.unconfirmed = false; /* The stream is the parent's. */
         c->watched = c->closing ? -1 : c->watched;
         drop_all(c);
     }
@@ -634,7 +652,7 @@ int hf_consumer_watch(struct hf_consumer *c, int fd,
 static bool is_busy(const struct hf_consumer *c)
 {
     return c->first != NULL || c->calls > 0 || client_limit_is_busy(c) ||
-           c->subscription.state != SUBSCRIPTION_OFF;
+           c->subscription.state != SUBSCRIPTION_OFF || must_end_stream(c);
 }
 
 int hf_consumer_stop(struct hf_consumer *c)
@@ -643,6 +661,7 @@ int hf_consumer_stop(struct hf_consumer *c)
         return HF_E_INVALID_ARGUMENT;
     }
     client_leave_parent(c->client);
+    c->stopped_ms = c->closing ? c->stopped_ms : client_now_ms();
     c->closing = true;
     hold_back(c);
     client_isolation_step(c, client_now_ms());
@@ -655,7 +674,10 @@ static void poll_while_busy(struct hf_consumer *c, int64_t timeout_ms)
     int rc = HF_OK;
 
     while (is_busy(c) && client_now_ms() < until_ms && rc == HF_OK) {
-        rc = hf_poll(c->client, NULL, 0, until_ms - client_now_ms());
+        /* In steps, because no event marks the end of the wait for a leader. */
+        const int64_t left_ms = until_ms - client_now_ms();
+
+        rc = hf_poll(c->client, NULL, 0, MAX(MIN(left_ms, FINDER_SLOW_PACE_MS), 0));
     }
 }
 
@@ -742,6 +764,11 @@ int hf_consumer_is_last_try(const struct hf_consumer *c)
 const struct op_message *client_consumer_received(const struct hf_consumer *c)
 {
     return c->in_message;
+}
+
+bool client_consumer_runs_alone(const struct hf_consumer *c)
+{
+    return c->isolation.suspect != NULL;
 }
 
 bool client_consumer_is_probe(const struct hf_consumer *c)

@@ -69,6 +69,8 @@ static int with_attributes(struct hf_client *c, enum op_code op, bool ensure,
         call->request.queue_create.attributes = packed;
         call->request.queue_create.labels = labels;
         call->request.queue_create.ensure = ensure;
+        /* Workers call it when they start, which they must be able to do in a full cluster. */
+        call->request.queue_create.reserve = ensure;
     } else {
         call->request.queue_set.queue = slice_text(queue);
         call->request.queue_set.attributes = packed;

@@ -12,11 +12,14 @@
  * not wait for a send that was rejected and is backing off, because one full queue would
  * then stop the sends to all others. */
 #include "proto/client/client.h"
+#include "proto/clock.h"
 #include "proto/planted.h"
 
 #include <string.h>
 
 #define SESSION_RETRY_MS 1000
+/* In a forgotten session, a send whose connection breaks would have an unknown outcome. */
+#define SESSION_IDLE_MS (LIMIT_SESSION_IDLE_MS / 2)
 
 static void set_number(struct client_call *call, uint32_t epoch, uint64_t sequence);
 static void on_session(struct client_call *call, const struct hf_error *error,
@@ -171,6 +174,18 @@ static bool resume_unstored(struct hf_client *c, struct client_call *call)
     return true;
 }
 
+/* A session that the caller has named is kept, because opening it again would fence another producer. */
+static void drop_idle_session(struct hf_client *c)
+{
+    const int64_t now_ms = clock_wall_ms();
+
+    if (c->session_state == SESSION_OPEN && !c->session_given &&
+        now_ms - c->session_used_ms > SESSION_IDLE_MS) {
+        c->session_state = SESSION_NONE;
+    }
+    c->session_used_ms = now_ms;
+}
+
 /* Give a send its number. False: it has to wait for the session, or for older sends. */
 bool client_number_send(struct hf_client *c, struct client_call *call)
 {
@@ -184,6 +199,7 @@ bool client_number_send(struct hf_client *c, struct client_call *call)
         send_unnumbered(call);
         return true;
     }
+    drop_idle_session(c);
     if (c->session_state == SESSION_NONE || c->session_state == SESSION_REFUSED) {
         open_session(c);
     }

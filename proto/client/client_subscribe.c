@@ -117,6 +117,7 @@ static void subscribe(struct hf_client *c, struct client_subscription *s,
     finder_owed(&c->finder, now_ms);
     s->state = SUBSCRIPTION_ASKED;
     s->asked_ms = now_ms;
+    s->unconfirmed = true;
     s->id = request.id;
     s->node = leader;
     s->credit = credit;
@@ -285,6 +286,7 @@ static void on_over(struct hf_client *c, struct client_subscription *s,
     bool ending = s->state == SUBSCRIPTION_ENDING;
     struct hf_error converted;
 
+    s->unconfirmed = error->status != HF_OK && status_class(error->status) != STATUS_CLASS_CLIENT;
     switch_off(s);
     switch (error->status) {
     case HF_OK:

@@ -84,14 +84,31 @@ int client_check_batch(const char *queue, size_t count, struct hf_error *error)
 }
 
 /* A message that does not fit ends with "...", so that the reader knows that it is incomplete. */
+/* The advice of a message follows its last colon. Empty if there is none, or if it would leave too
+ * little room for the cause. */
+static struct slice advice_of(struct slice message)
+{
+    for (uint32_t len = 2; len <= message.len && len <= HF_SENTENCE_BYTES - 48; len++) {
+        if (memcmp(message.data + message.len - len, ": ", 2) == 0) {
+            return slice_of(message.data + message.len - len, len);
+        }
+    }
+    return slice_text("");
+}
+
+/* A message that does not fit loses the end of its cause, and keeps its advice. */
 static void copy_sentence(struct hf_error *error, struct slice message)
 {
     static const char mark[] = "...";
 
     slice_copy_text(error->sentence, sizeof error->sentence, message);
     if (message.len >= sizeof error->sentence) {
-        message = error_text_head(message, sizeof error->sentence - sizeof mark);
-        memcpy(error->sentence + message.len, mark, sizeof mark);
+        const struct slice advice = advice_of(message);
+        size_t at = error_text_head(message, sizeof error->sentence - sizeof mark - advice.len).len;
+
+        memcpy(error->sentence + at, mark, sizeof mark);
+        at += sizeof mark - 1;
+        slice_copy_text(error->sentence + at, sizeof error->sentence - at, advice);
     }
 }
 

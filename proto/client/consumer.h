@@ -38,8 +38,12 @@ struct held {
     bool last_try;
     bool untouched; /* it was begun, and is released as if it had not been */
     bool backoff;
-    enum hf_outcome outcome; /* HF_OUTCOME_LATER until it is being settled. */
-    uint8_t *result;         /* A copy; NULL until the owner gives one. */
+    bool
+        lacked_room; /* A send that may be its own has found no room, so it does not fail. */
+    struct hf_settle_entry entry; /* How it is being settled. */
+    char *reason;                 /* The copy to which `entry` points, or NULL. */
+    enum hf_outcome outcome;      /* HF_OUTCOME_LATER until it is being settled. */
+    uint8_t *result;              /* A copy; NULL until the owner gives one. */
     size_t result_len;
     char *progress; /* A copy; NULL until the owner reports any. */
     bool progress_unsent;
@@ -108,7 +112,8 @@ struct hf_consumer {
     const struct op_message *in_message;
     bool reported_dropped_result;
     bool closing;
-    bool closed; /* by its owner: to be freed */
+    int64_t stopped_ms; /* When `closing` was set. */
+    bool closed;        /* by its owner: to be freed */
 };
 
 /* ---- client_consumer.c ---- */
@@ -120,6 +125,9 @@ void client_consumer_promote(struct held *h);
 /* The delivery that was begun with this receipt and is not being settled, or NULL. */
 struct held *client_consumer_find(const struct hf_consumer *c, struct hf_bytes receipt);
 void client_consumer_move(struct held *h, enum held_state state);
+/* Whether it goes on trying to reach a leader. After a stop, it does so for one timeout, or for as
+ * long as it has work. */
+bool client_consumer_awaits_leader(const struct hf_consumer *c);
 /* Whether a settle that has just freed a place should carry the credit for it. */
 bool client_consumer_may_offer(const struct hf_consumer *c);
 /* These call the owner's functions of the same names. */

@@ -68,6 +68,7 @@ static void free_held(struct held *h)
 {
     free(h->result);
     free(h->progress);
+    free(h->reason);
     free(h);
 }
 
@@ -139,23 +140,27 @@ static void pass_on(struct held *ended, const struct hf_error *error,
     }
 }
 
-static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
-                          struct hf_error *error);
+static int begin_settling(struct held *h, struct hf_error *error);
 
 /* The receive was asked again under its attempt, after a lost connection: then the leader
  * takes back no delivery, and the message has to be released like any other. */
 static bool release_plainly(struct held *h, const struct hf_settle_result *result)
 {
-    const struct hf_settle_entry entry = {.receipt =
-                                              hf_data(h->receipt, h->receipt_len)};
-
     if ((h->state == HELD_BEGUN && !h->untouched) || h->plainly || result == NULL ||
         result->error.status != HF_E_STALE_RECEIPT ||
         result->error.message_state != HF_MESSAGE_LEASED) {
         return false;
     }
     h->plainly = true;
-    return begin_settling(h, &entry, NULL) == HF_OK;
+    h->entry = (struct hf_settle_entry){.receipt = h->entry.receipt};
+    return begin_settling(h, NULL) == HF_OK;
+}
+
+/* A lease outlasts an outage of any length, so the outcome is still worth sending. */
+static bool settle_again(struct held *h, const struct hf_error *error)
+{
+    return error->unreachable && client_consumer_awaits_leader(h->consumer) &&
+           begin_settling(h, NULL) == HF_OK;
 }
 
 static void report_dropped_result(struct hf_consumer *c,
@@ -176,7 +181,7 @@ static void on_settled(void *ctx, const struct hf_error *error,
     const struct hf_settle_result *result =
         results != NULL && count == 1 ? &results[0] : NULL;
 
-    if (release_plainly(h, result)) {
+    if (release_plainly(h, result) || settle_again(h, error)) {
         return;
     }
     if (result != NULL && client_result_was_dropped(result) &&
@@ -196,8 +201,7 @@ static void on_settled(void *ctx, const struct hf_error *error,
     client_consumer_let_go(c);
 }
 
-static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
-                          struct hf_error *error)
+static int begin_settling(struct held *h, struct hf_error *error)
 {
     static const enum hf_settle_kind kinds[] = {
         [HF_OUTCOME_ACK] = HF_ACK,
@@ -207,8 +211,11 @@ static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
     };
     struct hf_consumer *c = h->consumer;
     const struct hf_bytes result = hf_data(h->result, h->result_len);
-    /* An untouched release may need a second request. */
-    const bool frees_place = h->state == HELD_BEGUN && !h->untouched && !h->hands_over;
+    /* An untouched release may need a second request, and a full disk can reject a failure for a long
+     * time. */
+    const bool frees_place =
+        h->state == HELD_BEGUN && !h->untouched && !h->hands_over &&
+        (h->outcome == HF_OUTCOME_ACK || h->outcome == HF_OUTCOME_RELEASE);
     const bool offers = frees_place && client_consumer_may_offer(c);
     const struct client_settle_flags flags = {
         .outputs = h->outcome == HF_OUTCOME_ACK ? &result : NULL,
@@ -217,31 +224,48 @@ static int begin_settling(struct held *h, const struct hf_settle_entry *entry,
         .offer_to = offers ? &c->subscription : NULL,
         .backoff = h->backoff};
 
-    return client_settle_begin(c->client, c->queue, kinds[h->outcome], entry, 1, flags,
-                               on_settled, h, error);
+    return client_settle_begin(c->client, c->queue, kinds[h->outcome], &h->entry, 1,
+                               flags, on_settled, h, error);
+}
+
+/* Keep the outcome for as long as it may be sent again. Without memory, it loses its reason. */
+static void keep_outcome(struct held *h, enum hf_outcome outcome,
+                         const struct hf_settle_entry *how)
+{
+    h->outcome = outcome;
+    if (outcome == HF_OUTCOME_FAIL && h->lacked_room && !h->overdue) {
+        h->outcome = HF_OUTCOME_RELEASE;
+        h->entry = (struct hf_settle_entry){.has_delay = 1,
+                                            .delay_ms = CLIENT_NO_ROOM_DELAY_MS};
+        h->backoff = true; /* The node cuts the delay to the queue's max_delay. */
+    } else if (how != NULL && !PLANTED(client_drops_reason)) {
+        h->entry = *how;
+        h->entry.reason = hf_text(NULL);
+        h->reason = how->reason.data != NULL ? malloc(how->reason.len + 1) : NULL;
+        if (h->reason != NULL) {
+            memcpy(h->reason, how->reason.data, how->reason.len);
+            h->entry.reason = hf_data(h->reason, how->reason.len);
+        }
+    }
+    h->entry.receipt = hf_data(h->receipt, h->receipt_len);
 }
 
 void client_consumer_finish(struct held *h, enum hf_outcome outcome,
                             const struct hf_settle_entry *how)
 {
     struct hf_consumer *c = h->consumer;
-    struct hf_settle_entry entry = {.has_delay = 0};
     struct hf_error error;
 
-    if (how != NULL && !PLANTED(client_drops_reason)) {
-        entry = *how;
-    }
+    keep_outcome(h, outcome, how);
     if (outcome != HF_OUTCOME_ACK) {
         client_consumer_flush_progress(h);
     }
     unlink_held(h);
-    h->outcome = outcome;
     h->hands_over = client_consumer_follower(h) != NULL;
     c->handing_over += h->hands_over;
-    entry.receipt = hf_data(h->receipt, h->receipt_len);
     c->settling++;
     c->calls++;
-    if (begin_settling(h, &entry, &error) != HF_OK) {
+    if (begin_settling(h, &error) != HF_OK) {
         on_settled(h, &error, NULL, 0);
     }
 }

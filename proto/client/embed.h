@@ -45,8 +45,9 @@ struct client_call {
     struct client_call *members; /* of such a batch, linked by `next` */
     /* The subscription to which this settle offers credit, or NULL. */
     struct client_subscription *offered_to;
-    bool forwarded;  /* begun by client_forward */
-    bool background; /* of the library itself: hf_pending does not count it */
+    bool forwarded;      /* begun by client_forward */
+    bool background;     /* of the library itself: hf_pending does not count it */
+    bool has_overfilled; /* client_reserve.c has tried `overfill` for this send. */
     bool doubt;
     int retry_status; /* the rejection of a retry, if the call ends as unknown for it */
     bool unstored;    /* rejected for now: newer sends do not wait for its number */
@@ -64,7 +65,8 @@ struct client_call {
     int64_t wait_until_ms; /* of a long poll; otherwise 0 */
     int64_t
         queue_until_ms; /* the same, as the queue says: the longest that it may take */
-    struct hf_error refusal; /* the last one, status HF_OK = none */
+    int64_t first_rejected_ms; /* Set with the first of `tries`. */
+    struct hf_error refusal;   /* the last one, status HF_OK = none */
     struct slice moved_to; /* of the refusal that ends it; borrowed while `done` runs */
     client_done_fn done;
     void (*callback)(void); /* the user's, cast back by `done` */
@@ -98,6 +100,9 @@ struct slice client_keep(struct client_call *call, struct slice from, bool copy)
 /* HF_E_UNSUPPORTED if `status` shows that the cluster is below this level. */
 int client_check_level(struct hf_client *c, const struct op_node_status_reply *status,
                        uint32_t level, struct hf_error *error);
+
+/* This process runs for a job of that queue, so its sends are a worker's: see client_reserve.c. */
+void client_work_for(struct hf_client *c, const char *queue);
 
 /* ---- requests of others (client_forward.c) ---- */
 
@@ -172,6 +177,8 @@ struct client_subscription {
     bool watched; /* the node that accepted it last reports the end of leases */
     bool
         needs_credit; /* The leader is of release 0.5.0 or earlier, and reports no cancels. */
+    bool
+        unconfirmed; /* The leader has not confirmed its last end, so a delivery may be lost. */
     bool may_prefetch; /* The latest reply has shown that there is no rate limit. */
     bool probe;        /* of the reply that on_messages gets */
     uint32_t listed;   /* receipts in its SUBSCRIBE */
@@ -209,8 +216,14 @@ void client_consumer_push(struct hf_consumer *consumer, uint64_t version);
 /* Inside on_message: is the message a probe of the circuit breaker? */
 bool client_consumer_is_probe(const struct hf_consumer *consumer);
 
+/* Inside on_message: does the message run alone, as a suspect? */
+bool client_consumer_runs_alone(const struct hf_consumer *consumer);
+
 /* Inside on_message: the message as the cluster sent it, with the fields that hf_message lacks. */
 const struct op_message *client_consumer_received(const struct hf_consumer *consumer);
+
+/* A job returns after this time if it has found no room for a send. */
+#define CLIENT_NO_ROOM_DELAY_MS 1000
 
 /* hf_consumer_settle_entry with two more fields of SETTLE. */
 struct client_settlement {

@@ -426,6 +426,20 @@ static int64_t ping_due_ms(const struct finder_want *want, const struct finder_s
     return due_ms < since_ms + FINDER_SHARED_MS ? due_ms : since_ms + FINDER_SHARED_MS;
 }
 
+/* For how long a ping may stay unanswered. A firewall may have dropped an idle connection without a
+ * sign, so that one is replaced sooner, if nothing is lost with it. */
+static int64_t patience_ms(const struct finder *f, const struct finder_want *want)
+{
+    const bool was_idle = f->owed_ms - f->nodes[f->leader].link.heard_ms >= FINDER_PACE_MS;
+    const int64_t tenth_ms = want->timeout_ms / 10;
+
+    if (!was_idle || want->only_waiting || tenth_ms > FINDER_GIVE_UP_MS || f->shared != NULL ||
+        f->release_on_close || !f->events->may_move(f->ctx)) {
+        return FINDER_GIVE_UP_MS;
+    }
+    return tenth_ms > FINDER_GIVE_UP_MIN_MS ? tenth_ms : FINDER_GIVE_UP_MIN_MS;
+}
+
 /* Is the leader silent while it owes answers? */
 static void watch_leader(struct finder *f, const struct finder_want *want,
                          int64_t now_ms)
@@ -436,6 +450,7 @@ static void watch_leader(struct finder *f, const struct finder_want *want,
     struct finder_shared *shared = compare_leaders(f, now_ms);
     int64_t due_ms = ping_due_ms(want, shared, since);
     int64_t unanswered_ms;
+    int64_t give_up_ms;
 
     if (n->ping_id != 0 && n->link.heard_ms > n->ping_ms) {
         n->ping_id = 0; /* it speaks: whatever it was, it is not silence */
@@ -459,7 +474,8 @@ static void watch_leader(struct finder *f, const struct finder_want *want,
             return;
         }
     }
-    if (now_ms - n->ping_ms >= FINDER_GIVE_UP_MS) {
+    give_up_ms = n->ping_ms + patience_ms(f, want);
+    if (now_ms >= give_up_ms) {
         finder_lose(f, leader, now_ms, "no response");
         return;
     }
@@ -470,7 +486,7 @@ static void watch_leader(struct finder *f, const struct finder_want *want,
         f->doubt = true;
         f->search_ms = now_ms;
     }
-    wake_by(f, f->doubt ? n->ping_ms + FINDER_GIVE_UP_MS : unanswered_ms + FINDER_PING_MS);
+    wake_by(f, f->doubt ? give_up_ms : unanswered_ms + FINDER_PING_MS);
 }
 
 static void step_node(struct finder *f, unsigned i, bool needed, bool search,

@@ -38,6 +38,7 @@
 #define FINDER_BEAT_MS       250 /* that wait is shortened to end on a multiple of this */
 #define FINDER_PING_MS       100
 #define FINDER_GIVE_UP_MS    2000
+#define FINDER_GIVE_UP_MIN_MS 500 /* for a connection that was idle */
 #define FINDER_HELLO_MS      2000 /* a node that does not greet by then is tried anew */
 #define FINDER_ADDRESS_MS    250  /* to connect, before the next address of a name is tried */
 #define FINDER_IDLE_MS       2000 /* links that nobody needs are closed after this */
@@ -84,6 +85,7 @@ struct finder_want {
     bool leader;       /* calls wait for a leader, or are out with it */
     bool flying;       /* answers are owed by the leader */
     bool only_waiting; /* and all of them are long polls */
+    int64_t timeout_ms; /* of a call */
 };
 
 struct finder_events {
