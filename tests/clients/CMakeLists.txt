@@ -40,6 +40,15 @@ add_dependencies(client_driver holdfastd)
 
 file(GLOB drivers CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/drivers drivers/*)
 foreach(driver ${drivers})
+    set(cases hundred_stops_among_faults pipeline_drains_a_quota_that_its_own_backlog_fills)
+    add_cluster_test(workers_${driver}_long "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver};${cases}" slow)
+endforeach()
+
+# `holdfast worker` runs only the cases of a worker's rules.
+list(REMOVE_ITEM drivers cli)
+add_cluster_test(clients_cli "${CMAKE_CURRENT_SOURCE_DIR}/run;cli")
+
+foreach(driver ${drivers})
     add_cluster_test(clients_${driver} "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver}")
     add_cluster_test(clients_${driver}_relayed "${CMAKE_CURRENT_SOURCE_DIR}/run;${driver}" slow HOLDFAST_RELAY=1)
     set(cases overload)
@@ -64,7 +73,8 @@ set_property(TEST clients_asyncio APPEND PROPERTY LABELS slow)
 set(cases fields_of_a_send typed_errors transaction tls leader_killed cancelled_after_the_write outcomes long_job
     never_more_than_concurrency give_up_after handler_that_exits revoked_lease_cancels_the_handler stop_when_busy
     stop_past_the_grace_period sigterm serve_stops_all_its_queues_on_sigterm suspect_runs_alone trace_context
-    cancel_reaches_a_handler_without_a_renewal final_job_runs_once_after_all_parts)
+    cancel_reaches_a_handler_without_a_renewal final_job_runs_once_after_all_parts
+    outage_beyond_the_lease_runs_a_successful_job_once pipeline_drains_a_full_budget cancelled_receive_takes_no_message)
 add_cluster_test(clients_asyncio_short "${CMAKE_CURRENT_SOURCE_DIR}/run;asyncio;${cases}")
 
 set(run_c ${CMAKE_CURRENT_SOURCE_DIR}/run c)
@@ -72,7 +82,7 @@ set(other_host unshare -rn sh -c "ip link set lo up && ip address add 192.0.2.1 
 add_cluster_test(relay_all_clients "${run_c};all_clients_at_a_follower_with_tls" slow)
 add_cluster_test(relay_plain_peers "${other_host};${run_c};a_token_is_not_relayed_in_plain_text" slow)
 add_cluster_test(relay_rules "${other_host};${run_c};a_relay_keeps_the_rules_of_both_nodes" slow)
-set_tests_properties(clients_c clients_c_relayed relay_all_clients relay_plain_peers relay_rules
+set_tests_properties(clients_c clients_c_relayed relay_all_clients relay_plain_peers relay_rules workers_c_long
                      PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/client_driver)
 
 add_subdirectory(promises)

@@ -1,6 +1,7 @@
 """A driver process: commands in, results and events out. README.md describes the protocol."""
 
 import collections
+import contextlib
 import itertools
 import json
 import os
@@ -95,6 +96,11 @@ class Driver:
 
     def finish(self, received, outcome="ack", **arguments):
         self.do("finish", receipt=received["receipt"], outcome=outcome, **arguments)
+
+    def try_finish(self, received):
+        """Ack, unless the driver has ended."""
+        with contextlib.suppress(BrokenPipeError):
+            self.start("finish", receipt=received["receipt"], outcome="ack")
 
     def close(self):
         """End the driver, which must exit by itself."""

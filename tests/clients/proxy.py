@@ -42,6 +42,9 @@ class Network:
         self.reset()
 
     def reset(self):
+        for link in list(self.links):
+            if link.dropped:
+                link.cut()
         self.faults, self.passed = [], []
         self.piece_bytes = 0  # write replies in pieces of this size
         self.tls = {}  # node: the SSLContext with which its proxy terminates TLS
@@ -72,6 +75,11 @@ class Network:
     def requests(self, op):
         return [passing.frame for passing in list(self.passed) if passing.is_request(op)]
 
+    def drop_silently(self):
+        """Like a firewall that forgets the open connections: nothing passes any more, not even their end."""
+        for link in list(self.links):
+            link.dropped = True
+
     def cut_all(self):
         for link in list(self.links):
             link.cut()
@@ -83,6 +91,7 @@ class Link:
     def __init__(self, network, node, client):
         self.network, self.node, self.client, self.server = network, node, client, None
         self.requests, self.writing = {}, threading.Lock()
+        self.dropped = False
         self.port, self.relay = node, False  # On a relay, `node` becomes the node that answers.
 
     def run(self, route):
@@ -107,7 +116,8 @@ class Link:
         with contextlib.suppress(OSError), source.makefile("rb") as file:
             while self.forward(read_frame(file), write):
                 pass
-        self.cut()
+        if not self.dropped:
+            self.cut()
 
     def copy_in_turn(self):
         """Two threads cannot share a TLS socket, so each request waits for its one reply."""
@@ -117,6 +127,8 @@ class Link:
 
     def forward(self, data, write):
         """Returns whether the connection goes on."""
+        if self.dropped:
+            return True
         frame = Frame.decode(data)
         if frame.status is None:
             self.requests[frame.id] = frame

@@ -17,11 +17,12 @@ from context import CASES, Context
 # The features that a driver's language or library does not have.
 LACKS = {
     "c": {"abort", "cancels", "environment", "exit", "forward", "mixed batch", "serve", "throws", "trace"},
+    "cli": {"allowance", "cancels", "lease notice", "serve"},
     "python": {"abort"},
-    "asyncio": {"fork"},
+    "asyncio": {"deaf", "fork"},
     "go": {"fork"},
     "js": {"exit", "fork"},
-    "java": {"exit", "fork"},
+    "java": {"deaf", "exit", "fork"},
 }
 # Without HOLDFAST_LONG, these cases of heavy load run only with the C client.
 HEAVY = {"bad_jobs", "only_the_killer_collects_further_failures", "twenty_thousand_messages"}
@@ -58,10 +59,13 @@ def main():
     lacks = LACKS[driver] | ({"c", "go", "js"} - {driver})  # what only that library offers or promises
     lacks |= {"direct"} if RELAY else set()  # cases that choose their own routes
     names = chosen or [name for name, (_, needs) in CASES.items() if not needs & (lacks | {"by name"})]
+    if driver == "cli" and not chosen:  # It is only a worker.
+        names = [name for name in names if CASES[name][0].__module__ in ("cases.events", "cases.full")]
     if not (chosen or driver == "c" or os.environ.get("HOLDFAST_LONG")):
         names = [name for name in names if name not in HEAVY]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-clients-"))
+    os.environ["TMPDIR"] = str(folder)
     cluster = Cluster(folder / "cluster")
     try:
         failed = [name for name in names if not run(name, cluster, lacks)]

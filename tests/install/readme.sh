@@ -89,7 +89,7 @@ run_python()
     arguments="\"$(deploy/local-cluster addresses --dir build/quickstart)\", timeout=$HOLDFAST_PATIENCE"
     program=${program//\"127.0.0.1:7410\"/$arguments}
     program=${program//'Client()'/"Client(timeout=$HOLDFAST_PATIENCE)"}
-    if [[ $program != *.work\(* ]]; then
+    if [[ $program != *.work\(* && $program != *.worker\(* ]]; then
         PYTHONPATH=proto/python "$python" -c "$program"
         return
     fi

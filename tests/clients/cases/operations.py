@@ -157,3 +157,12 @@ def long_poll_outlasts_the_timeout(t):
     client = t.driver(timeout_ms=3000)
     t.put("late", delay=4000)
     assert list(map(body_of, client.do("receive", queue=t.queue, max=1, wait_ms=30_000)["messages"])) == ["late"]
+
+
+@case("c")
+def rejected_receive_with_the_wait_of_its_queue_keeps_its_timeout(t):
+    """The advice is longer than the timeout, but shorter than the longest wait of a queue."""
+    t.create()
+    t.put("x")
+    t.network.once(lambda p: p.is_request("RECEIVE"), lambda p: p.reject("Frozen", retry_after=25_000))
+    assert t.driver(timeout_ms=20_000).error("receive", queue=t.queue, max=1, wait_ms=-1)["status"] == "Frozen"

@@ -4,7 +4,7 @@ import collections
 import dataclasses
 import time
 
-from support import until
+from support import TIMING, until
 from context import case
 from driver import body_of, message
 from proxy import CUT, DROP
@@ -271,3 +271,43 @@ def forked_child_has_its_own_session(t):
     for command, body in (("send", "a"), ("fork", "b"), ("send", "c"), ("fork", "d")):
         client.do(command, queue=t.queue, message=message(body))
     assert t.bodies() == ["a", "b", "c", "d"]
+
+
+@case()
+def send_gives_its_job_a_retry_policy(t):
+    t.create(retry_initial=0)
+    client = t.worker()
+    client.do("send", queue=t.queue, message=message("x", retry_ms=3_600_000))
+    client.finish(client.begun(), "error", reason="out of paper")
+    [stored] = until(lambda: t.peek("scheduled"), "the retry")
+    assert round((stored["next_visible_at"] - stored["sent_at"]) / 3_600_000) == 1, stored
+
+
+@case()
+def send_after_a_silently_dropped_idle_connection(t):
+    t.create()
+    client = t.driver(timeout_ms=2000 if TIMING else 5000)
+    client.do("send", queue=t.queue, message=message("before"))
+    time.sleep(1)  # The connection is idle.
+    t.network.drop_silently()
+    client.do("send", queue=t.queue, message=message("after"))
+    assert t.bodies() == ["before", "after"]
+
+
+@case("abort")
+def cancelled_receive_takes_no_message(t):
+    t.create(max_failures=1)
+    client = t.driver()
+    receive = client.start("receive", queue=t.queue, max=5, wait_ms=20_000, cancellable=True)
+    until(lambda: t.network.requests("RECEIVE"), "the receive")
+
+    def overtake(_):
+        t.put("on its way")
+        until(lambda: any(passing.is_reply("RECEIVE") for passing in list(t.network.passed)), "the delivery")
+
+    withdrawn = t.network.once(lambda passing: passing.is_request("RECEIVE_WITHDRAW"), overtake)
+    client.do("abort")
+    assert "error" in client.next(receive)
+    until(withdrawn.is_set, "the withdrawal")
+    t.put("later")
+    t.await_stats(ready=2, received=0)

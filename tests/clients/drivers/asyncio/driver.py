@@ -12,7 +12,7 @@ from common import emit, message_arguments, ms, outgoing
 clients = common.Clients(holdfast.AsyncClient)
 received = {}  # by receipt
 orders = {}  # the `finish` commands for each running handler, by receipt
-tasks = {}  # the running "work", and the cancellable "send"
+tasks = {}  # the running "work", and the "cancellable" call
 
 
 async def flood(target, lanes, count):
@@ -51,8 +51,8 @@ async def handle(command, message):
         asyncio.current_task().cancel()
         await asyncio.Event().wait()
     common.act(order)
-    if order["outcome"] == "forward":
-        await message.finish(send=[outgoing(order["message"], order["to"])])
+    for call in common.sends(order, message):
+        await call
 
 
 def consumer(client, worker):
@@ -62,6 +62,8 @@ def consumer(client, worker):
 async def run(command):
     client = clients.of(command)
     target = client.queue(command.get("queue"))
+    if command.get("cancellable"):
+        tasks["cancellable"] = asyncio.current_task()
     match command["do"]:
         case "create" | "ensure" | "set":
             await getattr(target, command["do"])(**common.attributes(command))
@@ -69,13 +71,11 @@ async def run(command):
             stats = await target.stats()
             return {"ready": stats.ready, "leased": stats.leased, "scheduled": stats.scheduled}
         case "send":
-            if command.get("cancellable"):
-                tasks["send"] = asyncio.current_task()
             with clients.tracer.start_as_current_span("test") if command.get("trace") else nullcontext():
                 sent = await target.send(**message_arguments(command["message"]))
                 return {"id": sent.id, **common.trace_id(command)}
         case "abort":
-            tasks["send"].cancel()
+            tasks["cancellable"].cancel()
         case "batch":
             return common.describe_batch(await target.send_batch(map(outgoing, command["messages"])))
         case "publish":

@@ -315,6 +315,9 @@ static void run(json_t *command)
         flood(command);
     } else if (strcmp(name, "work") == 0) {
         worker_start(client, command);
+    } else if (strcmp(name, "finish") == 0 && text_in(command, "to") != NULL) {
+        worker_send_on(client, command, &outgoing.entry);
+        answer(id, NULL, NULL);
     } else if (strcmp(name, "finish") == 0) {
         worker_finish(command);
         answer(id, NULL, NULL);

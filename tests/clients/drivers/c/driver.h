@@ -14,6 +14,7 @@
 struct outgoing {
     struct hf_send_entry entry;
     struct hf_attribute attributes[64];
+    struct hf_attribute retry[2];
     struct hf_bytes key;
     struct hf_part_of part_of;
 };
@@ -58,6 +59,9 @@ void operation_run(struct hf_client *client, const json_t *command,
 
 void worker_start(struct hf_client *client, const json_t *command);
 void worker_finish(const json_t *command);
+/* The same for the outcomes that send `entry`. It blocks meanwhile. */
+void worker_send_on(struct hf_client *client, const json_t *command,
+                    const struct hf_send_entry *entry);
 /* The commands result and progress. Returns a status. */
 int worker_set_output(const json_t *command);
 void worker_stop(void);

@@ -80,7 +80,14 @@ void outgoing_read(const json_t *message, struct outgoing *out)
     const json_t *attributes = json_object_get(message, "attributes");
 
     out->key = optional_text(message, "key");
+    out->retry[0] = (struct hf_attribute){
+        .name = hf_text("policy"), .type = HF_TEXT, .bytes = hf_text("fixed")};
+    out->retry[1] = (struct hf_attribute){.name = hf_text("initial"),
+                                          .type = HF_INT,
+                                          .integer = number_in(message, "retry_ms")};
     out->entry = (struct hf_send_entry){
+        .retry = out->retry,
+        .retry_count = out->retry[1].integer != 0 ? 2 : 0,
         .body = bytes_of_hex(text_in(message, "body")),
         .attributes = out->attributes,
         .attribute_count = json_array_size(attributes),

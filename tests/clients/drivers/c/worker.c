@@ -9,10 +9,12 @@
 #include <string.h>
 #include <time.h>
 
-#define GRACE_MS 20000
+#define GRACE_MS        20000
+#define AFTER_CANCEL_MS 5000
 
 static struct {
     struct hf_consumer *consumer;
+    char queue[256];
     int64_t id, grace_ms;
     unsigned ahead;
     int64_t grace_end_ms; /* 0 until it stops */
@@ -83,6 +85,7 @@ void worker_start(struct hf_client *client, const json_t *command)
         .on_error = on_error};
 
     worker.id = number_in(command, "id");
+    (void)snprintf(worker.queue, sizeof worker.queue, "%s", text_in(command, "queue"));
     worker.grace_ms =
         number_in(command, "grace_ms") != 0 ? number_in(command, "grace_ms") : GRACE_MS;
     worker.automatic = json_is_true(json_object_get(command, "auto"));
@@ -127,6 +130,44 @@ static void *burn(void *command)
     while (now_ms() < end_ms) {
     }
     return NULL;
+}
+
+static int send_once(struct hf_client *client, const json_t *command,
+                     struct hf_bytes receipt, const struct hf_send_entry *entry)
+{
+    const char *to = text_in(command, "to");
+    const struct hf_tx_item items[] = {
+        {.queue = worker.queue, .kind = HF_ACK, .settle.receipt = receipt},
+        {.queue = to, .kind = HF_TX_SEND, .send = *entry}};
+    struct hf_tx_result results[2];
+    struct hf_publish_result published;
+    int rc;
+
+    if (strcmp(text_in(command, "outcome"), "forward") == 0) {
+        return hf_tx(client, items, 2, results, NULL);
+    }
+    if (strcmp(text_in(command, "outcome"), "send") == 0) {
+        return hf_send(client, to, entry->body.data, entry->body.len, NULL, NULL);
+    }
+    rc = hf_publish_batch(client, to, entry, 1, &published, NULL);
+    return rc == HF_OK ? published.error.status : rc;
+}
+
+void worker_send_on(struct hf_client *client, const json_t *command,
+                    const struct hf_send_entry *entry)
+{
+    int64_t left = number_in(command, "count");
+    struct hf_bytes receipt;
+    int rc;
+
+    json_object_del(worker.running, text_in(command, "receipt"));
+    receipt = bytes_of_hex(text_in(command, "receipt"));
+    do {
+        rc = send_once(client, command, receipt, entry);
+    } while (rc == HF_OK && --left > 0);
+    CHECK(hf_consumer_settle(worker.consumer, receipt,
+                             rc == HF_OK ? HF_OUTCOME_ACK : HF_OUTCOME_FAIL,
+                             NULL) == HF_OK);
 }
 
 void worker_finish(const json_t *command)
@@ -188,7 +229,8 @@ bool worker_turn(void)
         return true;
     }
     stuck = hf_consumer_is_stuck(worker.consumer) != 0;
-    if (json_object_size(worker.running) > 0 && !stuck) {
+    if (json_object_size(worker.running) > 0 && !stuck &&
+        now_ms() < worker.grace_end_ms + AFTER_CANCEL_MS) {
         if (!worker.cancelled && now_ms() >= worker.grace_end_ms) {
             cancel_running();
         }

@@ -105,6 +105,9 @@ func (d *driver) answer(c command) {
 
 func (d *driver) run(ctx context.Context, c command) (result object, err error) {
 	queue, result := d.client.Queue(c.Queue), object{}
+	if c.Cancellable {
+		ctx = d.sending
+	}
 	if c.Trace && c.Do != "work" {
 		ctx, _ = d.tracer.Start(ctx, "test")
 	}
@@ -190,9 +193,6 @@ func (d *driver) run(ctx context.Context, c command) (result object, err error) 
 }
 
 func (d *driver) send(ctx context.Context, queue *holdfast.Queue, c command) (object, error) {
-	if c.Cancellable {
-		ctx = d.sending
-	}
 	sent, err := queue.Send(ctx, c.Message.body(), c.Message.options()...)
 	return object{"id": sent.ID.String(), "trace_id": trace.SpanContextFromContext(ctx).TraceID()}, err
 }

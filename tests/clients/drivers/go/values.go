@@ -23,7 +23,7 @@ type command struct {
 
 	ID, Lanes, Count, Concurrency, Ahead, N                     int
 	Do, Queue, Topic, To, Key, Receipt, Outcome, Reason, Filter string
-	Trace, Cancellable, Auto, Wrapped                           bool
+	Trace, Cancellable, Auto, Deaf, Wrapped                     bool
 	Max                                                         uint32
 	Message                                                     message
 	Messages                                                    []message
@@ -60,6 +60,7 @@ type message struct {
 
 	DedupID string  `json:"dedup_id"`
 	Delay   *millis `json:"delay_ms"`
+	Retry   millis  `json:"retry_ms"`
 }
 
 func must[T any](value T, err error) T {
@@ -74,6 +75,9 @@ func (m message) body() []byte { return must(hex.DecodeString(m.Body)) }
 func (m message) options() []holdfast.SendOption {
 	options := []holdfast.SendOption{
 		holdfast.Tag(m.Tag), holdfast.Group(m.Group), holdfast.DedupID(m.DedupID), holdfast.Priority(m.Priority),
+	}
+	if m.Retry != 0 {
+		options = append(options, holdfast.RetryPolicy(holdfast.WithRetry("fixed"), holdfast.WithRetryInitial(m.Retry.duration())))
 	}
 	if m.Key != "" {
 		options = append(options, holdfast.Key(m.Key))

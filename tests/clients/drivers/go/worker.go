@@ -50,10 +50,10 @@ func workOptions(c command) []holdfast.WorkOption {
 }
 
 func (d *driver) handler(c command) holdfast.Handler {
-	return func(ctx context.Context, m *holdfast.Message) error { return d.handle(ctx, m, c.Auto) }
+	return func(ctx context.Context, m *holdfast.Message) error { return d.handle(ctx, m, c) }
 }
 
-func (d *driver) handle(ctx context.Context, m *holdfast.Message, auto bool) error {
+func (d *driver) handle(ctx context.Context, m *holdfast.Message, c command) error {
 	receipt, orders := hex.EncodeToString(m.Receipt), make(chan command, 1)
 	d.handlers.Store(receipt, orders)
 	d.received.Store(receipt, m)
@@ -61,8 +61,11 @@ func (d *driver) handle(ctx context.Context, m *holdfast.Message, auto bool) err
 		"event": "begin", "message": describeMessage(m), "last_try": m.LastTry,
 		"trace_id": trace.SpanContextFromContext(ctx).TraceID(),
 	})
-	if auto {
+	if c.Auto {
 		return nil
+	}
+	if c.Deaf {
+		return d.finish(ctx, m, <-orders)
 	}
 	defer context.AfterFunc(ctx, func() {
 		cause := context.Cause(ctx).Error()
@@ -93,6 +96,15 @@ func (d *driver) finish(ctx context.Context, m *holdfast.Message, c command) err
 		return holdfast.Reject(c.Reason)
 	case "forward":
 		return m.Finish(ctx, d.forward(c))
+	case "send":
+		for i := 0; i < max(c.Count, 1); i++ {
+			if _, err := d.client.Queue(c.To).Send(ctx, c.Message.body()); err != nil {
+				return wrapper{err}
+			}
+		}
+	case "publish":
+		_, err := d.client.Topic(c.To).Publish(ctx, c.Message.body())
+		return err
 	case "exit":
 		runtime.Goexit()
 	case "odd":

@@ -159,6 +159,9 @@ public final class Driver {
                 return Map.of("errors", flood(queue, Values.number(c, "lanes"), Values.number(c, "count")));
             }
             case "receive" -> {
+                if (Values.flag(c, "cancellable")) {
+                    cancellable.complete(Thread.currentThread());
+                }
                 List<Message> messages = queue.receive(Values.number(c, "max"), Values.millis(c, "wait_ms"));
                 messages.forEach(m -> received.put(Values.receipt(m), m));
                 return Map.of("messages", messages.stream().map(Values::describe).toList());
@@ -326,6 +329,12 @@ public final class Driver {
             case "later" -> throw new Later(Values.millis(c, "delay_ms"));
             case "reject" -> throw new Reject(Values.text(c, "reason"));
             case "forward" -> message.finish(forward(c));
+            case "send" -> {
+                for (int i = 0; i < Math.max(Values.number(c, "count"), 1); i++) {
+                    client.queue(Values.text(c, "to")).sendAsync(Values.outgoing(c.get("message"))).get();
+                }
+            }
+            case "publish" -> client.topic(Values.text(c, "to")).publish(Values.outgoing(c.get("message")));
             case "odd" -> OddEndings.end(Values.number(c, "n"));
             default -> {}
         }

@@ -5,6 +5,7 @@ import example.holdfast.FinishedOptions;
 import example.holdfast.HoldfastException;
 import example.holdfast.Message;
 import example.holdfast.Outgoing;
+import example.holdfast.QueueOptions;
 import example.holdfast.SendResult;
 import example.holdfast.Target;
 import example.holdfast.wire.Wire;
@@ -45,6 +46,9 @@ final class Values {
         out = m.has("key") ? out.key(text(m, "key")) : out;
         out = m.has("priority") ? out.priority(number(m, "priority")) : out;
         out = m.has("delay_ms") ? out.delay(millis(m, "delay_ms")) : out;
+        if (m.has("retry_ms")) {
+            out = out.retryPolicy(new QueueOptions().retry("fixed").retryInitial(millis(m, "retry_ms")));
+        }
         if (m.has("bundle")) {
             JsonArray names = m.getAsJsonArray("bundle");
             out = out.partOf(Bundles.client.queue(names.get(0).getAsString()).bundle(names.get(1).getAsString()));

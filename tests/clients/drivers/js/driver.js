@@ -42,10 +42,12 @@ const PARSERS = {
   bytes,
 };
 
-function outgoing({ body, attributes, tag, key, group, priority, dedup_id: dedupId, delay_ms: delay, bundle: names }) {
+function outgoing(message) {
+  const { body, attributes, tag, key, group, priority, dedup_id: dedupId, delay_ms: delay, bundle: names } = message;
+  const retryPolicy = message.retry_ms && { policy: "fixed", initial: `${message.retry_ms}ms` };
   const values = attributes && Object.fromEntries(attributes.map(([name, type, text]) => [name, PARSERS[type](text)]));
   const bundle = names && plain.client.queue(names[0]).bundle(names[1]);
-  return { body: bytes(body), attributes: values, tag, key, group, priority, dedupId, delay, bundle };
+  return { body: bytes(body), attributes: values, tag, key, group, priority, dedupId, delay, bundle, retryPolicy };
 }
 
 function describeAttribute([name, value]) {
@@ -130,20 +132,28 @@ const THROWN = {
   odd: (order) => ODD[order.n % ODD.length](),
 };
 
-async function handle(message, auto, traceId) {
+async function handle(message, { auto, deaf }, traceId) {
   received.set(message.receipt, message);
   emit({ event: "begin", message: describe(message), last_try: message.lastTry, trace_id: traceId() });
   if (auto) {
     return;
   }
-  message.signal.addEventListener("abort", () => {
-    emit({ event: "cancelled", receipt: message.receipt, cause: message.signal.reason.cause });
-  });
+  if (!deaf) {
+    message.signal.addEventListener("abort", () => {
+      emit({ event: "cancelled", receipt: message.receipt, cause: message.signal.reason.cause });
+    });
+  }
   const order = await new Promise((resolve) => orders.set(message.receipt, resolve));
   const end = performance.now() + (order.burn_ms ?? 0);
   while (performance.now() < end) {}
   if (order.outcome === "forward") {
     await message.finish({ send: [{ ...outgoing(order.message), queue: order.to }] });
+  } else if (order.outcome === "send") {
+    for (let sent = 0; sent < (order.count ?? 1); sent++) {
+      await plain.client.queue(order.to).send(bytes(order.message.body));
+    }
+  } else if (order.outcome === "publish") {
+    await plain.client.topic(order.to).publish(bytes(order.message.body));
   } else if (order.outcome !== "ack") {
     const cause = THROWN[order.outcome](order);
     throw order.wrapped ? new Error("outer", { cause: new AggregateError([cause], "inner") }) : cause;
@@ -151,7 +161,7 @@ async function handle(message, auto, traceId) {
 }
 
 function work(client, command, traceId) {
-  return client.queue(command.queue).work((message) => handle(message, command.auto, traceId), {
+  return client.queue(command.queue).work((message) => handle(message, command, traceId), {
     concurrency: command.concurrency,
     ahead: command.ahead,
     lease: command.lease_ms,
@@ -219,7 +229,8 @@ async function run(command) {
     case "flood":
       return flood(queue, command);
     case "receive": {
-      const messages = await queue.receive({ max: command.max, wait: command.wait_ms });
+      const signal = command.cancellable && cancellable.signal;
+      const messages = await queue.receive({ max: command.max, wait: command.wait_ms, signal });
       for (const message of messages) {
         received.set(message.receipt, message);
       }

@@ -42,6 +42,8 @@ def message_arguments(message):
     arguments = {name: message.get(name) for name in ("tag", "key", "group", "dedup_id", "priority")}
     if "delay_ms" in message:
         arguments["delay"] = ms(message["delay_ms"])
+    if "retry_ms" in message:
+        arguments["retry_policy"] = {"policy": "fixed", "initial": ms(message["retry_ms"])}
     if "bundle" in message:
         queue, name = message["bundle"]
         arguments["bundle"] = Clients.plain.queue(queue).bundle(name)
@@ -177,8 +179,20 @@ class Hostile(Exception):
 ODD = [asyncio.CancelledError, KeyboardInterrupt, BaseException, GeneratorExit, StopIteration, Unprintable, Hostile]
 
 
+def sends(order, message):
+    """Make the calls of an outcome that sends, one at a time. With asyncio, the caller awaits each."""
+    for _ in range(order.get("count", 1)):
+        match order["outcome"]:
+            case "forward":
+                yield message.finish(send=[outgoing(order["message"], order["to"])])
+            case "send":
+                yield Clients.plain.queue(order["to"]).send(**message_arguments(order["message"]))
+            case "publish":
+                yield Clients.plain.topic(order["to"]).publish(**message_arguments(order["message"]))
+
+
 def act(order):
-    """End a handler as a `finish` command says. The caller does the outcome `forward`."""
+    """End a handler as a `finish` command says, unless its outcome is one of `sends`."""
     end = time.monotonic() + order.get("burn_ms", 0) / 1000
     while time.monotonic() < end:
         pass

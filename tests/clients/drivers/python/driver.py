@@ -54,15 +54,14 @@ def handle(command, message):
     if command.get("auto"):
         return
     waiting.add(threading.current_thread())
-    while inbox.empty():
+    while inbox.empty() and not command.get("deaf"):
         if message.cancelled.wait(0.005):
             emit(event="cancelled", receipt=receipt, cause=message.cancel_cause)
             break
     order = inbox.get()
     waiting.remove(threading.current_thread())
     common.act(order)
-    if order["outcome"] == "forward":
-        message.finish(send=[outgoing(order["message"], order["to"])])
+    list(common.sends(order, message))
 
 
 def consumer(client, worker):

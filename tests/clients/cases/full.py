@@ -1,0 +1,226 @@
+"""Workers drain a full cluster, and a job that finds no room waits without a failure."""
+
+import hashlib
+import itertools
+import shutil
+
+from cases.login import TOKEN, node_with_logins
+from context import case
+from driver import body_of, message
+from proxy import CHANGED
+from support import until
+from wire import OK
+
+HOUR = 3_600_000
+BODY = "x" * 20_000
+WAYS = "forward", "send", "publish"
+
+
+def create_with_topic(t, **attributes):
+    t.create(max_failures=1, **attributes)
+    t.cluster.call("TOPIC_CREATE", topic=t.queue + "-topic")
+    t.cluster.call("TOPIC_SUBSCRIBE", topic=t.queue + "-topic", queue=t.queue)
+
+
+def send_on(client, received, way, target, body="next", **arguments):
+    to = target.queue + "-topic" * (way == "publish")
+    client.start("finish", receipt=received["receipt"], outcome=way, to=to, message=message(body), **arguments)
+
+
+def is_accepted(t, body=BODY):
+    reply = t.cluster.ask(t.cluster.leader(), "SEND", queue=t.queue, entries=[{"body": body.encode()}])
+    return reply.status == OK and not reply.fields["results"][0].get("status")
+
+
+def fill(t):
+    until(lambda: not is_accepted(t), "the limit", interval=0)
+
+
+def create_stages(t, **attributes):
+    stages = [t.sibling(f"/{number}") for number in "123"]
+    for stage in stages:
+        create_with_topic(stage, **attributes)
+    return stages
+
+
+def drain(stages, may_repeat=False):
+    """Start a worker for each stage. Every job sends one that is as large to the next stage."""
+    assert not is_accepted(stages[0])
+    totals = list(itertools.accumulate(stage.stats()["ready"] for stage in stages))
+    clients = [stage.driver() for stage in stages]
+    ways = [itertools.cycle(WAYS) for _ in stages]
+    for stage, client in zip(stages, clients, strict=True):
+        client.do("ensure", queue=stage.queue, max_failures=1, lease_ms=HOUR)
+        client.start("work", queue=stage.queue, concurrency=4)
+
+    def is_drained():
+        for client, way, target in zip(clients, ways, [*stages[1:], None], strict=True):
+            while not client.inbox("begin").empty():
+                if target:
+                    send_on(client, client.begun(), next(way), target, BODY)
+                else:
+                    client.finish(client.begun())
+        return all(stage.stats()["acked_total"] >= total for stage, total in zip(stages, totals, strict=True))
+
+    until(is_drained, "the end of the backlog", interval=0.03)
+    for stage, total in zip(stages, totals, strict=True):
+        stage.expect_stats(acked_total=total, failed=0, ready=0, leased=0, scheduled=0)
+        assert may_repeat or stage.stats()["received"] == total, "a job has found no room"
+
+
+@case()
+def pipeline_drains_a_full_disk(t):
+    """The node is told to keep more space free than there is, so the disk stays full to the end."""
+    t.use_own_cluster(size=1)
+    t.cluster.heal()
+    stages = create_stages(t)
+    stages[0].put(*[BODY] * 12)
+    t.cluster.stop()
+    t.cluster.flags += ["--disk-refuse-bytes", str(shutil.disk_usage(t.folder).free * 3 // 2)]
+    t.cluster.heal()
+    fill(stages[0])
+    drain(stages)
+
+
+def fill_quota(t, ballast):
+    t.use_own_cluster(size=1, flags=["--quota-bytes", "16MiB"])
+    t.cluster.heal()
+    stages = create_stages(t)
+    stages[0].put(*[BODY] * 12)
+    if ballast:
+        t.create(max_message_bytes=1 << 20)
+        until(lambda: not is_accepted(t, "x" * 1_000_000), "the quota")
+    fill(stages[0])
+    return stages
+
+
+@case()
+def pipeline_drains_a_full_quota(t):
+    drain(fill_quota(t, ballast=True))
+
+
+@case("by name")
+def pipeline_drains_a_quota_that_its_own_backlog_fills(t):
+    drain(fill_quota(t, ballast=False))
+
+
+@case()
+def pipeline_drains_a_full_budget(t):
+    t.cluster.call("POLICY_SET", pattern=t.queue + "/*", attributes={}, max_total_bytes=1 << 20)
+    stages = create_stages(t)
+    stages[0].put(*[BODY] * 12)
+    fill(stages[2])
+    drain(stages)
+
+
+@case()
+def pipeline_drains_full_queues(t):
+    stages = create_stages(t, max_messages=4)
+    for stage in stages:
+        fill(stage)
+    drain(stages, may_repeat=True)
+
+
+@case()
+def handlers_send_to_their_own_full_queue(t):
+    t.create(max_messages=2, max_failures=1)
+    t.put("forward", "send")
+    client = t.worker()
+    for _ in range(2):
+        received = client.begun()
+        send_on(client, received, body_of(received), t)
+    t.await_stats(acked_total=2)
+    assert len(t.requests("SEND")) == 2, "the handler has waited for room that only its own ack can make"
+
+
+def end_waits_at_once(passing):
+    """A client does not wait if the node advises a longer time than the call has left."""
+    rejections = [result for result in passing.frame.fields.get("results", ()) if result.get("status")]
+    rejections += [passing.frame.fields] if passing.frame.status in ("QueueFull", "DiskLow") else []
+    for rejection in rejections:
+        rejection["retry_after"] = HOUR
+    return CHANGED if rejections else None
+
+
+@case()
+def job_without_room_waits_and_is_charged_no_failure(t):
+    def reject(passing):
+        sends = any(map(passing.is_request, ("SEND", "PUBLISH", "TX")))
+        return passing.reject(status, retry_after=HOUR) if sends and status else None
+
+    t.create(max_failures=1)
+    target = t.sibling("-next")
+    create_with_topic(target)
+    t.put(*WAYS)
+    status = None
+    t.network.add(reject)
+    client = t.worker(3)
+    for next_status in "DiskLow", "QueueFull", None:
+        running = [client.begun() for _ in WAYS]
+        status = next_status
+        for received in running:
+            send_on(client, received, body_of(received), target)
+    t.await_stats(acked_total=3)
+    t.expect_stats(failed=0)
+    target.expect_stats(ready=3)
+
+
+@case()
+def handler_overfills_another_queue_after_its_wait_if_it_may(t):
+    """Otherwise two workers that send to each other's full queues would wait for ever."""
+    node_with_logins(t)
+    t.cluster.call("TOKEN_CREATE", user="ann", name="web", hash=hashlib.sha256(TOKEN.encode()).digest())
+    target = t.sibling("-next")
+    target.create(max_messages=1)
+    target.put("first")
+    t.put("job")
+    t.network.add(end_waits_at_once)
+    client = t.driver(TOKEN=TOKEN)
+    client.start("work", queue=t.queue, concurrency=1)
+    for rights in 1, 3:  # first only to send, and then also to receive
+        received = client.begun()
+        target.expect_stats(ready=1)
+        t.cluster.call("GRANT_SET", user="ann", scope=target.queue, rights=rights)
+        send_on(client, received, "send", target)
+    t.await_stats(acked_total=1)
+    t.expect_stats(failed=0)
+    target.expect_stats(ready=2)
+
+
+@case("allowance")
+def reserve_is_bounded_for_handlers_and_closed_to_producers(t):
+    def reject(passing):
+        is_ordinary = passing.is_request("SEND") and not passing.frame.fields.get("reserve")
+        return passing.reject("DiskLow", retry_after=advice) if is_ordinary else None
+
+    t.create()
+    target, advice = t.sibling("-next"), HOUR
+    target.create()
+    t.network.add(reject)
+    client = t.worker()
+    assert client.error("send", queue=target.queue, message=message("x"))["status"] == "DiskLow"
+    advice = 1
+    t.put("job")
+    send_on(client, client.begun(), "send", target, BODY, count=20)
+    until(lambda: len(target.requests("SEND")) >= 1 + 2 * 16 + 3, "the wait for ordinary room")
+    target.expect_stats(ready=16)
+    advice = HOUR  # The wait ends, and the handler gets a new allowance.
+    t.await_stats(acked_total=1)
+    target.expect_stats(ready=20)
+
+
+@case()
+def failure_that_a_full_disk_rejects_does_not_hold_up_the_stream(t):
+    def reject(passing):
+        return passing.reject("DiskLow") if passing.is_request("SETTLE") and passing.frame.fields["kind"] == 4 else None
+
+    t.create()
+    t.put("fails")
+    t.network.add(reject)
+    client = t.driver(timeout_ms=HOUR)
+    client.start("work", queue=t.queue, concurrency=2)
+    client.finish(client.begun(), "error", reason="out of paper")
+    until(lambda: t.requests("SETTLE"), "the failure")
+    t.cluster.hand_over()
+    t.put("next")
+    assert body_of(client.begun()) == "next"
