@@ -186,6 +186,7 @@ void keys_move(struct machine *m, uint32_t from, uint32_t to, uint64_t id)
 bool keys_next(struct machine *m, uint32_t queue, struct slice key, uint64_t *id)
 {
     uint8_t at[KEYED_BYTES_MAX];
+    uint8_t last[KEYED_BYTES_MAX];
     struct slice from;
     struct slice found;
     struct slice value;
@@ -194,8 +195,9 @@ bool keys_next(struct machine *m, uint32_t queue, struct slice key, uint64_t *id
         return false;
     }
     from = keys_index_key(at, queue, key, *id + 1);
-    if (!store_seek(m->store, TREE_KEY, from, &found, &value) ||
-        found.len != from.len || memcmp(found.data, at, from.len - 8) != 0) {
+    if (!store_seek_until(m->store, TREE_KEY, from, keys_index_key(last, queue, key, UINT64_MAX),
+                          &found, &value) ||
+        found.len != from.len) {
         return false;
     }
     *id = bytes_get_u64(found.data + found.len - 8);

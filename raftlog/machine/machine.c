@@ -144,6 +144,9 @@ void machine_choose_layout(struct machine *m)
     if (m->level >= STORE_FRAGMENTS_LEVEL) {
         store_allow_fragments(m->store);
     }
+    if (m->level >= LEVEL_ID_LAYOUT) {
+        store_allow_id_layout(m->store);
+    }
 }
 
 static void meta_init(struct machine *m, uint16_t shard)

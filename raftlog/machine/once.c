@@ -16,8 +16,6 @@
 #define LOOK_STEP_MS    10000
 #define LOOK_AGAIN_MS   60000 /* the shortest time between two looks at a message */
 #define LOOK_COST       1u
-#define HASH_BYTES      8u
-#define KEY_PREFIX      (4u + HASH_BYTES) /* queue and hash */
 #define LOOK_KEY_PREFIX 4u
 
 /* ---- keys ---- */
@@ -64,13 +62,19 @@ static struct slice once_key(uint8_t key[ONCE_KEY_BYTES], uint32_t queue, uint64
     return slice_of(key, ONCE_KEY_BYTES);
 }
 
-static struct slice look_key(uint8_t key[ONCE_LOOK_KEY_BYTES],
+struct slice once_look_key(uint8_t key[ONCE_LOOK_KEY_BYTES],
                              const uint8_t once[ONCE_KEY_BYTES], int64_t look_ms)
 {
     memcpy(key, once, 4);
     bytes_put_i64(key + 4, look_ms);
     memcpy(key + 12, once + 4, ONCE_KEY_BYTES - 4);
     return slice_of(key, ONCE_LOOK_KEY_BYTES);
+}
+
+struct slice once_first_key(uint8_t key[ONCE_KEY_BYTES], const struct queue *q,
+                            const struct op_send_entry *e)
+{
+    return once_key(key, q->number, once_hash(q, scope_of(q, e), e->dedup_id), 0);
 }
 
 /* ---- records ---- */
@@ -111,16 +115,17 @@ static void find_record(struct machine *m, const struct queue *q, struct slice s
                         struct slice id, struct once *once)
 {
     uint64_t hash = once_hash(q, scope, id);
-    struct slice wanted = once_key(once->key, q->number, hash, 0);
+    uint8_t room[ONCE_KEY_BYTES];
+    const struct slice last = once_key(room, q->number, hash, UINT32_MAX);
     struct slice key;
     struct slice value;
     uint32_t ordinal = 0;
-    bool more = store_seek_within(m->store, TREE_ONCE, wanted, &key, &value);
 
-    while (more && key.len == ONCE_KEY_BYTES &&
-           memcmp(key.data, once->key, KEY_PREFIX) == 0) {
+    while (store_seek_until(m->store, TREE_ONCE, once_key(once->key, q->number, hash, ordinal),
+                            last, &key, &value) &&
+           key.len == ONCE_KEY_BYTES) {
         ordinal = bytes_get_u32(key.data + 12);
-        if (once_decode(value, once) != HF_OK) {
+        if (once_decode(value, once) != HF_OK || ordinal == UINT32_MAX) {
             store_fail(m->store, HF_E_CORRUPT);
             return;
         }
@@ -130,9 +135,14 @@ static void find_record(struct machine *m, const struct queue *q, struct slice s
             return;
         }
         ordinal++;
-        more = store_next_within(m->store, TREE_ONCE, &key, &value);
     }
-    bytes_put_u32(once->key + 12, ordinal);
+}
+
+void once_peek(struct machine *m, const struct queue *q, const struct op_send_entry *e,
+               struct once *once)
+{
+    once_init(once);
+    find_record(m, q, scope_of(q, e), e->dedup_id, once);
 }
 
 /* Whether a message that enters the queue without a send takes its dedup id. */
@@ -195,8 +205,7 @@ static enum once_kind decide(struct machine *m, struct queue *q, struct once *on
 void once_find(struct machine *m, struct queue *q, const struct op_send_entry *e,
                struct once *once)
 {
-    once_init(once);
-    find_record(m, q, scope_of(q, e), e->dedup_id, once);
+    once_peek(m, q, e, once);
     if (PLANTED(dedup_dropped) && once->sent_ms < m->grace_ms) {
         once->known = false;
     }
@@ -231,7 +240,7 @@ static void look_drop(struct machine *m, const struct once *once)
     uint8_t key[ONCE_LOOK_KEY_BYTES];
 
     if (!store_delete(m->store, TREE_ONCE_LOOK,
-                      look_key(key, once->key, once->look_ms))) {
+                      once_look_key(key, once->key, once->look_ms))) {
         store_fail(m->store, HF_E_CORRUPT); /* I12 */
     }
 }
@@ -240,9 +249,13 @@ static void look_put(struct machine *m, struct queue *q, const struct once *once
 {
     static const uint8_t nothing[1];
     uint8_t key[ONCE_LOOK_KEY_BYTES];
+    uint8_t value[ONCE_LOOK_BYTES];
 
-    store_put(m->store, TREE_ONCE_LOOK, look_key(key, once->key, once->look_ms),
-              slice_of(nothing, 1));
+    bytes_put_u64(value, once->id);
+    bytes_put_i64(value + 8, once->sent_ms);
+    bytes_put_u16(value + 16, (uint16_t)once->charged_bytes);
+    store_put(m->store, TREE_ONCE_LOOK, once_look_key(key, once->key, once->look_ms),
+              m->level >= LEVEL_LONG_LOOKS ? slice_of(value, sizeof value) : slice_of(nothing, 1));
     queue_expect(&m->queues, q, LANE_CHORE, once->look_ms);
 }
 
@@ -269,7 +282,8 @@ void once_put(struct machine *m, struct queue *q, const struct op_send_entry *e,
         return;
     }
     at[0] = m->level >= 7 ? CHARGED_VERSION : RECORD_VERSION;
-    q->record_bytes += once_charge_of_record(slice_of(at, len));
+    once->charged_bytes = once_charge_of_record(slice_of(at, len));
+    q->record_bytes += once->charged_bytes;
     queue_changed(&m->queues, q);
     at[1] = (uint8_t)once->state;
     at[2] = (uint8_t)scope.len;
@@ -316,8 +330,7 @@ static bool find_stored(struct machine *m, const struct queue *q, uint64_t id,
     if (rc != HF_OK || e->dedup_id.data == NULL) {
         return false;
     }
-    once_init(once);
-    find_record(m, q, scope_of(q, e), e->dedup_id, once);
+    once_peek(m, q, e, once);
     return store_status(m->store) == HF_OK;
 }
 
@@ -366,6 +379,19 @@ int once_refuse_taken(struct machine *m, struct op_error *error)
 
 /* ---- chores ---- */
 
+void once_decode_look(struct slice key, struct slice value, struct once *once)
+{
+    memcpy(once->key, key.data, 4);
+    memcpy(once->key + 4, key.data + 12, ONCE_KEY_BYTES - 4);
+    once->look_ms = bytes_get_i64(key.data + 4);
+    once->known = value.len == ONCE_LOOK_BYTES;
+    if (once->known) {
+        once->id = bytes_get_u64(value.data);
+        once->sent_ms = bytes_get_i64(value.data + 8);
+        once->charged_bytes = bytes_get_u16(value.data + 16);
+    }
+}
+
 /* The earliest look of the queue, the key of its record in *once. */
 static bool first_look(struct machine *m, const struct queue *q, struct once *once)
 {
@@ -380,9 +406,7 @@ static bool first_look(struct machine *m, const struct queue *q, struct once *on
         memcmp(key.data, from, LOOK_KEY_PREFIX) != 0) {
         return false;
     }
-    memcpy(once->key, key.data, 4);
-    memcpy(once->key + 4, key.data + 12, ONCE_KEY_BYTES - 4);
-    once->look_ms = bytes_get_i64(key.data + 4);
+    once_decode_look(key, value, once);
     return true;
 }
 
@@ -394,6 +418,15 @@ static bool may_forget(struct machine *m, struct queue *q, struct once *once)
     return !is_there(m, q, once);
 }
 
+static bool read_record(struct machine *m, struct once *once, struct slice *value)
+{
+    const bool found = store_get(m->store, TREE_ONCE, slice_of(once->key, ONCE_KEY_BYTES), value) &&
+                       once_decode(*value, once) == HF_OK;
+
+    store_expect(m->store, found);
+    return found;
+}
+
 /* The cursor is on the look of a record: forget it, or look again later. */
 static void look_at(struct machine *m, struct queue *q, struct once *once)
 {
@@ -402,20 +435,20 @@ static void look_at(struct machine *m, struct queue *q, struct once *once)
     struct slice value;
 
     store_drop(m->store, TREE_ONCE_LOOK);
-    if (!store_get(m->store, TREE_ONCE, key, &value) ||
-        once_decode(value, once) != HF_OK) {
-        store_fail(m->store, HF_E_CORRUPT);
+    if (!once->known && !read_record(m, once, &value)) {
         return;
     }
-    memcpy(copy, value.data, value.len);
-    value.data = copy;
     m->chain = machine_mix(m->chain, once->id);
     if (may_forget(m, q, once)) {
-        (void)store_delete(m->store, TREE_ONCE, key);
+        store_forget(m->store, TREE_ONCE, key);
         q->record_bytes -= once->charged_bytes;
         queue_changed(&m->queues, q);
         return;
     }
+    if (!read_record(m, once, &value)) {
+        return;
+    }
+    value.data = memcpy(copy, value.data, value.len);
     once->look_ms = next_look(m, q, once);
     bytes_put_i64(copy + 28, once->look_ms);
     store_put(m->store, TREE_ONCE, key, value);
@@ -458,7 +491,7 @@ bool once_drop(struct machine *m, struct queue *q, uint32_t *budget)
             return false;
         }
         store_drop(m->store, TREE_ONCE_LOOK);
-        (void)store_delete(m->store, TREE_ONCE, slice_of(once.key, ONCE_KEY_BYTES));
+        store_forget(m->store, TREE_ONCE, slice_of(once.key, ONCE_KEY_BYTES));
         *budget -= LOOK_COST;
     }
     return true;
@@ -484,6 +517,7 @@ static int see_record(void *ctx, struct slice key, struct slice value)
     struct once_check *c = ctx;
     uint8_t look[ONCE_LOOK_KEY_BYTES];
     struct once once;
+    struct once repeated;
     struct slice found;
 
     if (key.len != ONCE_KEY_BYTES || once_decode(value, &once) != HF_OK ||
@@ -491,10 +525,15 @@ static int see_record(void *ctx, struct slice key, struct slice value)
         return wrong(c, "a record of a dedup id is damaged");
     }
     c->records++;
-    return store_get(c->m->store, TREE_ONCE_LOOK,
-                     look_key(look, key.data, once.look_ms), &found)
+    key = once_look_key(look, key.data, once.look_ms);
+    if (!store_get(c->m->store, TREE_ONCE_LOOK, key, &found)) {
+        return wrong(c, "a dedup id has no expiry timer");
+    }
+    once_decode_look(key, found, &repeated);
+    return !repeated.known || (repeated.id == once.id && repeated.sent_ms == once.sent_ms &&
+                               repeated.charged_bytes == once.charged_bytes)
                ? HF_OK
-               : wrong(c, "a dedup id has no expiry timer");
+               : wrong(c, "the expiry timer of a dedup id differs from its record");
 }
 
 static int see_look(void *ctx, struct slice key, struct slice value)

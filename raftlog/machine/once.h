@@ -19,7 +19,9 @@
  *     4  u64 message id    12  i64 sent    20  i64 due
  *    28  i64 look: when to look whether it can be forgotten
  *    36  scope (a group, or nothing), id
- * `once_look`, key: queue u32, look i64, hash u64, ordinal u32; value: one zero byte.
+ * `once_look`, key: queue u32, look i64, hash u64, ordinal u32; value: one zero byte. From level 8 on
+ * it repeats u64 message id, i64 sent and u16 charged bytes, so that an id is forgotten without reading
+ * its record, which lies on a random page.
  *
  * The earliest look is in the bound of LANE_CHORE. Looks fall on whole LOOK_STEP_MS, so
  * that a chore finds many at a time. A message of until_done or replace that is still
@@ -32,7 +34,10 @@
 #include "raftlog/machine/place.h"
 
 #define ONCE_KEY_BYTES      16u
+#define ONCE_ID_BYTES       12u /* queue and hash */
 #define ONCE_LOOK_KEY_BYTES 24u
+#define ONCE_LOOK_BYTES     18u
+#define LEVEL_LONG_LOOKS    8u
 
 enum once_kind {
     ONCE_NEW,       /* store it; then once_put, if the queue remembers ids */
@@ -89,6 +94,19 @@ uint32_t once_charge_of_record(struct slice value);
 
 /* I12, by scans. HF_E_CORRUPT with what is wrong in `why`. */
 int once_verify(struct machine *m, struct store_view *view, char *why, size_t size);
+
+/* ---- for preload/ ---- */
+
+/* The lowest key that the record for this entry's dedup id can have. */
+struct slice once_first_key(uint8_t key[ONCE_KEY_BYTES], const struct queue *q,
+                            const struct op_send_entry *e);
+struct slice once_look_key(uint8_t key[ONCE_LOOK_KEY_BYTES], const uint8_t once[ONCE_KEY_BYTES],
+                           int64_t look_ms);
+/* As once_find, but it only reads the record, and decides nothing. */
+void once_peek(struct machine *m, const struct queue *q, const struct op_send_entry *e,
+               struct once *once);
+/* Set `key` and `look_ms`. `known` tells whether `id`, `sent_ms` and `charged_bytes` are set too. */
+void once_decode_look(struct slice key, struct slice value, struct once *once);
 
 /* For tests: what ids are told apart by before they are compared. */
 uint64_t once_hash(const struct queue *q, struct slice scope, struct slice id);

@@ -148,8 +148,8 @@ static int copy_changed(struct compaction *c)
     int rc = HF_OK;
 
     for (uint64_t done = 1; done <= c->due.count && rc == HF_OK; done++) {
-        rc = copy_record(c, at[0], slice_of(at + 2, at[1]));
-        at += 2 + at[1];
+        rc = copy_record(c, bytes_get_u16(at), slice_of(at + 3, at[2]));
+        at += 3 + at[2];
         if (rc == HF_OK && done % TRIM_CHANGES == 0) {
             rc = is_stopped(c) ? HF_E_CLOSED : store_trim(c->other);
         }

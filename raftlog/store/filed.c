@@ -27,7 +27,7 @@ static bool cursor_ready(struct store *s, unsigned table)
         return false;
     }
     if (s->cursor[table] == NULL) {
-        int rc = s->dbi[table] == 0 ? tables_make_runs(s, table) : 0;
+        int rc = s->dbi[table] == 0 ? tables_make(s, table) : 0;
 
         if (rc == 0) {
             rc = mdb_cursor_open(s->txn, s->dbi[table], &s->cursor[table]);
@@ -57,6 +57,9 @@ uint8_t *filed_put(struct store *s, unsigned table, struct slice key, size_t len
     unsigned flags = append ? MDB_RESERVE | MDB_APPEND : MDB_RESERVE;
     int rc;
 
+    if (run_tree_index(table_tree(table)) < RUN_TREES) {
+        filters_before_put(s, table, key);
+    }
     if (!cursor_ready(s, table)) {
         return NULL;
     }

@@ -226,6 +226,15 @@ uint32_t leaf_find(const struct page_tree *t, uint64_t leaf, struct slice key)
     return search(page_of(t, leaf, PAGE_LEAF), 0, key, 0);
 }
 
+/* LMDB does so below a quarter. */
+bool leaf_is_sparse(const struct page_tree *t, uint64_t leaf)
+{
+    const uint8_t *page = page_of(t, leaf, PAGE_LEAF);
+
+    return page != NULL && header_of(page).nodes_begin >
+                               header_of(page).offsets_end + STORE_PAGE / 3 * 2;
+}
+
 bool leaf_record(const struct page_tree *t, uint64_t leaf, uint32_t index,
                  struct leaf_record *out)
 {

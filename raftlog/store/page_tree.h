@@ -60,8 +60,10 @@ struct leaf_record {
     uint32_t value_pages;
 };
 
-/* These two read the leaf. leaf_find gives the first record whose key is not less than `key`. */
+/* These three read the leaf. leaf_find gives the first record whose key is not less than `key`. */
 uint32_t leaf_find(const struct page_tree *t, uint64_t leaf, struct slice key);
+/* Whether a few deletes may make LMDB refill the leaf from its neighbour. */
+bool leaf_is_sparse(const struct page_tree *t, uint64_t leaf);
 bool leaf_record(const struct page_tree *t, uint64_t leaf, uint32_t index,
                  struct leaf_record *out);
 

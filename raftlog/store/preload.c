@@ -29,6 +29,7 @@
 /* A range as a preload keeps it. Its keys follow it in the buffer. */
 struct listed_range {
     struct preload_range range;
+    uint64_t tables;
     /* For the record of one message: the preload also reads the previous id, or the next one. */
     bool has_previous;
     bool has_next;
@@ -61,25 +62,79 @@ struct reader {
     uint64_t message_leaf; /* The leaf of messages that was collected last. */
 };
 
-static bool may_be_in_runs(const struct preload_range *range)
+static bool is_one_key(const struct preload_range *range)
 {
-    return run_tree_index(range->tree) < RUN_TREES &&
-           runs_may_hold(range->tree, range->from);
+    return range->records == 1 && range->prefix_bytes == range->from.len;
+}
+
+/* The id that all records of the range have (scatter.h). It may be empty. */
+static struct slice id_of(const struct preload_range *range)
+{
+    return is_one_key(range)
+               ? scatter_id(range->tree, range->from)
+               : scatter_shared_id(range->tree,
+                                   slice_of(range->from.data, range->prefix_bytes));
+}
+
+bool preload_is_one_id(const struct preload_range *range)
+{
+    return id_of(range).len > 0;
+}
+
+static bool skips_search(struct store *s, const struct preload_range *range)
+{
+    return range->depth == PRELOAD_FORGET
+               ? tombstones_suit(s, range->tree, range->from)
+               : range->depth == PRELOAD_INSERT && store_run_count(s, range->tree) > 0;
+}
+
+/* The tables in which the store will search for the range, as bits of runs and of RUN_BASE. */
+static uint64_t tables_of(struct store *s, const struct preload_range *range)
+{
+    struct tree_records *t = &s->trees[range->tree];
+    uint64_t tables = run_bit(RUN_BASE);
+    bool young = false;
+
+    if (is_one_key(range) && !tree_has_counts(range->tree)) {
+        (void)young_seek(&t->young, range->from, &young);
+    }
+    if (young || skips_search(s, range)) {
+        return 0;
+    }
+    if (store_run_count(s, range->tree) > 0 &&
+        (range->prefix_bytes < RUNS_CLASS_BYTES ||
+         runs_may_hold(range->tree, range->from))) {
+        tables = filters_pass(s, range->tree, id_of(range));
+    }
+    if (range->prefix_bytes >= STORE_PREFIX_BYTES &&
+        prefixes_get(&t->prefixes, bytes_get_u32(range->from.data)) == PREFIX_VACANT) {
+        tables &= ~run_bit(RUN_BASE);
+    }
+    return tables;
+}
+
+/* The place where the range's first tombstone would be. Returns false if it can have none. */
+static bool find_tombstones(struct store *s, const struct preload_range *range,
+                            struct key_copy *room, struct preload_range *out)
+{
+    if (!store_may_hide(s, range->tree) || range->from.len >= STORE_KEY_MAX ||
+        scatter_shared_id(range->tree, range->from).len == 0) {
+        return false;
+    }
+    *out = (struct preload_range){.tree = TREE_TOMBSTONE,
+                                  .from = tombstone_key(room, range->tree, range->from),
+                                  .prefix_bytes = 1 + range->prefix_bytes,
+                                  .records = 1};
+    return true;
 }
 
 bool preload_is_useful(struct store *s, const struct preload_range *range)
 {
-    struct tree_records *t = &s->trees[range->tree];
-    bool young = false;
+    struct preload_range tombstones;
+    struct key_copy room;
 
-    if (range->records == 1 && range->prefix_bytes == range->from.len) {
-        (void)young_seek(&t->young, range->from, &young);
-    }
-    return !young &&
-           (range->prefix_bytes < STORE_PREFIX_BYTES ||
-            (may_be_in_runs(range) && store_runs(s, range->tree)->used != 0) ||
-            prefixes_get(&t->prefixes, bytes_get_u32(range->from.data)) !=
-                PREFIX_VACANT);
+    return tables_of(s, range) != 0 || (find_tombstones(s, range, &room, &tombstones) &&
+                                        tables_of(s, &tombstones) != 0);
 }
 
 /* The id of the message to which a record belongs, or 0 if it is in another table. */
@@ -120,13 +175,15 @@ struct preload *preload_new(struct store *s)
     return p;
 }
 
-bool preload_add(struct preload *p, const struct preload_range *range)
+static bool list_range(struct preload *p, const struct preload_range *range)
 {
     const size_t before = p->ranges.len;
     const uint64_t id =
         range->records == 1 ? message_id_of(range->tree, range->from) : 0;
-    const struct listed_range listed = {
-        .range = *range, .has_previous = are_consecutive(p->last_message_id, id)};
+    const struct listed_range listed = {.range = *range,
+                                        .tables = tables_of(p->store, range),
+                                        .has_previous =
+                                            are_consecutive(p->last_message_id, id)};
 
     CHECK(range->prefix_bytes <= range->from.len);
     if (before >= RANGES_BYTES_MAX) {
@@ -150,6 +207,16 @@ bool preload_add(struct preload *p, const struct preload_range *range)
         p->last_message_at = before;
     }
     return true;
+}
+
+bool preload_add(struct preload *p, const struct preload_range *range)
+{
+    struct preload_range tombstones;
+    struct key_copy room;
+
+    return p->store != NULL && list_range(p, range) &&
+           (!find_tombstones(p->store, range, &room, &tombstones) ||
+            list_range(p, &tombstones));
 }
 
 static bool is_within(const struct preload_range *range, struct slice key)
@@ -207,7 +274,8 @@ static void add_near_leaves(struct reader *r, const struct preload_range *range,
            is_within(range, record.key)) {
         fragments++;
     }
-    if (fragments > 0 && !leaf_record(c.tree, c.leaf, FEW_RECORDS, &record)) {
+    if ((fragments > 0 && !leaf_record(c.tree, c.leaf, FEW_RECORDS, &record)) ||
+        leaf_is_sparse(c.tree, c.leaf)) {
         add_neighbours(r, c);
     }
     /* The store's cursor may go to the next record, and one further unless that is in fragments. */
@@ -247,6 +315,12 @@ static bool open_table(struct reader *r, unsigned table)
     return r->is_open[table];
 }
 
+/* Whether the range is probably a single record. */
+static bool is_lookup(const struct preload_range *range)
+{
+    return range->records == 1 || preload_is_one_id(range);
+}
+
 /* Collect the leaves that one table has of a range, or the values in them. */
 static void collect_table(struct reader *r, unsigned table,
                           const struct listed_range *listed, bool values)
@@ -261,19 +335,18 @@ static void collect_table(struct reader *r, unsigned table,
     if (!leaf_seek(&c, &r->trees[table], range->from)) {
         return;
     }
-    if (range->depth == PRELOAD_KEYS && range->records > 1 && leaf_neighbour(&c) != 0) {
+    if (range->depth == PRELOAD_KEYS && !is_lookup(range) && leaf_neighbour(&c) != 0) {
         page_set_add(&r->pages, &r->file, leaf_neighbour(&c), 1);
     }
     do {
         /* The leaves around a message are read anyway if both of its neighbours are. */
-        if (values && range->records == 1 &&
-            !(listed->has_previous && listed->has_next)) {
+        if (values && is_lookup(range) && !(listed->has_previous && listed->has_next)) {
             add_near_leaves(r, range, c);
         }
-        if (values) {
-            add_values(r, range, &c);
-        } else {
+        if (!values) {
             add_leaf(r, listed, c.leaf);
+        } else if (range->depth > PRELOAD_KEYS) {
+            add_values(r, range, &c);
         }
     } while (--leaves > 0 && leaf_next(&c) && is_within(range, c.low));
 }
@@ -282,14 +355,15 @@ static void collect(struct reader *r, const struct listed_range *listed, bool va
 {
     const struct preload_range *range = &listed->range;
 
-    if ((values && range->depth == PRELOAD_KEYS) || !open_table(r, range->tree)) {
+    if (values && range->depth <= PRELOAD_KEYS && !is_lookup(range)) {
         return;
     }
-    collect_table(r, range->tree, listed, values);
-    for (unsigned run = 0; may_be_in_runs(range) && run < RUNS_MAX &&
-                           open_table(r, run_table(range->tree, run));
-         run++) {
-        collect_table(r, run_table(range->tree, run), listed, values);
+    for (uint64_t runs = listed->tables; runs != 0; runs &= runs - 1) {
+        const unsigned table = run_table(range->tree, first_run(runs));
+
+        if (open_table(r, table)) {
+            collect_table(r, table, listed, values);
+        }
     }
 }
 

@@ -16,7 +16,9 @@
 
 /* How much of a value that has pages of its own is read. */
 enum preload_depth {
-    PRELOAD_KEYS,
+    PRELOAD_FORGET = -2, /* Only the leaves that store_forget reads, if any. */
+    PRELOAD_INSERT = -1, /* The same for store_insert. */
+    PRELOAD_KEYS = 0,
     PRELOAD_HEADS, /* The first page, which LMDB also reads to delete the record. */
     PRELOAD_VALUES
 };
@@ -33,6 +35,8 @@ struct preload_range {
 
 struct preload;
 
+/* Whether all records of the range have one id, so that only the tables with that id are read. */
+bool preload_is_one_id(const struct preload_range *range);
 /* False if it is known, without reading a page, that LMDB has no record of this range. */
 bool preload_is_useful(struct store *s, const struct preload_range *range);
 

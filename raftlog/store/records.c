@@ -8,11 +8,13 @@
  *
  * A filed record is in the tree's base or in one of its runs, and a count may have a part in each
  * of these places and in memory (runs.h). Gaps, prefixes and the filed answer concern the base.
+ * Filters spare a lookup most tables (filters.h), and a tombstone hides a record (tombstones.h).
  * A filed message may be in fragments (fragments.h), which are joined only for those who read them.
  *
  * No result depends on where a record is: nodes file at different moments. */
 #include "proto/check.h"
 #include "raftlog/store/key_order.h"
+#include "raftlog/store/lookahead.h"
 #include "raftlog/store/store_inside.h"
 
 #include <stdlib.h>
@@ -30,8 +32,8 @@ static bool same_prefix(struct slice a, struct slice b)
 /* Does the key begin with the number of a queue? Only for these is prefixes.h worth its cost. */
 static bool has_queue_prefix(enum store_tree tree, struct slice key)
 {
-    static const bool by_queue[STORE_TREES] = {
-#define X(upper, lower, bytes, is_by_queue) [TREE_##upper] = (is_by_queue),
+    static const bool by_queue[FILE_TREES] = {
+#define X(upper, lower, bytes, is_by_queue, order) [TREE_##upper] = (is_by_queue),
         STORE_TREE_MAP(X)
 #undef X
     };
@@ -160,7 +162,7 @@ static inline bool is_vacant(struct store *s, enum store_tree tree, struct slice
 void records_note_change(struct store *s, unsigned table, struct slice key,
                          size_t value_bytes)
 {
-    const uint8_t head[2] = {(uint8_t)table, (uint8_t)key.len};
+    const uint8_t head[3] = {(uint8_t)(table >> 8), (uint8_t)table, (uint8_t)key.len};
     struct changed_keys *c = s->changed;
 
     if (c == NULL) {
@@ -275,7 +277,7 @@ void records_file(struct store *s, unsigned table, struct slice key, struct slic
     if (table == TREE_MSG && s->trees[TREE_MSG].young.may_fragment) {
         before_filing(s, TREE_MSG, key);
         fragments_put(s, key, value, append);
-    } else if (table < STORE_TREES) {
+    } else if (table < FILE_TREES) {
         (void)put_filed(s, (enum store_tree)table, key, value, append);
     } else {
         records_note_change(s, table, key, value.len);
@@ -286,6 +288,15 @@ void records_file(struct store *s, unsigned table, struct slice key, struct slic
 static inline bool has_runs(struct store *s, enum store_tree tree)
 {
     return run_tree_index(tree) < RUN_TREES && store_runs(s, tree)->used != 0;
+}
+
+void records_cursor_moved(struct store *s, unsigned table)
+{
+    if (table < FILE_TREES) {
+        s->trees[table].filed.known = false;
+    } else {
+        store_runs(s, table_tree(table))->known = false;
+    }
 }
 
 /* ---- young records ---- */
@@ -359,18 +370,11 @@ static enum where find_count(struct store *s, enum store_tree tree, struct slice
     return (enum where)where;
 }
 
-static enum where find_outside_runs(struct store *s, enum store_tree tree,
-                                    struct slice key, struct slice *value)
+static inline enum where find_in_base(struct store *s, enum store_tree tree,
+                                      struct slice key, struct slice *value)
 {
     struct tree_records *t = &s->trees[tree];
-    const struct young_record *r;
-    bool exact;
 
-    r = young_seek(&t->young, key, &exact);
-    if (exact) {
-        *value = young_value(r);
-        return YOUNG;
-    }
     if (is_vacant(s, tree, key) || gaps_have(&t->gaps, key)) {
         return NOWHERE;
     }
@@ -383,12 +387,26 @@ static enum where find_outside_runs(struct store *s, enum store_tree tree,
     return NOWHERE;
 }
 
-/* Find a record. This leaves the young table positioned at the key, and also the cached answer or
- * the runs if they have the record. Of a record in fragments, `value` is only the first. */
-static enum where find(struct store *s, enum store_tree tree, struct slice key,
-                       struct slice *value)
+static enum where find_in_tables(struct store *s, enum store_tree tree,
+                                 struct slice key, struct slice *value)
 {
-    enum where where;
+    const uint64_t tables = filters_pass(s, tree, scatter_id(tree, key));
+
+    if ((tables & run_bit(RUN_BASE)) != 0 &&
+        find_in_base(s, tree, key, value) == FILED) {
+        return FILED;
+    }
+    return runs_find(s, tree, tables, key, value) ? IN_RUN : NOWHERE;
+}
+
+/* Find a record, even if it has a tombstone. This leaves the young table positioned at the key, and
+ * also the cached answer or the runs if they have the record. Of a record in fragments, `value` is
+ * only the first. */
+static enum where find_stored(struct store *s, enum store_tree tree, struct slice key,
+                              struct slice *value)
+{
+    const struct young_record *r;
+    bool exact;
 
     if (s->status != HF_OK) {
         return NOWHERE;
@@ -396,11 +414,26 @@ static enum where find(struct store *s, enum store_tree tree, struct slice key,
     if (tree_has_counts(tree)) {
         return find_count(s, tree, key, value);
     }
-    where = find_outside_runs(s, tree, key, value);
-    return where == NOWHERE && has_runs(s, tree) && runs_may_hold(tree, key) &&
-                   runs_find(s, tree, key, value)
-               ? IN_RUN
-               : where;
+    r = young_seek(&s->trees[tree].young, key, &exact);
+    if (exact) {
+        *value = young_value(r);
+        return YOUNG;
+    }
+    return has_runs(s, tree) && runs_may_hold(tree, key)
+               ? find_in_tables(s, tree, key, value)
+               : find_in_base(s, tree, key, value);
+}
+
+static inline enum where find(struct store *s, enum store_tree tree, struct slice key,
+                              struct slice *value)
+{
+    const enum where where = find_stored(s, tree, key, value);
+
+    if (store_may_hide(s, tree) && where > YOUNG && tombstones_hide(s, tree, key)) {
+        *value = slice_of(NULL, 0);
+        return NOWHERE;
+    }
+    return where;
 }
 
 /* As `find`, with the whole value. */
@@ -432,6 +465,22 @@ static void drop_found(struct store *s, enum store_tree tree, struct slice key,
     if ((where & YOUNG) != 0) {
         drop_young(s, &s->trees[tree].young);
     }
+}
+
+bool records_have(struct store *s, enum store_tree tree, struct slice key)
+{
+    struct slice value;
+
+    return find_stored(s, tree, key, &value) != NOWHERE;
+}
+
+bool records_erase(struct store *s, enum store_tree tree, struct slice key)
+{
+    struct slice value;
+    const enum where where = find_stored(s, tree, key, &value);
+
+    drop_found(s, tree, key, where);
+    return where != NOWHERE;
 }
 
 /* Find a record that is about to change, and note for undo.h what it was. */
@@ -504,10 +553,14 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
                     struct slice value, bool append)
 {
     struct tree_records *t = &s->trees[tree];
-    enum where where = find_to_change(s, tree, key);
     struct key_copy kept;
     uint8_t *room = NULL;
+    enum where where;
 
+    if (store_may_hide(s, tree)) {
+        tombstones_clear(s, tree, key);
+    }
+    where = find_to_change(s, tree, key);
     if (append && s->status == HF_OK &&
         (young_here(&t->young) != NULL || ask_filed(s, tree, key) || t->filed.found ||
          bytes_are_zero(key.data, key.len))) {
@@ -521,6 +574,9 @@ static uint8_t *put(struct store *s, enum store_tree tree, struct slice key,
     s->work.writes++;
     s->work.written_bytes += key.len + value.len;
     store_progress_count(&s->progress);
+    if (where != YOUNG && has_runs(s, tree) && runs_may_hold(tree, key)) {
+        store_runs(s, tree)->new_records++;
+    }
     /* The new value replaces all parts of a count, and all fragments of a message. */
     if ((tree_has_counts(tree) && where != NOWHERE) ||
         (where == FILED && is_fragmented(&t->filed))) {
@@ -583,6 +639,9 @@ void store_insert(struct store *s, enum store_tree tree, struct slice key,
 
     CHECK(!tree_has_counts(tree));
     if (has_runs(s, tree) && !s->undo.on && s->status == HF_OK) {
+        if (store_may_hide(s, tree)) {
+            tombstones_clear(s, tree, key);
+        }
         (void)young_seek(&s->trees[tree].young, key, &exact);
         if (!exact) {
             put_unchecked(s, tree, key, value, false);
@@ -669,9 +728,9 @@ static void move_in_runs(struct store *s, enum store_tree tree, struct slice fro
     }
 }
 
-/* Put the cursor on the first record at `from` or behind it. */
-static bool move_cursor(struct store *s, enum store_tree tree, struct slice from,
-                        unsigned move, struct slice *key, struct slice *value)
+/* Put the cursor on the first record at `from` or behind it, even if that has a tombstone. */
+static bool move_to_stored(struct store *s, enum store_tree tree, struct slice from,
+                           unsigned move, struct slice *key, struct slice *value)
 {
     struct tree_records *t = &s->trees[tree];
     const struct young_record *r;
@@ -683,7 +742,6 @@ static bool move_cursor(struct store *s, enum store_tree tree, struct slice from
     if (s->status != HF_OK) {
         return false;
     }
-    s->work.reads++;
     store_progress_count(&s->progress);
     r = young_seek(&t->young, from, &exact);
     if (exact && (move & MOVE_BEHIND) != 0) {
@@ -718,6 +776,104 @@ static bool move_cursor(struct store *s, enum store_tree tree, struct slice from
     *value = found_value;
     key_keep(&t->cursor, found);
     return true;
+}
+
+bool records_first(struct store *s, enum store_tree tree, struct slice from,
+                   bool behind, struct slice *key)
+{
+    struct slice value;
+
+    return move_to_stored(s, tree, from, behind ? MOVE_BEHIND : 0, key, &value);
+}
+
+/* Move the cursor on while its record has a tombstone. */
+static bool pass_hidden(struct store *s, enum store_tree tree, unsigned move,
+                        struct slice *key, struct slice *value)
+{
+    for (uint64_t passed = 1; tombstones_hide(s, tree, *key); passed++) {
+        if (passed == 1) {
+            (void)tombstone_key(&s->tombstones.next, tree, *key);
+        }
+        s->tombstones.passed = passed;
+        if (!move_to_stored(s, tree, key_of(&s->trees[tree].cursor), move | MOVE_BEHIND,
+                            key, value)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static inline bool move_cursor(struct store *s, enum store_tree tree, struct slice from,
+                               unsigned move, struct slice *key, struct slice *value)
+{
+    s->work.reads++;
+    return move_to_stored(s, tree, from, move, key, value) &&
+           (!store_may_hide(s, tree) || pass_hidden(s, tree, move, key, value));
+}
+
+static void keep_lower(struct run_head *lowest, struct slice key, struct slice value)
+{
+    if (lowest->key.data == NULL || key_order(key, lowest->key) < 0) {
+        lowest->key = key;
+        lowest->value = value;
+    }
+}
+
+/* The first record from `from` to `last`, even if it has a tombstone. */
+static bool find_between(struct store *s, enum store_tree tree, struct slice from,
+                         struct slice last, struct run_head *lowest)
+{
+    struct tree_records *t = &s->trees[tree];
+    uint64_t tables = run_bit(RUN_BASE);
+    struct run_head head;
+    bool exact;
+    const struct young_record *r = young_seek(&t->young, from, &exact);
+
+    *lowest = (struct run_head){.run = 0};
+    if (r != NULL) {
+        keep_lower(lowest, young_key(r), young_value(r));
+    }
+    if (has_runs(s, tree) && !exact) {
+        const struct slice id = scatter_shared_id(tree, from);
+
+        tables = filters_pass(
+            s, tree,
+            slice_equal(id, scatter_shared_id(tree, last)) ? id : slice_text(""));
+        if (runs_seek_some(s, tree, tables, from, &head)) {
+            keep_lower(lowest, head.key, head.value);
+        }
+    }
+    if ((tables & run_bit(RUN_BASE)) != 0 && !exact &&
+        !(same_prefix(from, last) && is_vacant(s, tree, from))) {
+        (void)ask_filed(s, tree, from);
+        if (t->filed.found) {
+            keep_lower(lowest, t->filed.key, answer_value(s, &t->filed));
+        }
+    }
+    return s->status == HF_OK && lowest->key.data != NULL &&
+           key_order(lowest->key, last) <= 0;
+}
+
+bool store_seek_until(struct store *s, enum store_tree tree, struct slice from,
+                      struct slice last, struct slice *key, struct slice *value)
+{
+    struct key_copy *cursor = &s->trees[tree].cursor;
+    struct run_head found;
+
+    CHECK(!tree_has_counts(tree));
+    s->work.reads++;
+    while (s->status == HF_OK && find_between(s, tree, from, last, &found)) {
+        key_keep(cursor, found.key);
+        if (!store_may_hide(s, tree) || !tombstones_hide(s, tree, found.key)) {
+            *key = found.key;
+            *value = found.value;
+            return true;
+        }
+        cursor->data[cursor->len++] = 0;
+        from = key_of(cursor);
+    }
+    cursor->len = 0;
+    return false;
 }
 
 bool store_seek(struct store *s, enum store_tree tree, struct slice from,
@@ -783,30 +939,38 @@ void records_file_batch(struct store *s, enum store_tree tree)
     bool exact;
     const struct young_record *r =
         young_seek(&t->young, key_of(&t->next_filed), &exact);
-    bool append = r != NULL && !ask_filed(s, tree, young_key(r)) && !t->filed.found;
-    bool to_run = !append && runs_are_cheaper(s, tree, TRIM_RECORDS);
-    /* The pages of a run are freed by its merge, and are reused best if they are adjacent. */
-    uint32_t most =
-        to_run && s->run_records > TRIM_RECORDS ? s->run_records : TRIM_RECORDS;
+    const bool may_use_runs = r != NULL && runs_are_open(s, tree);
+    struct lookahead pages = {.store = s, .tree = tree};
+    struct run_choice choice = {.pages = &pages};
+    uint32_t most = TRIM_RECORDS;
+    bool has_asked = false;
+    bool append = false;
 
     for (uint32_t n = 0;
          r != NULL && n < most && bytes_before - t->young.bytes < TRIM_BYTES; n++) {
-        if (!to_run || !runs_may_hold(tree, young_key(r)) ||
-            !runs_put(s, tree, young_key(r), young_value(r))) {
+        if (may_use_runs && !append && runs_are_cheaper(s, tree, &choice) &&
+            runs_put(s, tree, young_key(r), young_value(r))) {
+            /* The pages of a run are freed by its merge, and are reused best if they are adjacent. */
+            most = s->run_records > most ? s->run_records : most;
+        } else {
+            append |=
+                !has_asked && !ask_filed(s, tree, young_key(r)) && !t->filed.found;
+            has_asked = true;
             records_file(s, tree, young_key(r), young_value(r), append);
         }
         if (s->status != HF_OK) {
-            return;
+            break;
         }
         drop_young(s, &t->young);
         r = young_here(&t->young);
     }
+    lookahead_done(&pages);
     key_keep(&t->next_filed, r != NULL ? young_key(r) : slice_text(""));
 }
 
 int store_commit_filed(struct store *s)
 {
-    for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
+    for (enum store_tree tree = 0; tree < FILE_TREES; tree++) {
         s->trees[tree].filed.known = false;
         s->trees[tree].last_changed.len = 0;
     }

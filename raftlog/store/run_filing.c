@@ -5,26 +5,30 @@
  * tier that it passes, which is twice for 50 million records. Merges are paid for by the
  * records that arrive, a few moves for each, so their cost is spread evenly. */
 #include "proto/check.h"
+#include "raftlog/store/lookahead.h"
 #include "raftlog/store/store_inside.h"
 
-/* The base takes new records if at most this many of its own are rewritten for each. */
+#include <sys/param.h>
+
+/* A leaf of the base is rewritten only for at least this many new records. */
+#define RECORDS_PER_REWRITE 32U
+#define SPARSE_LEAVES       8U
+/* With this many runs, a merge no longer waits until its pages are cached. */
+#define RUNS_URGENT 40U
+/* The base takes merged counts if at most this many of its own are rewritten for each. */
 #define BASE_REWRITES 2U
 
 /* A checkpoint files many records at once. The moves that they pay for are spread over the entries
  * that follow: this many for each entry, and for each new record in it. A step waits until it may
  * move as many records as a small run has, because it rewrites a few pages of each source. */
-#define ALLOWED_PER_TRIM 32U
-#define ALLOWED_PER_NEW  6U
-#define STEP_MOVES_MOST  8192U
+#define ALLOWED_PER_TRIM   32U
+#define ALLOWED_PER_NEW    6U
+#define SOURCE_MOVES_LEAST 256U
+#define STEP_MOVES_MOST    8192U
 
 /* A new record pays for this many moves, and for one more for every RUNS_PER_MOVE runs. */
 #define MOVES_LEAST   1U
 #define RUNS_PER_MOVE 12U
-
-static uint64_t bit_of(unsigned run)
-{
-    return run < RUNS_MAX ? 1ULL << run : 0;
-}
 
 static unsigned count_bits(uint64_t mask)
 {
@@ -34,11 +38,11 @@ static unsigned count_bits(uint64_t mask)
 /* The runs that are being written or merged. They may be empty. */
 static uint64_t busy_runs(const struct runs *r)
 {
-    uint64_t busy = r->last.len > 0 ? bit_of(r->open) : 0;
+    uint64_t busy = r->last.len > 0 ? run_bit(r->open) : 0;
 
     for (unsigned tier = 0; tier < RUN_TIERS; tier++) {
         if (r->merges[tier].sources != 0) {
-            busy |= r->merges[tier].sources | bit_of(r->merges[tier].target);
+            busy |= r->merges[tier].sources | run_bit(r->merges[tier].target);
         }
     }
     return busy;
@@ -57,7 +61,7 @@ static void put_in_run(struct store *s, enum store_tree tree, unsigned run,
     /* Runs may hold only certain keys (R3 in runs.h). */
     CHECK(runs_may_hold(tree, key));
     r->known = false;
-    r->used |= bit_of(run);
+    r->used |= run_bit(run);
     records_file(s, run_table(tree, run), key, value, append);
 }
 
@@ -75,44 +79,62 @@ uint32_t store_run_count(const struct store *s, enum store_tree tree)
     return index < RUN_TREES ? count_bits(s->runs[index].used) : 0;
 }
 
-/* Are too many records of the base among those that are about to be filed? */
-static bool base_is_crowded(struct store *s, enum store_tree tree, uint32_t most)
+void store_allow_id_layout(struct store *s)
 {
-    struct young *y = &s->trees[tree].young;
-    const struct young_record *r = young_here(y);
-    /* A few records of the base are always tolerated: about two pages of them. */
-    uint64_t allowed = s->run_records / 32;
-    struct slice key;
-    struct slice value;
-    bool more = filed_seek(s, tree, young_key(r), &key, &value);
-
-    s->trees[tree].filed.known = false;
-    for (; more && r != NULL && most > 0; r = young_next(y), most--) {
-        allowed += BASE_REWRITES;
-        for (; more && key_order(key, young_key(r)) <= 0; allowed--) {
-            if (allowed == 0) {
-                return true;
-            }
-            more = filed_next(s, tree, &key, &value);
-        }
-    }
-    return false;
+    s->has_id_layout = true;
 }
 
-bool runs_are_cheaper(struct store *s, enum store_tree tree, uint32_t most)
+bool runs_are_open(struct store *s, enum store_tree tree)
 {
-    struct young *y = &s->trees[tree].young;
+    return s->run_records > 0 && run_tree_index(tree) < RUN_TREES &&
+           (s->has_id_layout || tree_had_runs_first(tree)) &&
+           filed_count(s, tree) >= s->run_records;
+}
+
+static bool is_in_leaf(const struct run_choice *choice, const struct young_record *r)
+{
+    return r != NULL &&
+           (choice->leaf_end.len == 0 || key_order(young_key(r), choice->leaf_end) < 0);
+}
+
+/* Whether too few young records belong in the base's leaf for the one at the position. This reads
+ * only branch pages. */
+static bool leaf_gets_few(struct young *y, struct run_choice *choice)
+{
+    const struct page_tree *base = lookahead_table(choice->pages, RUN_BASE);
     const struct young_record *first = young_here(y);
-    bool crowded;
+    struct leaf_cursor leaf;
+    uint32_t count = 1;
     bool exact;
 
-    if (s->run_records == 0 || run_tree_index(tree) == RUN_TREES || first == NULL ||
-        filed_count(s, tree) < s->run_records) {
+    choice->leaf_end =
+        base != NULL && leaf_seek(&leaf, base, young_key(first)) && leaf_next(&leaf)
+            ? leaf.low
+            : slice_text("");
+    while (count < RECORDS_PER_REWRITE && is_in_leaf(choice, young_next(y))) {
+        count++;
+    }
+    CHECK(young_seek(y, young_key(first), &exact) == first);
+    return count < RECORDS_PER_REWRITE;
+}
+
+bool runs_are_cheaper(struct store *s, enum store_tree tree, struct run_choice *choice)
+{
+    struct young *y = &s->trees[tree].young;
+
+    if (!runs_may_hold(tree, young_key(young_here(y)))) {
         return false;
     }
-    crowded = s->run_records == 1 || base_is_crowded(s, tree, most);
-    CHECK(young_seek(y, young_key(first), &exact) == first);
-    return crowded;
+    if (!choice->is_known || !is_in_leaf(choice, young_here(y))) {
+        choice->is_known = true;
+        /* A few such leaves, as at the ends of a few queues, do not justify the first run. */
+        choice->to_run =
+            s->run_records == 1 ||
+            (leaf_gets_few(y, choice) &&
+             (store_runs(s, tree)->used != 0 ||
+              ++choice->sparse_leaves > MIN(s->run_records / 64, SPARSE_LEAVES)));
+    }
+    return choice->to_run;
 }
 
 bool runs_put(struct store *s, enum store_tree tree, struct slice key,
@@ -130,7 +152,7 @@ bool runs_put(struct store *s, enum store_tree tree, struct slice key,
             /* The remaining free runs are reserved as the targets of merges. */
             return false;
         }
-        r->open = (unsigned)__builtin_ctzll(free_runs(r));
+        r->open = first_run(free_runs(r));
         append = true;
     }
     if (append) {
@@ -162,10 +184,10 @@ static void begin_merges(struct store *s, enum store_tree tree)
     uint64_t records[RUN_TIERS] = {0};
 
     for (uint64_t mask = r->used & ~busy_runs(r); mask != 0; mask &= mask - 1) {
-        const unsigned run = (unsigned)__builtin_ctzll(mask);
+        const unsigned run = first_run(mask);
         const uint64_t count = filed_count(s, run_table(tree, run));
 
-        idle[tier_of(s, count)] |= bit_of(run);
+        idle[tier_of(s, count)] |= run_bit(run);
         records[tier_of(s, count)] += count;
     }
     for (unsigned tier = 0; tier < RUN_TIERS; tier++) {
@@ -175,11 +197,17 @@ static void begin_merges(struct store *s, enum store_tree tree)
             const bool to_base = tree_has_counts(tree) &&
                                  filed_count(s, tree) <= BASE_REWRITES * records[tier];
 
-            r->merges[tier].target =
-                to_base ? RUNS_MAX : (unsigned)__builtin_ctzll(free_runs(r));
+            r->merges[tier].target = to_base ? RUN_BASE : first_run(free_runs(r));
             r->merges[tier].sources = idle[tier];
+            r->merges[tier].next.len = 0;
         }
     }
+}
+
+/* A step takes at most this many records from one source, because only those are known to be cached. */
+static uint64_t most_per_source(uint64_t most)
+{
+    return MAX(most / 4, SOURCE_MOVES_LEAST);
 }
 
 /* Move the lowest keys of the sources to the target. Returns how many. */
@@ -188,6 +216,7 @@ static uint64_t merge_step(struct store *s, enum store_tree tree,
 {
     static const uint8_t lowest[1];
     struct run_heads heads;
+    uint32_t taken[RUNS_MAX] = {0};
     uint64_t moved = 0;
 
     store_runs(s, tree)->known = false;
@@ -197,6 +226,9 @@ static uint64_t merge_step(struct store *s, enum store_tree tree,
         uint8_t sum[COUNT_BYTES];
         struct key_copy key;
 
+        if (taken[heads.items[heads.count - 1].run]++ == most_per_source(most)) {
+            break;
+        }
         key_keep(&key, heads.items[heads.count - 1].key);
         if (!runs_may_hold(tree, key_of(&key))) {
             /* Runs may hold only certain keys (R3 in runs.h). */
@@ -207,12 +239,17 @@ static uint64_t merge_step(struct store *s, enum store_tree tree,
             bytes_put_u64(sum, run_heads_sum(s, &heads, key_of(&key)));
             value = slice_of(sum, sizeof sum);
         }
-        if (merge->target == RUNS_MAX) {
+        if (merge->target == RUN_BASE) {
             records_file(s, tree, key_of(&key), value, false);
         } else {
             put_in_run(s, tree, merge->target, key_of(&key), value, true);
         }
         run_heads_drop(s, tree, key_of(&key), &heads);
+    }
+    key_keep(&merge->next,
+             heads.count > 0 ? heads.items[heads.count - 1].key : slice_text(""));
+    for (uint64_t runs = merge->sources; runs != 0; runs &= runs - 1) {
+        filters_drop_before(s, run_table(tree, first_run(runs)), key_of(&merge->next));
     }
     if (heads.count == 0) {
         merge->sources = 0;
@@ -220,34 +257,55 @@ static uint64_t merge_step(struct store *s, enum store_tree tree,
     return moved;
 }
 
+/* Also read ahead for the steps that follow. */
+static bool sources_are_cached(struct store *s, enum store_tree tree,
+                               const struct run_merge *merge, uint64_t most)
+{
+    struct lookahead l = {.store = s, .tree = tree};
+    bool cached;
+
+    lookahead_add(&l, merge->sources, key_of(&merge->next), most_per_source(most));
+    cached = lookahead_request(&l);
+    if (cached) {
+        lookahead_add(&l, merge->sources, key_of(&merge->next),
+                      2 * most_per_source(most));
+        (void)lookahead_request(&l);
+    }
+    lookahead_done(&l);
+    return cached;
+}
+
 /* The lowest tier goes first, because its merge removes the most runs for each move. */
-static void merge_tree(struct store *s, enum store_tree tree, uint64_t most)
+static void merge_tree(struct store *s, enum store_tree tree)
 {
     struct runs *r = store_runs(s, tree);
+    const uint64_t most = MIN(MIN(r->allowance, STEP_MOVES_MOST), r->owed_moves);
+    struct run_merge *merge = r->merges;
 
-    most = most < r->owed_moves ? most : r->owed_moves;
     begin_merges(s, tree);
-    for (unsigned tier = 0; tier < RUN_TIERS; tier++) {
-        if (r->merges[tier].sources != 0) {
-            r->owed_moves -= merge_step(s, tree, &r->merges[tier], most);
-            return;
-        }
+    while (merge < r->merges + RUN_TIERS && merge->sources == 0) {
+        merge++;
     }
-    r->owed_moves = 0;
+    if (merge == r->merges + RUN_TIERS) {
+        r->owed_moves = r->allowance = 0;
+    } else if (!patience_waits(&r->patience, sources_are_cached(s, tree, merge, most) ||
+                                                 count_bits(r->used) >= RUNS_URGENT)) {
+        const uint64_t moved = merge_step(s, tree, merge, most);
+
+        r->owed_moves -= moved;
+        r->allowance = most - moved;
+    }
 }
 
 void runs_merge(struct store *s)
 {
-    for (unsigned index = 0; index < RUN_TREES; index++) {
+    for (unsigned index = 0; index < RUN_TREES && s->run_records > 0; index++) {
         struct runs *r = &s->runs[index];
 
-        if (s->run_records > 0 && r->owed_moves >= s->run_records) {
+        if (r->owed_moves >= s->run_records) {
             r->allowance += ALLOWED_PER_TRIM + r->new_records * ALLOWED_PER_NEW;
-            if (r->allowance >= s->run_records) {
-                merge_tree(s, run_trees[index],
-                           r->allowance < STEP_MOVES_MOST ? r->allowance
-                                                          : STEP_MOVES_MOST);
-                r->allowance = 0;
+            if (r->allowance >= s->run_records && !patience_pauses(&r->patience)) {
+                merge_tree(s, run_trees[index]);
             }
         }
         r->new_records = 0;

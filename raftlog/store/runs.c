@@ -15,11 +15,11 @@ static bool heads_begin_with(const struct run_heads *heads, struct slice key)
 }
 
 /* The largest runs have the next key most often, so a head seldom moves far. */
-static void heads_insert(struct run_heads *heads, const struct run_head *head)
+void run_heads_insert(struct run_heads *heads, const struct run_head *head)
 {
     unsigned at = heads->count++;
 
-    CHECK(at < RUNS_MAX);
+    CHECK(at <= RUNS_MAX);
     for (; at > 0 && key_order(heads->items[at - 1].key, head->key) < 0; at--) {
         heads->items[at] = heads->items[at - 1];
     }
@@ -34,7 +34,7 @@ static void take_head(struct store *s, struct run_heads *heads,
     if (head->key.len > STORE_KEY_MAX || key_order(head->key, from) < 0) {
         store_fail(s, HF_E_CORRUPT);
     } else {
-        heads_insert(heads, head);
+        run_heads_insert(heads, head);
     }
 }
 
@@ -43,7 +43,7 @@ void run_heads_seek(struct store *s, enum store_tree tree, uint64_t mask,
 {
     heads->count = 0;
     for (; mask != 0; mask &= mask - 1) {
-        struct run_head head = {.run = (unsigned)__builtin_ctzll(mask)};
+        struct run_head head = {.run = first_run(mask)};
 
         if (filed_seek(s, run_table(tree, head.run), from, &head.key, &head.value)) {
             take_head(s, heads, &head, from);
@@ -135,7 +135,27 @@ const struct run_head *runs_seek(struct store *s, enum store_tree tree,
     return s->status == HF_OK ? heads_lowest(&r->heads) : NULL;
 }
 
-bool runs_find(struct store *s, enum store_tree tree, struct slice key,
+bool runs_seek_some(struct store *s, enum store_tree tree, uint64_t mask,
+                    struct slice from, struct run_head *out)
+{
+    struct runs *r = store_runs(s, tree);
+    const struct run_head *lowest = NULL;
+
+    mask &= r->used;
+    if (mask != 0 && mask == r->used && (mask & (mask - 1)) != 0) {
+        lowest = runs_seek(s, tree, from, false); /* A walk can keep its heads. */
+    } else if (mask != 0) {
+        r->known = false;
+        run_heads_seek(s, tree, mask, from, &r->heads);
+        lowest = heads_lowest(&r->heads);
+    }
+    if (lowest != NULL) {
+        *out = *lowest;
+    }
+    return lowest != NULL;
+}
+
+bool runs_find(struct store *s, enum store_tree tree, uint64_t mask, struct slice key,
                struct slice *value)
 {
     struct runs *r = store_runs(s, tree);
@@ -149,13 +169,17 @@ bool runs_find(struct store *s, enum store_tree tree, struct slice key,
         *value = lowest->value;
         return true;
     }
+    mask &= r->used;
+    if (mask == 0) {
+        return false;
+    }
     /* Records that were written together are often deleted together: begin at the last hit. */
     r->known = false;
     for (unsigned i = 0; i < RUNS_MAX; i++) {
         const unsigned run = (r->hit + i) % RUNS_MAX;
         struct run_head head;
 
-        if ((r->used >> run & 1U) != 0 &&
+        if ((mask & run_bit(run)) != 0 &&
             filed_seek(s, run_table(tree, run), key, &head.key, &head.value) &&
             slice_equal(head.key, key)) {
             *value = head.value;
@@ -188,104 +212,4 @@ void runs_drop(struct store *s, enum store_tree tree, struct slice key)
         /* The cached heads are not valid now, so the next record is not needed. */
         (void)drop_head(s, tree, key, &head);
     }
-}
-
-/* ---- in a view ---- */
-
-/* A walk over the base, into which the records of the runs are merged. */
-struct view_merge {
-    struct store_view *view;
-    enum store_tree tree;
-    struct run_heads heads;
-    struct view_cursor *cursors[RUNS_MAX];
-    int (*each)(void *ctx, struct slice key, struct slice value);
-    void *ctx;
-};
-
-static int view_advance(struct view_merge *m, unsigned run)
-{
-    struct run_head head = {.run = run};
-    int rc = filed_view_next(m->view, run_table(m->tree, run), &m->cursors[run],
-                             &head.key, &head.value);
-
-    if (rc == HF_OK) {
-        heads_insert(&m->heads, &head);
-    }
-    return rc == HF_E_MESSAGE_NOT_FOUND ? HF_OK : rc;
-}
-
-/* Pass a record to the callback. If it is a count, first add the parts that the heads have under
- * the same key. */
-static int view_report(struct view_merge *m, struct slice key, struct slice value)
-{
-    uint8_t sum[COUNT_BYTES];
-    int rc = HF_OK;
-
-    while (rc == HF_OK && heads_begin_with(&m->heads, key)) {
-        const struct run_head part = m->heads.items[--m->heads.count];
-
-        if (!tree_has_counts(m->tree) || value.len != COUNT_BYTES ||
-            part.value.len != COUNT_BYTES) {
-            /* Only a count may have its key in several places (R1 in runs.h). */
-            return HF_E_CORRUPT;
-        }
-        bytes_put_u64(sum, bytes_get_u64(value.data) + bytes_get_u64(part.value.data));
-        value = slice_of(sum, sizeof sum);
-        rc = view_advance(m, part.run);
-    }
-    return rc == HF_OK ? m->each(m->ctx, key, value) : rc;
-}
-
-/* Report the records of the runs before a key; all of them if it is NULL. */
-static int view_report_before(struct view_merge *m, const struct slice *key)
-{
-    int rc = HF_OK;
-
-    while (rc == HF_OK && m->heads.count > 0 &&
-           (key == NULL || key_order(heads_lowest(&m->heads)->key, *key) < 0)) {
-        const struct run_head head = m->heads.items[--m->heads.count];
-
-        /* A key that runs may not hold means damage (R3 in runs.h). */
-        rc =
-            runs_may_hold(m->tree, head.key) ? view_advance(m, head.run) : HF_E_CORRUPT;
-        if (rc == HF_OK) {
-            rc = view_report(m, head.key, head.value);
-        }
-    }
-    return rc;
-}
-
-static int view_see_base(void *ctx, struct slice key, struct slice value)
-{
-    int rc = view_report_before(ctx, &key);
-
-    return rc == HF_OK ? view_report(ctx, key, value) : rc;
-}
-
-int store_view_each(struct store_view *v, enum store_tree tree,
-                    int (*each)(void *ctx, struct slice key, struct slice value),
-                    void *ctx)
-{
-    struct view_merge m = {.view = v, .tree = tree, .each = each, .ctx = ctx};
-    int rc = HF_OK;
-
-    if (tree == TREE_MSG) {
-        return fragments_view_each(v, each, ctx);
-    }
-    if (run_tree_index(tree) == RUN_TREES) {
-        return filed_view_each(v, tree, each, ctx);
-    }
-    for (unsigned run = 0; run < RUNS_MAX && rc == HF_OK; run++) {
-        rc = view_advance(&m, run);
-    }
-    if (rc == HF_OK) {
-        rc = filed_view_each(v, tree, view_see_base, &m);
-    }
-    if (rc == HF_OK) {
-        rc = view_report_before(&m, NULL);
-    }
-    for (unsigned run = 0; run < RUNS_MAX; run++) {
-        filed_view_cursor_close(m.cursors[run]);
-    }
-    return rc;
 }

@@ -20,54 +20,50 @@
 
 #include "proto/bytes.h"
 #include "raftlog/store/key_copy.h"
-#include "raftlog/store/store.h"
+#include "raftlog/store/scatter.h"
 
 #define RUNS_MAX    56U /* The most runs that one tree can have. */
 #define RUNS_MERGED 8U
 #define RUN_TIERS   8U
-#define RUN_TREES   3U
 #define COUNT_BYTES 8U
+/* Where a run's number or bit is expected, this one stands for the tree's base. */
+#define RUN_BASE RUNS_MAX
 
 /* A table is a named database of LMDB: first the base of each tree, then all runs. */
-#define STORE_TABLES (STORE_TREES + RUN_TREES * RUNS_MAX)
-_Static_assert(STORE_TABLES <= 256, "a changed key names its table in one byte");
-
-static const enum store_tree run_trees[RUN_TREES] = {TREE_DUE, TREE_KEY, TREE_PLAN};
-
-/* The position of a tree in run_trees; RUN_TREES if it never has runs. */
-static inline unsigned run_tree_index(enum store_tree tree)
-{
-    return tree == run_trees[0]   ? 0
-           : tree == run_trees[1] ? 1
-           : tree == run_trees[2] ? 2
-                                  : RUN_TREES;
-}
+#define STORE_TABLES (FILE_TREES + RUN_TREES * RUNS_MAX)
 
 static inline unsigned run_table(enum store_tree tree, unsigned run)
 {
-    return STORE_TREES + run_tree_index(tree) * RUNS_MAX + run;
+    return run == RUN_BASE ? tree : FILE_TREES + run_tree_index(tree) * RUNS_MAX + run;
 }
 
 static inline enum store_tree table_tree(unsigned table)
 {
-    return table < STORE_TREES ? (enum store_tree)table
-                               : run_trees[(table - STORE_TREES) / RUNS_MAX];
+    return table < FILE_TREES ? (enum store_tree)table
+                              : run_trees[(table - FILE_TREES) / RUNS_MAX];
 }
 
-static inline bool tree_has_counts(enum store_tree tree)
+static inline unsigned table_run(unsigned table)
 {
-    return tree == TREE_PLAN;
+    return table < FILE_TREES ? RUN_BASE : (table - FILE_TREES) % RUNS_MAX;
 }
 
-/* The result depends only on the first RUNS_CLASS_BYTES of the key. Leases and the timers of
- * queue 0 stay out of the runs, so that a large schedule does not slow their lookups. */
-#define RUNS_CLASS_BYTES 5U
-static inline bool runs_may_hold(enum store_tree tree, struct slice key)
+static inline uint64_t run_bit(unsigned run)
 {
-    return tree != TREE_DUE ||
-           (key.len >= RUNS_CLASS_BYTES && bytes_get_u32(key.data) != 0 &&
-            key.data[4] < 8 && (STORE_SCATTERED_LANES >> key.data[4] & 1U) != 0);
+    return 1ULL << run;
 }
+
+/* The lowest run in a set of bits, which must not be empty. */
+static inline unsigned first_run(uint64_t runs)
+{
+    return (unsigned)__builtin_ctzll(runs);
+}
+
+/* How long a job has put off its next step, because its pages are being read (lookahead.h). */
+struct patience {
+    uint32_t waits;
+    uint32_t paused_trims;
+};
 
 /* The record on which the cursor of a run stands. */
 struct run_head {
@@ -79,14 +75,15 @@ struct run_head {
 /* The heads of several runs in descending order, so that the lowest key is the last. */
 struct run_heads {
     unsigned count;
-    struct run_head items[RUNS_MAX];
+    struct run_head items[RUNS_MAX + 1];
 };
 
 struct run_merge {
     /* One bit for each run that is being merged, or 0 if no merge is in progress. */
     uint64_t sources;
-    /* The run that receives the records, or RUNS_MAX for the tree's base. */
+    /* The run that receives the records, or RUN_BASE. */
     unsigned target;
+    struct key_copy next; /* The sources have no lower key. */
 };
 
 /* The runs of one tree. A zeroed struct has none. */
@@ -104,9 +101,10 @@ struct runs {
     struct key_copy last; /* Empty if no run is open. */
     struct run_merge merges[RUN_TIERS];
     uint64_t owed_moves; /* records that merges must still move to keep up */
-    /* Records written by store_insert and store_add since the last runs_merge. */
+    /* New records since the last runs_merge. */
     uint64_t new_records;
     uint64_t allowance; /* moves that the next step may make */
+    struct patience patience;
 };
 
 /* ---- runs.c. A failure fails the store. Results are borrowed as those of filed_seek. ---- */
@@ -115,14 +113,18 @@ struct runs {
  * `from` itself is skipped. */
 const struct run_head *runs_seek(struct store *s, enum store_tree tree,
                                  struct slice from, bool behind);
-/* Look a key up in the runs. For a tree of counts, use runs_sum instead. */
-bool runs_find(struct store *s, enum store_tree tree, struct slice key,
+/* The first record at or after `from` in the runs of `mask`. False if they have none. */
+bool runs_seek_some(struct store *s, enum store_tree tree, uint64_t mask,
+                    struct slice from, struct run_head *out);
+/* Look a key up in the runs of `mask`. For a tree of counts, use runs_sum instead. */
+bool runs_find(struct store *s, enum store_tree tree, uint64_t mask, struct slice key,
                struct slice *value);
 /* Add the parts of a count to *sum. False: the runs have none. */
 bool runs_sum(struct store *s, enum store_tree tree, struct slice key, uint64_t *sum);
 /* Delete what the last runs_find or runs_sum has found. The key must not be borrowed. */
 void runs_drop(struct store *s, enum store_tree tree, struct slice key);
 
+void run_heads_insert(struct run_heads *heads, const struct run_head *head);
 /* Put the cursors of the runs in `mask` on their first records at or behind `from`. */
 void run_heads_seek(struct store *s, enum store_tree tree, uint64_t mask,
                     struct slice from, struct run_heads *heads);
@@ -137,9 +139,20 @@ uint64_t count_part(struct store *s, struct slice value);
 
 /* ---- run_filing.c ---- */
 
-/* Whether the next `most` young records, from the table's current position on, should go to a run
- * instead of the base. The position does not change. */
-bool runs_are_cheaper(struct store *s, enum store_tree tree, uint32_t most);
+/* Decides for the young records of one batch, in key order, whether they go to a run. */
+struct run_choice {
+    struct lookahead *pages;
+    bool
+        is_known; /* `to_run` holds for the keys before `leaf_end`, or for all if that is empty. */
+    bool to_run;
+    struct slice leaf_end;
+    uint32_t sparse_leaves;
+};
+
+/* Whether new records of this tree may go to runs now. */
+bool runs_are_open(struct store *s, enum store_tree tree);
+/* Whether the young record at the table's position should go to a run instead of the base. */
+bool runs_are_cheaper(struct store *s, enum store_tree tree, struct run_choice *choice);
 /* Write a record to the open run, or to a new one. Returns false, with nothing written, if no run
  * is free. */
 bool runs_put(struct store *s, enum store_tree tree, struct slice key,

@@ -257,6 +257,12 @@ int store_open(const char *dir, uint64_t map_bytes, struct store **out, uint64_t
                                     "disk");
         return rc;
     }
+    rc = filters_load(s);
+    if (rc != HF_OK) {
+        store_close(s);
+        explain(why, size, dir, rc, "cannot be read");
+        return rc;
+    }
     *out = s;
     return HF_OK;
 }
@@ -276,10 +282,11 @@ void store_close(struct store *s)
         s->work.writes == 0) {
         (void)roots_restore(s->dir, s->found); /* see store_open */
     }
-    for (int i = 0; i < STORE_TREES; i++) {
+    for (unsigned i = 0; i < FILE_TREES; i++) {
         young_done(&s->trees[i].young);
         prefixes_done(&s->trees[i].prefixes);
     }
+    filters_done(&s->filters);
     undo_done(&s->undo);
     free(s);
 }
@@ -390,7 +397,7 @@ int filed_exchange(struct store *s, struct store *copy)
     s->map_bytes = copy->map_bytes;
     s->pages = copy->pages;
     s->holes = (struct hole_pass){0};
-    for (int i = 0; i < STORE_TREES; i++) {
+    for (unsigned i = 0; i < FILE_TREES; i++) {
         memset(&s->trees[i].ahead, 0, sizeof s->trees[i].ahead);
     }
     return HF_OK;

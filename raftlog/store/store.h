@@ -39,74 +39,76 @@
 
 /* A test builds a program that knows one tree more. */
 #ifdef STORE_TREE_MORE
-#define STORE_TREE_MAP_MORE(X) X(MORE, more, 8, false)
+#define STORE_TREE_MAP_MORE(X) X(MORE, more, 8, false, ORDERED)
 #else
 #define STORE_TREE_MAP_MORE(X)
 #endif
 
-/* X(NAME, name, key bytes of the sentinel, by_queue). New trees go to the end, before
+/* X(NAME, name, key bytes of the sentinel, by_queue, order). New trees go to the end, before
  * STORE_TREE_MAP_MORE. Set by_queue if keys begin with a queue's number and the message
  * path reads the tree: lookups then skip LMDB for queues without records there (prefixes.h).
+ * The order is SCATTERED if the tree can grow large and a user's ids or times spread its new keys
+ * all over it. It then needs a layout in scatter.c. Otherwise it is ORDERED.
  *
  * Neighbouring releases share a data directory: one that is started on the directory of
  * an older one makes the trees that are missing. An older one leaves trees alone that it
  * does not know, as long as they hold no record but the sentinel; else it refuses. */
 #define STORE_TREE_MAP(X)                                                              \
-    X(META, meta, 1, false)                                                            \
-    X(QUEUE, queue, 4, false)                                                          \
-    X(QCONF, qconf, 4, false)                                                          \
-    X(QNAME, qname, 1, false)                                                          \
-    X(MSG, msg, 8, false)                                                              \
-    X(BLOB, blob, 10, false)                                                           \
-    X(READY, ready, 24, true)                                                          \
-    X(DUE, due, 21, true)                                                              \
-    X(PARKED, parked, 20, true)                                                        \
-    X(MOVED, moved, 8, false)                                                          \
-    X(SESSION, session, 16, false)                                                     \
-    X(SENT, sent, 16, false)                                                           \
-    X(ATTEMPT, attempt, 24, false)                                                     \
-    X(GONE, gone, 13, false)                                                           \
-    X(DEAD, dead, 12, false)                                                           \
-    X(KEY, key, 14, true)                                                              \
-    X(PLAN, plan, 17, false)                                                           \
-    X(ONCE, once, 16, true)                                                            \
-    X(ONCE_LOOK, once_look, 24, false)                                                 \
-    X(RECUR, recur, 5, false)                                                          \
-    X(RULE, rule, 8, false)                                                            \
-    X(TOPIC, topic, 1, false)                                                          \
-    X(TOPICSUB, topicsub, 1, false)                                                    \
-    X(QUEUESUB, queuesub, 5, false)                                                    \
-    X(SHARED, shared, 8, false)                                                        \
-    X(GROUP, group, 5, true)                                                           \
-    X(HEAD, head, 24, true)                                                            \
-    X(HELD, held, 28, true)                                                            \
-    X(TAGGED, tagged, 5, true)                                                         \
-    X(REDRIVE, redrive, 8, false)                                                      \
-    X(CONSUMER, consumer, 16, false)                                                   \
-    X(LENT, lent, 20, false)                                                           \
-    X(HOLDER, holder, 8, false)                                                        \
-    X(PAUSE, pause, 4, false)                                                          \
-    X(ACKED, acked, 20, false)                                                         \
-    X(ACKED_AT, acked_at, 12, false)                                                   \
-    X(USER, user, 1, false)                                                            \
-    X(TOKEN, token, 1, false)                                                          \
-    X(THASH, thash, 32, false)                                                         \
-    X(GRANT, grant, 1, false)                                                          \
-    X(AGE, age, 20, true)                                                              \
-    X(SIGN_IN, sign_in, 1, false)                                                      \
-    X(GROUP_RATE, group_rate, 5, true)                                                 \
-    X(PUSH, push, 1, false)                                                            \
-    X(RETRYING, retrying, 20, false)                                                   \
-    X(CHECKS, checks, 5, false)                                                        \
-    X(DEFERRED, deferred, 1, false)                                                    \
-    X(HISTORY, history, 13, true)                                                      \
-    X(SKIPPING, skipping, 1, false)                                                    \
-    X(SESSION_SHARE, session_share, 8, false)                                          \
-    X(BUNDLE, bundle, 6, true)                                                         \
+    X(META, meta, 1, false, ORDERED)                                                   \
+    X(QUEUE, queue, 4, false, ORDERED)                                                 \
+    X(QCONF, qconf, 4, false, ORDERED)                                                 \
+    X(QNAME, qname, 1, false, ORDERED)                                                 \
+    X(MSG, msg, 8, false, ORDERED)                                                     \
+    X(BLOB, blob, 10, false, ORDERED)                                                  \
+    X(READY, ready, 24, true, ORDERED)                                                 \
+    X(DUE, due, 21, true, SCATTERED)                                                   \
+    X(PARKED, parked, 20, true, ORDERED)                                               \
+    X(MOVED, moved, 8, false, ORDERED)                                                 \
+    X(SESSION, session, 16, false, ORDERED)                                            \
+    X(SENT, sent, 16, false, ORDERED)                                                  \
+    X(ATTEMPT, attempt, 24, false, ORDERED)                                            \
+    X(GONE, gone, 13, false, SCATTERED)                                                \
+    X(DEAD, dead, 12, false, ORDERED)                                                  \
+    X(KEY, key, 14, true, SCATTERED)                                                   \
+    X(PLAN, plan, 17, false, SCATTERED)                                                \
+    X(ONCE, once, 16, true, SCATTERED)                                                 \
+    X(ONCE_LOOK, once_look, 24, false, ORDERED)                                        \
+    X(RECUR, recur, 5, false, ORDERED)                                                 \
+    X(RULE, rule, 8, false, ORDERED)                                                   \
+    X(TOPIC, topic, 1, false, ORDERED)                                                 \
+    X(TOPICSUB, topicsub, 1, false, ORDERED)                                           \
+    X(QUEUESUB, queuesub, 5, false, ORDERED)                                           \
+    X(SHARED, shared, 8, false, ORDERED)                                               \
+    X(GROUP, group, 5, true, SCATTERED)                                                \
+    X(HEAD, head, 24, true, ORDERED)                                                   \
+    X(HELD, held, 28, true, ORDERED)                                                   \
+    X(TAGGED, tagged, 5, true, SCATTERED)                                              \
+    X(REDRIVE, redrive, 8, false, ORDERED)                                             \
+    X(CONSUMER, consumer, 16, false, ORDERED)                                          \
+    X(LENT, lent, 20, false, ORDERED)                                                  \
+    X(HOLDER, holder, 8, false, ORDERED)                                               \
+    X(PAUSE, pause, 4, false, ORDERED)                                                 \
+    X(ACKED, acked, 20, false, ORDERED)                                                \
+    X(ACKED_AT, acked_at, 12, false, ORDERED)                                          \
+    X(USER, user, 1, false, ORDERED)                                                   \
+    X(TOKEN, token, 1, false, ORDERED)                                                 \
+    X(THASH, thash, 32, false, ORDERED)                                                \
+    X(GRANT, grant, 1, false, ORDERED)                                                 \
+    X(AGE, age, 20, true, ORDERED)                                                     \
+    X(SIGN_IN, sign_in, 1, false, ORDERED)                                             \
+    X(GROUP_RATE, group_rate, 5, true, SCATTERED)                                      \
+    X(PUSH, push, 1, false, ORDERED)                                                   \
+    X(RETRYING, retrying, 20, false, ORDERED)                                          \
+    X(CHECKS, checks, 5, false, ORDERED)                                               \
+    X(DEFERRED, deferred, 1, false, ORDERED)                                           \
+    X(HISTORY, history, 13, true, SCATTERED)                                           \
+    X(SKIPPING, skipping, 1, false, ORDERED)                                           \
+    X(SESSION_SHARE, session_share, 8, false, ORDERED)                                 \
+    X(BUNDLE, bundle, 6, true, SCATTERED)                                              \
     STORE_TREE_MAP_MORE(X)
 
 enum store_tree {
-#define X(upper, lower, bytes, by_queue) TREE_##upper,
+#define X(upper, lower, bytes, by_queue, order) TREE_##upper,
     STORE_TREE_MAP(X)
 #undef X
         STORE_TREES
@@ -186,6 +188,8 @@ void store_insert(struct store *s, enum store_tree tree, struct slice key,
 void store_add(struct store *s, enum store_tree tree, struct slice key, int64_t amount);
 /* True when the record was there. */
 bool store_delete(struct store *s, enum store_tree tree, struct slice key);
+/* As store_delete, for an entry of an index that expires. It mostly reads no page (tombstones.h). */
+void store_forget(struct store *s, enum store_tree tree, struct slice key);
 
 /* One cursor per tree. store_seek goes to the first record whose key is not less than
  * `from`; store_next to the one after it (also after store_drop). False at the end, or
@@ -201,6 +205,10 @@ bool store_seek_within(struct store *s, enum store_tree tree, struct slice from,
                        struct slice *key, struct slice *value);
 bool store_next_within(struct store *s, enum store_tree tree, struct slice *key,
                        struct slice *value);
+/* As store_seek, but only up to the key `last`. Use it to look up a user's id: if both keys begin
+ * with the same one, only the tables that may have it are read (filters.h). */
+bool store_seek_until(struct store *s, enum store_tree tree, struct slice from,
+                      struct slice last, struct slice *key, struct slice *value);
 /* The record the cursor stands on. */
 bool store_here(struct store *s, enum store_tree tree, struct slice *key,
                 struct slice *value);
@@ -236,6 +244,12 @@ uint32_t store_run_count(const struct store *s, enum store_tree tree);
  * 8 bytes. Releases before 0.6.0 cannot read fragments, so they need this level of the cluster. */
 #define STORE_FRAGMENTS_LEVEL 7u
 void store_allow_fragments(struct store *s);
+/* From now on, every scattered tree may have runs, filters and tombstones (scatter.h). Releases before
+ * 0.7.0 cannot open such a file, so this needs that level of the cluster. */
+#define LEVEL_ID_LAYOUT 8u
+void store_allow_id_layout(struct store *s);
+uint64_t store_filter_bytes(const struct store *s);
+uint64_t store_tombstone_count(struct store *s);
 /* Bring everything into LMDB, for a view or a checkpoint. */
 int store_commit(struct store *s);
 /* Where store_trim may be called: commit, but leave young records in memory. */

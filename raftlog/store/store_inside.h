@@ -3,6 +3,7 @@
 #define HF_RAFTLOG_STORE_INSIDE_H
 
 #include "raftlog/store/progress.h"
+#include "raftlog/store/filters.h"
 #include "raftlog/store/fragments.h"
 #include "raftlog/store/gaps.h"
 #include "raftlog/store/key_copy.h"
@@ -13,6 +14,7 @@
 #include "raftlog/store/roots.h"
 #include "raftlog/store/runs.h"
 #include "raftlog/store/store.h"
+#include "raftlog/store/tombstones.h"
 #include "raftlog/store/undo.h"
 #include "raftlog/store/young.h"
 
@@ -44,7 +46,7 @@ struct tree_records {
     struct read_ahead ahead;
 };
 
-/* The keys of filed records that have changed, for compact.c: each as u8 table, u8 length, key.
+/* The keys of filed records that have changed, for compact.c: each as u16 table, u8 length, key.
  * `keys.failed` when they exceed CHANGED_KEYS_BYTES. */
 #define CHANGED_KEYS_BYTES (64u << 20)
 
@@ -123,14 +125,17 @@ struct store {
     struct hole_pass holes;
     struct removed_keys removed;
     struct undo undo;
-    struct tree_records trees[STORE_TREES];
+    struct tree_records trees[FILE_TREES];
     struct runs runs[RUN_TREES];
     uint32_t run_records; /* The threshold that store_set_runs has set. */
+    bool has_id_layout;   /* See store_allow_id_layout. */
+    struct tombstones tombstones;
     /* Holds the sum that the last read of a count returned. */
     uint8_t count[COUNT_BYTES];
     uint8_t found[ROOTS_BYTES]; /* the roots of the file before it was opened */
     char dir[STORE_PATH_BYTES];
     struct fragments fragments;
+    struct filters filters;
 };
 
 static inline struct runs *store_runs(struct store *s, enum store_tree tree)
@@ -139,6 +144,23 @@ static inline struct runs *store_runs(struct store *s, enum store_tree tree)
 
     CHECK(index < RUN_TREES);
     return &s->runs[index];
+}
+
+static inline struct tree_filters *store_filters(struct store *s, enum store_tree tree)
+{
+    CHECK(run_tree_index(tree) < RUN_TREES);
+    return &s->filters.of_tree[run_tree_index(tree)];
+}
+
+static inline struct filter_list *store_filter_list(struct store *s, unsigned table)
+{
+    return &store_filters(s, table_tree(table))->of_run[table_run(table)];
+}
+
+/* False: no record of this tree has a tombstone. */
+static inline bool store_may_hide(const struct store *s, enum store_tree tree)
+{
+    return s->tombstones.may_exist && tree_has_tombstones(tree);
 }
 
 /* The records of one table alone (filed.c, runs.h), by its cursor in LMDB. A failure fails the
@@ -190,6 +212,13 @@ void records_note_change(struct store *s, unsigned table, struct slice key,
                          size_t value_bytes);
 /* records.c: move a few hundred young records of a tree to LMDB. */
 void records_file_batch(struct store *s, enum store_tree tree);
+/* records.c: the caller has moved LMDB's cursor of this table. */
+void records_cursor_moved(struct store *s, unsigned table);
+/* records.c, for tombstones.c: these see hidden records too, and are neither counted nor undone. */
+bool records_have(struct store *s, enum store_tree tree, struct slice key);
+bool records_erase(struct store *s, enum store_tree tree, struct slice key);
+bool records_first(struct store *s, enum store_tree tree, struct slice from,
+                   bool behind, struct slice *key);
 
 void repack_note_removal(struct store *s, struct slice key, struct slice value);
 

@@ -59,7 +59,7 @@ static inline size_t word_of(const MDB_val *v, size_t index)
 
 /* tables.c. The first two return LMDB's result, the next two a status. */
 int tables_open(struct store *s, bool create);
-int tables_make_runs(struct store *s, unsigned last);
+int tables_make(struct store *s, unsigned last);
 int tables_add_missing(struct store *s);
 int tables_stat(const struct store *s, MDB_stat out[STORE_TABLES]);
 const char *table_name(unsigned table, char name[TABLE_NAME_BYTES]);

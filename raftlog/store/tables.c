@@ -6,15 +6,17 @@
 
 #include <stdio.h>
 
-static const char *const tree_names[STORE_TREES] = {
-#define X(upper, lower, bytes, by_queue) [TREE_##upper] = #lower,
-    STORE_TREE_MAP(X)
+static const char *const tree_names[FILE_TREES] = {[TREE_FILTER] = "filter",
+                                                   [TREE_TOMBSTONE] = "tombstone",
+#define X(upper, lower, bytes, by_queue, order) [TREE_##upper] = #lower,
+                                                   STORE_TREE_MAP(X)
 #undef X
 };
 
-static const uint32_t sentinel_bytes[STORE_TREES] = {
-#define X(upper, lower, bytes, by_queue) [TREE_##upper] = (bytes),
-    STORE_TREE_MAP(X)
+static const uint32_t sentinel_bytes[FILE_TREES] = {[TREE_FILTER] = 1,
+                                                    [TREE_TOMBSTONE] = 1,
+#define X(upper, lower, bytes, by_queue, order) [TREE_##upper] = (bytes),
+                                                    STORE_TREE_MAP(X)
 #undef X
 };
 
@@ -27,11 +29,11 @@ const char *store_tree_name(enum store_tree tree)
 /* A run has the name of its tree and a number: "due.0". */
 const char *table_name(unsigned table, char name[TABLE_NAME_BYTES])
 {
-    if (table < STORE_TREES) {
+    if (table < FILE_TREES) {
         return tree_names[table];
     }
     (void)snprintf(name, TABLE_NAME_BYTES, "%s.%u", tree_names[table_tree(table)],
-                   (table - STORE_TREES) % RUNS_MAX);
+                   table_run(table));
     return name;
 }
 
@@ -128,13 +130,13 @@ static int make_tree(MDB_txn *txn, unsigned table, MDB_dbi *dbi)
     return rc == 0 ? mdb_put(txn, *dbi, &key, &value, 0) : rc;
 }
 
-/* The runs of a tree are created in the order of their numbers, and never removed. */
-int tables_make_runs(struct store *s, unsigned last)
+/* Create a table at its first use. The runs of a tree are created in the order of their numbers, and never removed. */
+int tables_make(struct store *s, unsigned last)
 {
     int rc = 0;
 
-    for (unsigned table = run_table(table_tree(last), 0); table <= last && rc == 0;
-         table++) {
+    for (unsigned table = last < FILE_TREES ? last : run_table(table_tree(last), 0);
+         table <= last && rc == 0; table++) {
         if (s->dbi[table] == 0) {
             rc = make_tree(s->txn, table, &s->dbi[table]);
             rc = rc == 0 ? mdb_set_compare(s->txn, s->dbi[table], compare_keys) : rc;
@@ -182,7 +184,7 @@ int tables_open(struct store *s, bool create)
     if (rc != 0) {
         return rc;
     }
-    for (int i = 0; i < STORE_TREES && rc == 0; i++) {
+    for (int i = 0; i < (int)(create ? STORE_TREES : FILE_TREES) && rc == 0; i++) {
         rc = create ? make_tree(txn, (unsigned)i, &s->dbi[i])
                     : mdb_dbi_open(txn, tree_names[i], 0, &s->dbi[i]);
         if (rc == MDB_NOTFOUND && i >= STORE_TREES_FIRST) {
@@ -195,6 +197,8 @@ int tables_open(struct store *s, bool create)
     for (unsigned i = 0; i < RUN_TREES && rc == 0 && !create; i++) {
         rc = open_runs(s, txn, run_trees[i]);
     }
+    s->tombstones.may_exist =
+        s->dbi[TREE_TOMBSTONE] != 0 || store_runs(s, TREE_TOMBSTONE)->used != 0;
     if (rc != 0) {
         mdb_txn_abort(txn);
         return rc;

@@ -81,13 +81,37 @@ static int count_record(void *count, struct slice key, struct slice value)
     return HF_OK;
 }
 
+/* The records in all tables of a tree, with hidden ones. UINT64_MAX after an error. */
+static uint64_t count_stored(struct store_view *v, enum store_tree tree)
+{
+    uint64_t count = 0;
+
+    for (unsigned run = run_tree_index(tree) < RUN_TREES ? 0 : RUN_BASE;
+         run <= RUN_BASE; run++) {
+        const MDB_dbi dbi = v->dbi[run_table(tree, run)];
+        MDB_stat st = {.ms_entries = 1};
+
+        if (dbi != 0 && mdb_stat(v->txn, dbi, &st) != 0) {
+            return UINT64_MAX;
+        }
+        count += st.ms_entries - 1;
+    }
+    return count;
+}
+
+/* At most this many records of the tree are hidden. */
+static uint64_t count_tombstones(struct store_view *v, enum store_tree tree)
+{
+    return tree_has_tombstones(tree) ? count_stored(v, TREE_TOMBSTONE) : 0;
+}
+
 int store_view_count(struct store_view *v, enum store_tree tree, uint64_t *count)
 {
     MDB_stat st;
     int rc;
 
     if ((run_tree_index(tree) < RUN_TREES && v->dbi[run_table(tree, 0)] != 0) ||
-        (tree == TREE_MSG && !v->knows_surplus)) {
+        count_tombstones(v, tree) > 0 || (tree == TREE_MSG && !v->knows_surplus)) {
         *count = 0;
         return store_view_each(v, tree, count_record, count);
     }
@@ -99,13 +123,25 @@ int store_view_count(struct store_view *v, enum store_tree tree, uint64_t *count
     return lmdb_status(rc);
 }
 
+static int stop_at_record(void *ctx, struct slice key, struct slice value)
+{
+    (void)ctx;
+    (void)key;
+    (void)value;
+    return HF_E_CLOSED;
+}
+
+/* After an error, this says yes, so that the caller reads the tree and reports the failure. */
 bool store_view_has(struct store_view *v, enum store_tree tree)
 {
-    MDB_stat st;
-    int rc = mdb_stat(v->txn, v->dbi[tree], &st);
+    uint64_t stored;
 
-    /* After an error, say yes, so that the caller reads the tree and reports the failure. */
-    return rc != 0 || st.ms_entries > 1 || (int)tree < STORE_TREES_FIRST;
+    if ((int)tree < STORE_TREES_FIRST) {
+        return true;
+    }
+    stored = count_stored(v, tree);
+    return stored > count_tombstones(v, tree) ||
+           (stored > 0 && store_view_each(v, tree, stop_at_record, NULL) != HF_OK);
 }
 
 static int view_cursor_step(struct view_cursor *c, MDB_val *key, MDB_val *value)
@@ -127,8 +163,7 @@ static int view_cursor_open(struct store_view *v, unsigned table,
     if (rc == 0 && filed_page_tree(v, table, &pages)) {
         /* All runs of a tree are read at the same time, so each gets smaller pieces. */
         walk_ahead_begin(&c->ahead, &pages,
-                         table < STORE_TREES ? WALK_PIECE_PAGES
-                                             : WALK_PIECE_PAGES / 16);
+                         table < FILE_TREES ? WALK_PIECE_PAGES : WALK_PIECE_PAGES / 16);
     }
     return rc == 0 ? view_cursor_step(c, &key, &value) : rc;
 }

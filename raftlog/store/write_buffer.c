@@ -29,7 +29,7 @@ static enum store_tree largest_tree(const struct store *s)
 {
     enum store_tree largest = 0;
 
-    for (enum store_tree tree = 1; tree < STORE_TREES; tree++) {
+    for (enum store_tree tree = 1; tree < FILE_TREES; tree++) {
         if (s->trees[tree].young.bytes > s->trees[largest].young.bytes) {
             largest = tree;
         }
@@ -57,7 +57,7 @@ static bool has_too_many(const struct store *s, enum store_tree tree, uint64_t r
 
 static void file_down_to(struct store *s, uint64_t records, uint64_t bytes)
 {
-    for (enum store_tree tree = 0; tree < STORE_TREES; tree++) {
+    for (enum store_tree tree = 0; tree < FILE_TREES; tree++) {
         while (has_too_many(s, tree, records) && s->status == HF_OK) {
             records_file_batch(s, tree);
         }
@@ -107,6 +107,8 @@ int store_trim(struct store *s)
     file_down_to(s, records_limit(b), limit_bytes);
     b->spilled_bytes += before_bytes - s->young_bytes;
     runs_merge(s);
+    tombstones_upkeep(s);
+    filters_upkeep(s);
     commit_if_large(s);
     return s->status;
 }
@@ -121,6 +123,7 @@ uint64_t store_shed(struct store *s)
     b->draining = true;
     b->limit_bytes = s->young_bytes - STORE_SHED_BYTES;
     file_down_to(s, records_limit(b), b->limit_bytes);
+    filters_upkeep(s);
     return store_commit_filed(s) == HF_OK ? s->young_bytes : 0;
 }
 

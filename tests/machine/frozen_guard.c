@@ -103,6 +103,19 @@ WRAP(bool, store_seek_within, struct store *s, enum store_tree tree, struct slic
     return __real_store_seek_within(s, tree, from, key, value);
 }
 
+WRAP(bool, store_seek_until, struct store *s, enum store_tree tree, struct slice from,
+     struct slice last, struct slice *key, struct slice *value)
+{
+    check_access(s, tree, from);
+    return __real_store_seek_until(s, tree, from, last, key, value);
+}
+
+WRAP(void, store_forget, struct store *s, enum store_tree tree, struct slice key)
+{
+    check_access(s, tree, key);
+    __real_store_forget(s, tree, key);
+}
+
 WRAP(void, store_put, struct store *s, enum store_tree tree, struct slice key,
      struct slice value)
 {

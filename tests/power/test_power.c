@@ -6,6 +6,8 @@
  *
  * 12 cuts by default, and 4 with large bodies; HOLDFAST_CUTS=500 for 500 of each, and a
  * tenth as many during refills. HOLDFAST_SEED to repeat a run. */
+#include "tests/lib/aged.h"
+#include "tests/lib/rot.h"
 #include "tests/lib/cases.h"
 #include "tests/lib/load.h"
 #include "tests/power/powered.h"
@@ -271,11 +273,84 @@ static void power_loss_during_refills_takes_nothing(void **state)
     cluster_stop(p.c);
 }
 
+/* ---- runs, filters and tombstones ---- */
+
+#define ID_BATCH   250U
+#define ID_BATCHES 16U /* between two cuts */
+
+static void send_random_ids(struct caller *k, uint64_t first, bool are_duplicates, struct answer *a)
+{
+    struct op_send_entry entries[ID_BATCH];
+    struct aged_id ids[ID_BATCH];
+
+    for (uint32_t i = 0; i < ID_BATCH; i++) {
+        entries[i] = aged_job(&ids[i], first + i, AGED_DEDUP | AGED_KEY);
+    }
+    assert_status(queue_send_batch(k, "ids", entries, ID_BATCH, a), HF_OK);
+    for (uint32_t i = 0; i < ID_BATCH; i++) {
+        assert_status(a->reply.send.results[i].error.status, HF_OK);
+        assert_true(!are_duplicates || a->reply.send.results[i].duplicate);
+    }
+}
+
+static bool has_table(const struct cluster *c, const char *name)
+{
+    static char page[4096];
+    uint64_t seed = 1;
+    char path[4500];
+    bool found = false;
+    FILE *file = rot_find(c->node[1].data, ROT_STATE, &seed, path, sizeof path) ? fopen(path, "rb") : NULL;
+
+    while (file != NULL && !found && fread(page, sizeof page, 1, file) == 1) {
+        found = memmem(page, sizeof page, name, strlen(name)) != NULL;
+    }
+    assert_true(file == NULL || fclose(file) == 0);
+    return found;
+}
+
+/* A filter that missed an id would let a repeat through, and a lost tombstone would change a digest. */
+static void power_loss_takes_no_random_id(void **state)
+{
+    struct op_request forget_some = {.op = OP_QUEUE_PURGE,
+                                     .queue_purge = {.queue = slice_text("ids"), .history = true}};
+    struct answer a = {0};
+    struct powered p;
+    struct caller k;
+    uint64_t sent = 0;
+
+    (void)state;
+    powered_start(&p);
+    cluster_caller(p.c, &k, "ids");
+    assert_status(queue_create(&k, "ids", "dedup_window=86400000 keep_finished=86400000"), HF_OK);
+    for (unsigned round = 0, cuts = 0; cuts < cuts_or(CUTS_LARGE) && cuts < 20; round++) {
+        assert_in_range(round, 0, 60);
+        for (uint32_t i = 0; i < ID_BATCHES; i++, sent += ID_BATCH) {
+            send_random_ids(&k, sent, false, &a);
+            if (queue_receive(&k, "ids", ID_BATCH, 0, NO_LEASE, &a) == HF_OK && a.reply.receive.count > 0) {
+                (void)queue_ack_all(&k, "ids", &a); /* An election may interrupt either. */
+            }
+        }
+        assert_status(caller_call(&k, &forget_some, true, &a), HF_OK);
+        if (has_table(p.c, "once.0") && has_table(p.c, "filter") && has_table(p.c, "tombstone")) {
+            cut(&p);
+            cuts++;
+        }
+    }
+    for (uint64_t first = 0; first < sent; first += ID_BATCH) {
+        send_random_ids(&k, first, true, &a);
+    }
+    answer_done(&a);
+    caller_done(&k);
+    cluster_agree(p.c);
+    cluster_stop(p.c);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(power_loss_takes_nothing_confirmed),
         cmocka_unit_test(power_loss_takes_no_large_body),
+        cmocka_unit_test(power_loss_takes_no_random_id),
         cmocka_unit_test(power_loss_during_refills_takes_nothing),
         cmocka_unit_test(disks_that_lie_lose_what_was_confirmed),
     };

@@ -92,6 +92,7 @@ static void look_at(struct raftlog *r)
     watch.ran[MECHANISM_periodic_digest] |=
         r->compare.index != 0 && r->compare.done == NULL;
     watch.ran[MECHANISM_sorted_run] |= store_run_count(store, TREE_DUE) > 0;
+    watch.ran[MECHANISM_filter] |= store_filter_bytes(store) > 0;
     watch.ran[MECHANISM_fragment] |= store->fragments.surplus != 0;
     watch.ran[MECHANISM_preload] |= r->preloader.plan.requests.loaded > 0;
     watch.ran[MECHANISM_large_buffer] |=

@@ -16,6 +16,7 @@ enum { IN_TROUBLE = 1, IN_SPACE = 2, IN_BOTH = 3 };
     X(periodic_digest, IN_TROUBLE, NULL)                                               \
     X(replay, IN_BOTH, NULL)                                                           \
     X(sorted_run, IN_BOTH, NULL)                                                       \
+    X(filter, IN_BOTH, NULL)                                                           \
     X(fragment, IN_BOTH, NULL)                                                         \
     X(preload, IN_BOTH, NULL)                                                          \
     X(entry_in_steps, IN_TROUBLE, NULL)                                                \

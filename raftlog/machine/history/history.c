@@ -180,6 +180,7 @@ bool history_previous_with_key(struct machine *m, const struct queue *q,
                                struct slice key, uint64_t *number)
 {
     uint8_t at[HISTORY_KEY_BYTES_MAX];
+    uint8_t oldest[HISTORY_KEY_BYTES_MAX];
     struct slice from;
     struct slice found;
     struct slice value;
@@ -188,8 +189,10 @@ bool history_previous_with_key(struct machine *m, const struct queue *q,
         return false;
     }
     from = history_key_by_key(at, q->number, key, *number - 1);
-    if (!store_seek(m->store, TREE_HISTORY, from, &found, &value) ||
-        found.len != from.len || memcmp(found.data, from.data, from.len - 8) != 0) {
+    if (!store_seek_until(m->store, TREE_HISTORY, from,
+                          history_key_by_key(oldest, q->number, key, q->history.first),
+                          &found, &value) ||
+        found.len != from.len) {
         return false;
     }
     *number = ~bytes_get_u64(found.data + found.len - 8);
@@ -237,8 +240,8 @@ static uint32_t forget_oldest(struct machine *m, struct queue *q,
         count = keys_distinct(slice_of(copy, job->keys.len), keys);
     }
     for (uint32_t i = 0; i < count; i++) {
-        (void)store_delete(m->store, TREE_HISTORY,
-                           history_key_by_key(at, q->number, keys[i], number));
+        store_forget(m->store, TREE_HISTORY,
+                     history_key_by_key(at, q->number, keys[i], number));
     }
     if (latest_number(m, q, job->id, &latest) && latest == number) {
         (void)store_delete(m->store, TREE_HISTORY,

@@ -131,6 +131,36 @@ static void examine_settle(struct examination *x, struct slice queue,
     }
 }
 
+static bool is_send(const struct command *c)
+{
+    return c->type == OP_SEND || c->type == OP_PUBLISH || c->type == OP_TOPIC_PREPARE;
+}
+
+static void examine_entries(struct examination *x, const struct queue *q,
+                            const struct op_send_entry *entries, uint32_t count)
+{
+    if (x->plan->reads_disk && q != NULL && !queue_is_frozen(q) && entries != NULL) {
+        reads_of_sends(&x->reads, q, entries, count);
+    }
+}
+
+static void examine_send(struct examination *x, const struct op_request *r)
+{
+    struct queue_table *queues = &x->reads.m->queues;
+
+    if (r->op == OP_SEND) {
+        examine_entries(x, queue_find(queues, r->send.queue), r->send.entries,
+                        r->send.count);
+    } else if (r->op == OP_TOPIC_PREPARE) {
+        examine_entries(
+            x, queue_find_holding(queues, r->topic_prepare.topic, QUEUE_PREPARED),
+            r->topic_prepare.send, 1);
+    } else if (r->publish.route_when_due) {
+        examine_entries(x, queue_find_holding(queues, r->publish.topic, QUEUE_TIMERS),
+                        r->publish.entries, r->publish.count);
+    }
+}
+
 /* Where the requests that reads_of_request knows have the name of their queue or topic. */
 static const size_t names[UINT8_MAX + 1] = {
     [OP_MODIFY] = offsetof(struct op_request, modify.queue),
@@ -143,6 +173,14 @@ static const size_t names[UINT8_MAX + 1] = {
     [OP_FAILED_LIST] = offsetof(struct op_request, failed_list.queue),
     [OP_PEEK] = offsetof(struct op_request, peek.queue),
     [OP_GET] = offsetof(struct op_request, get.queue),
+    [OP_JOB_STATUS] = offsetof(struct op_request, job_status.queue),
+    [OP_JOB_WAIT] = offsetof(struct op_request, job_wait.queue),
+    [OP_JOB_LIST] = offsetof(struct op_request, job_list.queue),
+    [OP_EXPLAIN] = offsetof(struct op_request, explain.queue),
+    [OP_BUNDLE_OPEN] = offsetof(struct op_request, bundle_open.queue),
+    [OP_BUNDLE_CLOSE] = offsetof(struct op_request, bundle_close.queue),
+    [OP_BUNDLE_CANCEL] = offsetof(struct op_request, bundle_cancel.queue),
+    [OP_BUNDLE_SHOW] = offsetof(struct op_request, bundle_show.queue),
 };
 
 static void examine_other(struct examination *x, const struct op_request *r)
@@ -176,6 +214,8 @@ static void examine_request(struct examination *x, const struct command *c)
     } else if (c->type == OP_SETTLE && request.settle.kind != SETTLE_EXTEND) {
         examine_settle(x, request.settle.queue, request.settle.entries,
                        request.settle.count);
+    } else if (is_send(c)) {
+        examine_send(x, &request);
     } else if (names[c->type] != 0) {
         examine_other(x, &request);
     }
@@ -183,6 +223,10 @@ static void examine_request(struct examination *x, const struct command *c)
         const struct op_tx_item *item = &request.tx.items[i];
 
         examine_settle(x, item->queue, item->settle, item->settle != NULL);
+        if (item->send != NULL) {
+            examine_entries(x, queue_find(&x->reads.m->queues, item->queue), item->send,
+                            1);
+        }
         if (item->cancel != NULL) {
             const struct op_modify cancel = {.queue = item->queue,
                                              .kind = MODIFY_CANCEL,
@@ -227,7 +271,7 @@ static void examine(struct examination *x, const struct command *c)
     if (c->type == COMMAND_FIRE) {
         examine_fire(x, c);
     } else if (c->type == OP_RECEIVE || c->type == OP_SETTLE || c->type == OP_TX ||
-               names[c->type] != 0) {
+               names[c->type] != 0 || (x->plan->reads_disk && is_send(c))) {
         examine_request(x, c);
     } else {
         return;
@@ -242,7 +286,7 @@ static bool begin(struct examination *x, struct preload_plan *p, struct machine 
         return false;
     }
     x->plan = p;
-    x->reads = (struct reads){m, &p->requests, now_ms, answers, 0};
+    x->reads = (struct reads){m, &p->requests, now_ms, answers, p->reads_disk, 0};
     x->demand_count = 0;
     arena_init(&x->arena, DECODE_BYTES);
     return true;

@@ -3,10 +3,11 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/acked.h"
+#include "raftlog/machine/history/history.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lease/redrive.h"
-#include "raftlog/machine/preload/walk.h"
+#include "raftlog/machine/preload/ids.h"
 #include "raftlog/machine/purge.h"
 #include "raftlog/machine/read.h"
 #include "raftlog/machine/routing/tags.h"
@@ -89,6 +90,16 @@ uint32_t reads_of_receives(struct reads *r, const struct demand *demand,
     return covered;
 }
 
+void reads_of_sends(struct reads *r, const struct queue *q,
+                    const struct op_send_entry *entries, uint32_t count)
+{
+    struct walk w = walk_of(r, q, WALK_MOVE, 1, 1);
+
+    for (uint32_t i = 0; i < count; i++) {
+        ids_of_send(&w, &entries[i]);
+    }
+}
+
 void reads_of_settle(struct reads *r, const struct queue *q, struct slice bytes)
 {
     struct walk w = walk_of(r, q, WALK_DUE, 1, 1);
@@ -122,6 +133,20 @@ static void walk_retention(struct walk *w)
     }
 }
 
+static uint64_t walk_old_ids(struct reads *r, const struct queue *q, uint32_t limit)
+{
+    struct walk w = walk_of(r, q, WALK_MOVE, limit, FIRE_WINDOW);
+
+    if ((q->flags & QUEUE_DELETED) != 0) {
+        ids_of_old_jobs(&w, INT64_MAX);
+        ids_of_old_dedup_ids(&w);
+    } else if (q->earliest_ms[LANE_CHORE] <= r->now_ms) {
+        ids_of_old_dedup_ids(&w);
+        ids_of_old_jobs(&w, r->now_ms - history_keep_ms(r->m, q) + 1);
+    }
+    return w.messages;
+}
+
 uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit)
 {
     static const enum lane timed[] = {LANE_LEASE, LANE_SCHEDULED, LANE_EXPIRE};
@@ -145,6 +170,9 @@ uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit)
         }
     } else if (q->earliest_ms[LANE_CHORE] <= r->now_ms) {
         walk_retention(&w);
+    }
+    if (r->reads_disk) {
+        w.messages += walk_old_ids(r, q, limit);
     }
     return (uint32_t)MIN(w.messages, limit);
 }
@@ -226,6 +254,16 @@ static struct walk page_of(struct reads *r, const struct queue *q, uint32_t limi
     return w;
 }
 
+static void walk_job(struct reads *r, const struct queue *q, uint64_t id,
+                     struct slice key)
+{
+    struct walk w = page_of(r, q, 1);
+
+    ids_of_job(&w, id, key, 1);
+    ids_of_bundle(&w, key);
+    walk_named(&w, id, key, (struct slice){0});
+}
+
 void reads_of_request(struct reads *r, struct queue *q, const struct op_request *op)
 {
     struct walk w = walk_of(r, q, WALK_MOVE, LIMIT_FIRE, FIRE_WINDOW);
@@ -239,7 +277,13 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
         break;
     case OP_QUEUE_PURGE:
         w.kind = WALK_REMOVE;
-        purge_ranges(r->m, q, &op->queue_purge, &ranges);
+        if (op->queue_purge.history) {
+            ids_of_old_jobs(&w, op->queue_purge.before.set
+                                    ? op->queue_purge.before.value
+                                    : INT64_MAX);
+        } else {
+            purge_ranges(r->m, q, &op->queue_purge, &ranges);
+        }
         break;
     case OP_REPLAY:
         w.filtered = op->replay.due_from.set;
@@ -271,6 +315,30 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
     case OP_GET:
         w = page_of(r, q, op->get.limit);
         walk_named(&w, op->get.id.low, op->get.key, op->get.cursor);
+        break;
+    case OP_JOB_STATUS:
+        walk_job(r, q, op->job_status.id.low, op->job_status.key);
+        break;
+    case OP_JOB_WAIT:
+        walk_job(r, q, op->job_wait.id.low, op->job_wait.key);
+        break;
+    case OP_EXPLAIN:
+        walk_job(r, q, op->explain.id.low, op->explain.key);
+        break;
+    case OP_JOB_LIST:
+        ids_of_job_list(&w, &op->job_list);
+        break;
+    case OP_BUNDLE_OPEN:
+        ids_of_bundle(&w, op->bundle_open.bundle);
+        break;
+    case OP_BUNDLE_CLOSE:
+        ids_of_bundle(&w, op->bundle_close.bundle);
+        break;
+    case OP_BUNDLE_CANCEL:
+        ids_of_bundle(&w, op->bundle_cancel.bundle);
+        break;
+    case OP_BUNDLE_SHOW:
+        ids_of_bundle(&w, op->bundle_show.bundle);
         break;
     default:
         break;

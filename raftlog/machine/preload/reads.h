@@ -15,6 +15,7 @@ struct reads {
     int64_t now_ms;
     /* This node sends the bodies to the client. A follower does not read them. */
     bool answers;
+    bool reads_disk; /* As in struct preload_plan. */
     /* The result: the ticket of the last preload that the commands need, or 0. */
     uint64_t ticket;
 };
@@ -34,6 +35,8 @@ struct demand {
  * demand itself is waited for. Returns how many messages were covered. */
 uint32_t reads_of_receives(struct reads *r, const struct demand *demand,
                            uint32_t window);
+void reads_of_sends(struct reads *r, const struct queue *q,
+                    const struct op_send_entry *entries, uint32_t count);
 void reads_of_settle(struct reads *r, const struct queue *q, struct slice receipt);
 /* Request what a FIRE will read in this queue. Returns about how much of the FIRE's `limit` the
  * queue will use. */

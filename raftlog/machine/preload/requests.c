@@ -15,7 +15,7 @@ struct requested_range {
     uint64_t ticket; /* 0 marks an unused element. */
     uint32_t hash;
     uint16_t epoch;
-    uint8_t depth;
+    int8_t depth;
 };
 
 static bool is_live(const struct preload_requests *r, const struct requested_range *e)
@@ -78,7 +78,7 @@ uint64_t requests_add(struct preload_requests *r, struct store *s,
     }
     e->ticket = r->taken + 1;
     e->epoch = r->epoch;
-    e->depth = (uint8_t)range->depth;
+    e->depth = (int8_t)range->depth;
     return e->ticket;
 }
 

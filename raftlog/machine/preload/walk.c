@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "proto/pack.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/preload/ids.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/schedule/due.h"
 
@@ -38,8 +39,7 @@ static bool goes_on(const struct walk *w)
                w->needed_bytes + MIN(w->needed_bytes * (w->window - 1), AHEAD_BYTES);
 }
 
-/* Can the range be read without waiting for the disk? If not, it is requested. */
-static bool load(struct walk *w, const struct preload_range *range, uint64_t bytes)
+bool walk_load(struct walk *w, const struct preload_range *range, uint64_t bytes)
 {
     struct reads *r = w->reads;
     uint64_t ticket;
@@ -62,13 +62,19 @@ static bool load(struct walk *w, const struct preload_range *range, uint64_t byt
 static bool load_record(struct walk *w, enum store_tree tree, struct slice key,
                         enum preload_depth depth, uint64_t bytes)
 {
-    return load(w,
-                &(struct preload_range){.tree = tree,
-                                        .from = key,
-                                        .prefix_bytes = key.len,
-                                        .records = 1,
-                                        .depth = depth},
-                bytes);
+    return walk_load(w,
+                     &(struct preload_range){.tree = tree,
+                                             .from = key,
+                                             .prefix_bytes = key.len,
+                                             .records = 1,
+                                             .depth = depth},
+                     bytes);
+}
+
+bool walk_key(struct walk *w, enum store_tree tree, struct slice key,
+              enum preload_depth depth)
+{
+    return load_record(w, tree, key, depth, 0);
 }
 
 static bool load_by_id(struct walk *w, enum store_tree tree, uint64_t id,
@@ -98,7 +104,7 @@ static bool load_due(struct walk *w, enum lane lane, int64_t due_ms, uint64_t id
     return load_key(w, TREE_DUE, due_key(key, w->queue->number, lane, due_ms, id));
 }
 
-static bool load_group(struct walk *w, struct slice name, struct group *g)
+bool walk_group(struct walk *w, struct slice name, struct group *g)
 {
     uint8_t key[GROUP_KEY_MAX];
 
@@ -119,13 +125,13 @@ static bool load_parts(struct walk *w, uint64_t id, uint32_t bytes)
     if (w->kind == WALK_MOVE) {
         return load_record(w, TREE_BLOB, slice_of(key, sizeof key), PRELOAD_VALUES, 0);
     }
-    return load(w,
-                &(struct preload_range){.tree = TREE_BLOB,
-                                        .from = slice_of(key, 8),
-                                        .prefix_bytes = 8,
-                                        .records = 2 + bytes / STORE_PAGE,
-                                        .depth = PRELOAD_VALUES},
-                bytes);
+    return walk_load(w,
+                     &(struct preload_range){.tree = TREE_BLOB,
+                                             .from = slice_of(key, 8),
+                                             .prefix_bytes = 8,
+                                             .records = 2 + bytes / STORE_PAGE,
+                                             .depth = PRELOAD_VALUES},
+                     bytes);
 }
 
 static void load_history(struct walk *w, uint64_t id)
@@ -135,13 +141,13 @@ static void load_history(struct walk *w, uint64_t id)
 
     bytes_put_u64(from, id - id % HISTORY_IDS);
     bytes_put_u64(until, id - id % HISTORY_IDS + HISTORY_IDS);
-    (void)load(w,
-               &(struct preload_range){.tree = TREE_DEAD,
-                                       .from = slice_of(from, sizeof from),
-                                       .until = slice_of(until, sizeof until),
-                                       .records = LIMIT_BATCH,
-                                       .depth = PRELOAD_HEADS},
-               0);
+    (void)walk_load(w,
+                    &(struct preload_range){.tree = TREE_DEAD,
+                                            .from = slice_of(from, sizeof from),
+                                            .until = slice_of(until, sizeof until),
+                                            .records = LIMIT_BATCH,
+                                            .depth = PRELOAD_HEADS},
+                    0);
 }
 
 /* Request a message's record and parts, or those of its original. Returns true if they are in
@@ -193,6 +199,7 @@ static void load_keys(struct walk *w, uint64_t id)
          key.len <= LIMIT_KEY;
          count--) {
         (void)load_key(w, TREE_KEY, keys_index_key(at, w->queue->number, key, id));
+        ids_of_ending_key(w, key);
         if (w->kind == WALK_MOVE) {
             (void)load_key(w, TREE_KEY,
                            keys_index_key(at,
@@ -241,7 +248,7 @@ static void load_filed(struct walk *w, uint64_t id, const struct slot *slot)
     if (grouped && w->kind != WALK_RECEIVE &&
         has_field(w, id, (slot->flags & SLOT_TENANT) != 0 ? FIELD_TENANT : FIELD_GROUP,
                   name, sizeof name, &field) &&
-        load_group(w, field, &g)) {
+        walk_group(w, field, &g)) {
         (void)load_key(w, TREE_HEAD,
                        ready_key(key, queue, g.head_priority, g.head_at, g.head_id));
         if (load_key(w, TREE_READY,
@@ -271,6 +278,9 @@ static void load_message(struct walk *w, uint64_t id, const struct slot *slot)
     }
     if (w->kind == WALK_COUNT) {
         return;
+    }
+    if (w->kind != WALK_RECEIVE && w->kind != WALK_SHOW) {
+        ids_of_ending(w, id);
     }
     if ((slot->flags & SLOT_MOVED) != 0) {
         (void)load_by_id(w, TREE_MOVED, id, PRELOAD_KEYS, 0);
@@ -312,6 +322,11 @@ static void load_place(struct walk *w, uint64_t id, const struct slot *slot,
     if (any ? q->scheduled > 0 : place_tree(place.state) == TREE_DUE) {
         (void)load_due(w, place.state == MESSAGE_LEASED ? LANE_LEASE : LANE_SCHEDULED,
                        place.due_ms, id);
+        if (place.state != MESSAGE_LEASED && w->kind != WALK_SHOW) {
+            (void)load_key(w, TREE_PLAN,
+                           plan_key(key, q->number, q->floor_id, PLAN_MINUTE,
+                                    (uint32_t)(place.due_ms / PLAN_MINUTE_MS)));
+        }
     }
 }
 
@@ -406,8 +421,34 @@ static void load_further(struct walk *w, const struct preload_range *index,
 
     further.from = key;
     further.records = 2 * (uint32_t)w->messages;
-    (void)load(w, &further, 0);
+    (void)walk_load(w, &further, 0);
     requests_renew(w->reads->requests, index);
+}
+
+/* Go to the first record of the range, or to the one behind *key. A range that is one id is searched
+ * as the command will, because a cursor would read tables that were not loaded for it. */
+static bool step(struct walk *w, const struct preload_range *index, bool is_first,
+                 struct slice *key, struct slice *value)
+{
+    struct store *s = w->reads->m->store;
+    uint8_t last[STORE_KEY_MAX];
+    uint8_t next[STORE_KEY_MAX + 1];
+    struct slice from = index->from;
+
+    if (!preload_is_one_id(index)) {
+        return (is_first ? store_seek_within(s, index->tree, from, key, value)
+                         : store_next_within(s, index->tree, key, value)) &&
+               is_within(index, *key);
+    }
+    memset(last, 0xff, sizeof last);
+    memcpy(last, from.data, index->prefix_bytes);
+    if (!is_first) {
+        next[key->len] = 0;
+        from = slice_of(memcpy(next, key->data, key->len), key->len + 1);
+    }
+    return store_seek_until(s, index->tree, from, slice_of(last, sizeof last), key,
+                            value) &&
+           is_within(index, *key);
 }
 
 void walk_index(struct walk *w, enum store_tree tree, struct slice from,
@@ -417,7 +458,6 @@ void walk_index(struct walk *w, enum store_tree tree, struct slice from,
     uint8_t until[DUE_KEY_BYTES];
     struct preload_range index = {
         .tree = tree, .from = from, .prefix_bytes = prefix_bytes, .records = records};
-    struct store *s = w->reads->m->store;
     struct slice key;
     struct slice value;
     bool more;
@@ -430,17 +470,16 @@ void walk_index(struct walk *w, enum store_tree tree, struct slice from,
     if (!goes_on(w)) {
         return;
     }
-    if (!load(w, &index, 0)) {
+    if (!walk_load(w, &index, 0)) {
         /* The index is not in memory yet. Only for a group is it known how many messages it will
          * supply. */
         w->messages += limit != UINT64_MAX ? limit : 1;
         return;
     }
-    for (more =
-             store_seek_within(s, tree, from, &key, &value) && is_within(&index, key);
-         more && limit > 0 && goes_on(w);
-         more = store_next_within(s, tree, &key, &value) && is_within(&index, key)) {
-        if (!visit(w, tree, key, value)) {
+    for (more = step(w, &index, true, &key, &value); more && limit > 0 && goes_on(w);
+         more = step(w, &index, false, &key, &value)) {
+        if (!(w->visit != NULL ? w->visit(w, key, value)
+                               : visit(w, tree, key, value))) {
             return;
         }
         w->messages++;
@@ -457,7 +496,7 @@ static void walk_run(struct walk *w, struct slice name)
     uint8_t key[GROUPED_KEY_BYTES];
     struct group g;
 
-    if (!load_group(w, name, &g) || g.ready == 0) {
+    if (!walk_group(w, name, &g) || g.ready == 0) {
         w->messages++;
         return;
     }
@@ -484,12 +523,9 @@ void walk_groups(struct walk *w, enum store_tree tree, struct slice prefix)
                                         .prefix_bytes = prefix.len,
                                         .records =
                                             2 + 3 * (uint32_t)w->needed_messages};
-    struct store *s = w->reads->m->store;
     struct slice key;
     struct slice value;
-    bool more = load(w, &heads, 0) &&
-                store_seek_within(s, tree, prefix, &key, &value) &&
-                is_within(&heads, key);
+    bool more = walk_load(w, &heads, 0) && step(w, &heads, true, &key, &value);
 
     for (uint32_t n = 0; more && goes_on(w) && n < AHEAD_MESSAGES; n++) {
         if (tree == TREE_TAGGED && !load_head(w, key, &value)) {
@@ -497,7 +533,7 @@ void walk_groups(struct walk *w, enum store_tree tree, struct slice prefix)
         } else if (value.len > 8 && value.len <= 8 + LIMIT_GROUP) {
             walk_run(w, slice_of(value.data + 8, value.len - 8));
         }
-        more = store_next_within(s, tree, &key, &value) && is_within(&heads, key);
+        more = step(w, &heads, false, &key, &value);
     }
     if (more && w->window > 1 && w->requested) {
         load_further(w, &heads, key);

@@ -2,7 +2,7 @@
 #ifndef HF_RAFTLOG_PRELOAD_WALK_H
 #define HF_RAFTLOG_PRELOAD_WALK_H
 
-#include "raftlog/machine/place.h"
+#include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/preload/reads.h"
 
 /* What the command does with each message. */
@@ -36,11 +36,21 @@ struct walk {
     struct optional_ms until;
     /* The tree that walk_index is walking. Nothing else may move its cursor. */
     enum store_tree tree;
+    /* For an index that names no messages, walk_index calls this. False ends the walk. */
+    bool (*visit)(struct walk *w, struct slice key, struct slice value);
     uint64_t messages; /* Messages visited so far. */
     uint64_t bytes;
     /* The walk has asked for a range that no worker has taken yet. */
     bool requested;
 };
+
+/* Whether the range can be read without waiting for the disk. If not, it is requested. `bytes` is the
+ * size of its large values. */
+bool walk_load(struct walk *w, const struct preload_range *range, uint64_t bytes);
+/* The same for one record, and for a group, which is then read. */
+bool walk_key(struct walk *w, enum store_tree tree, struct slice key,
+              enum preload_depth depth);
+bool walk_group(struct walk *w, struct slice name, struct group *g);
 
 /* Visit at most `limit` records from the key `from` on. */
 void walk_index(struct walk *w, enum store_tree tree, struct slice from,

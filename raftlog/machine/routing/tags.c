@@ -94,12 +94,15 @@ struct spot tags_seek(struct machine *m, enum store_tree tree, uint32_t queue, s
 {
     struct spot one = {.is_head = (queue & GROUPED_BIT) != 0};
     uint8_t from[TAGS_KEY_MAX];
+    uint8_t last[TAGS_KEY_MAX];
     struct slice wanted = tags_key(from, queue, tag, start->priority, start->at, start->id);
     struct slice key;
     struct slice value;
 
-    if (store_seek(m->store, tree, wanted, &key, &value) &&
-        key.len == wanted.len && memcmp(key.data, from, key.len - SPOT_BYTES) == 0) {
+    memcpy(last, from, wanted.len - SPOT_BYTES);
+    memset(last + wanted.len - SPOT_BYTES, 0xff, SPOT_BYTES);
+    if (store_seek_until(m->store, tree, wanted, slice_of(last, wanted.len), &key, &value) &&
+        key.len == wanted.len) {
         const uint8_t *at = key.data + key.len - SPOT_BYTES;
 
         one.found = true;

@@ -11,15 +11,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PLAN_KEY_BYTES 17u
-
 static int64_t unit_ms(enum plan_unit unit)
 {
     return unit == PLAN_MINUTE ? PLAN_MINUTE_MS : PLAN_DAY_MS;
 }
 
-static struct slice plan_key(uint8_t key[PLAN_KEY_BYTES], uint32_t queue,
-                             uint64_t floor_id, uint8_t unit, uint32_t number)
+struct slice plan_key(uint8_t key[PLAN_KEY_BYTES], uint32_t queue,
+                      uint64_t floor_id, uint8_t unit, uint32_t number)
 {
     bytes_put_u32(key, queue);
     bytes_put_u64(key + 4, floor_id);

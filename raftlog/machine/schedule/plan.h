@@ -39,6 +39,11 @@ struct plan_cache {
     uint32_t dirty_count;
 };
 
+#define PLAN_KEY_BYTES 17u
+
+struct slice plan_key(uint8_t key[PLAN_KEY_BYTES], uint32_t queue, uint64_t floor_id, uint8_t unit,
+                      uint32_t number);
+
 void plan_add(struct machine *m, const struct queue *q, int64_t due_ms);
 void plan_remove(struct machine *m, const struct queue *q, int64_t due_ms);
 

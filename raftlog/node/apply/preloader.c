@@ -13,8 +13,8 @@
 #define READS_DISK_MS 10000
 #define FAULTED_MS    1000
 
-struct delayed_receive {
-    struct delayed_receive *next;
+struct delayed_command {
+    struct delayed_command *next;
     struct command command;
     raftlog_done_fn done;
     void *ctx;
@@ -41,7 +41,13 @@ static bool takes_round(const struct raftlog *r, struct preload_wait *w)
 
 /* ---- before the log ---- */
 
-static void append_delayed(struct preloader *p, struct delayed_receive *d)
+static uint64_t plan_command(struct raftlog *r, const struct command *c)
+{
+    return preload_plan_command(&r->preloader.plan, r->machine, c,
+                                c->type == COMMAND_FIRE ? raftlog_now_ms(r) : 0);
+}
+
+static void append_delayed(struct preloader *p, struct delayed_command *d)
 {
     d->next = NULL;
     *(p->delayed != NULL ? &p->last_delayed->next : &p->delayed) = d;
@@ -50,16 +56,16 @@ static void append_delayed(struct preloader *p, struct delayed_receive *d)
     p->delayed_order_bits |= d->command.order_bits;
 }
 
-static struct delayed_receive *take_delayed(struct preloader *p)
+static struct delayed_command *take_delayed(struct preloader *p)
 {
-    struct delayed_receive *d = p->delayed;
+    struct delayed_command *d = p->delayed;
 
     p->delayed = d->next;
     p->delayed_count--;
     return d;
 }
 
-static int propose_delayed(struct raftlog *r, const struct delayed_receive *d)
+static int propose_delayed(struct raftlog *r, const struct delayed_command *d)
 {
     int rc = node_check_propose(r);
 
@@ -75,25 +81,25 @@ static bool follows_delayed(const struct preloader *p, const struct command *c)
            !PLANTED(receive_overtakes);
 }
 
-/* Propose the delayed receives that need not wait any longer. A `done` callback may propose
+/* Propose the delayed commands that need not wait any longer. A `done` callback may propose
  * again, so the callbacks run only after the list has been rebuilt. */
 static void release_delayed(struct raftlog *r)
 {
     struct preloader *p = &r->preloader;
-    struct delayed_receive *rest = p->delayed;
-    struct delayed_receive *rejected = NULL;
-    struct delayed_receive **rejected_end = &rejected;
+    struct delayed_command *rest = p->delayed;
+    struct delayed_command *rejected = NULL;
+    struct delayed_command **rejected_end = &rejected;
 
     p->delayed = NULL;
     p->delayed_count = 0;
     p->delayed_order_bits = 0;
     while (rest != NULL) {
-        struct delayed_receive *d = rest;
+        struct delayed_command *d = rest;
 
         rest = d->next;
         d->next = NULL;
         if (!is_waiting(p, &d->wait) && takes_round(r, &d->wait)) {
-            d->wait.ticket = preload_plan_command(&p->plan, r->machine, &d->command, 0);
+            d->wait.ticket = plan_command(r, &d->command);
             start_workers(r);
         }
         if (is_waiting(p, &d->wait) || follows_delayed(p, &d->command)) {
@@ -109,7 +115,7 @@ static void release_delayed(struct raftlog *r)
         }
     }
     while (rejected != NULL) {
-        struct delayed_receive *d = rejected;
+        struct delayed_command *d = rejected;
 
         rejected = d->next;
         d->done(d->ctx, d->status, NULL);
@@ -117,7 +123,7 @@ static void release_delayed(struct raftlog *r)
     }
 }
 
-/* Propose all delayed receives now. If one cannot be proposed, it and the later ones stay until
+/* Propose all delayed commands now. If one cannot be proposed, it and the later ones stay until
  * release_delayed. */
 static void propose_all_delayed(struct raftlog *r)
 {
@@ -140,12 +146,12 @@ static bool may_overtake(const struct command *c)
 static bool delay(struct raftlog *r, const struct command *c, uint64_t ticket,
                   raftlog_done_fn done, void *ctx)
 {
-    struct delayed_receive *d = malloc(sizeof *d + c->actor.len + c->body.len);
+    struct delayed_command *d = malloc(sizeof *d + c->actor.len + c->body.len);
 
     if (d == NULL) {
         return false;
     }
-    *d = (struct delayed_receive){.command = *c,
+    *d = (struct delayed_command){.command = *c,
                                   .done = done,
                                   .ctx = ctx,
                                   .term = driver_term(r->driver),
@@ -170,12 +176,9 @@ bool preloader_delays(struct raftlog *r, const struct command *command,
     if (command->type != OP_RECEIVE && command->type != COMMAND_FIRE) {
         return false;
     }
-    /* The records of a FIRE are read while its entry is replicated. */
-    ticket =
-        preload_plan_command(&p->plan, r->machine, command,
-                             command->type == COMMAND_FIRE ? raftlog_now_ms(r) : 0);
+    ticket = plan_command(r, command);
     start_workers(r);
-    if (command->type != OP_RECEIVE || (ticket == 0 && !follows_delayed(p, command))) {
+    if (ticket == 0 && !follows_delayed(p, command)) {
         return false;
     }
     if (p->delayed_count < DELAYED_MAX && delay(r, command, ticket, done, ctx)) {

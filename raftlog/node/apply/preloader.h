@@ -3,8 +3,8 @@
  * Workers read what a command will need before the loop applies it (machine/preload/plan.h). A
  * command can wait for them in two places:
  *
- * - Before the log. The leader puts a receive aside until its messages are in memory. Sends, acks
- *   and receives from other queues overtake it, so they do not wait for the disk.
+ * - Before the log. The leader puts a receive or a FIRE aside until its records are in memory.
+ *   Sends, acks and receives from other queues overtake it, so they do not wait for the disk.
  * - Before it is applied, on every node. Later entries wait too, but the loop keeps serving
  *   heartbeats, the log and reads. Their records are requested meanwhile.
  *
@@ -37,11 +37,11 @@ struct preload_worker {
 struct preloader {
     struct preload_plan plan;
     struct preload_worker workers[PRELOADER_WORKERS];
-    /* The receives that were put aside, in the order of their arrival. */
-    struct delayed_receive *delayed;
-    struct delayed_receive *last_delayed;
+    /* The commands that were put aside, in the order of their arrival. */
+    struct delayed_command *delayed;
+    struct delayed_command *last_delayed;
     uint32_t delayed_count;
-    /* The union of the order_bits of the delayed receives. */
+    /* The union of the order_bits of the delayed commands. */
     uint64_t delayed_order_bits;
     uint64_t entry_index; /* The entry that is applied next. */
     struct preload_wait entry_wait;
@@ -50,8 +50,8 @@ struct preloader {
     int64_t reads_disk_until_ms;
 };
 
-/* Call this for each command that is being proposed. It returns true if the command is a receive
- * that the preloader has put aside. `done` will then run as raftlog_propose promises. */
+/* Call this for each command that is being proposed. It returns true if the preloader has
+ * put it aside. `done` will then run as raftlog_propose promises. */
 bool preloader_delays(struct raftlog *r, const struct command *command,
                       raftlog_done_fn done, void *ctx);
 /* Whether the entry may be applied now. If not, the preloader calls driver_go_on when it may. */

@@ -5,15 +5,13 @@
 #include "proto/pack.h"
 #include "raftlog/machine/preload/plan.h"
 #include "raftlog/store/page_tree.h"
-#include "tests/lib/rig.h"
+#include "tests/lib/cold.h"
 #include "tests/lib/test.h"
 
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/resource.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #define MESSAGES 2000U
@@ -30,36 +28,11 @@ struct shape {
 };
 
 static struct preload_plan plan;
-static long preload_faults;
 static unsigned preload_rounds;
-
-static long faults(void)
-{
-    struct rusage usage;
-
-    assert_int_equal(getrusage(RUSAGE_THREAD, &usage), 0);
-    return usage.ru_majflt - preload_faults;
-}
-
-static long pages_read(void)
-{
-    struct rusage usage;
-
-    assert_int_equal(getrusage(RUSAGE_THREAD, &usage), 0);
-    return usage.ru_inblock / (STORE_PAGE / 512);
-}
-
-static void run_uncounted(struct preload *p)
-{
-    const long before = faults();
-
-    preload_run(p);
-    preload_faults += faults() - before;
-}
 
 static void preload(struct rig *r, struct slice entry)
 {
-    preload_rounds += rig_preload(r, &plan, entry, run_uncounted);
+    preload_rounds += rig_preload(r, &plan, entry, cold_run_preload);
 }
 
 static const char *name_of(unsigned queue)
@@ -68,49 +41,6 @@ static const char *name_of(unsigned queue)
 
     (void)snprintf(name, sizeof name, "q%u", queue);
     return name;
-}
-
-static int open_file(const struct rig *r)
-{
-    char path[320];
-
-    (void)snprintf(path, sizeof path, "%s/data.mdb", r->state);
-    return open(path, O_RDONLY | O_CLOEXEC);
-}
-
-static size_t cached_pages(const struct rig *r)
-{
-    int fd = open_file(r);
-    size_t bytes = (size_t)lseek(fd, 0, SEEK_END);
-    void *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, 0);
-    unsigned char *cached = malloc(bytes / STORE_PAGE);
-    size_t count = 0;
-
-    assert_int_equal(mincore(map, bytes, cached), 0);
-    for (size_t i = 0; i < bytes / STORE_PAGE; i++) {
-        count += cached[i] & 1U;
-    }
-    free(cached);
-    assert_int_equal(munmap(map, bytes), 0);
-    assert_int_equal(close(fd), 0);
-    return count;
-}
-
-static void make_cold(struct rig *r)
-{
-    int fd = open_file(r);
-
-    rig_checkpoint(r);
-    rig_close(r);
-    assert_int_equal(syscall(SYS_fdatasync, fd),
-                     0); /* unit/main.c replaces fdatasync */
-    assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
-    assert_int_equal(close(fd), 0);
-    if (cached_pages(r) > 0) {
-        rig_reopen(r);
-        skip(); /* the file system is in memory */
-    }
-    rig_reopen(r);
 }
 
 static void send_one(struct rig *r, const struct shape *s, unsigned n)
@@ -166,7 +96,7 @@ static void fill(struct rig *r, const struct shape *s, unsigned messages)
     for (unsigned n = 0; n < (s->published ? messages / s->queues : messages); n++) {
         send_one(r, s, n);
     }
-    make_cold(r);
+    cold_reopen(r);
 }
 
 static unsigned settle_all(struct rig *r, const char *queue,
@@ -195,14 +125,14 @@ static unsigned receive_and_ack(struct rig *r, const char *queue)
 /* Returns the faults of the drain. */
 static long drain(struct rig *r, const struct shape *s, unsigned messages)
 {
-    const long before = faults();
+    const long before = cold_faults();
     unsigned left = messages;
 
     for (unsigned turn = 0; left > 0 && turn < messages; turn++) {
         left -= receive_and_ack(r, name_of(turn % s->queues));
     }
     assert_int_equal(left, 0);
-    return faults() - before;
+    return cold_faults() - before;
 }
 
 static int setup(void **state)
@@ -239,18 +169,19 @@ static void one_queue_is_read_ahead_of_its_receives(void **state)
 {
     expect_quiet_drain(*state, (struct shape){.queues = 1, .body_bytes = 10000},
                        MESSAGES);
-    assert_in_range(cached_pages(*state), 0,
+    assert_in_range(cold_cached_pages(*state), 0,
                     3 * MESSAGES / 2);     /* it has dropped the others */
     assert_in_range(preload_rounds, 2, 4); /* only the first receives wait */
 }
 
 static void many_queues_drain_without_faults(void **state)
 {
-    const long before = pages_read();
+    const long before = cold_pages_read();
 
     expect_quiet_drain(*state, (struct shape){.queues = 40, .body_bytes = 10000},
                        MESSAGES);
-    assert_in_range(pages_read() - before, 0, 3 * MESSAGES); /* Each has 2.5 pages. */
+    assert_in_range(cold_pages_read() - before, 0,
+                    3 * MESSAGES); /* Each has 2.5 pages. */
 }
 
 static void messages_that_span_leaves_drain_without_faults(void **state)
@@ -305,14 +236,15 @@ static void a_follower_reads_only_what_an_ack_needs(void **state)
     rig_replay(&follower, &log);
     (void)drain(leader, &s, 400);
     leader->log = NULL;
-    make_cold(&follower);
+    cold_reopen(&follower);
     follower.follower = true;
     follower.before_apply = preload;
-    before = faults();
-    pages = pages_read();
+    before = cold_faults();
+    pages = cold_pages_read();
     rig_replay(&follower, &log);
-    assert_in_range(faults() - before, 0, 20);
-    assert_in_range(pages_read() - pages, 400, 2 * 400); /* of 8 for each message */
+    assert_in_range(cold_faults() - before, 0, 20);
+    assert_in_range(cold_pages_read() - pages, 400,
+                    2 * 400); /* of 8 for each message */
     assert_int_equal(rig_digest(&follower), rig_digest(leader));
     rig_done(&follower);
     op_buffer_done(&log);
@@ -327,9 +259,9 @@ static void scheduled_messages_fall_due_and_drain_without_faults(void **state)
     fill(r, &s, 2 * MESSAGES);
     r->before_apply = preload;
     r->now_ms += 10000;
-    before = faults();
+    before = cold_faults();
     assert_true(rig_fire_due(r) >= 2 * MESSAGES);
-    assert_in_range(faults() - before + drain(r, &s, 2 * MESSAGES), 0, 40);
+    assert_in_range(cold_faults() - before + drain(r, &s, 2 * MESSAGES), 0, 40);
 }
 
 static void a_purge_is_swept_without_faults(void **state)
@@ -341,10 +273,10 @@ static void a_purge_is_swept_without_faults(void **state)
 
     fill(r, &(struct shape){.queues = 2, .body_bytes = 3000}, 3 * MESSAGES);
     r->before_apply = preload;
-    before = faults();
+    before = cold_faults();
     assert_int_equal(rig_apply(r, &purge)->error.status, HF_OK);
     assert_true(rig_fire_due(r) >= 3 * MESSAGES / 2);
-    assert_in_range(faults() - before, 0, 30);
+    assert_in_range(cold_faults() - before, 0, 30);
 }
 
 /* ---- bulk operations: at most one fault for 100 messages ---- */
@@ -369,45 +301,28 @@ static struct rig *bulk(void **state, struct shape s, enum settle_kind settled)
         assert_int_equal(rig_set(r, "q0", "retain_acked", 3600000), HF_OK);
         while (settle_all(r, "q0", rig_receive(r, "q0", BATCH), settled) > 0) {
         }
-        make_cold(r);
+        cold_reopen(r);
     }
     r->before_apply = preload;
-    faults_before = faults();
+    faults_before = cold_faults();
     return r;
 }
 
 static void expect_few_faults(uint64_t done, uint64_t messages)
 {
 
-    assert_in_range(faults() - faults_before, 0, messages / 100);
+    assert_in_range(cold_faults() - faults_before, 0, messages / 100);
     assert_int_equal(done, messages);
 }
 
 static const struct op_reply *run(struct rig *r, const struct op_request *request)
 {
     static struct op_reply reply;
-    struct op_buffer fields = {0};
 
     if (!op_is_read(request->op)) {
         return rig_apply(r, request);
     }
-    assert_int_equal(op_encode_fields(request, &fields), HF_OK);
-    for (unsigned round = 0; round < PLAN_ROUNDS_MAX; round++) {
-        const struct command read = {.type = (uint8_t)request->op,
-                                     .body = slice_of(fields.data, fields.len)};
-        struct preload *p;
-
-        if (preload_plan_command(&plan, r->machine, &read, 0) == 0) {
-            break;
-        }
-        p = requests_take(&plan.requests);
-        run_uncounted(p);
-        preload_free(p);
-        plan.requests.loaded = plan.requests.taken;
-    }
-    op_buffer_done(&fields);
-    reply = (struct op_reply){0};
-    machine_read(r->machine, request, r->now_ms, &r->arena, &reply);
+    reply = cold_read(r, &plan, request);
     return &reply;
 }
 
@@ -622,11 +537,11 @@ static void a_walk_reads_in_large_pieces_and_leaves_the_cache_as_it_was(void **s
 
     fill(r, &(struct shape){.queues = 3, .body_bytes = 10000}, MESSAGES);
     assert_int_equal(rig_peek(r, "q0", MESSAGE_READY, 50)->count, 50);
-    cached = cached_pages(r);
-    before = faults();
+    cached = cold_cached_pages(r);
+    before = cold_faults();
     (void)rig_digest(r);
-    assert_in_range(faults() - before, 0, 4 * mib);
-    assert_in_range(cached_pages(r), cached, cached + 100);
+    assert_in_range(cold_faults() - before, 0, 4 * mib);
+    assert_in_range(cold_cached_pages(r), cached, cached + 100);
 }
 
 static void a_preload_outlives_its_store(void **state)

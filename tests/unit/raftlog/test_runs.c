@@ -30,6 +30,9 @@ struct fixture {
     uint64_t random;
     uint64_t model[KEYS]; /* the value of each key; 0 = absent */
     uint32_t most_runs;
+    bool had_filters;
+    bool had_tombstones;
+    bool has_id_layout;
     uint32_t seen; /* the keys before this one have been compared with a view */
 };
 
@@ -65,14 +68,20 @@ static uint32_t draw(struct fixture *f, uint32_t below)
     return (uint32_t)(probe_random(&f->random) % below);
 }
 
-/* Keys rise with n, over the queues 0 to 5 and the lanes 1 to 4. */
+static enum store_tree shaped_tree;
+
+/* Keys rise with n, over the queues 0 to 5, and the classes 1 to 4 if the tree has such. Where an id
+ * is not the whole key, most have two records, and some have 50. */
 static struct slice key_at(uint32_t n)
 {
-    static uint8_t key[9];
+    static uint8_t key[16];
+    const bool counts_first = shaped_tree == TREE_KEY || shaped_tree == TREE_TAGGED;
 
     bytes_put_u32(key, n / 1000);
-    key[4] = (uint8_t)(1 + n % 1000 / 250);
-    bytes_put_u32(key + 5, n);
+    key[4] = (uint8_t)(counts_first ? 7 : 1 + n % 1000 / 250);
+    key[5] = 6;
+    bytes_put_u32(key + 8, n - n % (n % 250 < 50 ? 50 : 2));
+    bytes_put_u32(key + 12, n);
     return slice_of(key, sizeof key);
 }
 
@@ -118,12 +127,40 @@ static void erase(struct fixture *f, uint32_t n)
     f->model[n] = 0;
 }
 
+static void forget(struct fixture *f, uint32_t n)
+{
+    store_forget(f->store, f->tree, key_at(n));
+    f->model[n] = 0;
+}
+
+/* The range often lies within one id. */
+static void look_up(struct fixture *f, uint32_t n)
+{
+    const uint32_t end = n + draw(f, 1 + (KEYS - 1 - n) % 5);
+    struct key_copy last;
+    struct slice key;
+    struct slice value;
+    bool found;
+
+    if (tree_has_counts(f->tree)) {
+        return;
+    }
+    key_keep(&last, key_at(end));
+    found = store_seek_until(f->store, f->tree, key_at(n), key_of(&last), &key, &value);
+    while (n <= end && f->model[n] == 0) {
+        n++;
+    }
+    assert_int_equal(found, n <= end);
+    assert_true(!found ||
+                (slice_equal(key, key_at(n)) && slice_equal(value, value_at(f, n))));
+}
+
 static void change(struct fixture *f, uint32_t n)
 {
-    static void (*const actions[])(struct fixture *, uint32_t) = {add, add, add,  add,
-                                                                  put, get, erase};
+    static void (*const actions[])(struct fixture *, uint32_t) = {
+        add, add, add, add, add, put, get, erase, forget};
 
-    actions[draw(f, 7)](f, n);
+    actions[draw(f, 9)](f, n);
 }
 
 /* Of eight records `drops` are dropped, while their neighbours change. */
@@ -182,10 +219,13 @@ static void compare_all(struct fixture *f)
     f->seen = 0;
     assert_int_equal(store_view_each(view, f->tree, see_record, f), HF_OK);
     assert_int_equal(store_view_count(view, f->tree, &count), HF_OK);
+    assert_int_equal(store_view_has(view, f->tree),
+                     count > 0 || (int)f->tree < STORE_TREES_FIRST);
     store_view_close(view);
     for (uint32_t n = 0; n < KEYS; n++) {
         assert_true(n < f->seen || f->model[n] == 0);
         count -= f->model[n] != 0;
+        get(f, n);
     }
     assert_int_equal(count, 0);
 }
@@ -206,6 +246,7 @@ static void work(struct fixture *f, uint32_t steps)
         }
         for (uint32_t left = draw(f, 100); left > 0; left--) {
             change(f, draw(f, KEYS));
+            look_up(f, draw(f, KEYS));
         }
         if (take_back) {
             undo_end(f->store, false);
@@ -213,6 +254,8 @@ static void work(struct fixture *f, uint32_t steps)
         }
         assert_int_equal((draw(f, 3) == 0 ? store_commit : store_trim)(f->store),
                          HF_OK);
+        f->had_filters |= store_filter_bytes(f->store) > 0;
+        f->had_tombstones |= store_tombstone_count(f->store) > 0;
         if (store_run_count(f->store, f->tree) > f->most_runs) {
             f->most_runs = store_run_count(f->store, f->tree);
         }
@@ -234,6 +277,9 @@ static void reopen(struct fixture *f)
         store_open(f->state, 1U << 30, &f->store, &ignored, &ignored, why, sizeof why),
         HF_OK);
     store_set_runs(f->store, RUN_RECORDS);
+    if (f->has_id_layout) {
+        store_allow_id_layout(f->store);
+    }
 }
 
 static void compact(struct fixture *f, int number)
@@ -253,25 +299,40 @@ static void compact(struct fixture *f, int number)
     compaction_close(c);
 }
 
-/* Restarts and compactions come in the middle of merges. */
+/* Restarts and compactions come in the middle of merges. The first round writes a file as an older
+ * release does. */
 static void agree_with_the_model(struct fixture *f, enum store_tree tree)
 {
-    f->tree = tree;
+    f->tree = shaped_tree = tree;
     for (int i = 0; i < 4; i++) {
         compact(f, i);
         work(f, 100);
         compare_all(f);
-        if (i % 2 == 1) {
+        if (!f->has_id_layout) {
+            assert_false(f->had_filters || f->had_tombstones);
+            assert_int_equal(f->most_runs > 0, tree_had_runs_first(tree));
+            f->has_id_layout = true;
+        }
+        if (i % 2 == 0) {
             reopen(f);
         }
     }
+    assert_int_equal(f->had_filters, !tree_has_counts(tree));
+    assert_int_equal(f->had_tombstones, tree_has_tombstones(tree));
     assert_in_range(f->most_runs, RUNS_MERGED, 4 * RUNS_MERGED);
-    walk(f, 0, KEYS, 8);
+    walk(f, 0, KEYS / 8, 8);
     for (uint32_t n = 0; n < KEYS; n++) {
-        erase(f, n);
+        forget(f, n);
+    }
+    compare_all(f);
+    for (int i = 0; i < 2000; i++) {
+        assert_int_equal(store_trim(f->store), HF_OK);
     }
     compare_all(f);
     assert_int_equal(store_run_count(f->store, tree), 0);
+    assert_int_equal(store_tombstone_count(f->store), 0);
+    assert_int_equal(store_filter_bytes(f->store), 0);
+    shaped_tree = TREE_DUE;
 }
 
 static void deadlines_agree_with_the_model(void **state)
@@ -282,6 +343,21 @@ static void deadlines_agree_with_the_model(void **state)
 static void keys_agree_with_the_model(void **state)
 {
     agree_with_the_model(*state, TREE_KEY);
+}
+
+static void dedup_ids_agree_with_the_model(void **state)
+{
+    agree_with_the_model(*state, TREE_ONCE);
+}
+
+static void finished_jobs_agree_with_the_model(void **state)
+{
+    agree_with_the_model(*state, TREE_HISTORY);
+}
+
+static void groups_agree_with_the_model(void **state)
+{
+    agree_with_the_model(*state, TREE_GROUP);
 }
 
 static void counts_agree_with_the_model(void **state)
@@ -466,7 +542,8 @@ static void a_schedule_crosses_level_5_without_a_migration(void **state)
     rig_checkpoint(&r);
     rig_reopen(&r);
     for (unsigned i = 0; i < RUN_TREES; i++) {
-        assert_true(store_run_count(machine_store(r.machine), run_trees[i]) > 0);
+        assert_int_equal(store_run_count(machine_store(r.machine), run_trees[i]) > 0,
+                         tree_had_runs_first(run_trees[i]));
     }
     rig_verify(&r);
     for (int day = 1; day <= 30; day++) {
@@ -500,6 +577,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(deadlines_agree_with_the_model),
         T(keys_agree_with_the_model),
+        T(dedup_ids_agree_with_the_model),
+        T(finished_jobs_agree_with_the_model),
+        T(groups_agree_with_the_model),
         T(counts_agree_with_the_model),
         T(the_base_takes_records_when_no_run_is_free),
         T(a_lease_is_not_searched_in_the_runs),

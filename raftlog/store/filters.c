@@ -1,0 +1,319 @@
+/* filters.c: ask, store and load filters. See filters.h. */
+#include "proto/crc32c.h"
+#include "raftlog/store/store_inside.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define LINE_BYTES       64U
+#define KEY_HEAD_BYTES   2U
+#define VALUE_HEAD_BYTES 5U
+/* TREE_TOMBSTONE changes with each new tree, so keys have this number instead. */
+#define TOMBSTONE_NUMBER 255U
+
+/* The records that filters_upkeep may read for each new record, and for each lookup that finds no
+ * filter. A new record needs only one. The surplus gives the tables of an older release their filters. */
+#define ALLOWED_PER_PUT    16U
+#define ALLOWED_PER_LOOKUP 64U
+
+/* ---- one filter ---- */
+
+/* The bits of a CRC depend on each other, so they are mixed. Stored filters depend on this function. */
+uint64_t filter_hash(struct slice id)
+{
+    uint64_t hash = crc32c(0, id.data, id.len);
+
+    for (int round = 0; round < 3; round++) {
+        hash *= 0x9e3779b97f4a7c15ULL;
+        hash ^= hash >> 32;
+    }
+    return hash;
+}
+
+/* The highest 16 bits of a hash choose the line. The others choose one bit in each eighth of it. */
+static uint8_t *line_of(const struct filter *f, uint64_t hash)
+{
+    return f->lines + ((hash >> 48) * f->line_count >> 16) * LINE_BYTES;
+}
+
+static void filter_set(struct filter *f, uint64_t hash)
+{
+    uint8_t *line = line_of(f, hash);
+
+    for (uint32_t at = 0; at < LINE_BYTES; at += 8, hash >>= 6) {
+        line[at + (hash >> 3 & 7)] |= (uint8_t)(1U << (hash & 7));
+    }
+}
+
+static bool filter_passes(const struct filter *f, uint64_t hash)
+{
+    const uint8_t *line = line_of(f, hash);
+
+    for (uint32_t at = 0; at < LINE_BYTES; at += 8, hash >>= 6) {
+        if ((line[at + (hash >> 3 & 7)] & 1U << (hash & 7)) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static size_t lines_bytes(const struct filter *f)
+{
+    return (size_t)f->line_count * LINE_BYTES;
+}
+
+static size_t memory_bytes(const struct filter *f)
+{
+    return sizeof *f + f->from.len + f->end.len + lines_bytes(f);
+}
+
+/* ---- lists ---- */
+
+/* The index of the filter that covers an id, or the list's count. */
+static uint32_t list_find(const struct filter_list *list, struct slice id)
+{
+    uint32_t low = 0;
+    uint32_t high = list->count;
+
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        const struct slice end = list->items[middle]->end;
+
+        if (end.len > 0 && key_order(end, id) <= 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low < list->count && key_order(list->items[low]->from, id) <= 0
+               ? low
+               : list->count;
+}
+
+static bool list_make_room(struct filter_list *list)
+{
+    if (list->count == list->capacity) {
+        const uint32_t capacity = 2 * list->capacity + 4;
+        struct filter **items =
+            realloc(list->items, capacity * sizeof(struct filter *));
+
+        if (items == NULL) {
+            return false;
+        }
+        list->items = items;
+        list->capacity = capacity;
+    }
+    return true;
+}
+
+/* Add a filter without any bits to the list. Returns NULL if memory is short. */
+static struct filter *list_insert(struct store *s, unsigned table, uint32_t index,
+                                  struct slice from, struct slice end,
+                                  uint32_t line_count)
+{
+    const struct filter sizes = {.from = from, .end = end, .line_count = line_count};
+    struct filter_list *list = store_filter_list(s, table);
+    struct filter *f = list_make_room(list) ? calloc(1, memory_bytes(&sizes)) : NULL;
+
+    if (f == NULL) {
+        return NULL;
+    }
+    f->end = slice_of(memcpy(f->bytes, end.data, end.len), end.len);
+    f->from = slice_of(memcpy(f->bytes + end.len, from.data, from.len), from.len);
+    f->lines = f->bytes + end.len + from.len;
+    f->line_count = line_count;
+    memmove(&list->items[index + 1], &list->items[index],
+            (list->count++ - index) * sizeof(struct filter *));
+    list->items[index] = f;
+    list->lines += line_count;
+    s->filters.bytes += memory_bytes(f);
+    store_filters(s, table_tree(table))->filtered |= run_bit(table_run(table));
+    return f;
+}
+
+/* ---- lookups and writes ---- */
+
+uint64_t filters_pass(struct store *s, enum store_tree tree, struct slice id)
+{
+    struct tree_filters *t = store_filters(s, tree);
+    uint64_t passed = store_runs(s, tree)->used | run_bit(RUN_BASE);
+    uint64_t hash;
+
+    if (id.len == 0 || t->filtered == 0) {
+        return passed;
+    }
+    if (slice_equal(id, key_of(&t->asked_id))) {
+        return t->answer & passed;
+    }
+    hash = filter_hash(id);
+    for (uint64_t runs = passed; runs != 0; runs &= runs - 1) {
+        const struct filter_list *list = &t->of_run[first_run(runs)];
+        const uint32_t index = list_find(list, id);
+
+        if (index == list->count) {
+            s->filters.allowance += ALLOWED_PER_LOOKUP;
+        } else if (!filter_passes(list->items[index], hash)) {
+            passed &= ~run_bit(first_run(runs));
+        }
+    }
+    key_keep(&t->asked_id, id);
+    t->answer = passed;
+    return passed;
+}
+
+void filters_before_put(struct store *s, unsigned table, struct slice key)
+{
+    const struct filter_list *list = store_filter_list(s, table);
+    const struct slice id = scatter_id(table_tree(table), key);
+    uint32_t index;
+
+    if (id.len == 0) {
+        return;
+    }
+    s->filters.allowance += ALLOWED_PER_PUT;
+    store_filters(s, table_tree(table))->asked_id.len = 0;
+    index = list_find(list, id);
+    if (index < list->count && !filter_passes(list->items[index], filter_hash(id))) {
+        filters_drop(s, table, index);
+    }
+}
+
+/* ---- their records ---- */
+
+static struct slice record_key(uint8_t key[KEY_HEAD_BYTES + STORE_KEY_MAX],
+                               unsigned table, const struct filter *f)
+{
+    CHECK(f->from.len <= STORE_KEY_MAX);
+    key[0] = (uint8_t)(table_tree(table) == TREE_TOMBSTONE ? TOMBSTONE_NUMBER
+                                                           : table_tree(table));
+    key[1] = (uint8_t)table_run(table);
+    memcpy(key + KEY_HEAD_BYTES, f->from.data, f->from.len);
+    return slice_of(key, KEY_HEAD_BYTES + f->from.len);
+}
+
+static uint32_t record_checksum(struct slice key, struct slice value)
+{
+    return crc32c(crc32c(0, key.data, key.len), value.data + 4, value.len - 4);
+}
+
+bool filters_add(struct store *s, unsigned table, uint32_t index, struct slice from,
+                 struct slice end, const uint64_t *hashes, uint32_t count)
+{
+    struct filter *f = list_insert(s, table, index, from, end,
+                                   MAX(1, howmany(count, FILTER_IDS_PER_LINE)));
+    uint8_t room[KEY_HEAD_BYTES + STORE_KEY_MAX];
+    struct slice key;
+    uint8_t *value;
+    size_t len;
+
+    if (f == NULL) {
+        return false;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        filter_set(f, hashes[i]);
+    }
+    key = record_key(room, table, f);
+    len = VALUE_HEAD_BYTES + f->end.len + lines_bytes(f);
+    records_note_change(s, TREE_FILTER, key, len);
+    value = filed_put(s, TREE_FILTER, key, len, false);
+    if (value != NULL) {
+        value[4] = (uint8_t)f->end.len;
+        memcpy(value + VALUE_HEAD_BYTES, f->end.data, f->end.len);
+        memcpy(value + VALUE_HEAD_BYTES + f->end.len, f->lines, lines_bytes(f));
+        bytes_put_u32(value, record_checksum(key, slice_of(value, len)));
+    }
+    return value != NULL;
+}
+
+void filters_drop(struct store *s, unsigned table, uint32_t index)
+{
+    struct tree_filters *t = store_filters(s, table_tree(table));
+    struct filter_list *list = store_filter_list(s, table);
+    struct filter *f = list->items[index];
+    uint8_t room[KEY_HEAD_BYTES + STORE_KEY_MAX];
+    const struct slice key = record_key(room, table, f);
+    struct slice found;
+    struct slice value;
+
+    if (filed_seek(s, TREE_FILTER, key, &found, &value) && slice_equal(found, key)) {
+        records_note_change(s, TREE_FILTER, key, 0);
+        filed_drop(s, TREE_FILTER);
+    } else {
+        store_fail(s, HF_E_CORRUPT);
+    }
+    memmove(&list->items[index], &list->items[index + 1],
+            (--list->count - index) * sizeof(struct filter *));
+    list->gapless = MIN(list->gapless, index);
+    list->lines -= f->line_count;
+    s->filters.bytes -= memory_bytes(f);
+    t->covered &= ~run_bit(table_run(table));
+    if (list->count == 0) {
+        t->filtered &= ~run_bit(table_run(table));
+    }
+    free(f);
+}
+
+/* A sound record must be loaded. Otherwise a write would not drop it, and a later start would trust it. */
+static int load_record(void *ctx, struct slice key, struct slice value)
+{
+    struct store *s = ctx;
+    enum store_tree tree;
+    struct filter *f;
+    uint32_t lines_at;
+    unsigned table;
+
+    if (key.len < KEY_HEAD_BYTES || key.len > KEY_HEAD_BYTES + STORE_KEY_MAX ||
+        value.len < VALUE_HEAD_BYTES || value.len > STORE_PAGE ||
+        bytes_get_u32(value.data) != record_checksum(key, value)) {
+        return HF_OK;
+    }
+    tree =
+        key.data[0] == TOMBSTONE_NUMBER ? TREE_TOMBSTONE : (enum store_tree)key.data[0];
+    lines_at = VALUE_HEAD_BYTES + value.data[4];
+    if (tree >= FILE_TREES || run_tree_index(tree) == RUN_TREES ||
+        key.data[1] > RUN_BASE || value.data[4] > STORE_KEY_MAX ||
+        value.len < lines_at + LINE_BYTES) {
+        return HF_E_CORRUPT;
+    }
+    table = run_table(tree, key.data[1]);
+    f = list_insert(s, table, store_filter_list(s, table)->count,
+                    slice_of(key.data + KEY_HEAD_BYTES, key.len - KEY_HEAD_BYTES),
+                    slice_of(value.data + VALUE_HEAD_BYTES, value.data[4]),
+                    (value.len - lines_at) / LINE_BYTES);
+    if (f == NULL) {
+        return HF_E_MEMORY_LOW;
+    }
+    memcpy(f->lines, value.data + lines_at, lines_bytes(f));
+    return HF_OK;
+}
+
+int filters_load(struct store *s)
+{
+    struct store_view *view = NULL;
+    int rc = s->dbi[TREE_FILTER] != 0 ? store_view_open(s, &view) : HF_OK;
+
+    if (view != NULL) {
+        rc = filed_view_each(view, TREE_FILTER, load_record, s);
+        store_view_close(view);
+    }
+    return rc;
+}
+
+uint64_t store_filter_bytes(const struct store *s)
+{
+    return s->filters.bytes;
+}
+
+void filters_done(struct filters *f)
+{
+    for (unsigned index = 0; index < RUN_TREES; index++) {
+        for (unsigned run = 0; run <= RUN_BASE; run++) {
+            struct filter_list *list = &f->of_tree[index].of_run[run];
+
+            while (list->count > 0) {
+                free(list->items[--list->count]);
+            }
+            free(list->items);
+        }
+    }
+}

@@ -1,0 +1,199 @@
+/* tombstones.c: see tombstones.h. */
+#include "raftlog/store/lookahead.h"
+#include "raftlog/store/store_inside.h"
+
+#include <sys/param.h>
+
+#define RECORDS_PER_TOMBSTONE 8U
+#define ALLOWED_PER_TRIM      16U
+#define ALLOWED_PER_NEW       2U
+#define STEP_TOMBSTONES       2048U
+
+struct slice tombstone_key(struct key_copy *room, enum store_tree tree,
+                           struct slice key)
+{
+    CHECK(key.len < STORE_KEY_MAX);
+    room->data[0] = (uint8_t)tree;
+    memcpy(room->data + 1, key.data, key.len);
+    room->len = 1 + key.len;
+    return key_of(room);
+}
+
+static struct slice record_key(struct slice tombstone)
+{
+    return slice_of(tombstone.data + 1, tombstone.len - 1);
+}
+
+static bool may_have_one(enum store_tree tree, struct slice key)
+{
+    return tree_has_tombstones(tree) && key.len < STORE_KEY_MAX &&
+           scatter_shared_id(tree, key).len > 0;
+}
+
+bool tombstones_suit(struct store *s, enum store_tree tree, struct slice key)
+{
+    return s->has_id_layout && s->run_records > 0 && may_have_one(tree, key) &&
+           (store_runs(s, tree)->used != 0 || filed_count(s, tree) >= s->run_records);
+}
+
+bool tombstones_hide(struct store *s, enum store_tree tree, struct slice key)
+{
+    struct key_copy room;
+
+    return may_have_one(tree, key) &&
+           records_have(s, TREE_TOMBSTONE, tombstone_key(&room, tree, key));
+}
+
+void tombstones_clear(struct store *s, enum store_tree tree, struct slice key)
+{
+    struct key_copy room;
+
+    if (may_have_one(tree, key) &&
+        records_erase(s, TREE_TOMBSTONE, tombstone_key(&room, tree, key))) {
+        (void)records_erase(s, tree, key);
+    }
+}
+
+void store_forget(struct store *s, enum store_tree tree, struct slice key)
+{
+    static const uint8_t nothing[1];
+    struct key_copy room;
+    bool is_young;
+
+    (void)young_seek(&s->trees[tree].young, key, &is_young);
+    if (is_young || s->undo.on || !tombstones_suit(s, tree, key)) {
+        (void)store_delete(s, tree, key);
+        return;
+    }
+    s->tombstones.may_exist = true;
+    s->tombstones.allowance += ALLOWED_PER_NEW;
+    store_put(s, TREE_TOMBSTONE, tombstone_key(&room, tree, key), slice_of(nothing, 1));
+    /* The caller's work is one deletion, however this node does it. */
+    s->work.written_bytes -= s->status == HF_OK ? room.len + sizeof nothing : 0;
+}
+
+/* ---- the removal ---- */
+
+static uint64_t tables_of(struct store *s, enum store_tree tree)
+{
+    return store_runs(s, tree)->used | run_bit(RUN_BASE);
+}
+
+static uint64_t count_filed(struct store *s, enum store_tree tree)
+{
+    uint64_t count = 0;
+
+    for (uint64_t runs = tables_of(s, tree); runs != 0; runs &= runs - 1) {
+        count += filed_count(s, run_table(tree, first_run(runs)));
+    }
+    return count;
+}
+
+uint64_t store_tombstone_count(struct store *s)
+{
+    return s->tombstones.may_exist
+               ? s->trees[TREE_TOMBSTONE].young.count + count_filed(s, TREE_TOMBSTONE)
+               : 0;
+}
+
+static bool are_many(struct store *s)
+{
+    uint64_t records = 0;
+
+    for (unsigned index = 0; index < RUN_TREES; index++) {
+        records += tree_has_tombstones(run_trees[index])
+                       ? count_filed(s, run_trees[index])
+                       : 0;
+    }
+    return store_tombstone_count(s) * RECORDS_PER_TOMBSTONE >= records;
+}
+
+/* Copy the key of the first tombstone at `key`, or behind it, over `key`. */
+static bool find_next(struct store *s, struct key_copy *key, bool behind)
+{
+    struct slice found;
+
+    if (!records_first(s, TREE_TOMBSTONE, key_of(key), behind, &found)) {
+        return false;
+    }
+    key_keep(key, found);
+    store_expect(s, key->len > 1 && tree_has_tombstones((enum store_tree)key->data[0]));
+    return s->status == HF_OK;
+}
+
+static bool tombstones_are_cached(struct store *s, uint32_t most)
+{
+    struct lookahead l = {.store = s, .tree = TREE_TOMBSTONE};
+    bool cached;
+
+    lookahead_add(&l, tables_of(s, TREE_TOMBSTONE), key_of(&s->tombstones.next), most);
+    cached = lookahead_request(&l);
+    lookahead_done(&l);
+    return cached;
+}
+
+/* A step stays within the tree of its first tombstone, which is `key`. */
+static bool records_are_cached(struct store *s, struct key_copy key, uint32_t most)
+{
+    struct lookahead l = {.store = s, .tree = (enum store_tree)key.data[0]};
+    bool cached;
+
+    do {
+        const struct slice record = record_key(key_of(&key));
+
+        lookahead_add(&l, filters_pass(s, l.tree, scatter_id(l.tree, record)), record,
+                      0);
+    } while (--most > 0 && find_next(s, &key, true) && key.data[0] == l.tree);
+    cached = lookahead_request(&l);
+    lookahead_done(&l);
+    return cached;
+}
+
+static void remove_some(struct store *s, uint32_t most)
+{
+    struct tombstones *t = &s->tombstones;
+    enum store_tree tree;
+
+    if (t->next.len == 0) {
+        t->next = (struct key_copy){.len = 1};
+    }
+    if (!tombstones_are_cached(s, most) && patience_waits(&t->patience, false)) {
+        return;
+    }
+    if (!find_next(s, &t->next, false)) {
+        t->next.len = 0;
+        t->passed = 0;
+        return;
+    }
+    if (patience_waits(&t->patience, records_are_cached(s, t->next, most))) {
+        return;
+    }
+    tree = (enum store_tree)t->next.data[0];
+    t->allowance -= MIN(t->allowance, most);
+    t->passed -= MIN(t->passed, most);
+    for (; most > 0 && find_next(s, &t->next, false) && t->next.data[0] == tree;
+         most--) {
+        (void)records_erase(s, TREE_TOMBSTONE, key_of(&t->next));
+        (void)records_erase(s, tree, record_key(key_of(&t->next)));
+    }
+}
+
+void tombstones_upkeep(struct store *s)
+{
+    struct tombstones *t = &s->tombstones;
+    const uint32_t most = MIN(STEP_TOMBSTONES, 4 * s->run_records);
+
+    if (!t->may_exist || most == 0) {
+        return;
+    }
+    t->allowance += ALLOWED_PER_TRIM;
+    if (t->allowance + t->passed < most || patience_pauses(&t->patience)) {
+        return;
+    }
+    t->may_exist = store_tombstone_count(s) > 0;
+    if (t->may_exist && (t->passed >= most || are_many(s))) {
+        remove_some(s, most);
+    } else {
+        t->allowance = 0;
+    }
+}

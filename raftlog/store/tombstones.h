@@ -1,0 +1,43 @@
+/* tombstones.h: delete scattered records later, in key order.
+ *
+ * Dedup ids and finished jobs expire in the order of time, so deleting each from its index would read
+ * and write a page. store_forget writes a *tombstone* instead, without a search. Tombstones are
+ * records of a tree of their own, which has runs and filters like any scattered tree. Their key is the
+ * tree, u8, and the record's key, and their value is one zero byte.
+ *
+ * When there is a tombstone for every eight records, they are removed together with their records, in
+ * steps that go round the keys. A page that is rewritten then loses many records at once.
+ *
+ * T1: a record that has a tombstone does not exist for any reader or view.
+ * T2: no young record has a tombstone. A write first removes its key's tombstone and old record.
+ *
+ * WEAK: a cursor passes hidden records one by one, so one move can pass many. Lookups avoid that with
+ * store_seek_until. Only the deletion of a frozen queue walks these indexes, and what it has passed is
+ * removed next. */
+#ifndef HF_RAFTLOG_TOMBSTONES_H
+#define HF_RAFTLOG_TOMBSTONES_H
+
+#include "raftlog/store/runs.h"
+
+/* A zeroed struct has none. */
+struct tombstones {
+    bool may_exist;
+    struct key_copy next; /* The removal continues at this key of a tombstone. */
+    uint64_t allowance;   /* How many it may remove. */
+    uint64_t
+        passed; /* The last cursor that met any has passed this many, from `next` on. */
+    struct patience patience;
+};
+
+/* The result borrows from `room`. `key` must be shorter than STORE_KEY_MAX. */
+struct slice tombstone_key(struct key_copy *room, enum store_tree tree,
+                           struct slice key);
+/* Whether store_forget would write a tombstone for this key, unless its record is young. */
+bool tombstones_suit(struct store *s, enum store_tree tree, struct slice key);
+bool tombstones_hide(struct store *s, enum store_tree tree, struct slice key);
+/* If this key has a tombstone, remove that and its record. The key must not be borrowed from either. */
+void tombstones_clear(struct store *s, enum store_tree tree, struct slice key);
+/* Where store_trim may be called: take at most one bounded step of the removal. */
+void tombstones_upkeep(struct store *s);
+
+#endif
