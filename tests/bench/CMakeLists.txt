@@ -42,6 +42,10 @@ target_link_libraries(bench_failover PRIVATE testlib)
 add_executable(bench_jobs bench_jobs.c)
 target_link_libraries(bench_jobs PRIVATE testlib)
 
+# Jobs among millions of earlier ones with random ids; the script `aged` runs it.
+add_executable(bench_aged bench_aged.c)
+target_link_libraries(bench_aged PRIVATE testlib)
+
 # beanstalkd's protocol, at beanstalkd or at a gateway.
 add_executable(bench_beanstalk bench_beanstalk.c)
 target_link_libraries(bench_beanstalk PRIVATE Threads::Threads)

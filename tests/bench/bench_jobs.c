@@ -7,7 +7,7 @@
  *            and the median of its ratios to its control in the same round.
  *   final    The time from before the ack of a bundle's last part until a waiting receive has the
  *            final job.
- *   lookup   Finishes COUNT jobs with rising keys, and then looks up random ones of them. */
+ *   lookup   Finishes COUNT jobs with random keys, and then looks up random ones of them. */
 #include "proto/check.h"
 #include "proto/limits.h"
 #include "tests/lib/probe.h"
@@ -50,7 +50,6 @@ struct load {
     const struct kind *kind;
     const char *queue;
     uint32_t batch;
-    bool has_rising_keys; /* Otherwise they are scattered, as UUIDs are. */
     int64_t end_ms;
     uint64_t end_number;
     atomic_ullong acked;
@@ -86,10 +85,10 @@ static void connect_caller(struct caller *k)
     CHECK(caller_session(k) == HF_OK);
 }
 
-static void key_of(const struct load *load, uint64_t number, char key[KEY_BYTES + 1])
+/* Keys are scattered, as UUIDs are. */
+static void key_of(uint64_t number, char key[KEY_BYTES + 1])
 {
-    const uint64_t mixed =
-        number * (load->has_rising_keys ? 256 : UINT64_C(0x9e3779b97f4a7c15));
+    const uint64_t mixed = number * UINT64_C(0x9e3779b97f4a7c15);
 
     (void)snprintf(key, KEY_BYTES + 1, "order-%014" PRIx64, mixed >> 8);
 }
@@ -134,7 +133,7 @@ static void *run_connection(void *arg)
             if (load->kind->has_keys) {
                 keys[i][0] = (char)0x91;
                 keys[i][1] = (char)(0xa0 + KEY_BYTES);
-                key_of(load, first + i, &keys[i][2]);
+                key_of(first + i, &keys[i][2]);
                 entries[i].keys = slice_of(keys[i], KEY_BYTES + 2);
             }
         }
@@ -243,7 +242,6 @@ static void measure_lookups(struct caller *k, uint64_t count, struct answer *a)
     struct load load = {.kind = &kinds[KINDS - 1],
                         .queue = "finished",
                         .batch = LIMIT_BATCH,
-                        .has_rising_keys = true,
                         .end_ms = INT64_MAX,
                         .end_number = count};
     double took_us[SAMPLES], rate;
@@ -257,7 +255,7 @@ static void measure_lookups(struct caller *k, uint64_t count, struct answer *a)
     for (int i = 0; i < SAMPLES; i++) {
         char key[KEY_BYTES + 1];
 
-        key_of(&load, probe_random(&random) % count, key);
+        key_of(probe_random(&random) % count, key);
         took_us[i] = -now_us();
         call(k,
              (struct op_request){.op = OP_JOB_STATUS,

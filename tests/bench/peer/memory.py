@@ -11,31 +11,26 @@ CGROUPS = Path("/sys/fs/cgroup")
 numbers = itertools.count()
 
 
-def own_cgroup() -> tuple[Path, str]:
-    """The memory cgroup of this process, and the name of the file that holds a limit."""
+def own_cgroup(controller: str) -> tuple[Path, bool]:
+    """The cgroup of this process for a controller of version 1, and whether it is of version 2 instead."""
     entries = [line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines()]
     for _, controllers, path in entries:
-        if "memory" in controllers.split(","):
-            return CGROUPS / "memory" / path.lstrip("/"), "memory.limit_in_bytes"
-    return CGROUPS / entries[-1][2].lstrip("/"), "memory.max"
+        if controller in controllers.split(","):
+            return CGROUPS / controller / path.lstrip("/"), False
+    return CGROUPS / entries[-1][2].lstrip("/"), True
 
 
-class MemoryLimit:
-    """A cgroup for one server, inside the cgroup of this process. `works` is false if none can be created.
+class Limit:
+    """A cgroup for one server, inside the cgroup of this process. `works` is false if none can be created."""
 
-    Add a server before it writes its data, because cached pages stay charged to the cgroup that first used them."""
-
-    def __init__(self, mib: int) -> None:
-        parent, limit_file = own_cgroup()
-        self.folder = parent / f"holdfast-bench-{os.getpid()}-{next(numbers)}"
+    def __init__(self, folder: Path, limit_file: str, value: str) -> None:
+        self.folder = folder
         self.works = False
-        try:
-            self.folder.mkdir()
+        with contextlib.suppress(OSError):
+            self.folder.mkdir(exist_ok=True)
             with open(self.folder / limit_file, "r+") as limit:
-                limit.write(str(mib * MIB))
+                limit.write(value)
             self.works = True
-        except OSError:
-            self.close()
 
     def add(self, pids: Iterable[int]) -> None:
         for pid in pids if self.works else ():
@@ -46,6 +41,30 @@ class MemoryLimit:
         """Call it after the server has ended."""
         with contextlib.suppress(OSError):
             self.folder.rmdir()
+
+
+class MemoryLimit(Limit):
+    """Add a server before it writes its data, because cached pages stay charged to the cgroup that first used them."""
+
+    def __init__(self, mib: int) -> None:
+        parent, unified = own_cgroup("memory")
+        folder = parent / f"holdfast-bench-{os.getpid()}-{next(numbers)}"
+        super().__init__(folder, "memory.max" if unified else "memory.limit_in_bytes", str(mib * MIB))
+
+
+class ReadLimit(Limit):
+    """Reads a second from the disk that holds `data`, for the server that `memory` limits."""
+
+    def __init__(self, memory: MemoryLimit, data: Path, reads: int) -> None:
+        parent, unified = own_cgroup("blkio")
+        device = f"{os.major(data.stat().st_dev)}:{os.minor(data.stat().st_dev)}"
+        block = Path("/sys/dev/block", device).resolve()
+        if (block / "partition").exists():
+            device = (block.parent / "dev").read_text().strip()
+        if unified:
+            super().__init__(memory.folder, "io.max", f"{device} riops={reads}")
+        else:
+            super().__init__(parent / memory.folder.name, "blkio.throttle.read_iops_device", f"{device} {reads}")
 
 
 def empty_page_cache(folder: Path) -> None:
@@ -64,10 +83,19 @@ def major_faults(pid: int, main_thread_only: bool = False) -> int:
     return int(stat.read_text().rpartition(")")[2].split()[9])
 
 
-def read_bytes(pids: Iterable[int]) -> int:
-    """What these processes have read from disk."""
+def io_counter(pids: Iterable[int], name: str) -> int:
     total = 0
     for pid in pids:
         with contextlib.suppress(OSError):
-            total += int(Path(f"/proc/{pid}/io").read_text().partition("read_bytes:")[2].split()[0])
+            total += int(Path(f"/proc/{pid}/io").read_text().partition(f"{name}:")[2].split()[0])
     return total
+
+
+def read_bytes(pids: Iterable[int]) -> int:
+    """What these processes have read from disk."""
+    return io_counter(pids, "read_bytes")
+
+
+def written_bytes(pids: Iterable[int]) -> int:
+    """What these processes have caused to be written to disk."""
+    return io_counter(pids, "write_bytes")
