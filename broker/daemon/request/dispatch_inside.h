@@ -36,6 +36,7 @@ struct request {
     /* OP_SETTLE: the credit that it has added to a subscription, and that subscription's id. */
     uint32_t credit;
     uint64_t credited_id;
+    bool drops_results; /* OP_SETTLE: it had results, which the cluster's level cannot store. */
     char *audit; /* what is written when it is answered; NULL = nothing */
 };
 
@@ -78,6 +79,7 @@ struct dispatch {
     struct quota users;
     const char *trusted_gateways; /* may be NULL */
     char *audit; /* of the request at hand, until somebody answers or keeps it */
+    bool drops_results; /* As in struct request, for the request at hand. */
     bool stopping;
     struct share share;
     struct turn turn;

@@ -204,6 +204,7 @@ void request_begin(struct dispatch *d, struct dispatch_session *s, struct reques
     r->settled = NULL;
     r->settled_count = 0;
     r->credit = 0;
+    r->drops_results = op == OP_SETTLE && d->drops_results;
     r->audit = d->audit;
     d->audit = NULL;
     r->in_doubt = false;
@@ -281,6 +282,11 @@ struct op_reply outcome_reply(struct request *r, const struct op_reply *outcome)
     reply.op = r->op;
     if (reply.error.status != HF_OK) {
         reply_refuse(r->dispatch, &reply, reply.error.status);
+        return reply;
+    }
+    for (uint32_t i = 0; r->drops_results && i < reply.settle.count; i++) {
+        reply.settle.results[i].result_dropped =
+            reply.settle.results[i].error.status == HF_OK;
     }
     return reply;
 }

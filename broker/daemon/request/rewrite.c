@@ -247,11 +247,13 @@ static void skip_outputs(struct op_settle_entry *entry, uint32_t level)
 }
 
 /* What a worker reports about a job is skipped below its level, as older nodes do. A rejection would
- * leave all messages of the request unsettled or unrenewed, so that their jobs would run again. */
+ * leave all messages of the request unsettled or unrenewed, so that their jobs would run again. A skipped
+ * result is reported like one of a queue without a history. */
 static void skip_early_outputs(struct dispatch *d, struct op_request *request)
 {
     uint32_t level;
 
+    d->drops_results = false;
     if ((request->op != OP_SETTLE && request->op != OP_TX) || request->level < 7 ||
         !dispatch_leads(d)) {
         return;
@@ -261,7 +263,11 @@ static void skip_early_outputs(struct dispatch *d, struct op_request *request)
         return;
     }
     for (uint32_t i = 0; request->op == OP_SETTLE && i < request->settle.count; i++) {
-        skip_outputs(&request->settle.entries[i], level);
+        struct op_settle_entry *entry = &request->settle.entries[i];
+        const bool had_result = entry->result.data != NULL;
+
+        skip_outputs(entry, level);
+        d->drops_results |= had_result && entry->result.data == NULL;
     }
     for (uint32_t i = 0; request->op == OP_TX && i < request->tx.count; i++) {
         skip_outputs(request->tx.items[i].settle, level);

@@ -240,6 +240,28 @@ static void lost_claims_end_the_subscription(void **state)
     assert_int_equal(dispatch_in_flight(dispatch), 0);
 }
 
+static void a_result_that_the_level_cannot_store_is_reported(void **state)
+{
+    static const uint8_t receipt[RECEIPT_BYTES] = {1};
+    struct op_settle_entry entry = {.receipt = slice_of(receipt, sizeof receipt),
+                                    .result = slice_text("42")};
+    struct op_request r = {.op = OP_SETTLE,
+                           .settle = {.queue = slice_text("a"),
+                                      .kind = SETTLE_ACK,
+                                      .entries = &entry,
+                                      .count = 1}};
+
+    (void)state;
+    fake.level = 6;
+    start_worker(2, 0);
+    finish_jobs(1);
+    settle();
+    assert_false(worker->result_dropped);
+    assert_int_equal(ask(worker, &r, 99), HF_OK);
+    settle();
+    assert_true(worker->result_dropped);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -257,6 +279,7 @@ int main(void)
         TEST(a_close_detaches_settles_around_a_waiting_receive),
         TEST(claims_in_flight_outlive_the_term),
         TEST(lost_claims_end_the_subscription),
+        TEST(a_result_that_the_level_cannot_store_is_reported),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
