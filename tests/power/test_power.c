@@ -321,6 +321,7 @@ static void power_loss_takes_no_random_id(void **state)
     (void)state;
     powered_start(&p);
     cluster_caller(p.c, &k, "ids");
+    assert_status(caller_session(&k), HF_OK);
     assert_status(queue_create(&k, "ids", "dedup_window=86400000 keep_finished=86400000"), HF_OK);
     for (unsigned round = 0, cuts = 0; cuts < cuts_or(CUTS_LARGE) && cuts < 20; round++) {
         assert_in_range(round, 0, 60);
