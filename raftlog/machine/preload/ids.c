@@ -105,7 +105,8 @@ void ids_of_bundle(struct walk *w, struct slice name)
     uint64_t number;
 
     if (name.len > 0 && name.len <= LIMIT_KEY && !queue_is_frozen(w->queue) &&
-        find_number(w, TREE_BUNDLE, bundle_name_key(key, queue, name), &number)) {
+        find_number(w, TREE_BUNDLE, bundle_name_key(key, queue, BUNDLE_KEY_NAME, name),
+                    &number)) {
         (void)walk_key(w, TREE_BUNDLE,
                        bundle_key(key, queue, BUNDLE_KEY_RECORD, number), PRELOAD_KEYS);
         (void)walk_key(w, TREE_BUNDLE, bundle_key(key, queue, BUNDLE_KEY_FINAL, number),
