@@ -1,4 +1,5 @@
 // The first page: the health of the cluster, dead letters, the totals of all queues, and the nodes.
+import { stuckBundles } from "./bundles.js";
 import { call, may, request, seesAll, when } from "./call.js";
 import { exportDefinitions, importDefinitions } from "./definitions.js";
 import { ask, show } from "./dialog.js";
@@ -182,7 +183,11 @@ async function allQueues() {
       ),
       surveyedAt() && soft("There are many queues, so they are counted less often. Last count: ", time(surveyedAt())),
     ],
-    failing: [failing.length > 0 && deadLetters(failing), retrying.length > 0 && waitingRetries(retrying)],
+    failing: [
+      await stuckBundles(ranked(queues ?? [], (queue) => queue.stuck_bundles)),
+      failing.length > 0 && deadLetters(failing),
+      retrying.length > 0 && waitingRetries(retrying),
+    ],
     history:
       history &&
       plots(

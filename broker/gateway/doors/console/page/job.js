@@ -27,11 +27,16 @@ const REASONS = {
   purged: "its queue was purged",
   deleted: "it was deleted as a dead letter",
   moved: "a redrive moved it",
+  failed: "it failed, and its worker discarded it",
+  skipped: "its worker did not finish it",
+  continued: "its worker sent it again as a new message",
+  unreported: "its worker acked it without reporting an outcome",
+  bundle: "its bundle ended without a final job",
 };
 const FOLLOW_MS = 1000;
 
 export const stateOf = ({ state = 0 }) => JOB_STATES[state];
-export const hasEnded = ({ state }) => state >= JOB_STATES.indexOf("dead");
+export const hasEnded = ({ state }) => !state || state >= JOB_STATES.indexOf("dead");
 export const stateBadge = (job) => badge(stateOf(job), KINDS[stateOf(job)]);
 export const runTimeOf = ({ started_at, ended_at }) => started_at && ended_at && span(ended_at - started_at);
 const textOf = (job, field) => (job[`${field}_base64`] ? `base64: ${job[`${field}_base64`]}` : job[field]);
@@ -39,7 +44,7 @@ const textOf = (job, field) => (job[`${field}_base64`] ? `base64: ${job[`${field
 /** The status of a job. Nothing if it is unknown, or if the nodes are older than release 0.6.0. */
 export async function statusOf(queue, by) {
   const { job } = await call("job-status", { queue, ...by }).catch(when(["Unsupported", "AccessDenied"], {}));
-  return job?.state ? job : undefined;
+  return job?.state || job?.reason ? job : undefined;
 }
 
 /** A page of finished jobs, newest first. */
@@ -52,7 +57,11 @@ function summary(job) {
   const worker = job.consumer && ` by ${job.consumer}`;
   const attempts = job.deliveries && ` after ${some(job.deliveries, "attempt")}`;
   const open = {
-    waiting: job.due ? ["Due at ", time(job.due)] : "Ready for a worker",
+    waiting: job.due
+      ? ["Due at ", time(job.due)]
+      : job.reason === "bundle"
+        ? "It waits for the parts of its bundle"
+        : "Ready for a worker",
     running: [`Attempt ${count(job.deliveries)}`, worker, job.started_at && [", since ", time(job.started_at)]],
     retrying: [some(job.failures, "failed attempt"), job.due && ["; the next one is at ", time(job.due)]],
   };
