@@ -14,6 +14,10 @@ add_cluster_test(cluster_costly_bursts "$<TARGET_FILE:bench_cost>;--burst" slow)
 add_executable(bench_filter bench_filter.c)
 target_link_libraries(bench_filter PRIVATE testlib raftlog)
 
+# The instructions of one message in the state machine.
+add_executable(bench_message bench_message.c)
+target_link_libraries(bench_message PRIVATE testlib raftlog)
+
 # The replicated log alone, over three whole nodes in one process.
 add_executable(bench_node bench_node.c)
 target_link_libraries(bench_node PRIVATE testlib)
