@@ -363,6 +363,7 @@ void metrics_budgets(const struct op_policy_info *policies, uint32_t count, stru
         {"budget_used_bytes", "Bytes that count towards the budget of a policy"},
         {"budget_max_bytes", "The budget of a policy: its max_total_bytes"},
         {"budget_queues", "Queues and topics that count towards the budget of a policy"},
+        {"budget_expendable_bytes", "Used bytes of a budget that give way to new messages"},
     };
 
     for (size_t f = 0; f < sizeof figures / sizeof figures[0]; f++) {
@@ -370,7 +371,8 @@ void metrics_budgets(const struct op_policy_info *policies, uint32_t count, stru
 
         for (uint32_t i = 0; i < count; i++) {
             const struct op_policy_info *p = &policies[i];
-            const uint64_t values[] = {p->total_bytes, p->max_total_bytes, p->total_queues};
+            const uint64_t values[] = {p->total_bytes, p->max_total_bytes, p->total_queues,
+                                       p->expendable_bytes};
 
             if (p->max_total_bytes == 0) {
                 continue;

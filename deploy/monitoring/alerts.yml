@@ -119,7 +119,9 @@ groups:
         annotations:
           summary: "{{ $labels.queue }} has {{ $value }} ready messages and no consumer"
       - alert: HoldfastBudgetNearlyUsed
-        expr: max by (pattern) (holdfast_budget_used_bytes / holdfast_budget_max_bytes) >= 0.8
+        expr: >-
+          max by (pattern) ((holdfast_budget_used_bytes - holdfast_budget_expendable_bytes
+          or holdfast_budget_used_bytes) / holdfast_budget_max_bytes) >= 0.8
         for: 2m
         labels: {severity: warning}
         annotations:

@@ -286,6 +286,9 @@ tests:
     input_series:
       - {series: 'holdfast_budget_used_bytes{pattern="shop-*",override="false"}', values: "700x5 900x10"}
       - {series: 'holdfast_budget_max_bytes{pattern="shop-*",override="false"}', values: "1000x16"}
+      - {series: 'holdfast_budget_max_bytes{pattern="history-*",override="false"}', values: "1000x16"}
+      - {series: 'holdfast_budget_used_bytes{pattern="history-*",override="false"}', values: "1000x16"}
+      - {series: 'holdfast_budget_expendable_bytes{pattern="history-*",override="false"}', values: "600x16"}
     alert_rule_test:
       - {eval_time: 5m, alertname: HoldfastBudgetNearlyUsed, exp_alerts: []}
       - eval_time: 10m
