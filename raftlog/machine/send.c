@@ -108,7 +108,7 @@ int check_send(struct machine *m, const struct op_send *op, struct op_error *err
         return rc;
     }
     q = queue_find(&m->queues, op->queue);
-    return admit_takes_any_send(q) ? HF_OK : preview(m, q, op, error);
+    return admit_is_certain(m, q, bytes_of(op->entries)) ? HF_OK : preview(m, q, op, error);
 }
 
 static int check_fields(struct machine *m, const struct queue *q,
@@ -402,7 +402,7 @@ void send_message(struct machine *m, struct queue *q, const struct op_send_entry
             due_ms = push_back(q, &once, due_ms);
         }
     }
-    if (!admit_takes_any_send(q) &&
+    if (!admit_is_certain(m, q, bytes_of(e)) &&
         gain_entry(m, q, e, &once, tenant, &result->error) != HF_OK) {
         return;
     }
@@ -437,7 +437,7 @@ int send_check_copy(struct machine *m, struct queue *q,
     BLAME(m, q->number);
     int rc = check_whole(m, q, e, due_ms, error);
 
-    if (rc == HF_OK && !admit_takes_any_send(q)) {
+    if (rc == HF_OK && !admit_is_certain(m, q, bytes_of(e))) {
         const struct arrival a = {.source = SOURCE_SEND,
                                   .messages = 1,
                                   .bytes = bytes_of(e),

@@ -12,6 +12,9 @@
 
 #include "raftlog/machine/state.h"
 
+/* Below this level, a replay enters a queue that is paused for sends. */
+#define LEVEL_PAUSED_REPLAY 8U
+
 enum source {
     SOURCE_SEND,    /* Also a publish, a transaction's send and a recurring message. */
     SOURCE_PREVIEW, /* The leader looks at a send before it is logged. */
@@ -55,12 +58,15 @@ enum admission admit_stored(struct machine *m, struct queue *q, enum source sour
 int admit_status(struct machine *m, struct queue *q, const struct arrival *a,
                  enum admission answer, struct op_error *error);
 
-/* Most queues have nothing that could reject a valid send, which then need not be described. */
-static inline bool admit_takes_any_send(const struct queue *q)
+/* Most sends are far from every obstacle, and need not be described. If this is false, ask admit. */
+static inline bool admit_is_certain(const struct machine *m, const struct queue *q,
+                                    uint64_t bytes)
 {
-    return q->paused == PAUSE_NONE && !q->has_budget &&
-           q->config.value[QUEUE_max_messages] == 0 &&
-           q->config.value[QUEUE_max_bytes] == 0;
+    const bool has_limit = q->config.value[QUEUE_max_messages] != 0 ||
+                           q->config.value[QUEUE_max_bytes] != 0;
+
+    return q->paused == PAUSE_NONE && (!q->has_budget || budget_is_ample(m, q)) &&
+           (!has_limit || queue_has_room(q, 1, bytes));
 }
 
 #endif

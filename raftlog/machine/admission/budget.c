@@ -18,6 +18,8 @@
 #define OVERDRAFT_DIVISOR 8U
 /* Expendable data that waits for its purge may exceed a budget by its size, or by this much. */
 #define UNPURGED_BYTES (64U << 20)
+/* One SEND adds less than this, with its fields and the moves of the messages that it displaces. */
+#define SEND_CHARGE_BYTES (8ULL * LIMIT_FRAME_BYTES)
 
 struct budget {
     uint64_t max_bytes;
@@ -412,6 +414,22 @@ static const struct budget *find_full(struct machine *m, const struct queue *fro
         }
     }
     return b;
+}
+
+/* The sums may be those of the command's start, which saves booking each message. */
+bool budget_is_ample(const struct machine *m, const struct queue *q)
+{
+    const struct budget *b;
+
+    if (m->activity.type != OP_SEND || m->level < LEVEL_EXPENDABLE) {
+        return false;
+    }
+    for (uint32_t place = 0; (b = next_of(m, q, &place)) != NULL;) {
+        if (b->use.bytes + b->use.unswept_bytes + SEND_CHARGE_BYTES > b->max_bytes) {
+            return false;
+        }
+    }
+    return true;
 }
 
 bool budget_admits(struct machine *m, const struct queue *from, const struct queue *to,

@@ -63,6 +63,8 @@ int budget_check_definition(struct machine *m, struct slice name, struct charge 
 /* May the queue's charge grow by these bytes? Returns HF_OK or HF_E_QUEUE_FULL. */
 int budget_check_message(struct machine *m, struct queue *q, uint64_t bytes,
                          struct op_error *error);
+/* Whether a SEND is running that cannot reach any budget of the queue, whatever it holds. */
+bool budget_is_ample(const struct machine *m, const struct queue *q);
 /* Count these bytes in all checks until budget_release. A publish asks for all its copies before
  * it stores the first. */
 void budget_reserve(struct machine *m, const struct queue *q, uint64_t bytes);

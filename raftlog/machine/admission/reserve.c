@@ -23,8 +23,8 @@ static uint64_t backlog_of(const struct queue *q)
 
 /* ---- transactions ---- */
 
-/* Count what an ack will free for the sends before it, so that their order does not matter. */
-static void credit_ack(struct machine *m, struct queue *q, struct slice packed)
+/* The charge that the ack of this receipt would free. */
+static uint64_t freed_by_ack(struct machine *m, struct queue *q, struct slice packed)
 {
     BLAME(m, q->number);
     const bool stays = q->config.value[QUEUE_retain_acked] != 0 &&
@@ -32,13 +32,12 @@ static void credit_ack(struct machine *m, struct queue *q, struct slice packed)
     struct receipt receipt;
     struct hold hold;
 
-    if (!stays && receipt_unpack(packed, q->salt, &receipt) == HF_OK &&
-        receipt.queue == q->number) {
-        lease_locate(m, q, &receipt, &hold);
-        if (hold.kind == HOLD_CURRENT) {
-            budget_credit(m, q, charge_of_message(&hold.slot));
-        }
+    if (stays || receipt_unpack(packed, q->salt, &receipt) != HF_OK ||
+        receipt.queue != q->number) {
+        return 0;
     }
+    lease_locate(m, q, &receipt, &hold);
+    return hold.kind == HOLD_CURRENT ? charge_of_message(&hold.slot) : 0;
 }
 
 void reserve_begin_tx(struct machine *m, const struct op_tx *op)
@@ -68,7 +67,8 @@ void reserve_begin_tx(struct machine *m, const struct op_tx *op)
             tx->full_source = q;
         }
         if (q != NULL && has_sent && budget_is_nearly_used(m, q)) {
-            credit_ack(m, q, item->settle->receipt);
+            /* The sends before it may count on that, so the order does not matter. */
+            budget_credit(m, q, freed_by_ack(m, q, item->settle->receipt));
         }
     }
 }
@@ -99,11 +99,6 @@ bool reserve_feeds_short_queue(const struct machine *m, const struct queue *q,
            backlog <= MIN(reserve_bytes / SHORT_PART, SHORT_BYTES);
 }
 
-static bool is_short(struct machine *m, struct slice queue)
-{
-    return backlog_of(queue_find(&m->queues, queue)) <= SHORT_BYTES;
-}
-
 static bool is_short_topic(struct machine *m, struct slice topic)
 {
     const struct queue *q = NULL;
@@ -114,6 +109,25 @@ static bool is_short_topic(struct machine *m, struct slice topic)
         }
     }
     return true;
+}
+
+/* Whether its acks free as much as it sends to queues that have a backlog. */
+static bool grows_no_backlog(struct machine *m, const struct op_tx *op)
+{
+    uint64_t added = 0;
+    uint64_t freed = 0;
+
+    for (uint32_t i = 0; i < op->count; i++) {
+        const struct op_tx_item *item = &op->items[i];
+        struct queue *q = queue_reach(&m->queues, item->queue);
+
+        if (item->kind == TX_SEND && backlog_of(q) > SHORT_BYTES) {
+            added += charge_of_entry(item->send);
+        } else if (item->kind == TX_ACK && q != NULL) {
+            freed += freed_by_ack(m, q, item->settle->receipt);
+        }
+    }
+    return added <= freed;
 }
 
 bool room_serves_drain(struct machine *m, const struct op_request *request)
@@ -129,18 +143,12 @@ bool room_serves_drain(struct machine *m, const struct op_request *request)
         return topic_find(m, request->topic_create.topic, &topic);
     case OP_SEND:
         return request->send.reserve && !request->send.park &&
-               is_short(m, request->send.queue);
+               backlog_of(queue_find(&m->queues, request->send.queue)) <= SHORT_BYTES;
     case OP_PUBLISH:
         return request->publish.reserve && !request->publish.route_when_due &&
                is_short_topic(m, request->publish.topic);
     case OP_TX:
-        for (uint32_t i = 0; i < request->tx.count; i++) {
-            if (request->tx.items[i].kind == TX_SEND &&
-                !is_short(m, request->tx.items[i].queue)) {
-                return false;
-            }
-        }
-        return command_tx_acks(&request->tx);
+        return command_tx_acks(&request->tx) && grows_no_backlog(m, &request->tx);
     default:
         return false;
     }

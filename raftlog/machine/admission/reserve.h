@@ -11,7 +11,7 @@
  *
  * A transaction that acks has `reserve` without asking. It also has `overfill` if the queue of its
  * ack is full, which is so for every worker in a cycle of full queues. Elsewhere a full queue keeps
- * slowing the stage before it down. A budget always admits it if it frees as much as it adds.
+ * slowing the stage before it down. If it frees as much as it adds, it may go beyond the reserve.
  *
  * A stage that sends more than it acks can use up the reserve, and would then block the later
  * stages, which alone can free it. So a queue without a backlog, a short one, takes a worker's

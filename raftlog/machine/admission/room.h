@@ -10,7 +10,8 @@ struct machine;
 /* ---- workers: reserve.h ---- */
 
 /* Whether the request has SPACE_FOR_DRAIN. A starting worker opens a session, and creates queues
- * and topics that exist already. A running one sends to queues without a backlog. */
+ * and topics that exist already. A running one sends to queues without a backlog, or acks as much
+ * as it sends. */
 bool room_serves_drain(struct machine *m, const struct op_request *request);
 /* Whether `may` is true for each subscriber of the topic that a publish could overfill. */
 bool room_may_overfill_topic(struct machine *m, struct slice topic,

@@ -306,7 +306,7 @@ def test_a_task_waits_unacked_when_the_reserve_is_used_up(app, programs, queue, 
     ballast = client.queue(f"{prefix}/ballast")
     ballast.create(max_message_bytes=1 << 20)
     before = until(store_bytes)
-    for _ in range(40):  # more than the reserve of a small quota
+    for _ in range(72):  # A queue without a backlog has twice the reserve of a small quota.
         ballast.send(bytes(1 << 20))
     result = (app.signature("note", ["began"], {"gate": "open"}) | app.signature("add", [3], immutable=True))()
     [worker] = start_workers(programs, "prefork")

@@ -65,6 +65,7 @@ class Broadcasting(Case):
         root("TOPIC_CREATE", topic="elsewhere")
         forged = {"holdfast.reader": "somebody"}
         self.assertEqual(api("QUEUE_CREATE", token, queue=own, attributes=BROADCAST, labels=forged)[0], "OK")
+        self.assertIn("holdfast.guest", root("QUEUE_SHOW", queue=own)["queue_infos"][0]["labels"])
         self.assertEqual(native("TOPIC_SUBSCRIBE", token, topic=topic, queue=own, copy_from=f"{topic}:.new"), "OK")
         for op, fields in (
             ("QUEUE_CREATE", {"queue": unused}),

@@ -65,6 +65,16 @@ class Overfill(unittest.TestCase):
             grant("overfiller", pattern, permission)
             self.assertEqual(api("SEND", token, queue="overfilled", entries=[{"body": "x"}], overfill=True)[0], status)
 
+    def test_a_publisher_overfills_only_subscribers_that_it_consumes(self):
+        token = new_user("overpublisher")["secret"]
+        root("TOPIC_CREATE", topic="overpublished")
+        root("QUEUE_CREATE", queue="oversubscribed", attributes={"max_messages": 1})
+        root("TOPIC_SUBSCRIBE", topic="overpublished", queue="oversubscribed")
+        for name, permission, ready in ("overpublished", "send", 1), ("oversubscribed", "receive", 3):
+            grant("overpublisher", name, permission)
+            api("PUBLISH", token, topic="overpublished", entries=[{"body": "x"}] * 2, overfill=True)
+            self.assertEqual(root("QUEUE_SHOW", queue="oversubscribed")["queue_infos"][0]["ready"], ready)
+
 
 class Tenant(unittest.TestCase):
     """The user `a` manages the names that self.a gives. Those of self.b are another tenant's."""

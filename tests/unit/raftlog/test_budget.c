@@ -750,6 +750,20 @@ static void another_teams_budget_stops_no_timer_from_level_8_on(void **state)
     assert_int_equal(rig_stats(r, "b-q")->ready, 1);
 }
 
+static void a_pause_for_sends_stops_a_replay_from_level_8_on(void **state)
+{
+    struct rig *r = begin(state);
+
+    assert_int_equal(rig_set(r, "b-q", "retain_acked", 86400000), HF_OK);
+    run_jobs(r, "b-q", 1, 0);
+    MUST(r, PAUSE, pause, .queue = T("b-q"), .mode = PAUSE_SEND);
+    MUST(r, REPLAY, replay, .queue = T("b-q"), .from = {true, 0});
+    assert_true(finish(r, "b-q", "", 0));
+    rig_level(r, 8);
+    assert_int_equal(STATUS(r, REPLAY, replay, .queue = T("b-q"), .from = {true, 0}),
+                     HF_E_PAUSED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -781,6 +795,7 @@ int main(void)
         TEST(a_result_outlasts_a_full_budget_for_a_minute),
         TEST(no_kind_of_expendable_data_takes_room_from_a_send),
         TEST(another_teams_budget_stops_no_timer_from_level_8_on),
+        TEST(a_pause_for_sends_stops_a_replay_from_level_8_on),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
