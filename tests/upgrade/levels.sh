@@ -20,7 +20,8 @@ git ls-files -co --exclude-standard -z | while IFS= read -r -d '' file; do
     [ ! -e "$file" ] || printf '%s\0' "$file"
 done | tar -c --null -T - | tar -x -C "$work/tree"
 mapfile -t tests < <(grep -lE 'rig_level|LEVEL_' tests/unit/*/test_*.c | sed 's|.*/\(.*\)\.c|\1|')
-mapfile -t places < <(grep -rnE 'level (>=|<) [0-9]' raftlog/machine --include=*.c | grep -v 'alike at level' | cut -d: -f1,2)
+mapfile -t places < <(grep -rnE 'level (>=|<) ([0-9]|LEVEL_)' raftlog/machine --include=*.c |
+    grep -vE 'alike at level|LEVEL_LOWEST' | cut -d: -f1,2)
 [ ${#places[@]} -gt 0 ] || { echo "levels: nothing waits for a level" >&2; exit 1; }
 
 make_tests()
@@ -81,8 +82,9 @@ for ((i = ${PART:-1} - 1; i < ${#places[@]}; i += ${PARTS:-1})); do
     file=${place%:*} line=${place#*:}
     text=$(sed -n "${line}s/^ *//p" "$file")
     [ $# = 0 ] || grep -qF "$(printf '%s\n' "$@")" <<<"$place $text" || continue
-    sed -i -E "${line}s/[a-z>.-]*level >= [0-9]+/true/; ${line}s/[a-z>.-]*level < [0-9]+/false/" "$work/tree/$file"
-    level=$(sed -E 's/.*level (>=|<) ([0-9]+).*/\2/' <<<"$text")
+    sed -i -E "${line}s/[a-z>.-]*level >= [0-9A-Z_]+/true/; ${line}s/[a-z>.-]*level < [0-9A-Z_]+/false/" "$work/tree/$file"
+    level=$(sed -E 's/.*level (>=|<) ([0-9A-Z_]+).*/\2/' <<<"$text")
+    [[ $level != LEVEL_* ]] || level=$(grep -rhoP "^#define $level +\K[0-9]+" raftlog)
     version=$(awk -v level="$level" '/^[0-9]/ && $3 < level {last = $1} END {print last}' tests/upgrade/releases)
     if replay_notices "$version" || test_notices; then
         printf '%s: noticed by %s\n' "$place" "$by"
