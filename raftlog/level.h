@@ -111,6 +111,16 @@
  *      a topic can have LIMIT_SUBSCRIBERS subscribers, of which LIMIT_SUBSCRIPTIONS have a filter
  *      requests with `reserve` or `overfill` (reserve.h)
  *   8  release 0.7.0:
+ *      transactions that ack, and queues without a backlog, have the reserve (admission/reserve.h)
+ *      budgets ignore expendable data; a purge of the history takes ended bundles (admission/expendable.h)
+ *      timers wait only for their topic's budgets (routing/publish.h); a pause stops a replay
+ *      very many leases get `moved` records (place.h); the unused time of a queue is logged (unused.h)
+ *      the record of an ending names its queue and its kind (gone.h); an ack with `means` and `last_error`
+ *      a bundle remembers the dedup ids of its parts, can require success, and is indexed when stuck
+ *      the command BUNDLE_RELEASE; a cancel ends dead parts; MODIFY cancels a bundle by its name
+ *      a dead letter keeps the time of its first receive
+ *      the expiry timer of a dedup id repeats a part of its record (once.h)
+ *      a node's data file may have filters and tombstones, and runs in more trees (store/scatter.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H
