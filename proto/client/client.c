@@ -324,6 +324,7 @@ static void step_finder(struct hf_client *c, int64_t now_ms)
     want.timeout_ms = c->timeout_ms;
     want.only_waiting = c->flying_count == c->polls_flying;
     client_subscriptions_want(c, &want);
+    client_consumers_want(c, &want);
     finder_step(&c->finder, &want, now_ms);
     client_report_leader(c, now_ms);
 }

@@ -348,6 +348,8 @@ void client_consumers_ready(struct hf_client *c, const struct pollfd *fds, size_
 void client_step_consumers(struct hf_client *c, int64_t now_ms);
 int64_t client_consumers_wake_ms(const struct hf_client *c);
 void client_drop_consumers(struct hf_client *c);
+/* Add what they want of the finder. */
+void client_consumers_want(const struct hf_client *c, struct finder_want *want);
 /* After a fork: those that were running stay with the parent, and are stopped here. */
 void client_disown_consumers(struct hf_client *c);
 

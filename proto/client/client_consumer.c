@@ -394,6 +394,17 @@ int64_t client_consumers_wake_ms(const struct hf_client *client)
     return at_ms;
 }
 
+/* A stopping consumer has no subscription that would notice a dead connection, and its last releases
+ * have only RELEASE_MS. So the leader is watched for as long as there is work. */
+void client_consumers_want(const struct hf_client *client, struct finder_want *want)
+{
+    for (const struct hf_consumer *c = client->consumers; c != NULL; c = c->next) {
+        if (c->closing && c->count[HELD_BEGUN] > 0) {
+            want->leader = want->flying = true;
+        }
+    }
+}
+
 size_t client_consumers_watch(const struct hf_client *client, struct pollfd *fds)
 {
     size_t count = 0;

@@ -39,6 +39,8 @@ def stop_charges_no_failure_whatever_the_handlers_do(t):
     client.do("stop")
     client.next("cancelled"), client.next("cancelled")
     client.finish(running["obeys"], "error", reason="cancelled")
+    until(lambda: "obeys" in t.bodies() + t.bodies("scheduled"), "the release")
+    t.network.drop_silently()  # The last release needs a new connection.
     client.result(client.work)
     t.expect_stats(leased=0, failed=0, parked=0)
     assert t.bodies("scheduled") == ([] if "cancels" in t.lacks else ["ignores"])

@@ -27,13 +27,13 @@ def send_on(client, received, way, target, body="next", **arguments):
     client.start("finish", receipt=received["receipt"], outcome=way, to=to, message=message(body), **arguments)
 
 
-def is_accepted(t, body=BODY):
-    reply = t.cluster.ask(t.cluster.leader(), "SEND", queue=t.queue, entries=[{"body": body.encode()}])
+def is_accepted(t, body=BODY, count=1):
+    reply = t.cluster.ask(t.cluster.leader(), "SEND", queue=t.queue, entries=[{"body": body.encode()}] * count)
     return reply.status == OK and not reply.fields["results"][0].get("status")
 
 
 def fill(t):
-    until(lambda: not is_accepted(t), "the limit", interval=0)
+    until(lambda: not is_accepted(t, count=10), "the limit")
 
 
 def create_stages(t, **attributes):

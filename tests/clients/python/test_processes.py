@@ -221,7 +221,7 @@ def test_a_pipeline_drains_a_full_budget(holdfast, jobs, run):
         stage.create()
     jobs.send_batch(["x" * 20_000] * 4)
     with hf.Client(timeout=1) as impatient:
-        until(lambda: is_rejected(impatient.queue("jobs")), interval=0)
+        until(lambda: is_rejected(impatient.queue("jobs")))
     count = jobs.stats().ready
     run(
         """
