@@ -2,16 +2,23 @@
 #include "raftlog/machine/bundle/repeat.h"
 
 #include "proto/bytes.h"
+#include "proto/secret.h"
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/admission/expendable.h"
 
 #define KEY_HEAD_BYTES (BUNDLE_KEY_BYTES + 5U)
+
+_Static_assert(BUNDLE_SCOPE_BYTES == SECRET_HASH_BYTES, "a hash fills the scope");
+_Static_assert(BUNDLE_REPEAT_KEY_BYTES < STORE_KEY_MAX,
+               "the store takes the longest key");
 
 struct slice repeat_key(uint8_t at[BUNDLE_REPEAT_KEY_BYTES], const struct bundle *b,
                         const struct queue *q, const struct op_send_entry *e)
 {
     const uint32_t group_len =
         q->config.value[QUEUE_dedup_scope] != 0 ? e->group.len : 0;
+    const uint32_t scope_len =
+        group_len < BUNDLE_SCOPE_BYTES ? group_len : BUNDLE_SCOPE_BYTES;
 
     if (!b->remembers_parts || e->dedup_id.len == 0 ||
         e->dedup_id.len > LIMIT_DEDUP_ID || group_len > LIMIT_GROUP) {
@@ -20,11 +27,13 @@ struct slice repeat_key(uint8_t at[BUNDLE_REPEAT_KEY_BYTES], const struct bundle
     (void)bundle_key(at, b->queue->number, BUNDLE_KEY_REPEAT, b->number);
     bytes_put_u32(at + BUNDLE_KEY_BYTES, q->number);
     at[KEY_HEAD_BYTES - 1] = (uint8_t)group_len;
-    if (group_len > 0) {
+    if (group_len > scope_len) {
+        secret_hash(e->group, at + KEY_HEAD_BYTES);
+    } else if (group_len > 0) {
         memcpy(at + KEY_HEAD_BYTES, e->group.data, group_len);
     }
-    memcpy(at + KEY_HEAD_BYTES + group_len, e->dedup_id.data, e->dedup_id.len);
-    return slice_of(at, KEY_HEAD_BYTES + group_len + e->dedup_id.len);
+    memcpy(at + KEY_HEAD_BYTES + scope_len, e->dedup_id.data, e->dedup_id.len);
+    return slice_of(at, KEY_HEAD_BYTES + scope_len + e->dedup_id.len);
 }
 
 uint64_t repeat_charge(struct slice key)

@@ -4,7 +4,8 @@
  * much later, so the bundle keeps the ids of its parts for as long as it is known itself.
  *
  * Key, after BUNDLE_KEY_REPEAT and the bundle's number: u32 the queue that the part was sent to,
- * u8 length and bytes of its group if that is the scope of its id, and the dedup id.
+ * u8 length and bytes of its group if that is the scope of its id, and the dedup id. A group of
+ * more than 32 bytes is replaced by its SHA-256, so that the key fits the store.
  * Value, the result of the first send: u64 and u64 message id, i64 due, u8 state. */
 #ifndef HF_RAFTLOG_BUNDLE_REPEAT_H
 #define HF_RAFTLOG_BUNDLE_REPEAT_H

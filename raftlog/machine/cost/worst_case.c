@@ -551,11 +551,11 @@ static struct cost worst_bundle_close(const struct op_bundle_close *op)
     return cost;
 }
 
-/* No part is pending, so the largest final job is sent. */
+/* The bundle is counted anew. Its final job draws on the entry's allowance. */
 static struct cost worst_bundle_release(const struct op_bundle_release *op)
 {
     (void)op;
-    return worst_bundle_close(&(struct op_bundle_close){0});
+    return message_change;
 }
 
 /* ---- topics ---- */

@@ -157,6 +157,23 @@ static void release_bundles(void)
     }
 }
 
+/* Every part is remembered by another bundle. */
+static void send_parts_with_ids(void)
+{
+    const struct slice queue = queue_with_history();
+
+    for (uint32_t n = 0; scene_has_room();) {
+        struct op_send_entry *entries = scene_messages(LIMIT_BATCH, indexed);
+
+        for (uint32_t i = 0; i < LIMIT_BATCH; i++) {
+            entries[i].bundle = open_bundle(queue, n++);
+            entries[i].dedup_id = scene_long_name(scene.serial++, LIMIT_DEDUP_ID);
+        }
+        scene_add(REQUEST(SEND, send, .queue = queue, .entries = entries,
+                          .count = LIMIT_BATCH));
+    }
+}
+
 static void cancel_parts(void)
 {
     const struct slice queue = queue_with_history();
@@ -179,6 +196,7 @@ const struct scenario job_scenarios[] = {
     {OP_BUNDLE_CLOSE, "large final jobs", close_empty_bundles},
     {OP_BUNDLE_CANCEL, "empty bundles", cancel_bundles},
     {OP_BUNDLE_RELEASE, "large final jobs", release_bundles},
+    {OP_SEND, "parts with dedup ids", send_parts_with_ids},
     {OP_SETTLE, "the last parts of many bundles", ack_last_parts},
     {COMMAND_FIRE, "cancel the parts of a bundle", cancel_parts},
     {0},

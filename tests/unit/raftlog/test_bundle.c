@@ -352,6 +352,29 @@ static void the_duplicate_of_another_message_counts_once_as_removed(void **state
     assert_int_equal(info(r)->duplicates, 1);
 }
 
+static void the_longest_ids_are_told_apart_by_the_longest_groups(void **state)
+{
+    struct rig *r = *state;
+    uint8_t id[LIMIT_DEDUP_ID];
+    uint8_t group[LIMIT_GROUP];
+    struct op_send_entry entry = part_of("b");
+    const struct op_request request = {
+        .op = OP_SEND,
+        .send = {.queue = slice_text("parts"), .entries = &entry, .count = 1}};
+
+    rig_level(r, 8);
+    assert_int_equal(rig_set_text(r, "parts", "dedup_scope", "group"), HF_OK);
+    assert_int_equal(rig_set(r, "parts", "dedup_window", 0), HF_OK);
+    open_bundle(r, "b");
+    entry.dedup_id = slice_of(memset(id, 'i', sizeof id), sizeof id);
+    entry.group = slice_of(memset(group, 'g', sizeof group), sizeof group);
+    for (unsigned i = 0; i < 4; i++) {
+        group[sizeof group - 1] = (uint8_t)('0' + i % 2);
+        assert_int_equal(rig_apply(r, &request)->send.results->duplicate, i >= 2);
+    }
+    assert_int_equal(info(r)->total, 2);
+}
+
 static void a_repeat_across_the_upgrade_is_not_taken_for_a_loss(void **state)
 {
     struct rig *r = *state;
@@ -405,6 +428,7 @@ int main(void)
         TEST(a_fire_sends_what_the_allowance_leaves),
         TEST(a_repeated_part_is_a_duplicate_while_the_bundle_is_known),
         TEST(the_duplicate_of_another_message_counts_once_as_removed),
+        TEST(the_longest_ids_are_told_apart_by_the_longest_groups),
         TEST(a_repeat_across_the_upgrade_is_not_taken_for_a_loss),
         TEST(a_cancel_by_its_name_ends_it_with_its_dead_parts),
     };
