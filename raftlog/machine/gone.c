@@ -213,17 +213,19 @@ struct endings {
     uint8_t key[13];
     struct slice value;
     uint32_t at; /* Where the id's ending in the queue is; value.len if it has none. */
+    struct gone_endings *cached; /* Its place in the cache, which another record may hold. */
     bool has_id; /* It has an ending in some queue. */
 };
 
 static struct endings load_endings(struct machine *m, uint32_t bucket, uint64_t id,
                                    uint32_t queue)
 {
-    struct endings e = {.at = 0};
+    struct endings e = {.cached = &m->gone.endings[id / IDS_PER_RECORD % GONE_CACHED_ENDINGS]};
     const struct slice key = gone_key(e.key, bucket, KIND_ENDINGS, id / IDS_PER_RECORD);
-    struct slice value;
+    struct slice value = slice_of(e.cached->value, e.cached->len);
 
-    if (!store_get(m->store, TREE_GONE, key, &value)) {
+    if ((value.len == 0 || memcmp(e.cached->key, e.key, sizeof e.key) != 0) &&
+        !store_get(m->store, TREE_GONE, key, &value)) {
         return e;
     }
     if (!gone_is_sound(key, value)) {
@@ -241,27 +243,47 @@ static struct endings load_endings(struct machine *m, uint32_t bucket, uint64_t 
     return e;
 }
 
+static void write_endings(struct machine *m, struct gone_endings *cached)
+{
+    if (cached->len > 0) {
+        store_put(m->store, TREE_GONE, slice_of(cached->key, sizeof cached->key),
+                  slice_of(cached->value, cached->len));
+        cached->len = 0;
+    }
+}
+
+/* The value is borrowed from the store, so it is copied before the evicted record is written. */
+static void cache_endings(struct machine *m, const struct endings *e)
+{
+    struct gone_endings evicted = *e->cached;
+
+    memcpy(e->cached->key, e->key, sizeof e->key);
+    e->cached->len = e->value.len;
+    if (e->value.len > 0) {
+        memcpy(e->cached->value, e->value.data, e->value.len);
+    }
+    write_endings(m, &evicted);
+}
+
 void gone_put_ending(struct machine *m, uint64_t id, uint32_t queue, uint8_t how,
                      bool is_ordinary_ack)
 {
-    uint8_t value[GONE_VALUE_BYTES_MAX];
     struct endings e;
 
     if (is_ordinary_ack && claim_row(m, id, queue)) {
         return;
     }
     e = load_endings(m, bucket_of(m->now_ms), id, queue);
-    if (e.at == sizeof value) {
+    if (e.at == GONE_VALUE_BYTES_MAX) {
         return;
     }
-    if (e.value.len > 0) {
-        memcpy(value, e.value.data, e.value.len);
+    if (e.value.data != e.cached->value) {
+        cache_endings(m, &e);
     }
-    value[e.at] = (uint8_t)(id % IDS_PER_RECORD);
-    bytes_put_u32(value + e.at + 1, queue);
-    value[e.at + 5] = how;
-    store_put(m->store, TREE_GONE, slice_of(e.key, sizeof e.key),
-              slice_of(value, e.at < e.value.len ? e.value.len : e.at + GONE_ENDING_BYTES));
+    e.cached->value[e.at] = (uint8_t)(id % IDS_PER_RECORD);
+    bytes_put_u32(e.cached->value + e.at + 1, queue);
+    e.cached->value[e.at + 5] = how;
+    e.cached->len += e.at == e.cached->len ? GONE_ENDING_BYTES : 0;
     expect(m, bucket_of(m->now_ms));
 }
 
@@ -320,6 +342,9 @@ struct slice gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_
 
 void gone_flush(struct machine *m)
 {
+    for (uint32_t i = 0; i < GONE_CACHED_ENDINGS; i++) {
+        write_endings(m, &m->gone.endings[i]);
+    }
     if (STEP_REACHED(GONE_CACHE_ROWS, m->gone.dirty_count)) {
         for (uint32_t i = 0; i < STEP(GONE_CACHE_ROWS); i++) {
             if (m->gone.rows[i].dirty) {

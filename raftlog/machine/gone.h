@@ -21,7 +21,7 @@
  * Buckets are in time order: forgetting is a bounded delete at the low end. A record
  * is forgotten when LIMIT_ACK_MEMORY_MS have passed since the end of its minute.
  *
- * Bits are gathered in memory and written when their row leaves the cache, at the
+ * Bits and endings are gathered in memory, and written when they leave the cache, at the
  * latest at commit. */
 #ifndef HF_RAFTLOG_GONE_H
 #define HF_RAFTLOG_GONE_H
@@ -56,7 +56,17 @@ struct gone_row {
     uint32_t queue; /* 0 = none */
 };
 
+#define GONE_CACHED_ENDINGS 8u
+
+/* A record of endings that has changed since it was last written. */
+struct gone_endings {
+    uint8_t key[13];
+    uint32_t len; /* 0 = unused */
+    uint8_t value[GONE_VALUE_BYTES_MAX];
+};
+
 struct gone_cache {
+    struct gone_endings endings[GONE_CACHED_ENDINGS];
     struct gone_row rows[GONE_CACHE_ROWS];
     uint32_t dirty[GONE_CACHE_ROWS]; /* rows to write */
     uint32_t dirty_count;
