@@ -869,10 +869,6 @@ const struct tool_command tool_commands[] = {
      "attributes bundle, bundle_succeeded, bundle_dead and bundle_removed. Without BODY and "
      "--file, the bundle finishes without a final job. A second close changes nothing.",
      bundle_close_flags, tool_bundle_close},
-    {"bundle cancel", "QUEUE NAME", 2, 2, "cancel a bundle and its parts",
-     "The final job is never sent. The parts, also the dead ones, are cancelled in steps, which go "
-     "on after the command has returned.",
-     NULL, tool_bundle_cancel},
     {"bundle retry", "QUEUE NAME", 2, 2, "retry all dead parts of a bundle",
      "Each part becomes ready in the queue in which it has failed, as by 'failed retry'. Exits with "
      "1 if a part was skipped, or if removed parts still hold the final job back.",
@@ -880,6 +876,10 @@ const struct tool_command tool_commands[] = {
     {"bundle release", "QUEUE NAME", 2, 2, "let the final job run although parts did not succeed",
      "The bundle must be closed. Its final job still waits for the parts that are pending.",
      NULL, tool_bundle_release},
+    {"bundle cancel", "QUEUE NAME", 2, 2, "cancel a bundle and its parts",
+     "The final job is never sent. The parts, also the dead ones, are cancelled in steps, which go "
+     "on after the command has returned.",
+     NULL, tool_bundle_cancel},
     {"bundle show", "QUEUE NAME", 2, 2, "show a bundle's counts, and the parts that hold it up",
      "A dead part is shown with its last error, if you may receive from its queue.",
      bundle_show_flags, tool_bundle_show},

@@ -75,6 +75,8 @@ class Examples(unittest.TestCase):
         if command == "job wait":
             tool("queue set mail keep_finished=1h")
             self.settle_one("ack")
+        if command == "job retry":
+            self.settle_one("park", key="order-19")
         if command == "bundle close":
             tool("send mail hello --delay 10m --bundle news-7")  # so that it can still be cancelled
         if command == "failed retry":
@@ -94,9 +96,9 @@ class Examples(unittest.TestCase):
         done = subprocess.run(["bash", "-c", line], env=env, capture_output=True, text=True)
         self.assertIn(done.returncode, (0, 1) if re.match(self.MAY_FAIL, command) else (0,), done.stderr)
 
-    def settle_one(self, kind, *flags):
-        tool("send mail hello --key order-18 --tag example")
-        receipt = json.loads(tool("receive mail --tag example --json").stdout)["receipt"]
+    def settle_one(self, kind, *flags, key="order-18"):
+        tool(f"send mail hello --key {key} --tag {key}")
+        receipt = json.loads(tool(f"receive mail --tag {key} --json").stdout)["receipt"]
         tool(f"{kind} mail {receipt}", *flags)
 
     def archive_a_purge(self, line, env):
