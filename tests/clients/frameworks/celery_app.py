@@ -86,3 +86,26 @@ def hold_gil(seconds):
 def now(seconds):
     time.sleep(seconds)
     return time.time()
+
+
+@app.task(name="ends", bind=True, ignore_result=False)
+def ends(self, how):
+    if how == "retries" and not self.request.retries:
+        raise self.retry(countdown=0.2)
+    if how == "replaces":
+        return self.replace(ends.s("raises"))
+    if how != "returns":
+        raise Ignore if how == "ignores" else ValueError("declined")
+    return how
+
+
+@app.task(name="acks_early", acks_late=False, ignore_result=False)
+def acks_early():
+    raise ValueError("declined")
+
+
+@app.task(name="needs_file", ignore_result=False, acks_on_failure=False, acks_on_failure_or_timeout=False)
+def needs_file(name):
+    text = Path(name).read_text()
+    note("running", gate="go on")
+    return text

@@ -197,6 +197,7 @@ for message in queue.receive(max=10, lease=600):
 assert seen == [[1], {2}, 3], seen
 assert (value.get_result(late.id).return_value, value.get_result(foreign.id).return_value) == ([1], 3)
 assert "not JSON" in value.get_result(odd.id).errors[0].traceback
+assert (queue.status(id=odd.id).state.name, queue.status(id=foreign.id).state.name) == ("DEAD", "DONE")
 
 waiting = value.enqueue("4")
 from unittest import TestCase, mock

@@ -21,6 +21,7 @@ from .._error import HoldfastError
 from .._results import ResultStore
 from ..errors import TooLarge
 from ._chords import Chords, is_chord_check, token_key
+from ._jobs import Jobs
 from ._names import Broker, mask_login, shorten
 from ._options import client_options, shared_client, warn_of_ignored
 from ._transport import is_broker_of
@@ -63,6 +64,7 @@ class Backend(KeyValueStoreBackend):
             given = {**app.conf.broker_transport_options, **given}
         client = shared_client(broker.cluster, {**broker.options, **client_options(given)})
         self._store = ResultStore(client, broker.prefix, "celery")
+        self._jobs = Jobs(client, broker)
 
     @cached_property
     def chords(self) -> Chords:
@@ -184,6 +186,9 @@ class Backend(KeyValueStoreBackend):
     def delete_copies(self, members: Iterable[str]) -> None:
         self.delete(*(self.get_key_for_task(f"{one}{CHORD_COPY}") for one in members))
 
+    def get_task_meta(self, task_id: str, cache: bool = True) -> Any:
+        return self._jobs.correct({task_id: super().get_task_meta(task_id, cache)})[task_id]
+
     def wait_for(
         self, task_id: str, timeout: Any = None, interval: Any = 0.5, no_ack: bool = True, on_interval: Any = None
     ) -> Any:
@@ -194,9 +199,17 @@ class Backend(KeyValueStoreBackend):
         self, task_ids: Iterable[str], timeout: Any = None, interval: Any = 0.5, **more: Any
     ) -> Iterator[tuple[str, Any]]:
         pending, most = {*task_ids}, more.pop("max_iterations", None)
+        next_look = 0.0  # Tasks without a result can be many, so their jobs are looked up only once a second.
         for count, _ in enumerate(_polls(timeout, interval, more.pop("on_interval", None)), 1):
-            for task_id, meta in super().get_many(list(pending), interval=0, max_iterations=1, **more):
-                pending.discard(task_id)
-                yield task_id, meta
+            metas = dict(super().get_many(list(pending), interval=0, max_iterations=1, **more))
+            if time.monotonic() >= next_look:
+                metas = {task_id: {"status": states.PENDING} for task_id in pending} | metas
+                next_look = time.monotonic() + 1
+            for task_id, meta in self._jobs.correct(metas).items():
+                if meta["status"] in more.get("READY_STATES", states.READY_STATES):
+                    pending.discard(task_id)
+                    yield task_id, meta
+                else:
+                    self._cache.pop(task_id, None)
             if not pending or count == most:
                 return

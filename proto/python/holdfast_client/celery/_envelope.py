@@ -11,7 +11,9 @@ from kombu.transport import virtual
 
 from .. import records
 from .._message import BaseMessage
-from .._verdict import Reject, Retry
+from .._spec import Field
+from .._verdict import Reject, Retry, _reason
+from ..records import AckMeaning, SettleKind
 
 Envelope = dict[str, Any]
 Settle = Callable[[Exception | None], None]
@@ -40,12 +42,22 @@ def eta(headers: dict[str, Any]) -> datetime | None:
     return time.replace(tzinfo=UTC) if time and time.tzinfo is None else time
 
 
+class NoSuccess(Reject):
+    """Acks the message, but its job's status does not become `done`."""
+
+    def __init__(self, meaning: AckMeaning, error: str) -> None:
+        super().__init__(error)
+        self._verdict = SettleKind.ACK, {Field.MEANS: meaning, **({Field.LAST_ERROR: _reason(error)} if error else {})}
+
+
 class Message(virtual.Message):
     settle: Settle
     error = ""
     """Why its task failed."""
     reported = False
     """Celery has recorded that failure, even if it requeues the task."""
+    meaning: AckMeaning | None = AckMeaning.UNREPORTED
+    """What a worker's ack says about its task. None means that it has succeeded."""
 
     def __init__(self, envelope: Envelope, channel: Any, received: BaseMessage | records.Message) -> None:
         headers, properties = envelope.get("headers") or {}, envelope["properties"]
@@ -73,6 +85,13 @@ class Message(virtual.Message):
         """Celery acks a task that it cannot decode. Keep it as a failed job instead."""
         if error := self.errors[0][1] if self.errors else self._decode_error:
             self.channel.settle(self.delivery_tag, Reject(self._unfinished(f"cannot decode the message: {error!r}")))
+        elif self.meaning and self.channel.on_revoked and "task" in self.headers:  # This is a worker of Celery.
+            from celery.worker.state import revoked  # It also has the tasks that have expired.
+
+            is_skipped = self.meaning == AckMeaning.UNREPORTED and self.headers.get("id") in revoked
+            self.channel.settle(
+                self.delivery_tag, NoSuccess(AckMeaning.SKIPPED if is_skipped else self.meaning, self.error)
+            )
         super().ack(multiple)
 
     def rejection(self, requeue: bool) -> Exception:

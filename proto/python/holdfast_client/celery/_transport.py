@@ -37,6 +37,7 @@ from ..records import MessageState, QueueAttributes, QueueInfo
 from ._envelope import CHORD, CHORD_CHECK, DEDUP_ID, MALFORMED, Envelope, Message, Settle, eta
 from ._exchanges import Exchanges, binding
 from ._feed import Feed, Wakeup
+from ._jobs import task_queues
 from ._names import Broker, login, mask_login, shorten, without_login
 from ._options import client_options, forget_clients, shared_client, warn_of_ignored, warn_once
 from ._prefetch import Prefetch
@@ -195,17 +196,7 @@ class Channel(virtual.Channel):
         return self.holdfast.queue(self.broker.queue(queue))
 
     def task_queues(self) -> Iterator[QueueInfo]:
-        """All queues of the prefix, except for temporary ones and those of a longer prefix."""
-        after = None
-        while True:
-            page = self.holdfast.ops.queue_list(prefix=self.broker.prefix, after=after)
-            for info in page.queue_infos:
-                temporary = info.attributes["delete_unused_after"] and info.attributes["delete_unused"] != "if_empty"
-                if "/" not in info.name.removeprefix(self.broker.prefix) and not temporary:
-                    yield info
-            if not page.more:
-                return
-            after = page.queue_infos[-1].name
+        return task_queues(self.holdfast, self.broker.prefix)
 
     # Publishing.
 

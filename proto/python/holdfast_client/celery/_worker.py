@@ -15,17 +15,17 @@ from datetime import timedelta
 from functools import partial
 from typing import Any
 
-from billiard.einfo import ExceptionInfo
+from billiard.einfo import ExceptionInfo, ExceptionWithTraceback
 from celery import bootsteps, signals
 from celery.app.task import Context
-from celery.exceptions import WorkerLostError
+from celery.exceptions import Ignore, Retry, Terminated, WorkerLostError
 from kombu.utils import json
 
 from .. import records
 from .._error import HoldfastError
 from ..errors import InFlight, MessageNotFound, VersionMismatch
-from ..records import MessageState, ModifyKind, SettleEntry, SettleKind
-from ._envelope import CHORD, MALFORMED, UNFINISHED, Message
+from ..records import AckMeaning, MessageState, ModifyKind, SettleEntry, SettleKind
+from ._envelope import CHORD, CHORD_CHECK, MALFORMED, UNFINISHED, Message
 from ._transport import Channel
 
 log = logging.getLogger("holdfast")
@@ -48,16 +48,41 @@ def _follow(request: Any, **_: object) -> None:
         request.request_dict["eta"] = message.eta
     kind, alive = type(request), weakref.ref(request)  # a cycle would keep the arguments until the next collection
 
+    def ends_as(meaning: AckMeaning | None) -> None:
+        if not getattr(alive(), "acknowledged", True):  # An early ack may still be on its way.
+            message.meaning = meaning
+
+    def on_success(outcome: Any, **kwargs: object) -> object:
+        if not outcome[0]:  # The check of a chord has the key of the body, which has yet to run.
+            ends_as(AckMeaning.CONTINUED if message.headers.get("task") == CHORD_CHECK else None)
+        return kind.on_success(alive(), outcome, **kwargs)
+
     def on_failure(exc_info: Any, *args: object, **kwargs: object) -> object:
         message.error = message.error or _describe(exc_info)
+        ends_as(_meaning_of(exc_info, alive()))
         return kind.on_failure(alive(), exc_info, *args, **kwargs)
 
     def on_timeout(soft: bool, timeout: float) -> object:
         if not soft:
             message.error, message.reported = f"TimeLimitExceeded: the hard time limit is {timeout} s", True
+            ends_as(AckMeaning.FAILED)
         return kind.on_timeout(alive(), soft, timeout)
 
-    request.on_failure, request.on_timeout = on_failure, on_timeout
+    request.on_success, request.on_failure, request.on_timeout = on_success, on_failure, on_timeout
+
+
+def _meaning_of(info: Any, request: Any) -> AckMeaning:
+    """What it means if Celery acks a task after this exception."""
+    error = info.exception.exc if isinstance(info.exception, ExceptionWithTraceback) else info.exception
+    if isinstance(error, Retry) or (isinstance(error, Ignore) and error.args == ("Replaced by new task",)):
+        return AckMeaning.CONTINUED
+    if isinstance(error, Terminated):
+        return AckMeaning.SKIPPED
+    # Celery 5.7 can ack the task of a lost process because it has sent it again, or has found its result.
+    may_survive = request.task.reject_on_worker_lost or getattr(request.task, "retry_on_worker_lost", False)
+    if isinstance(error, Ignore) or (isinstance(error, WorkerLostError) and may_survive):
+        return AckMeaning.UNREPORTED
+    return AckMeaning.FAILED
 
 
 def _describe(info: Any) -> str:

@@ -36,7 +36,7 @@ from .._sync import Client, Queue
 from .._values import seconds
 from .._verdict import Reject, _describe, find_lack_of_room, find_verdict
 from ..errors import AccessDenied, QueueNotFound, TooLarge
-from ..records import MessageState, QueueAttributes
+from ..records import AckMeaning, MessageState, QueueAttributes
 
 _PACKAGE = "django.tasks" if django.VERSION >= (6,) else "django_tasks"  # the backport has the same interface
 tasks, signals = import_module(f"{_PACKAGE}.base"), import_module(f"{_PACKAGE}.signals")
@@ -316,7 +316,7 @@ class Backend(BaseTaskBackend):
             # A worker may have died between the result and the ack. A replay of an acked task starts a new count.
             if not (earlier and earlier.status == Status.SUCCESSFUL and len(earlier.worker_ids) < message.deliveries):
                 result.errors.extend(earlier.errors[-KEPT_ERRORS:] if earlier else ())
-                self._run(result)
+                self._run(result, message)
         finally:
             close_old_connections()
 
@@ -330,7 +330,7 @@ class Backend(BaseTaskBackend):
         result.worker_ids[-1] = f"{socket.gethostname()}:{os.getpid()}"
         return result
 
-    def _run(self, result: Any) -> None:
+    def _run(self, result: Any, message: Message) -> None:
         now = timezone.now()
         _update(result, status=Status.RUNNING, started_at=now, last_attempted_at=now)
         context = [tasks.TaskContext(task_result=result)] if result.task.takes_context else []
@@ -346,21 +346,28 @@ class Backend(BaseTaskBackend):
                 raise
             log.exception("the task %s (%s) failed", result.task.module_path, result.id)
             raise Reject(_describe(error)) from None
-        self._finish(result, status=Status.SUCCESSFUL, _return_value=value)
+        if message.cancel_cause == "cancelled":  # Its ack will be rejected, so it must not look successful.
+            result.errors.append(_task_error(RuntimeError("the task was cancelled while it ran")))
+            self._finish(result, status=Status.FAILED)
+        elif problem := self._finish(result, status=Status.SUCCESSFUL, _return_value=value):
+            ack = records.SettleEntry(receipt=message.receipt, means=AckMeaning.FAILED, last_error=str(problem))
+            self.client.ops.settle(queue=message.queue, kind=records.SettleKind.ACK, entries=[ack])
 
-    def _finish(self, result: Any, **values: object) -> None:
-        """Neither a result that cannot be stored nor a receiver that raises changes what happens to the message."""
+    def _finish(self, result: Any, **values: object) -> Exception | None:
+        """Returns why the result was stored as FAILED instead, if it was. Nothing here makes the task run again."""
+        problem = None
         _update(result, finished_at=timezone.now(), **values)
         try:
             if self.supports_get_result:
-                self._store_or_fail(result)
+                problem = self._store_or_fail(result)
         except AccessDenied as error:
             _warn_once(f"results are not stored: {error}. Grant the permission, or set result_ttl to 0")
         except Exception as error:  # reading a lazy return value can raise anything
             log.error("cannot store the result of the task %s (%s): %s", result.task.module_path, result.id, error)
         signals.task_finished.send_robust(type(self), task_result=result)
+        return problem
 
-    def _store_or_fail(self, result: Any) -> None:
+    def _store_or_fail(self, result: Any) -> Exception | None:
         """Only the stored copy fails. It omits the arguments, which may be what is too large."""
         try:
             self._store(result)
@@ -368,3 +375,5 @@ class Backend(BaseTaskBackend):
             problem = ValueError(f"the result is {'too large' if isinstance(error, TooLarge) else 'not JSON'}: {error}")
             _warn_once(f"results of {result.task.module_path} that are too large or not JSON are stored as FAILED")
             self._store(replace(result, status=Status.FAILED, args=[], kwargs={}, errors=[_task_error(problem)]))
+            return problem
+        return None
