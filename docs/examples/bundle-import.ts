@@ -1,27 +1,28 @@
-// An import with a progress bar, a bad row that is repaired, and a final step.
-import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
+// An import with a progress bar and a final step. If it is killed, start it again: no row is sent twice.
 import { Client } from "holdfast-client";
 
 const client = new Client();
 const [rows, imports] = [client.queue<number>("rows"), client.queue("imports")];
-await Promise.all([rows.ensure({ maxFailures: 1 }), imports.ensure()]);
-const table = ["1", "2", "three", "4"];
+await Promise.all([rows.ensure({ maxFailures: 5 }), imports.ensure({ keepFinished: "7d" })]);
 
-const bundle = imports.bundle(`import-${randomUUID()}`);
-await bundle.open();
-await rows.sendBatch(table.map((_, number) => ({ json: number, bundle })));
+const bundle = imports.bundle("prices-march"); // The name and the dedup ids are the same at every start.
+await bundle.open({ requireSuccess: true });
+for (let first = 0; first < 100; first += 25) {
+  const numbers = Array.from({ length: 25 }, (_, n) => first + n);
+  const parts = numbers.map((n) => ({ json: n, dedupId: `${bundle.name}/${n}`, bundle }));
+  for (const result of await rows.sendBatch(parts)) {
+    if (result instanceof Error) {
+      throw result; // Never close a bundle that lacks a part.
+    }
+  }
+}
 await bundle.close({ body: "build the index" });
 
-rows.work((row) => BigInt(table[row.json()]));
-imports.work((job) => console.log(job.text(), job.bundleCounts?.succeeded, "rows"));
-for (let status = await bundle.status(); status.state !== "finished"; status = await bundle.status()) {
-  console.log(`[${"#".repeat(status.succeeded).padEnd(status.total)}] ${status.dead} dead`);
-  if (status.dead > 0) {
-    table[2] = "3"; // Repair the row, and retry it.
-    await client.ops.kick({ queue: "rows", id: (await bundle.parts())[0].id });
-  }
-  await sleep(100);
+rows.work((row) => console.log("row", row.json()));
+imports.work((job) => console.log(job.text(), "of", job.bundleCounts?.succeeded, "rows"));
+for (let status = await bundle.status(); status.state === "closed"; status = await bundle.status()) {
+  console.log(`[${"#".repeat(status.succeeded).padEnd(status.total)}]`, status.stuck ? "stuck" : "");
+  await imports.wait({ key: bundle.name, timeout: "1s" });
 }
-await imports.wait({ key: bundle.name });
+console.log("the import is", (await imports.wait({ key: bundle.name })).state);
 await client.close();

@@ -25,6 +25,8 @@ add_cluster_test(celery_canvas "${frameworks};-m;application;-k;canvas" slow TOO
 add_cluster_test(application_airflow "${frameworks};-m;application;-k;airflow" slow TOOLS=airflow)
 add_cluster_test(application_django "${frameworks};-m;application;-k;wagtail or flower" slow TOOLS=django-applications)
 
+add_cluster_test(import_restarts_fresh "${SEEDED};0;${CMAKE_CURRENT_SOURCE_DIR}/imports/check;SEED;200" slow)
+
 # The examples of docs/applications.md.
 set(application ${CMAKE_CURRENT_SOURCE_DIR}/applications/check)
 add_cluster_test(application_fastapi "${application};fastapi" slow)

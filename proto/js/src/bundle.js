@@ -2,7 +2,7 @@
 
 "use strict";
 
-const { BundleOnDead, BundleState } = require("../generated/enums.js");
+const { BundleOnDead, BundleState, JobState } = require("../generated/enums.js");
 const { Op } = require("../generated/spec.js");
 const { hooked, toEntry } = require("./outgoing.js");
 const { choose, invalid, wordFor } = require("./values.js");
@@ -14,7 +14,7 @@ const { choose, invalid, wordFor } = require("./values.js");
 /** @param {Fields} info */
 function toBundleStatus(info) {
   const words = { state: wordFor(BundleState, info.state), onDead: wordFor(BundleOnDead, info.onDead) };
-  return /** @type {api.BundleStatus} */ ({ ...info, ...words });
+  return /** @type {api.BundleStatus} */ ({ ...info, ...words, jobState: wordFor(JobState, info.jobState) });
 }
 
 /**
@@ -48,8 +48,12 @@ class Bundle {
   }
 
   /** @type {api.Bundle<T>["open"]} */
-  async open({ onDead, ...options } = {}) {
-    return !(await this.#call(Op.BUNDLE_OPEN, { ...options, onDead: choose(BundleOnDead, "onDead", onDead) })).existed;
+  async open({ onDead, requireSuccess, ...options } = {}) {
+    if (requireSuccess && onDead === "continue") {
+      throw invalid("onDead", "absent with requireSuccess", onDead);
+    }
+    const rule = requireSuccess ? BundleOnDead.REQUIRE_SUCCESS : choose(BundleOnDead, "onDead", onDead);
+    return !(await this.#call(Op.BUNDLE_OPEN, { ...options, onDead: rule })).existed;
   }
 
   /** @type {api.Bundle<T>["close"]} */
@@ -61,6 +65,10 @@ class Bundle {
 
   async cancel() {
     await this.#call(Op.BUNDLE_CANCEL, {});
+  }
+
+  async release() {
+    await this.#call(Op.BUNDLE_RELEASE, {});
   }
 
   async status() {

@@ -158,13 +158,17 @@ export interface BundleName {
 export interface BundleOptions {
   /** With "continue", dead parts do not hold the final job back. Default: "wait". */
   onDead?: "wait" | "continue";
+  /** The final job is sent only if every part has succeeded, or after `release`. */
+  requireSuccess?: boolean;
   /** The bundle is abandoned unless it is closed within this time. Default: a day. */
   closeWithin?: Duration;
 }
 
-export interface BundleStatus extends Omit<records.BundleInfo, "state" | "onDead"> {
+export interface BundleStatus extends Omit<records.BundleInfo, "state" | "onDead" | "jobState"> {
   state: "open" | "closed" | "finished" | "cancelled" | "abandoned";
   onDead: "wait" | "continue";
+  /** The state of its final job. */
+  jobState: JobStatus["state"];
 }
 
 /** How the parts of a bundle had ended when its final job was sent. */
@@ -186,6 +190,8 @@ export interface Bundle<T = unknown> extends BundleName {
   close(finalJob?: Outgoing<T>): Promise<void>;
   /** Cancels the parts, and the final job is never sent. Rejects with `BundleEnded` if the bundle has finished. */
   cancel(): Promise<void>;
+  /** Lets the final job of a closed bundle run although parts did not succeed. It still waits for pending ones. */
+  release(): Promise<void>;
   /** Its state and counts. Rejects with `NotFound` if it was never opened, or has been forgotten. */
   status(): Promise<BundleStatus>;
   /** Up to `limit` (10) of the parts that are dead or pending. */

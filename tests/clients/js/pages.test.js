@@ -51,8 +51,8 @@ test("long job", async (t) => {
 });
 
 test("an import as a bundle", async (t) => {
-  const client = await run(t, ["bundle-import.js"], "build the index 4 rows\n");
-  assert.equal((await client.queue("rows").stats()).failed, 1);
+  const client = await run(t, ["bundle-import.js"], "build the index of 100 rows\nthe import is done\n");
+  assert.equal((await client.queue("rows").stats()).ackedTotal, 100);
   assert.equal((await client.queue("imports").stats()).ackedTotal, 1);
   assert.ok(readFileSync("bundle-import.ts", "utf8").split("\n").length <= 30);
 });
