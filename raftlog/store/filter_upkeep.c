@@ -11,10 +11,6 @@
 #define ALLOWED_PER_TRIM 32U
 #define ALLOWANCE_MAX    (1U << 20)
 #define FILTERS_PER_TRIM 16U
-/* After this many records in a row without a new id, a scan seeks past the rest of them. That may
- * read a page, so one filter makes only a few such jumps. */
-#define REPEATS_MAX 64U
-#define JUMPS_MAX   4U
 
 /* The ids of one new filter. */
 struct scan {
@@ -32,77 +28,66 @@ static uint32_t most_ids(const struct store *s)
     return MIN(FILTER_IDS_MAX, MAX(s->run_records, 16));
 }
 
-/* Go to the first record that does not begin with `prefix`. */
-static bool seek_past(struct scan *scan, struct slice prefix, struct slice *key)
+/* End the range behind `key`, and behind all further records that can add no id: those with the same
+ * one, or those of an ordered class. So the records of one id are never split between two filters. */
+static void end_behind(struct scan *scan, struct slice key)
 {
-    struct key_copy next;
-    struct slice value;
+    const enum store_tree tree = table_tree(scan->table);
+    const struct slice prefix = key.len >= RUNS_CLASS_BYTES && !runs_may_hold(tree, key)
+                                    ? slice_of(key.data, RUNS_CLASS_BYTES)
+                                    : scatter_shared_id(tree, key);
+    struct key_copy end;
 
-    key_keep(&next, prefix);
-    while (next.len > 0 && ++next.data[next.len - 1] == 0) {
-        next.len--;
+    key_keep(&end, prefix.len > 0 ? prefix : key);
+    if (prefix.len == 0 && key.len < STORE_KEY_MAX) {
+        end.data[end.len++] = 0;
+    } else {
+        while (end.len > 0 && ++end.data[end.len - 1] == 0) {
+            end.len--;
+        }
     }
-    return next.len > 0 &&
-           filed_seek(scan->store, scan->table, key_of(&next), key, &value);
+    if (end.len > 0 &&
+        (scan->end.len == 0 || key_order(key_of(&end), key_of(&scan->end)) < 0)) {
+        scan->end = end;
+    }
 }
 
-/* The beginning of `key` that only records without another id share. It may be empty. */
-static struct slice barren_prefix(enum store_tree tree, struct slice key)
-{
-    return key.len >= RUNS_CLASS_BYTES && !runs_may_hold(tree, key)
-               ? slice_of(key.data, RUNS_CLASS_BYTES)
-               : scatter_shared_id(tree, key);
-}
-
-/* Collect the ids of the range. If it is too large, it is cut well before the limit, so that the rest
- * is not tiny. It is never cut between the records of one id. */
+/* Collect the ids of the range. If it has too many records, it is cut well before the limit, so that the
+ * rest is not tiny. */
 static void collect_ids(struct scan *scan)
 {
     static const uint8_t lowest[1];
     struct store *s = scan->store;
-    const enum store_tree tree = table_tree(scan->table);
-    struct key_copy cut = {.len = 0};
-    uint32_t count_at_cut = 0;
-    uint32_t repeats = 0;
-    uint32_t effort = 0;
+    const struct slice from =
+        scan->from.len > 0 ? key_of(&scan->from) : slice_of(lowest, 1);
     struct slice last_id = slice_text("");
+    struct slice key_at_cut = slice_text("");
+    uint32_t count_at_cut = 0;
+    uint32_t records = 0;
     struct slice key;
     struct slice value;
-    bool more = filed_seek(
-        s, scan->table, scan->from.len > 0 ? key_of(&scan->from) : slice_of(lowest, 1),
-        &key, &value);
 
-    while (more && (scan->end.len == 0 || key_order(key, key_of(&scan->end)) < 0)) {
-        const struct slice id = scatter_id(tree, key);
-        const bool is_new = id.len > 0 && !slice_equal(id, last_id);
+    for (bool more = filed_seek(s, scan->table, from, &key, &value);
+         more && (scan->end.len == 0 || key_order(key, key_of(&scan->end)) < 0);
+         more = filed_next(s, scan->table, &key, &value)) {
+        const struct slice id = scatter_id(table_tree(scan->table), key);
 
-        if (key.len > STORE_KEY_MAX) {
+        if (key.len > STORE_KEY_MAX || key_order(key, from) < 0) {
             store_fail(s, HF_E_CORRUPT);
             return;
         }
-        if (cut.len == 0 && (is_new || id.len == 0) && effort >= most_ids(s) / 8 * 7) {
-            key_keep(&cut, is_new ? id : key);
-            count_at_cut = scan->count;
-        }
-        if (cut.len > 0 && effort >= most_ids(s)) {
-            scan->end = cut;
+        if (records == most_ids(s)) {
+            end_behind(scan, key_at_cut);
             scan->count = count_at_cut;
             return;
         }
-        if (is_new) {
-            CHECK(scan->count < FILTER_IDS_MAX);
+        if (id.len > 0 && !slice_equal(id, last_id)) {
             scan->hashes[scan->count++] = filter_hash(id);
             last_id = id;
-            repeats = 0;
         }
-        if (++repeats > MIN(REPEATS_MAX, most_ids(s) / 4) &&
-            barren_prefix(tree, key).len > 0) {
-            effort += most_ids(s) / JUMPS_MAX;
-            repeats = 0;
-            more = seek_past(scan, barren_prefix(tree, key), &key);
-        } else {
-            effort++;
-            more = filed_next(s, scan->table, &key, &value);
+        if (++records == most_ids(s) / 8 * 7) {
+            key_at_cut = key;
+            count_at_cut = scan->count;
         }
     }
 }
@@ -137,7 +122,7 @@ static bool is_cached(const struct scan *scan)
     bool cached;
 
     lookahead_add(&l, run_bit(table_run(scan->table)), key_of(&scan->from),
-                  most_ids(scan->store) * 5ULL / 4);
+                  most_ids(scan->store) * 2ULL);
     cached = lookahead_request(&l);
     lookahead_done(&l);
     return cached;

@@ -10,9 +10,12 @@
 
 #include <sys/param.h>
 
-/* A leaf of the base is rewritten only for at least this many new records. */
-#define RECORDS_PER_REWRITE 32U
-#define SPARSE_LEAVES       8U
+/* A leaf of the base is rewritten only for at least this many new records. A tree that has runs
+ * needs more, because its base may have left the page cache, and a write there costs it a filter. */
+#define RECORDS_PER_REWRITE             32U
+#define RECORDS_PER_REWRITE_BESIDE_RUNS 512U
+/* After this many leaves that get fewer, the rest of a batch counts as scattered. */
+#define SPARSE_LEAVES 8U
 /* With this many runs, a merge no longer waits until its pages are cached. */
 #define RUNS_URGENT 40U
 /* The base takes merged counts if at most this many of its own are rewritten for each. */
@@ -99,7 +102,7 @@ static bool is_in_leaf(const struct run_choice *choice, const struct young_recor
 
 /* Whether too few young records belong in the base's leaf for the one at the position. This reads
  * only branch pages. */
-static bool leaf_gets_few(struct young *y, struct run_choice *choice)
+static bool leaf_gets_few(struct young *y, struct run_choice *choice, uint32_t enough)
 {
     const struct page_tree *base = lookahead_table(choice->pages, RUN_BASE);
     const struct young_record *first = young_here(y);
@@ -111,28 +114,35 @@ static bool leaf_gets_few(struct young *y, struct run_choice *choice)
         base != NULL && leaf_seek(&leaf, base, young_key(first)) && leaf_next(&leaf)
             ? leaf.low
             : slice_text("");
-    while (count < RECORDS_PER_REWRITE && is_in_leaf(choice, young_next(y))) {
+    while (count < enough && is_in_leaf(choice, young_next(y))) {
         count++;
     }
     CHECK(young_seek(y, young_key(first), &exact) == first);
-    return count < RECORDS_PER_REWRITE;
+    return count < enough;
 }
 
 bool runs_are_cheaper(struct store *s, enum store_tree tree, struct run_choice *choice)
 {
+    const bool has_runs = store_runs(s, tree)->used != 0;
     struct young *y = &s->trees[tree].young;
 
     if (!runs_may_hold(tree, young_key(young_here(y)))) {
         return false;
     }
+    if (s->run_records == 1 ||
+        choice->sparse_leaves > MIN(s->run_records / 64, SPARSE_LEAVES)) {
+        return true;
+    }
     if (!choice->is_known || !is_in_leaf(choice, young_here(y))) {
+        const bool gets_few = leaf_gets_few(y, choice,
+                                            has_runs && !tree_has_counts(tree)
+                                                ? RECORDS_PER_REWRITE_BESIDE_RUNS
+                                                : RECORDS_PER_REWRITE);
+
         choice->is_known = true;
+        choice->sparse_leaves += gets_few;
         /* A few such leaves, as at the ends of a few queues, do not justify the first run. */
-        choice->to_run =
-            s->run_records == 1 ||
-            (leaf_gets_few(y, choice) &&
-             (store_runs(s, tree)->used != 0 ||
-              ++choice->sparse_leaves > MIN(s->run_records / 64, SPARSE_LEAVES)));
+        choice->to_run = gets_few && has_runs;
     }
     return choice->to_run;
 }

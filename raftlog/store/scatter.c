@@ -27,7 +27,8 @@ struct layout {
  * slow their lookups. */
 #define LAYOUT_DUE .of_class = {[2] = {ID_WHOLE, 0}, [3] = {ID_WHOLE, 0}}
 /* Messages that were cancelled in any order, and the results of cancels by their attempt ids. */
-#define LAYOUT_GONE   .of_class = {[2] = {ID_WHOLE, 0}, [3] = {ID_WHOLE, 0}}
+#define LAYOUT_GONE                                                                    \
+    .of_class = {[2] = {ID_WHOLE, 0}, [3] = {ID_WHOLE, 0}, [4] = {ID_WHOLE, 0}}
 #define LAYOUT_KEY    .all = {ID_COUNTED, 4}
 #define LAYOUT_PLAN   .all = {ID_NONE, 0}
 #define LAYOUT_ONCE   .all = {ID_FIXED, 12}
@@ -37,8 +38,8 @@ struct layout {
 #define LAYOUT_GROUP_RATE .of_class = {[0] = {ID_WHOLE, 0}}
 /* The indexes by message id and by key. Delayed jobs end in any order of their ids. */
 #define LAYOUT_HISTORY .of_class = {[2] = {ID_WHOLE, 0}, [3] = {ID_COUNTED, 5}}
-/* The names of bundles. */
-#define LAYOUT_BUNDLE .of_class = {[2] = {ID_WHOLE, 0}}
+/* The names of bundles, and the dedup ids of their parts. */
+#define LAYOUT_BUNDLE .of_class = {[2] = {ID_WHOLE, 0}, [6] = {ID_WHOLE, 0}}
 
 _Static_assert(STORE_SCATTERED_LANES == (1U << 2 | 1U << 3),
                "LAYOUT_DUE has these classes");

@@ -66,9 +66,14 @@ size_t cold_cached_pages(const struct rig *r)
 
 void cold_reopen(struct rig *r)
 {
+    rig_checkpoint(r);
+    cold_go_back(r);
+}
+
+void cold_go_back(struct rig *r)
+{
     int fd = cold_open_file(r);
 
-    rig_checkpoint(r);
     rig_close(r);
     assert_int_equal(syscall(SYS_fdatasync, fd),
                      0); /* unit/main.c replaces fdatasync */

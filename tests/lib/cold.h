@@ -7,6 +7,8 @@
 /* Take a checkpoint, and open it with an empty page cache. This skips the test on a file system that
  * is in memory. */
 void cold_reopen(struct rig *r);
+/* The same, but go back to the last checkpoint. */
+void cold_go_back(struct rig *r);
 /* Run a preload without counting its faults, because a node runs it on another thread. */
 void cold_run_preload(struct preload *p);
 /* Answer a read after its preloads. */

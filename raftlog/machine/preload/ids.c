@@ -2,7 +2,7 @@
 #include "raftlog/machine/preload/ids.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/bundle/bundle.h"
+#include "raftlog/machine/bundle/repeat.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/once.h"
@@ -49,6 +49,27 @@ static void load_dedup_id(struct walk *w, const struct op_send_entry *e)
     }
 }
 
+static void load_part(const struct walk *w, const struct op_send_entry *e)
+{
+    struct machine *m = w->reads->m;
+    struct queue *owner = e->bundle_queue.len > 0
+                              ? queue_find(&m->queues, e->bundle_queue)
+                              : queue_find_number(&m->queues, w->queue->number);
+    uint8_t at[BUNDLE_REPEAT_KEY_BYTES];
+    struct walk of_bundle = *w;
+    struct bundle b;
+
+    of_bundle.queue = owner;
+    if (owner != NULL && ids_of_bundle(&of_bundle, e->bundle) && e->dedup_id.len > 0 &&
+        bundle_find(m, owner, e->bundle, &b)) {
+        const struct slice key = repeat_key(at, &b, w->queue, e);
+
+        if (key.len > 0) {
+            (void)walk_key(&of_bundle, TREE_BUNDLE, key, PRELOAD_KEYS);
+        }
+    }
+}
+
 void ids_of_send(struct walk *w, const struct op_send_entry *e)
 {
     const struct queue *q = w->queue;
@@ -73,14 +94,7 @@ void ids_of_send(struct walk *w, const struct op_send_entry *e)
                       5 + e->tag.len, 1);
     }
     if (e->bundle.len > 0) {
-        struct walk of_bundle = *w;
-
-        of_bundle.queue = e->bundle_queue.len > 0
-                              ? queue_find(&w->reads->m->queues, e->bundle_queue)
-                              : q;
-        if (of_bundle.queue != NULL) {
-            ids_of_bundle(&of_bundle, e->bundle);
-        }
+        load_part(w, e);
     }
 }
 
@@ -98,22 +112,23 @@ static bool find_number(struct walk *w, enum store_tree tree, struct slice key,
     return true;
 }
 
-void ids_of_bundle(struct walk *w, struct slice name)
+bool ids_of_bundle(struct walk *w, struct slice name)
 {
     const uint32_t queue = w->queue->number;
     uint8_t key[BUNDLE_NAME_KEY_BYTES];
     uint64_t number;
 
-    if (name.len > 0 && name.len <= LIMIT_KEY && !queue_is_frozen(w->queue) &&
-        find_number(w, TREE_BUNDLE, bundle_name_key(key, queue, BUNDLE_KEY_NAME, name),
-                    &number)) {
-        (void)walk_key(w, TREE_BUNDLE,
-                       bundle_key(key, queue, BUNDLE_KEY_RECORD, number), PRELOAD_KEYS);
-        (void)walk_key(w, TREE_BUNDLE, bundle_key(key, queue, BUNDLE_KEY_FINAL, number),
-                       PRELOAD_VALUES);
-        (void)walk_key(w, TREE_BUNDLE, bundle_key(key, queue, BUNDLE_KEY_PART, number),
-                       PRELOAD_KEYS);
+    if (name.len == 0 || name.len > LIMIT_KEY || queue_is_frozen(w->queue) ||
+        !find_number(w, TREE_BUNDLE, bundle_name_key(key, queue, BUNDLE_KEY_NAME, name),
+                     &number)) {
+        return false;
     }
+    (void)walk_key(w, TREE_BUNDLE, bundle_key(key, queue, BUNDLE_KEY_FINAL, number),
+                   PRELOAD_VALUES);
+    (void)walk_key(w, TREE_BUNDLE, bundle_key(key, queue, BUNDLE_KEY_PART, number),
+                   PRELOAD_KEYS);
+    return walk_key(w, TREE_BUNDLE, bundle_key(key, queue, BUNDLE_KEY_RECORD, number),
+                    PRELOAD_KEYS);
 }
 
 /* ---- the history ---- */
@@ -189,14 +204,17 @@ void ids_of_job_list(struct walk *w, const struct op_job_list *op)
         load_jobs_with_key(w, op->key, before, op->limit + 1);
         return;
     }
-    for (uint32_t n = 0; n <= op->limit && number > w->queue->history.first; n++) {
+    for (uint32_t n = 0;
+         n <= (op->state != JOB_UNKNOWN ? STEP(HISTORY_LISTED) : op->limit) &&
+         number > w->queue->history.first;
+         n++) {
         (void)load_jobs_around(w, --number, PRELOAD_VALUES);
     }
 }
 
 void ids_of_ending(struct walk *w, uint64_t id)
 {
-    if (history_count(w->queue) > 0 && w->reads->reads_disk) {
+    if (history_count(w->queue) > 0 && w->reads->reads_disk && w->kind != WALK_SHOW) {
         load_history(w, HISTORY_BY_ID, id);
     }
     if (w->queue->history.notes > 0) {

@@ -8,11 +8,12 @@
 #include "raftlog/machine/preload/walk.h"
 
 void ids_of_send(struct walk *w, const struct op_send_entry *e);
-void ids_of_bundle(struct walk *w, struct slice name);
+/* Returns true if the bundle exists and its record is in memory. */
+bool ids_of_bundle(struct walk *w, struct slice name);
 /* The history's records of one message, or of up to `most` jobs with a key if that is given. */
 void ids_of_job(struct walk *w, uint64_t id, struct slice key, uint32_t most);
 void ids_of_job_list(struct walk *w, const struct op_job_list *op);
-/* What the history reads when this message ends. */
+/* What the history reads when this message ends or is shown. */
 void ids_of_ending(struct walk *w, uint64_t id);
 void ids_of_ending_key(struct walk *w, struct slice key);
 

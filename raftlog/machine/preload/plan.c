@@ -173,6 +173,12 @@ static const size_t names[UINT8_MAX + 1] = {
     [OP_FAILED_LIST] = offsetof(struct op_request, failed_list.queue),
     [OP_PEEK] = offsetof(struct op_request, peek.queue),
     [OP_GET] = offsetof(struct op_request, get.queue),
+    [OP_QUEUE_CONTENTS] = offsetof(struct op_request, queue_contents.queue),
+    [OP_SCHEDULE_COUNT] = offsetof(struct op_request, schedule_count.queue),
+    [OP_RECLAIM] = offsetof(struct op_request, reclaim.queue),
+    [OP_RETRYING_LIST] = offsetof(struct op_request, retrying_list.queue),
+    [OP_RETRYING_CHANGE] = offsetof(struct op_request, retrying_change.queue),
+    [OP_TOPIC_PEEK] = offsetof(struct op_request, topic_peek.topic),
     [OP_JOB_STATUS] = offsetof(struct op_request, job_status.queue),
     [OP_JOB_WAIT] = offsetof(struct op_request, job_wait.queue),
     [OP_JOB_LIST] = offsetof(struct op_request, job_list.queue),
@@ -188,9 +194,11 @@ static void examine_other(struct examination *x, const struct op_request *r)
     const struct slice name =
         *(const struct slice *)(const void *)((const char *)r + names[r->op]);
     struct queue_table *queues = &x->reads.m->queues;
-    struct queue *q = r->op == OP_TOPIC_MODIFY
-                          ? queue_find_holding(queues, name, QUEUE_TIMERS)
-                          : queue_find(queues, name);
+    const bool prepared = r->op == OP_TOPIC_PEEK && r->topic_peek.prepared;
+    struct queue *q =
+        r->op == OP_TOPIC_MODIFY || r->op == OP_TOPIC_PEEK
+            ? queue_find_holding(queues, name, prepared ? QUEUE_PREPARED : QUEUE_TIMERS)
+            : queue_find(queues, name);
 
     if (q != NULL && !queue_is_frozen(q) && !is_cached(x->plan, name, r->op)) {
         reads_of_request(&x->reads, q, r);
@@ -214,6 +222,8 @@ static void examine_request(struct examination *x, const struct command *c)
     } else if (c->type == OP_SETTLE && request.settle.kind != SETTLE_EXTEND) {
         examine_settle(x, request.settle.queue, request.settle.entries,
                        request.settle.count);
+    } else if (c->type == OP_QUEUE_LIST && request.queue_list.has_id) {
+        reads_of_holder(&x->reads, request.queue_list.id.low);
     } else if (is_send(c)) {
         examine_send(x, &request);
     } else if (names[c->type] != 0) {
@@ -271,7 +281,8 @@ static void examine(struct examination *x, const struct command *c)
     if (c->type == COMMAND_FIRE) {
         examine_fire(x, c);
     } else if (c->type == OP_RECEIVE || c->type == OP_SETTLE || c->type == OP_TX ||
-               names[c->type] != 0 || (x->plan->reads_disk && is_send(c))) {
+               names[c->type] != 0 ||
+               (x->plan->reads_disk && (is_send(c) || c->type == OP_QUEUE_LIST))) {
         examine_request(x, c);
     } else {
         return;

@@ -7,6 +7,7 @@
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lease/failed.h"
 #include "raftlog/machine/lease/redrive.h"
+#include "raftlog/machine/lease/retrying.h"
 #include "raftlog/machine/preload/ids.h"
 #include "raftlog/machine/purge.h"
 #include "raftlog/machine/read.h"
@@ -20,6 +21,8 @@
 /* Read ahead for two commands, because a sweep, a burst of timers or a redrive continues with the
  * next one. */
 #define FIRE_WINDOW 2U
+/* A count of the schedule is expected to meet this many messages in a part of a minute. */
+#define EDGE_RECORDS 2048U
 
 static struct walk walk_of(struct reads *r, const struct queue *q, enum walk_kind kind,
                            uint32_t messages, uint32_t window)
@@ -260,8 +263,143 @@ static void walk_job(struct reads *r, const struct queue *q, uint64_t id,
     struct walk w = page_of(r, q, 1);
 
     ids_of_job(&w, id, key, 1);
-    ids_of_bundle(&w, key);
+    (void)ids_of_bundle(&w, key);
     walk_named(&w, id, key, (struct slice){0});
+}
+
+/* Request a part of an index whose messages are not read. */
+static void load_index(struct walk *w, enum store_tree tree, struct slice from,
+                       uint32_t records)
+{
+    (void)walk_load(w,
+                    &(struct preload_range){.tree = tree,
+                                            .from = from,
+                                            .prefix_bytes = tree == TREE_DUE ? 5 : 4,
+                                            .records = records},
+                    0);
+}
+
+static void walk_contents(struct walk *w, const struct op_queue_contents *op)
+{
+    struct place_ranges ranges = {0};
+
+    read_peek_ranges(
+        w->queue, &(struct op_peek){.state = op->state, .cursor = op->cursor}, &ranges);
+    for (uint32_t i = 0; i < ranges.count; i++) {
+        load_index(w, ranges.items[i].tree,
+                   slice_of(ranges.items[i].from, ranges.items[i].len),
+                   STEP(CONTENTS_RECORDS));
+    }
+}
+
+/* Whole minutes are counted in advance. The messages of other spans are counted one by one. */
+static void walk_schedule(struct walk *w, const struct op_schedule_count *op)
+{
+    const struct queue *q = w->queue;
+    const int64_t from_ms = op->from.set ? op->from.value : 0;
+    uint8_t key[DUE_KEY_BYTES];
+
+    if (op->bucket_ms != 0 || op->from.set || op->to.set) {
+        load_index(w, TREE_PLAN,
+                   plan_key(key, q->number, q->floor_id, PLAN_MINUTE,
+                            (uint32_t)(from_ms / PLAN_MINUTE_MS)),
+                   LIMIT_BUCKETS);
+    }
+    if (from_ms % PLAN_MINUTE_MS != 0 || op->bucket_ms % PLAN_MINUTE_MS != 0) {
+        load_index(w, TREE_DUE, due_key(key, q->number, LANE_SCHEDULED, from_ms, 0),
+                   EDGE_RECORDS);
+    }
+    if (op->to.set && op->to.value % PLAN_MINUTE_MS != 0) {
+        load_index(w, TREE_DUE,
+                   due_key(key, q->number, LANE_SCHEDULED,
+                           op->to.value - op->to.value % PLAN_MINUTE_MS, 0),
+                   EDGE_RECORDS);
+    }
+}
+
+static void walk_reclaim(struct walk *w, const struct op_reclaim *op)
+{
+    const int64_t from_ms = op->cursor.len >= 8 ? bytes_get_i64(op->cursor.data) : 0;
+    uint8_t key[DUE_KEY_BYTES];
+
+    if (op->has_id) {
+        walk_id(w, op->id.low);
+    } else if (from_ms >= 0) {
+        load_index(w, TREE_DUE, due_key(key, w->queue->number, LANE_LEASE, from_ms, 0),
+                   STEP(RECLAIM_LEASES));
+    }
+}
+
+static bool visit_retry(struct walk *w, struct slice key, struct slice value)
+{
+    uint8_t due[DUE_KEY_BYTES];
+
+    (void)value;
+    if (key.len != RETRYING_KEY_BYTES || bytes_get_i64(key.data + 4) < 0) {
+        return false;
+    }
+    (void)walk_key(w, TREE_DUE,
+                   due_key(due, w->queue->number, LANE_SCHEDULED,
+                           bytes_get_i64(key.data + 4), bytes_get_u64(key.data + 12)),
+                   PRELOAD_KEYS);
+    if (w->kind != WALK_COUNT) {
+        walk_id(w, bytes_get_u64(key.data + 12));
+    }
+    return true;
+}
+
+/* A cursor ends with a due time and an id, as the keys of `retrying` do. */
+static void walk_retries(struct walk *w, const struct op_failed_entry *entries,
+                         uint32_t count, struct slice cursor)
+{
+    uint8_t from[RETRYING_KEY_BYTES] = {0};
+
+    for (uint32_t i = 0; i < count; i++) {
+        walk_id(w, entries[i].id.low);
+    }
+    if (cursor.len >= sizeof from) {
+        memcpy(from, cursor.data + cursor.len - sizeof from, sizeof from);
+    }
+    bytes_put_u32(from, w->queue->number);
+    if (count == 0) {
+        w->visit = visit_retry;
+        walk_index(w, TREE_RETRYING, slice_of(from, sizeof from), 4, UINT64_MAX);
+    }
+}
+
+static void walk_held(struct reads *r, const struct queue *q,
+                      const struct op_topic_peek *op)
+{
+    struct walk w = page_of(r, q, op->limit + 1);
+    struct place_ranges ranges = {0};
+
+    if (op->has_id || op->key.len > 0) {
+        walk_named(&w, op->id.low, op->key, op->cursor);
+    } else if (!op->prepared) {
+        read_peek_ranges(q,
+                         &(struct op_peek){.state = MESSAGE_SCHEDULED,
+                                           .cursor = op->cursor,
+                                           .from = op->from},
+                         &ranges);
+        walk_ranges(&w, &ranges);
+    }
+}
+
+void reads_of_holder(struct reads *r, uint64_t id)
+{
+    struct walk w = page_of(r, NULL, 1);
+    uint8_t key[8];
+    bool knows_move;
+
+    bytes_put_u64(key, id);
+    knows_move = walk_key(&w, TREE_MOVED, slice_of(key, sizeof key), PRELOAD_KEYS);
+    if (walk_key(&w, TREE_MSG, slice_of(key, sizeof key), PRELOAD_HEADS) &&
+        knows_move) {
+        w.queue = place_queue(r->m, id);
+    }
+    if (w.queue != NULL) {
+        walk_id(&w, id);
+    }
 }
 
 void reads_of_request(struct reads *r, struct queue *q, const struct op_request *op)
@@ -290,6 +428,9 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
         acked_replay_ranges(q, &op->replay, &ranges);
         break;
     case OP_KICK:
+        if (op->kick.has_id) {
+            walk_id(&w, op->kick.id.low);
+        }
         w.needed_messages = op->kick.has_id ? 0 : op->kick.count;
         read_peek_ranges(q, &(struct op_peek){.state = MESSAGE_PARKED}, &ranges);
         break;
@@ -316,6 +457,29 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
         w = page_of(r, q, op->get.limit);
         walk_named(&w, op->get.id.low, op->get.key, op->get.cursor);
         break;
+    case OP_QUEUE_CONTENTS:
+        walk_contents(&w, &op->queue_contents);
+        break;
+    case OP_SCHEDULE_COUNT:
+        walk_schedule(&w, &op->schedule_count);
+        break;
+    case OP_RECLAIM:
+        walk_reclaim(&w, &op->reclaim);
+        break;
+    case OP_RETRYING_LIST:
+        w = op->retrying_list.by_error
+                ? walk_of(r, q, WALK_COUNT, STEP(FAILED_LISTED), 1)
+                : page_of(r, q, op->retrying_list.limit + 1);
+        walk_retries(&w, NULL, 0, op->retrying_list.cursor);
+        break;
+    case OP_RETRYING_CHANGE:
+        w.kind = WALK_REMOVE;
+        walk_retries(&w, op->retrying_change.entries, op->retrying_change.count,
+                     op->retrying_change.cursor);
+        break;
+    case OP_TOPIC_PEEK:
+        walk_held(r, q, &op->topic_peek);
+        break;
     case OP_JOB_STATUS:
         walk_job(r, q, op->job_status.id.low, op->job_status.key);
         break;
@@ -329,16 +493,16 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
         ids_of_job_list(&w, &op->job_list);
         break;
     case OP_BUNDLE_OPEN:
-        ids_of_bundle(&w, op->bundle_open.bundle);
+        (void)ids_of_bundle(&w, op->bundle_open.bundle);
         break;
     case OP_BUNDLE_CLOSE:
-        ids_of_bundle(&w, op->bundle_close.bundle);
+        (void)ids_of_bundle(&w, op->bundle_close.bundle);
         break;
     case OP_BUNDLE_CANCEL:
-        ids_of_bundle(&w, op->bundle_cancel.bundle);
+        (void)ids_of_bundle(&w, op->bundle_cancel.bundle);
         break;
     case OP_BUNDLE_SHOW:
-        ids_of_bundle(&w, op->bundle_show.bundle);
+        (void)ids_of_bundle(&w, op->bundle_show.bundle);
         break;
     default:
         break;

@@ -42,6 +42,8 @@ void reads_of_settle(struct reads *r, const struct queue *q, struct slice receip
  * queue will use. */
 uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit);
 void reads_of_redrives(struct reads *r, uint32_t limit);
+/* For a search of the queue that holds this message. */
+void reads_of_holder(struct reads *r, uint64_t id);
 /* Request the records for any other operation that changes or shows stored messages of q. */
 void reads_of_request(struct reads *r, struct queue *q, const struct op_request *op);
 

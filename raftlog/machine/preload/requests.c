@@ -16,6 +16,7 @@ struct requested_range {
     uint32_t hash;
     uint16_t epoch;
     int8_t depth;
+    uint8_t magnitude; /* The number of bits in its count of records. */
 };
 
 static bool is_live(const struct preload_requests *r, const struct requested_range *e)
@@ -54,6 +55,7 @@ static void next_epoch(struct preload_requests *r)
 uint64_t requests_add(struct preload_requests *r, struct store *s,
                       const struct preload_range *range, uint64_t bytes)
 {
+    const uint8_t magnitude = (uint8_t)(32 - __builtin_clz(range->records | 1U));
     struct requested_range *e;
 
     if (r->recent == NULL) {
@@ -63,7 +65,7 @@ uint64_t requests_add(struct preload_requests *r, struct store *s,
         }
     }
     e = find(r, range);
-    if (e->ticket != 0 && e->depth >= range->depth) {
+    if (e->ticket != 0 && e->depth >= range->depth && e->magnitude >= magnitude) {
         return e->ticket;
     }
     if (r->open == NULL) {
@@ -76,9 +78,11 @@ uint64_t requests_add(struct preload_requests *r, struct store *s,
     if (++r->epoch_ranges >= EPOCH_RANGES || r->epoch_bytes >= EPOCH_BYTES) {
         next_epoch(r);
     }
+    e->depth =
+        (int8_t)(e->ticket != 0 && e->depth > range->depth ? e->depth : range->depth);
+    e->magnitude = e->magnitude > magnitude ? e->magnitude : magnitude;
     e->ticket = r->taken + 1;
     e->epoch = r->epoch;
-    e->depth = (int8_t)range->depth;
     return e->ticket;
 }
 

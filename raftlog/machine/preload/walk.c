@@ -279,7 +279,7 @@ static void load_message(struct walk *w, uint64_t id, const struct slot *slot)
     if (w->kind == WALK_COUNT) {
         return;
     }
-    if (w->kind != WALK_RECEIVE && w->kind != WALK_SHOW) {
+    if (w->kind != WALK_RECEIVE) {
         ids_of_ending(w, id);
     }
     if ((slot->flags & SLOT_MOVED) != 0) {

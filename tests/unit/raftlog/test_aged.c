@@ -344,7 +344,8 @@ static void the_cost_of_a_steady_load_stops_growing(void **state)
     }
     assert_in_range(written[3], 0, 2500);
     assert_in_range(written[3], 0, written[2] * 5 / 4);
-    assert_in_range(used[3], 0, used[1] * 11 / 10);
+    /* The space swings by about a tenth between two large merges. */
+    assert_in_range(used[3], 0, used[1] * 6 / 5);
 }
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, rig_setup, teardown)

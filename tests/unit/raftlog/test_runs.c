@@ -3,7 +3,7 @@
 #include "raftlog/level.h"
 #include "raftlog/machine/state.h"
 #include "raftlog/store/compact.h"
-#include "raftlog/store/runs.h"
+#include "raftlog/store/store_inside.h"
 #include "raftlog/store/undo.h"
 #include "tests/lib/probe.h"
 #include "tests/lib/rig.h"
@@ -400,6 +400,35 @@ static void a_lease_is_not_searched_in_the_runs(void **state)
     assert_in_range(store_filed_seeks_total(f->store) - seeks, 0, 5 * 3);
 }
 
+/* Without its checksum, a filter whose bits are lost would hide all records of its range. */
+static void a_damaged_filter_is_ignored(void **state)
+{
+    struct fixture *f = *state;
+    struct key_copy next = {.len = 1};
+    uint8_t damaged[STORE_PAGE];
+    struct slice key;
+    struct slice value;
+
+    f->has_id_layout = true;
+    reopen(f);
+    work(f, 60);
+    assert_int_equal(store_commit(f->store), HF_OK);
+    assert_true(store_filter_bytes(f->store) > 0);
+    while (filed_seek(f->store, TREE_FILTER, key_of(&next), &key, &value)) {
+        key_keep(&next, key);
+        memcpy(damaged, value.data, value.len);
+        memset(damaged + value.len - 64, 0, 64);
+        memcpy(filed_put(f->store, TREE_FILTER, key_of(&next), value.len, false),
+               damaged, value.len);
+        next.data[next.len++] = 0;
+    }
+    for (int i = 0; i < 2; i++) {
+        reopen(f);
+        compare_all(f);
+        work(f, 30);
+    }
+}
+
 static void a_count_below_zero_is_damage(void **state)
 {
     struct fixture *f = *state;
@@ -583,6 +612,7 @@ int main(void)
         T(counts_agree_with_the_model),
         T(the_base_takes_records_when_no_run_is_free),
         T(a_lease_is_not_searched_in_the_runs),
+        T(a_damaged_filter_is_ignored),
         T(a_count_below_zero_is_damage),
         cmocka_unit_test(a_large_schedule_writes_little_for_each_message),
         cmocka_unit_test(equal_delays_need_no_runs),
