@@ -14,9 +14,9 @@ import (
 // the queue's retry policy applies; [Retry], [Later] and [Reject] ask for something else.
 //
 // The context is cancelled with the cause [ErrCancelled], [ErrLeaseLost], [ErrGaveUp] or [ErrStopped]. What
-// the handler returns because of that is ignored, even nil. With ErrGaveUp the message has already failed, and with
-// ErrCancelled it is gone; the others release it. Only a handler that finishes despite ErrLeaseLost is still acked, if
-// no other worker has its message.
+// the handler returns after that is ignored, even nil. With ErrGaveUp the message has already failed, and with
+// ErrCancelled it is gone; the others release it. After ErrLeaseLost, a handler that has not watched its context is
+// still acked, if no other worker has its message. Any other handler can call [Message.Ack] with a new context.
 //
 // Pass the context to the handler's sends, so that they can use the reserve of a full cluster. An error that wraps
 // [ErrQueueFull] or [ErrDiskLow] counts no failure: the message is delivered again.

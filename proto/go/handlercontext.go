@@ -3,17 +3,16 @@ package holdfast
 import (
 	"context"
 	"sync/atomic"
-	"time"
 )
 
-// A handlerContext is the context of a handler. It carries the handler's allowance, and notes when the handler looks
-// for its cancellation. That tells a handler that has obeyed from one that has finished its work.
+// A handlerContext is the context of a handler. It carries the handler's allowance, and notes whether the handler
+// may have seen its cancellation. Such a handler can return nil with its work half done.
 type handlerContext struct {
 	context.Context
 	cancel    context.CancelCauseFunc
 	allowance allowance
-	watched   atomic.Bool
-	noticedAt atomic.Pointer[time.Time] // when the handler last saw its cancellation
+	// The handler has found the context cancelled, or has asked for the Done channel, whose use cannot be observed.
+	watched atomic.Bool
 }
 
 func newHandlerContext(parent context.Context, queue string) *handlerContext {
@@ -24,16 +23,13 @@ func newHandlerContext(parent context.Context, queue string) *handlerContext {
 
 func (c *handlerContext) Done() <-chan struct{} {
 	c.watched.Store(true)
-	if c.Context.Err() != nil {
-		c.notice()
-	}
 	return c.Context.Done()
 }
 
 func (c *handlerContext) Err() error {
 	err := c.Context.Err()
 	if err != nil {
-		c.notice()
+		c.watched.Store(true)
 	}
 	return err
 }
@@ -44,30 +40,9 @@ func (c *handlerContext) Value(key any) any {
 	}
 	value := c.Context.Value(key)
 	if value == any(c.Context) { // This is how context.Cause looks.
-		c.Done()
+		c.watched.Store(true)
 	}
 	return value
 }
 
-func (c *handlerContext) notice() {
-	now := time.Now()
-	c.noticedAt.Store(&now)
-}
-
-// stop cancels the handler. One that has asked for the Done channel may be waiting on it. w.mu is held.
-func (c *handlerContext) stop(cause error) {
-	if c.cause() == nil {
-		if c.cancel(cause); c.watched.Load() {
-			c.notice()
-		}
-	}
-}
-
 func (c *handlerContext) cause() error { return context.Cause(c.Context) }
-
-// obeyed reports whether a handler that returns now does so because it was told to, with its work perhaps half done.
-// w.mu is held.
-func (c *handlerContext) obeyed() bool {
-	noticedAt := c.noticedAt.Load()
-	return noticedAt != nil && time.Since(*noticedAt) < cancelledHandlerWait
-}

@@ -68,7 +68,7 @@ func (j *job) setDeadline(deadline time.Time) {
 // lose cancels a job whose lease has ended, with the cause ErrLeaseLost or ErrCancelled. w.mu is held.
 func (w *worker) lose(j *job, cause error) {
 	if j.running && !j.lost {
-		if j.ctx.stop(cause); cause != ErrCancelled {
+		if j.ctx.cancel(cause); cause != ErrCancelled {
 			w.logAbout(j, slog.LevelWarn, "the lease of a running handler is lost")
 		}
 	}
@@ -154,7 +154,7 @@ func (w *worker) checkLeases() (due []*job, next time.Time) {
 	}
 	for j := range w.jobs {
 		if j.running && j.message.ending.Load() == nil && reached(j.deadline.Add(failoverGrace)) && j.ctx.cause() == nil {
-			j.ctx.stop(ErrLeaseLost) // Another worker may have the job, but the renewals go on.
+			j.ctx.cancel(ErrLeaseLost) // Another worker may have the job, but the renewals go on.
 			w.logAbout(j, slog.LevelWarn, "the lease of a running handler may have ended")
 		}
 		switch {

@@ -27,7 +27,7 @@ func (e *HandlersAbandonedError) Error() string {
 func (w *worker) giveUp(j *job) {
 	reason := fmt.Sprintf("the handler exceeded give_up_after (%v)", w.giveUpAfter)
 	j.running = false
-	j.ctx.stop(ErrGaveUp)
+	j.ctx.cancel(ErrGaveUp)
 	w.overdue++
 	j.abandonment = time.AfterFunc(cancelledHandlerWait, func() { w.abandon(j) })
 	w.logAbout(j, slog.LevelError, reason)

@@ -207,7 +207,7 @@ func (w *worker) cancelHandlers() {
 	w.graceIsOver = true
 	for j := range w.jobs {
 		if j.running {
-			j.ctx.stop(ErrStopped)
+			j.ctx.cancel(ErrStopped)
 		}
 	}
 }
@@ -283,11 +283,8 @@ func (w *worker) handle(j *job, hasSlot *bool) {
 		o := w.judge(j, err, ctx.cause())
 		// Unless it is acked, the message stays in the queue, so its status shows how far it got.
 		flush := o.kind != wire.SettleAck && ctx.cause() == nil && j.message.unsentProgress.Load() != nil
-		w.mu.Lock()
-		if o.kind == wire.SettleAck && ctx.obeyed() {
-			o = outcome{kind: wire.SettleRelease}
-		}
 		ctx.cancel(nil)
+		w.mu.Lock()
 		if *hasSlot = j.running; j.running {
 			j.running = false // The time limit no longer applies, however long the flush takes.
 			if flush {
@@ -306,13 +303,13 @@ func (w *worker) handle(j *job, hasSlot *bool) {
 }
 
 // judge ignores the result of a cancelled handler, which may have returned before its work was done. But only the
-// cluster knows whether a lease is lost, so a success is then offered.
+// cluster knows whether a lease is lost, so the success of a handler that has not noticed is offered.
 func (w *worker) judge(j *job, err, cancellation error) outcome {
 	o, unexpected := outcomeOf(err)
 	if unexpected != nil {
 		err = unexpected
 	}
-	if cancellation != nil && (cancellation != ErrLeaseLost || err != nil) {
+	if cancellation != nil && (cancellation != ErrLeaseLost || err != nil || j.ctx.watched.Load()) {
 		if cancellation != ErrCancelled {
 			w.log.Warn("holdfast: the handler was cancelled", "id", j.message.ID.String(), "cause", cancellation, "error", err)
 		}

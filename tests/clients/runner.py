@@ -22,7 +22,7 @@ LACKS = {
     "asyncio": {"deaf", "fork"},
     "go": {"fork"},
     "js": {"exit", "fork"},
-    "java": {"deaf", "exit", "fork"},
+    "java": {"exit", "fork"},
 }
 # Without HOLDFAST_LONG, these cases of heavy load run only with the C client.
 HEAVY = {"bad_jobs", "only_the_killer_collects_further_failures", "twenty_thousand_messages"}

@@ -2,7 +2,6 @@
 
 "use strict";
 
-const { AFTER_CANCEL } = require("./core/overdue.js");
 const { clearTimeout, performance, setTimeout } = require("./timers.js");
 
 /** @import { Fields } from "./codec.js" */
@@ -23,9 +22,8 @@ class Delivery {
   /** @type {NodeJS.Timeout | undefined} Set while the lease thread does not have the latest progress. */
   #noticeTimer;
   #nextNoticeAt = 0;
-  #cancelSeenAt = -Infinity;
+  #isWatched = false;
   #notify;
-  aborted = false;
 
   /** @param {(text: string) => void} [notify] Passes progress on to the lease thread. */
   constructor(notify) {
@@ -33,36 +31,24 @@ class Delivery {
   }
 
   get signal() {
-    this.#seeCancel();
+    this.#isWatched = true;
     this.#controller ??= new AbortController();
     return this.#controller.signal;
   }
 
-  /** Whether a handler that returns now does so because it was told to, with its work perhaps half done. */
-  get obeysCancel() {
-    return this.aborted && performance.now() - this.#cancelSeenAt < AFTER_CANCEL;
+  get aborted() {
+    return this.#controller?.signal.aborted ?? false;
+  }
+
+  /** A handler that has taken the signal may know of its cancellation, and return with its work half done. */
+  get mayHaveSeenCancel() {
+    return this.#isWatched && this.aborted;
   }
 
   /** @param {Error} reason */
   abort(reason) {
-    if (this.aborted) {
-      return;
-    }
-    this.aborted = true;
-    if (this.#controller) {
-      this.#seeCancel(); // The handler may be listening.
-    }
     this.#controller ??= new AbortController();
     this.#controller.abort(reason);
-    // It may also have kept the signal, to look at it between its steps.
-    Object.defineProperty(this.#controller.signal, "aborted", { get: () => this.#seeCancel() });
-  }
-
-  #seeCancel() {
-    if (this.aborted) {
-      this.#cancelSeenAt = performance.now();
-    }
-    return this.aborted;
   }
 
   /** @param {string} text */

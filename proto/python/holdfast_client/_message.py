@@ -104,7 +104,7 @@ class BaseMessage(Caller):
         """Why the worker has cancelled the handler, or None if it has not."""
         if not self._job or not (cancellation := self._job.cancellation):
             return None
-        self._job.notice_cancellation()
+        self._job.saw_cancellation = True
         return cast(CancelCause, cancellation.name.lower())
 
     @property
@@ -289,8 +289,8 @@ class _Cancelled(threading.Event):
         return self._seen(super().wait(timeout))
 
     def _seen(self, is_set: bool) -> bool:
-        if is_set:
-            self._job.notice_cancellation()
+        if is_set and self._job.cancellation:
+            self._job.saw_cancellation = True
         return is_set
 
 

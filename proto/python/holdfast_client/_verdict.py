@@ -87,7 +87,7 @@ def _describe(error: BaseException) -> str:
 
 def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
     if error is None:
-        if message._job and message._job.obeys_cancellation():
+        if message._job and message._job.saw_cancellation:
             return SettleKind.RELEASE, {}
         return SettleKind.ACK, {} if message._result is None else {Field.RESULT: message._result}
     if message.cancel_cause == "cancelled":  # Raising is a normal way to end after a cancel, so nothing is logged.

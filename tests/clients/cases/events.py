@@ -125,36 +125,37 @@ def start_impatient_worker(t, *bodies, **options):
 
 @case()
 def outage_beyond_the_lease_runs_a_successful_job_once(t):
-    """The clients that cancel handlers do so in the outage. One that obeys may have left its work half done."""
-    cancels, obeying, deaf = "cancels" not in t.lacks, t.sibling("-obeying"), t.sibling("-deaf")
-    client, running = start_impatient_worker(t, "early", "late", "after")
+    """The clients that cancel handlers do so in the outage. One that sees that may leave its work half done."""
+    cancels, obeying = "cancels" not in t.lacks, t.sibling("-obeying")
+    bodies = ["early"] if "deaf" in t.lacks else ["early", "late", "after"]
+    client, running = start_impatient_worker(t, *bodies, deaf=True)
     if cancels:
-        obedient, stopped = start_impatient_worker(obeying, "ack", "error")
-    if has_deaf := cancels and "deaf" not in t.lacks:
-        unaware, unaware_jobs = start_impatient_worker(deaf, "job", deaf=True)
+        obedient, stopped = start_impatient_worker(obeying, "returns", "throws", "cleans up slowly")
     t.cluster.stop()
-    client.finish(running["early"])
+    client.finish(running.pop("early"))
     if cancels:
-        obedient.next("cancelled"), obedient.next("cancelled")
-        for outcome, received in stopped.items():
-            obedient.finish(received, outcome, reason="cancelled")
-        if has_deaf:
-            unaware.await_log("lease was lost|may have ended")
-            unaware.finish(unaware_jobs["job"])
-        client.next("cancelled"), client.next("cancelled")
-    time.sleep(AFTER_CANCEL + 0.5 if cancels else LEASE_MS / 1000 + FAILOVER_GRACE)
-    client.finish(running["late"])
+        for _ in stopped:
+            obedient.next("cancelled")
+        cleaned_up = time.monotonic() + AFTER_CANCEL + 0.5
+        obedient.finish(stopped["returns"])
+        obedient.finish(stopped["throws"], "error", reason="cancelled")
+        client.await_log("(?s)" + "(lease was lost|may have ended).*" * len(running))
+    else:
+        time.sleep(LEASE_MS / 1000 + FAILOVER_GRACE)
+    if running:
+        client.finish(running.pop("late"))
     t.cluster.heal()
-    t.await_stats(acked_total=2)
-    until(lambda: t.peek("leased")[0]["next_visible_at"] > time.time() * 1000, "the renewal")
-    client.finish(running["after"])
-    t.await_stats(acked_total=3)
-    t.expect_stats(received=3, failed=0)
+    t.await_stats(acked_total=len(bodies) - len(running))
+    if running:
+        until(lambda: t.peek("leased")[0]["next_visible_at"] > time.time() * 1000, "the renewal")
+        client.finish(running["after"])
+    t.await_stats(acked_total=len(bodies))
+    t.expect_stats(received=len(bodies), failed=0)
     if cancels:
-        assert running_jobs(obedient, 2).keys() == stopped.keys()
+        time.sleep(max(cleaned_up - time.monotonic(), 0))
+        obedient.finish(stopped["cleans up slowly"])
+        assert running_jobs(obedient, 3).keys() == stopped.keys()
         obeying.expect_stats(acked_total=0, failed=0)
-    if has_deaf:
-        deaf.await_stats(acked_total=1, received=1)
 
 
 @case()

@@ -25,6 +25,8 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.RepeatedTest;
@@ -61,6 +63,34 @@ class ClientTest {
         Holdfast.Queue queue = client.queue("q");
         queue.create();
         return queue;
+    }
+
+    @Test
+    void aHandlerThatReturnsBecauseOfItsInterruptIsNotAcked(TestNode node) throws InterruptedException {
+        Holdfast.Queue queue = node.client().queue("q");
+        Duration lease = Duration.ofSeconds(3);
+        queue.create(new QueueOptions().lease(lease).maxLeaseTotal(lease));
+        List.of("polls", "restores", "swallows").forEach(body -> queue.send(Outgoing.text(body)));
+        CountDownLatch again = new CountDownLatch(3);
+        var worker = queue.worker(message -> {
+            if (message.deliveries() > 1) {
+                again.countDown();
+            } else if (message.text().equals("polls")) {
+                while (!Thread.currentThread().isInterrupted()) {
+                    LockSupport.park();
+                }
+            } else {
+                try {
+                    Thread.sleep(Long.MAX_VALUE);
+                } catch (InterruptedException e) {
+                    if (message.text().equals("restores")) {
+                        Thread.currentThread().interrupt();
+                    }
+                }
+            }
+        }).concurrency(3).start();
+        again.await();
+        worker.close();
     }
 
     @Test

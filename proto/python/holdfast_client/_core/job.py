@@ -2,7 +2,6 @@
 
 import enum
 import math
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TypedDict
@@ -102,7 +101,7 @@ class Cancellation(enum.Enum):
 class Job:
     """Its times are those of the host's clock.
 
-    The handler's thread writes only `give_up_at`, `noticed_at`, `self_settling`, `result` and `progress`.
+    The handler's thread writes only `give_up_at`, `saw_cancellation`, `self_settling`, `result` and `progress`.
     """
 
     fields: Fields
@@ -118,8 +117,8 @@ class Job:
     follows: bool = False
     """It waits behind another message of its run."""
     cancellation: Cancellation | None = None
-    noticed_at: float = -math.inf
-    """When the handler last saw its cancellation."""
+    saw_cancellation: bool = False
+    """The handler knows that it was cancelled, so it may return with its work half done."""
     self_settling: bool = False
     """The handler is settling the message, or has done so. A rejected renewal then means nothing."""
     result: Fields | None = None
@@ -130,14 +129,6 @@ class Job:
     """A renewal is not sent early for `progress` before this time."""
     unverified: bool = False
     """It may have been cancelled while there was no subscription. A renewal will tell."""
-
-    def notice_cancellation(self) -> None:
-        if self.cancellation:
-            self.noticed_at = time.monotonic()
-
-    def obeys_cancellation(self) -> bool:
-        """Whether a handler that returns now does so because it was told to, with its work perhaps half done."""
-        return self.cancellation is not None and time.monotonic() - self.noticed_at < AFTER_CANCEL
 
     def set_progress(self, text: str) -> None:
         self.progress = text

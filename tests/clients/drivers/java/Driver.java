@@ -37,6 +37,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.function.Consumer;
@@ -263,7 +264,7 @@ public final class Driver {
     }
 
     private WorkerBuilder worker(JsonObject c) {
-        Handler handler = message -> handle(message, Values.flag(c, "auto"));
+        Handler handler = message -> handle(message, Values.flag(c, "auto"), Values.flag(c, "deaf"));
         WorkerBuilder builder = client.queue(Values.text(c, "queue")).worker(handler)
                 .concurrency(Values.number(c, "concurrency"));
         if (c.has("isolate_suspects")) {
@@ -284,7 +285,7 @@ public final class Driver {
         return builder;
     }
 
-    private void handle(Message message, boolean auto) throws Exception {
+    private void handle(Message message, boolean auto, boolean deaf) throws Exception {
         CompletableFuture<JsonObject> order = new CompletableFuture<>();
         orders.put(Values.receipt(message), order);
         received.put(Values.receipt(message), message);
@@ -292,6 +293,9 @@ public final class Driver {
                 "trace_id", Span.current().getSpanContext().getTraceId()));
         if (auto) {
             return;
+        }
+        while (deaf && !order.isDone()) {
+            LockSupport.parkNanos(10_000_000);
         }
         try {
             order.get();

@@ -57,7 +57,6 @@ final class Job {
 
     void cancel(CancelCause cause) {
         if (!isCancelled()) {
-            message.cancelNoticedAt = Time.now();
             message.cancelCause = cause;
             if (thread != null) {
                 thread.interrupt();

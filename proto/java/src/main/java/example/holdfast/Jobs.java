@@ -38,7 +38,7 @@ final class Jobs {
 
     private final Holdfast client;
     private final WorkerBuilder.Options options;
-    private final Threads handlers = Threads.growing("holdfast-handler");
+    private final Threads handlers = Threads.growing("holdfast-handler", HandlerThread::new);
     private final Set<Job> held = new HashSet<>();
     private final Deque<Job> waiting = new ArrayDeque<>();
     private final Gatherer<Settler.Key, Ending, Settler.Result> endings;
@@ -314,23 +314,23 @@ final class Jobs {
             outcome = job.isCancelled() ? null : judge(job, e);
         }
         synchronized (this) {
-            Thread.interrupted(); // a cancellation must not reach the thread's next task
+            // A cancellation must not reach the thread's next task.
+            boolean unaware = HandlerThread.takeUnnoticedInterrupt() && !job.message.cancelWasSeen;
             if (job.thread == null) {
                 overdue.returned(job);
                 notifyAll();
                 return false;
             }
             job.thread = null;
-            conclude(job, outcome);
+            conclude(job, outcome, unaware);
             return true;
         }
     }
 
     /** Settles the message of a handler that has ended. */
-    private void conclude(Job job, Outcome outcome) {
-        // Only the cluster knows whether a lease is lost, so the success of a handler that went on is offered.
-        boolean finishedAnyway = outcome == Outcome.ACK && job.message.cancelCause == CancelCause.LEASE_LOST
-                && Time.now() - job.message.cancelNoticedAt >= CANCELLED_HANDLER_WAIT;
+    private void conclude(Job job, Outcome outcome, boolean unaware) {
+        // Only the cluster knows whether a lease is lost, so the success of a handler that has not noticed is offered.
+        boolean finishedAnyway = unaware && outcome == Outcome.ACK && job.message.cancelCause == CancelCause.LEASE_LOST;
         if (job.isCancelled() && !finishedAnyway) {
             // The handler may have returned early, so its return is no proof that the work is done.
             settle(job, Outcome.release(null));

@@ -14,8 +14,7 @@ public final class Message {
     /** Set once the delivery is settled. */
     volatile Settler.Result ending;
     volatile CancelCause cancelCause;
-    /** When the handler was interrupted for its cancellation, or has last asked for it since. */
-    volatile long cancelNoticedAt;
+    volatile boolean cancelWasSeen;
     volatile byte[] result;
     final AtomicReference<String> unsentProgress = new AtomicReference<>();
     /** Wakes the worker that renews the lease. It is null after a receive. */
@@ -110,7 +109,7 @@ public final class Message {
     public CancelCause cancelCause() {
         CancelCause cause = cancelCause;
         if (cause != null) {
-            cancelNoticedAt = Time.now();
+            cancelWasSeen = true;
         }
         return cause;
     }

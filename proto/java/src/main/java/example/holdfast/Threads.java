@@ -7,6 +7,7 @@ import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BiFunction;
 
 /** A pool of daemon threads. */
 final class Threads implements Executor {
@@ -29,9 +30,13 @@ final class Threads implements Executor {
 
     /** A thread for each task that is running. */
     static Threads growing(String name) {
+        return growing(name, Thread::new);
+    }
+
+    static Threads growing(String name, BiFunction<Runnable, String, Thread> newThread) {
         AtomicInteger count = new AtomicInteger();
         return new Threads(Executors.newCachedThreadPool(task -> {
-            Thread thread = new Thread(task, name + "-" + count.incrementAndGet());
+            Thread thread = newThread.apply(task, name + "-" + count.incrementAndGet());
             thread.setDaemon(true);
             return thread;
         }));
