@@ -75,7 +75,7 @@ class Frozen(unittest.TestCase):
     def test_an_error_that_is_too_long_for_the_client_keeps_its_advice(self) -> None:
         tool(f"queue freeze {self.name} --reason {'é' * 120}")
         error = tool(f"send {self.name} x", code=1, timeout_s=5).stderr
-        self.assertRegex(error, rf"é\.\.\.: .*'holdfast queue thaw {self.name}'.* with force")
+        self.assertRegex(error, rf"é\.\.\.: .*'holdfast queue thaw {self.name}'.* with --force")
 
     def test_a_waiting_receive_gets_the_error(self) -> None:
         q = self.name
