@@ -53,6 +53,27 @@ exports.the_schedule_permission_offers_only_its_actions = async (reader) => {
   await reader.sees("root", "#who");
 };
 
+exports.a_team_sees_its_full_budget_and_queue = async (reader) => {
+  await call("queue-create", { queue: "team/mail", attributes: { max_messages: 25 } });
+  await fill("team/mail", 25, { body: "x".repeat(41800) });
+  await call("policy-set", { pattern: "team/*", attributes: {}, max_total_bytes: 1 << 20 });
+  await reader.open("users");
+  await reader.does("Create user", { user: "team", ...passwords("correct horse") }, "Created team");
+  await reader.does("Grant permissions", { scope: "team/*", manage: true }, "are set");
+  await reader.signOut();
+  await reader.signIn({ user: "team", password: "correct horse" });
+  await reader.sees("team", "#who");
+  await reader.open("cluster", "Its largest queue is team/mail");
+  await reader.open("queue/team/mail", "is used up, so sends fail");
+  await reader.sees("max_messages is 25");
+  await reader.open("policies", "100%");
+  await reader.signOut();
+  await reader.signIn({ token: ROOT_TOKEN });
+  await reader.sees("root", "#who");
+  await call("policy-set", { pattern: "team/*", attributes: {} });
+  await call("queue-delete", { queue: "team/mail", force: true });
+};
+
 exports.a_user_sees_and_does_only_what_it_may = async (reader) => {
   await reader.open("users");
   await reader.does("Create user", { user: "ann", password: "a", again: "b" }, "do not match", "dialog");

@@ -5,6 +5,7 @@ import { exportDefinitions, importDefinitions } from "./definitions.js";
 import { ask, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, some, span, time } from "./format.js";
+import { fullBudgets } from "./full.js";
 import { nodeHealth, VOTER } from "./health.js";
 import { historyOf, plots, withRates } from "./history.js";
 import { badge, button, card, cards, facts, link, notice, section, soft, table } from "./parts.js";
@@ -171,8 +172,10 @@ async function allQueues() {
     ranked(queues ?? [], (queue) => backlogOf(queue) && queue.oldest_ready).slice(0, TOP_ROWS),
   );
   const deadCount = node("a", { href: address("queues", "", { order: "dead" }) }, count(sum(deadOf)));
+  const largest = ranked(queues ?? [], (queue) => queue.bytes).slice(0, TOP_ROWS);
   return {
     totals: [
+      await fullBudgets(largest.map(({ name }) => name)),
       cards(
         tile("Queues", () => 1),
         tile("Ready", backlogOf),

@@ -1,13 +1,11 @@
 // Policies: settings for the queues whose names fit a pattern, how many there may be, and their budget.
-import { call, when } from "./call.js";
+import { call, may } from "./call.js";
 import { ask } from "./dialog.js";
 import { node } from "./dom.js";
 import { bytes, count, exact, SIZES, some } from "./format.js";
+import { isNearlyFull, policyKey, visiblePolicies } from "./full.js";
 import { badge, button, soft, table } from "./parts.js";
 import { losses, readSettings, settingLines, settingsTable } from "./settings.js";
-
-/** Nodes of an earlier version have none. */
-const allPolicies = async () => (await call("policy-list").catch(when(["Unsupported"], {}))).policies ?? [];
 
 /** To the last step. Gives what became of the queues that exist. */
 async function setPolicy({ key, total_bytes, total_queues, expendable_bytes, backlog_bytes, ...policy }) {
@@ -22,8 +20,6 @@ async function setPolicy({ key, total_bytes, total_queues, expendable_bytes, bac
   return `Changed ${some(changed, "queue")}.${rest}`;
 }
 
-const policyKey = ({ pattern, override = false }) => `${pattern} ${override}`;
-
 /** A size such as "10GiB" in bytes, or undefined for an empty text. */
 function readBudget(text = "") {
   if (!text) {
@@ -36,14 +32,17 @@ function readBudget(text = "") {
   return Math.round(number * Object.fromEntries(SIZES)[unit]);
 }
 
-const NEARLY_FULL = 0.8; // The alert HoldfastBudgetNearlyUsed has the same threshold.
-
-function budgetUse({ max_total_bytes: most, total_bytes: used = 0 }) {
+function budgetUse(policy) {
+  const { max_total_bytes: most, total_bytes: used = 0, expendable_bytes } = policy;
   if (!most) {
     return "–";
   }
   const percent = `${Math.floor((100 * used) / most)}%`;
-  return [`${bytes(used)} of ${bytes(most)} `, badge(percent, used >= NEARLY_FULL * most ? "warn" : "")];
+  return [
+    `${bytes(used)} of ${bytes(most)} `,
+    badge(percent, isNearlyFull(policy) ? "warn" : ""),
+    expendable_bytes > 0 && ` (${bytes(expendable_bytes)} gives way)`,
+  ];
 }
 
 function queueUse({ limit, max_total_bytes, total_queues }) {
@@ -134,10 +133,10 @@ function remove({ pattern, override }) {
 }
 
 export async function policies() {
-  const [items] = await Promise.all([allPolicies(), settingsTable()]);
+  const [items] = await Promise.all([visiblePolicies(), settingsTable()]);
   return {
     title: "Policies",
-    actions: button("Add a policy", () => edit(), "primary"),
+    actions: may("cluster") && button("Add a policy", () => edit(), "primary"),
     content: [
       table({
         label: "Policies",
@@ -154,7 +153,7 @@ export async function policies() {
           ["Priority", ({ priority }) => count(priority), "number"],
           ["Queue limit", queueUse, "number"],
           ["Budget", budgetUse, "number"],
-          [
+          may("cluster") && [
             "Actions",
             (one) => [
               button("Edit", () => edit(one)),

@@ -11,6 +11,7 @@ import { explainQueue, find } from "./find.js";
 import { finished } from "./finished.js";
 import { bytes, count, some, span, time } from "./format.js";
 import { frozenNotice, thawButton } from "./frozen.js";
+import { fullBudgetsOf, fullQueue } from "./full.js";
 import { historyOf, paceOf, plots, withRates } from "./history.js";
 import { STATES, WHY } from "./message.js";
 import { messages } from "./messages.js";
@@ -230,11 +231,12 @@ function figures(one, history) {
 }
 
 export async function queue(name, view) {
-  const [[one], history, target, withBundles] = await Promise.all([
+  const [[one], history, target, withBundles, budgets] = await Promise.all([
     queueNow(name).then((info) => withRates("queue", [{ ...info, bundles: info.active_bundles }])),
     historyOf(name).catch(when(["QueueNotFound"], { rates: [] })), // queueNow reports it
     may("receive", name) && targetOf(name),
     (may("receive", name) || may("send", name)) && hasBundles(name),
+    fullBudgetsOf(name),
   ]);
   const tabs = viewsOf(one, view.tab, withBundles);
   const tab = tabs.has(view.tab) ? view.tab : openingTab(one, tabs);
@@ -260,6 +262,8 @@ export async function queue(name, view) {
     ],
     content: [
       notices(one),
+      fullQueue(one),
+      budgets,
       !(target && tab === "push") && ((target && pushTrouble(target)) || rateNotice(one)),
       figures(one, history),
       moving.running,

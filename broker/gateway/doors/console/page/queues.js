@@ -114,7 +114,7 @@ export async function queues(_, view) {
   return {
     title: "Queues",
     actions: [
-      may("cluster") && node("a", { class: "button", href: address("policies") }, "Policies"),
+      (may("cluster") || may("manage")) && node("a", { class: "button", href: address("policies") }, "Policies"),
       may("manage") && [button("Change many", changeMany), button("Create queue", create, "primary")],
     ],
     content: [
