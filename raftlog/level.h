@@ -113,7 +113,7 @@
  *   8  release 0.7.0:
  *      transactions that ack, and queues without a backlog, have the reserve (admission/reserve.h)
  *      budgets ignore expendable data; a purge of the history takes ended bundles (admission/expendable.h)
- *      timers wait only for their topic's budgets (routing/publish.h); a pause stops a replay
+ *      timers wait only for their topic's budgets (routing/publish.h)
  *      very many leases get `moved` records (place.h); the unused time of a queue is logged (unused.h)
  *      the record of an ending names its queue and its kind (gone.h); an ack with `means` and `last_error`
  *      a bundle remembers the dedup ids of its parts, can require success, and is indexed when stuck

@@ -147,9 +147,6 @@ static bool replay_one(struct model *m, int queue, uint64_t id,
     if (a == NULL) {
         return model_same_status(m, reply->error.status, HF_E_MESSAGE_NOT_FOUND);
     }
-    if (m->level >= 8 && model_paused(m, queue, PAUSE_SEND)) {
-        return model_same_status(m, reply->error.status, HF_E_PAUSED);
-    }
     if (model_is_full(m, queue, a->message.bytes)) {
         return model_same_status(m, reply->error.status, full(m, a));
     }
@@ -188,9 +185,6 @@ bool model_replay(struct model *m, const struct op_replay *op,
         if (model_once_taken(m, queue, &a->message)) {
             a->skipped = true;
             skipped++;
-        } else if (m->level >= 8 && model_paused(m, queue, PAUSE_SEND)) {
-            status = HF_E_PAUSED;
-            break;
         } else if (model_is_full(m, queue, a->message.bytes)) {
             status = n == 0 ? full(m, a) : HF_OK;
             break;

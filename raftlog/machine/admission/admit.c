@@ -33,7 +33,8 @@ static const struct rule {
     [SOURCE_REDRIVE] = {0,
                         {ADMIT_TOO_LARGE, ADMIT_FROZEN, ADMIT_PAUSED, ADMIT_FULL,
                          ADMIT_OVER_BUDGET}},
-    [SOURCE_REPLAY] = {0, {ADMIT_PAUSED, ADMIT_FULL}},
+    /* Scripts may pause a queue, replay its messages, and then resume it. */
+    [SOURCE_REPLAY] = {0, {ADMIT_FULL}},
     [SOURCE_LATE_EXTEND] = {0, {ADMIT_FULL}},
 };
 
@@ -67,8 +68,7 @@ static bool applies(struct machine *m, const struct queue *q, const struct arriv
     case ADMIT_FROZEN:
         return queue_is_frozen(q);
     case ADMIT_PAUSED:
-        return q->paused != PAUSE_NONE && pause_holds(m, q, PAUSE_SEND) &&
-               (a->source != SOURCE_REPLAY || m->level >= LEVEL_PAUSED_REPLAY);
+        return q->paused != PAUSE_NONE && pause_holds(m, q, PAUSE_SEND);
     case ADMIT_TOO_LARGE:
         return a->bytes > queue_size_limit(q);
     case ADMIT_FULL:

@@ -12,9 +12,6 @@
 
 #include "raftlog/machine/state.h"
 
-/* Below this level, a replay enters a queue that is paused for sends. */
-#define LEVEL_PAUSED_REPLAY 8U
-
 enum source {
     SOURCE_SEND,    /* Also a publish, a transaction's send and a recurring message. */
     SOURCE_PREVIEW, /* The leader looks at a send before it is logged. */

@@ -750,7 +750,7 @@ static void another_teams_budget_stops_no_timer_from_level_8_on(void **state)
     assert_int_equal(rig_stats(r, "b-q")->ready, 1);
 }
 
-static void a_pause_for_sends_stops_a_replay_from_level_8_on(void **state)
+static void a_replay_enters_a_queue_that_is_paused_for_sends(void **state)
 {
     struct rig *r = begin(state);
 
@@ -760,8 +760,8 @@ static void a_pause_for_sends_stops_a_replay_from_level_8_on(void **state)
     MUST(r, REPLAY, replay, .queue = T("b-q"), .from = {true, 0});
     assert_true(finish(r, "b-q", "", 0));
     rig_level(r, 8);
-    assert_int_equal(STATUS(r, REPLAY, replay, .queue = T("b-q"), .from = {true, 0}),
-                     HF_E_PAUSED);
+    MUST(r, REPLAY, replay, .queue = T("b-q"), .from = {true, 0});
+    assert_int_equal(rig_stats(r, "b-q")->ready, 1);
 }
 
 int main(void)
@@ -795,7 +795,7 @@ int main(void)
         TEST(a_result_outlasts_a_full_budget_for_a_minute),
         TEST(no_kind_of_expendable_data_takes_room_from_a_send),
         TEST(another_teams_budget_stops_no_timer_from_level_8_on),
-        TEST(a_pause_for_sends_stops_a_replay_from_level_8_on),
+        TEST(a_replay_enters_a_queue_that_is_paused_for_sends),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
