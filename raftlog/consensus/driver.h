@@ -124,6 +124,8 @@ void driver_tick(struct driver *d);
  * DRIVER_BUSY_MS_MAX, such work then causes no election. Only the callback `send` runs. */
 void driver_on_work(struct driver *d);
 #define DRIVER_BUSY_MS_MAX 10000
+/* Inside the callback `send`: whether driver_on_work is the caller. */
+bool driver_sends_from_work(const struct driver *d);
 
 /* Nobody listens at the address of this node: its process has ended. If it leads, another
  * one is elected without waiting for an election timeout (driver_succeed.c). May be told

@@ -51,5 +51,12 @@ void driver_on_work(struct driver *d)
     w->discounted_ms = MIN(w->discounted_ms + now_ms - w->signalled_ms,
                            now_ms - core_last_event_ms(d->core));
     w->signalled_ms = now_ms;
+    w->is_sending = true;
     send_signs_of_life(d);
+    w->is_sending = false;
+}
+
+bool driver_sends_from_work(const struct driver *d)
+{
+    return d->work.is_sending;
 }

@@ -291,10 +291,13 @@ void driver_send_heartbeats(struct driver *d)
 {
     for (size_t i = 0; i < d->followers.count && d->barrier_term == core_term(d->core); i++) {
         struct follower *p = d->followers.list[i];
-        const struct outflow_view view = outflow_view_of(d, p);
+        struct outflow_view view = outflow_view_of(d, p);
 
-        p->out.heartbeat = true;
-        (void)outflow_pump(&p->out, &view); /* The next settling reads what is missing. */
+        view.before = 1; /* Entries could fill the link, and hold up the next heartbeat. */
+        if (membership_find(&d->membership, p->raft_id) != NULL) {
+            p->out.heartbeat = true;
+            (void)outflow_pump(&p->out, &view);
+        }
     }
 }
 

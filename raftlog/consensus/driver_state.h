@@ -42,6 +42,7 @@ struct driver_writer {
 /* driver_busy.c */
 struct driver_work {
     bool is_begun; /* There was work since the last tick. */
+    bool is_sending;
     int64_t begun_ms;
     int64_t signalled_ms;    /* When the work began, or the last signs of life were sent. */
     int64_t discounted_ms;   /* The core's clock is behind by this much. */

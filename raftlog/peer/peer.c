@@ -528,6 +528,19 @@ struct peer_link *peer_net_choose(struct peer_net *n, uint64_t raft_id, bool kee
     return best;
 }
 
+struct peer_link *peer_net_find_clear(struct peer_net *n, uint64_t raft_id)
+{
+    struct peer_link *found = NULL;
+
+    for (struct peer_link *l = n->links; l != NULL; l = l->next) {
+        if (l->state == LINK_OPEN && l->peer.purpose == PURPOSE_RAFT && l->raft_id == raft_id &&
+            l->unsent == 0 && (found == NULL || l->chosen)) {
+            found = l;
+        }
+    }
+    return found;
+}
+
 void peer_net_traffic(const struct peer_net *n, uint64_t *in, uint64_t *out)
 {
     *in = n->bytes_in;

@@ -133,5 +133,8 @@ struct peer_link *peer_net_find(struct peer_net *n, enum handshake_purpose purpo
 /* The link for Raft's next frame. That is the best one, unless `keep_order` is set and the link
  * that was chosen last is still open: a frame on another link could overtake the earlier ones. */
 struct peer_link *peer_net_choose(struct peer_net *n, uint64_t raft_id, bool keep_order);
+/* A Raft link on which no earlier frame waits for the event loop, if possible the one that was
+ * chosen last. NULL if there is none. */
+struct peer_link *peer_net_find_clear(struct peer_net *n, uint64_t raft_id);
 
 #endif

@@ -115,10 +115,19 @@ static bool keeps_order(const struct raftlog *r, uint64_t raft_id)
            driver_bytes_above(r->driver, driver_match(r->driver, raft_id)) > RPC_ENTRIES_BYTES;
 }
 
+/* During long work, the event loop does not flush a link's queue. A heartbeat then takes the other
+ * link to that node, because entries that are sent again cost less than an election. */
+static struct peer_link *link_for(struct raftlog *r, uint64_t raft_id)
+{
+    if (r->driver != NULL && driver_sends_from_work(r->driver)) {
+        return peer_net_find_clear(r->net, raft_id);
+    }
+    return peer_net_choose(r->net, raft_id, keeps_order(r, raft_id));
+}
+
 void welcome_send(struct raftlog *r, uint64_t raft_id, uint8_t *frame, size_t len)
 {
-    struct peer_link *l =
-        r->net == NULL ? NULL : peer_net_choose(r->net, raft_id, keeps_order(r, raft_id));
+    struct peer_link *l = r->net == NULL ? NULL : link_for(r, raft_id);
 
     if (l == NULL || len > LIMIT_PEER_FRAME_BYTES ||
         peer_link_unsent(l) + len > PEER_QUEUE_BYTES) {

@@ -469,6 +469,12 @@ static void frames_in_order_stay_on_their_link(void **state)
     assert_ptr_equal(peer_net_choose(f->a.net, id, true), accepted);
     assert_ptr_equal(peer_net_choose(f->a.net, id, false), dialled);
     assert_ptr_equal(peer_net_choose(f->a.net, id, true), dialled);
+    assert_ptr_equal(peer_net_find_clear(f->a.net, id), dialled);
+    while (peer_link_unsent(dialled) == 0) {
+        send_filled(dialled, 7, 'x', 1u << 20);
+    }
+    assert_ptr_equal(peer_net_find_clear(f->a.net, id), accepted);
+    assert_ptr_equal(peer_net_choose(f->a.net, id, true), dialled);
     peer_link_close(dialled);
     assert_ptr_equal(peer_net_choose(f->a.net, id, true), accepted);
 }
