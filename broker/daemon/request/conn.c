@@ -16,6 +16,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 /* Ciphertext of one read. */
@@ -767,6 +768,19 @@ bool conn_set_flush(struct conn_set *set)
     return more || set->again || set->turn->waiting > 0 || set->dirty_count > paused;
 }
 
+/* The kernel's part counts too. libuv's queue moves only when much of the socket's buffer is free,
+ * so a slow reader would look stalled. */
+static size_t conn_backlog(const struct conn *c)
+{
+    int in_kernel = 0;
+    uv_os_fd_t fd;
+
+    if (uv_fileno((const uv_handle_t *)&c->tcp, &fd) == 0) {
+        (void)ioctl(fd, TIOCOUTQ, &in_kernel);
+    }
+    return uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp) + (size_t)in_kernel;
+}
+
 static void conn_sweep(struct conn *c, uint64_t now_ms)
 {
     if (c->state == CONN_OPEN && now_ms - c->since_ms > c->set->hello_ms &&
@@ -791,7 +805,7 @@ static void conn_sweep(struct conn *c, uint64_t now_ms)
         return;
     }
     if (c->writing) {
-        size_t backlog = uv_stream_get_write_queue_size((uv_stream_t *)&c->tcp);
+        size_t backlog = conn_backlog(c);
 
         if (backlog != c->backlog) {
             c->backlog = backlog;

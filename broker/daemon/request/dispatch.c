@@ -131,12 +131,23 @@ static uint32_t weigh(struct dispatch *d, struct slice message)
     struct slice fields;
 
     arena_reset(&d->arena);
-    if (op_decode_request(message, &d->arena, &request, &fields, &error) != HF_OK ||
-        !op_is_logged(request.op) || op_polls(request.op) ||
-        machine_check(m, &request, &error) != HF_OK) {
+    if (op_decode_request(message, &d->arena, &request, &fields, &error) != HF_OK) {
         return 0;
     }
-    return share_weight(machine_records(m, &request), fields.len);
+    if (request.op == OP_TOPIC_RECALL) {
+        return share_weight(LIMIT_BATCH, fields.len);
+    }
+    if (!op_is_logged(request.op) || op_polls(request.op)) {
+        return 0;
+    }
+    switch (machine_check(m, &request, &error)) {
+    case HF_OK:
+        return share_weight(machine_records(m, &request), fields.len);
+    case HF_E_UNSUPPORTED: /* It may yet be rewritten for the cluster's level. */
+        return share_weight(LIMIT_ENTRY_RECORDS, fields.len);
+    default:
+        return 0;
+    }
 }
 
 /* The cheap tests come first, so that a request is decoded twice only to pass a full window. */

@@ -165,13 +165,17 @@ static bool settle_lacks_space(const struct dispatch *d, enum settle_kind kind,
     return kind >= SETTLE_FAIL && raftlog_lacks_space(d->log, SPACE_FOR_FAILURE);
 }
 
+/* Whether it may give a topic's held messages to the subscribers. */
+static bool routes(const struct op_request *request)
+{
+    return (request->op == OP_TOPIC_DECIDE &&
+            request->topic_decide.kind == DECISION_COMMIT) ||
+           (request->op == OP_TOPIC_MODIFY &&
+            request->topic_modify.kind != MODIFY_CANCEL);
+}
+
 static bool lacks_space(const struct dispatch *d, const struct op_request *request)
 {
-    bool routes =
-        (request->op == OP_TOPIC_DECIDE &&
-         request->topic_decide.kind == DECISION_COMMIT) ||
-        (request->op == OP_TOPIC_MODIFY && request->topic_modify.kind != MODIFY_CANCEL);
-
     if (request->op == OP_SETTLE) {
         return settle_lacks_space(d, request->settle.kind, request->settle.entries,
                                   request->settle.count);
@@ -187,7 +191,7 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
     if (request->op == OP_MODIFY && request->modify.kind != MODIFY_CANCEL) {
         return raftlog_lacks_space(d->log, SPACE_FOR_LEASE);
     }
-    if (routes) {
+    if (routes(request)) {
         return raftlog_lacks_space(d->log, SPACE_FOR_ROUTING);
     }
     if (!command_needs_room(request) || !raftlog_lacks_space(d->log, SPACE_FOR_SEND) ||
@@ -199,14 +203,17 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
            !room_serves_drain(raftlog_machine(d->log), request);
 }
 
-/* Whether the work is out of proportion to the request, so that the bound on waiting bytes does not
- * bound it. Settles are what makes room, so they are never turned away for their weight. */
-static bool is_costly(const struct op_request *request, uint32_t records)
+/* Settles and purges are what makes room, so they are never turned away for their weight. */
+static enum share_growth growth_of(const struct op_request *request, uint32_t records)
 {
-    if (request->op == OP_PUBLISH) {
-        return records > PUBLISH_CHEAP_RECORDS * request->publish.count;
+    const uint32_t cheap_records = request->op == OP_PUBLISH
+                                       ? PUBLISH_CHEAP_RECORDS * request->publish.count
+                                       : LIMIT_BATCH;
+
+    if (!command_needs_room(request) && !routes(request)) {
+        return SHARE_ADDS_NOTHING;
     }
-    return records > LIMIT_BATCH && request->op != OP_SETTLE;
+    return records > cheap_records ? SHARE_MULTIPLIES_DATA : SHARE_ADDS_DATA;
 }
 
 void propose_request(struct dispatch *d, struct dispatch_session *s,
@@ -235,7 +242,8 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
         return;
     }
     records = machine_records(raftlog_machine(d->log), request);
-    if (share_sheds(&d->share, &s->account, fields.len, is_costly(request, records))) {
+    if (s->account.overdue &&
+        share_sheds(&d->share, &s->account, fields.len, growth_of(request, records))) {
         error = (struct op_error){.message = slice_text(LOG_FULL_TEXT)};
         session_refuse(d, s, request, HF_E_RATE_LIMITED, &error, start_ns);
         return;

@@ -326,15 +326,19 @@ void share_wait(struct share *s, struct share_account *a, uint32_t frame_bytes)
 }
 
 bool share_sheds(const struct share *s, const struct share_account *a, size_t bytes,
-                 bool is_costly)
+                 enum share_growth growth)
 {
-    if (a->overdue && is_costly && !window_has_room(s)) {
+    if (!a->overdue) {
+        return false;
+    }
+    if ((growth == SHARE_ADDS_DATA && s->heavy_load >= s->load_max) ||
+        (growth == SHARE_MULTIPLIES_DATA && !window_has_room(s))) {
         return true;
     }
-    return a->overdue && bytes > SHARE_SMALL_BYTES &&
-           s->for_memory.large_bytes + s->overdue.large_bytes + s->reserved[0] +
-                   s->reserved[1] >
-               LIMIT_PROPOSE_QUEUE_BYTES;
+    return bytes > SHARE_SMALL_BYTES && s->for_memory.large_bytes +
+                                                s->overdue.large_bytes +
+                                                s->reserved[0] + s->reserved[1] >
+                                            LIMIT_PROPOSE_QUEUE_BYTES;
 }
 
 static void find_overdue(struct share *s, struct share_line *line)

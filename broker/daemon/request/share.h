@@ -35,7 +35,7 @@
  *
  * PATIENCE. A client's ping waits behind its requests, and clients give up a leader that is
  * silent for two seconds. So a connection that waits and gets no answer becomes overdue, and
- * is read without limits until it gets one. Its costly requests then get RateLimited.
+ * is read without limits until it gets one. What could fill the disk then gets RateLimited.
  * WEAK: after a stall of the log, the backlog of overdue connections delays everybody once.
  *
  * Knows neither sockets nor the log. */
@@ -172,10 +172,19 @@ bool share_is_light(const struct share *s, const struct share_account *a,
 void share_wait(struct share *s, struct share_account *a, uint32_t frame_bytes);
 /* The frame was handled, which ends its reservation. */
 void share_frame_done(struct share *s, struct share_account *a);
-/* Whether to reject this request of an overdue account: a costly one while the window is full, or
- * a large one while more bytes are waiting than the log would queue. */
+
+/* What a request adds to the stored data. */
+enum share_growth {
+    SHARE_ADDS_NOTHING,
+    SHARE_ADDS_DATA,
+    SHARE_MULTIPLIES_DATA /* Far more than its frame, so the bound on waiting bytes does not bound it. */
+};
+
+/* Whether to reject this request of an overdue account: one that adds data while the load takes all
+ * the space, one that multiplies data while the window is full, or a large one while more bytes are
+ * waiting than the log would queue. */
 bool share_sheds(const struct share *s, const struct share_account *a, size_t bytes,
-                 bool is_costly);
+                 enum share_growth growth);
 
 /* The next account that may go on; its turn lasts until the next call. Call this until it
  * returns NULL, in each turn of the loop and at least once in SHARE_STEP_US. */

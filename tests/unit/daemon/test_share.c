@@ -201,8 +201,12 @@ static void a_stalled_log_does_not_silence_a_connection(void **state)
     w.now_us += SHARE_STEP_US;
     assert_ptr_equal(share_next(&w.share), &c->account);
     assert_true(is_admitted(c));
-    assert_false(share_sheds(&w.share, &c->account, LIMIT_MESSAGE_BYTES, false));
-    assert_true(share_sheds(&w.share, &c->account, 100, true));
+    assert_false(
+        share_sheds(&w.share, &c->account, LIMIT_MESSAGE_BYTES, SHARE_ADDS_DATA));
+    assert_true(share_sheds(&w.share, &c->account, 100, SHARE_MULTIPLIES_DATA));
+    share_set_space(&w.share, 1U << 20);
+    assert_true(share_sheds(&w.share, &c->account, 100, SHARE_ADDS_DATA));
+    assert_false(share_sheds(&w.share, &c->account, 100, SHARE_ADDS_NOTHING));
     share_answered(&c->account);
     assert_false(is_admitted(c));
 }
@@ -215,11 +219,11 @@ static void only_large_overdue_requests_are_shed_in_an_overload(void **state)
     for (int i = 0; i < 32; i++) {
         (void)share_may_read(&w.share, &a[i], LIMIT_MESSAGE_BYTES);
     }
-    assert_false(share_sheds(&w.share, &a[2], LIMIT_MESSAGE_BYTES, false));
+    assert_false(share_sheds(&w.share, &a[2], LIMIT_MESSAGE_BYTES, SHARE_ADDS_DATA));
     w.now_us += SHARE_PATIENCE_US;
     assert_ptr_equal(share_next(&w.share), &a[2]);
-    assert_true(share_sheds(&w.share, &a[2], LIMIT_MESSAGE_BYTES, false));
-    assert_false(share_sheds(&w.share, &a[2], SHARE_SMALL_BYTES, false));
+    assert_true(share_sheds(&w.share, &a[2], LIMIT_MESSAGE_BYTES, SHARE_ADDS_DATA));
+    assert_false(share_sheds(&w.share, &a[2], SHARE_SMALL_BYTES, SHARE_ADDS_DATA));
 }
 
 static void the_load_fits_into_the_space_that_is_left(void **state)
