@@ -79,14 +79,16 @@ def _header(group_id: str, body: Any) -> dict[str, Any]:
     return {"keys": keys, "started": time.time()}
 
 
-def _first_task(body: Any, app: Any) -> Any:
-    """The signature of the first real task of a body, which may be a chain, a group or a chord."""
+def _path_to_first_task(body: Any, app: Any) -> list[Any]:
+    """The signatures from a body, which may be a chain, a group or a chord, down to its first real task."""
+    path = [body]
     while body.subtask_type in ("chain", "group", "chord"):
         first = next(iter(getattr(body.tasks, "tasks", body.tasks)), None)  # the header of a chord may be a group
         if first is None:
             break
         body = maybe_signature(first, app=app)
-    return body
+        path.append(body)
+    return path
 
 
 def run_check(task: Any, unlock: Callable[..., object], /, group_id: str, callback: Any, **options: Any) -> None:
@@ -145,7 +147,7 @@ class Chords:
             headers={CHORD: _header(header.id, body)},
             priority=body.options.get("priority", getattr(self._app.tasks.get(body.task), "priority", 0)),
             queue=body.options.get("queue") or queue,
-            serializer=self._option_of(_first_task(body, self._app), "serializer"),
+            serializer=self._option_of(_path_to_first_task(body, self._app)[-1], "serializer"),
             **{name: value for name, value in route.items() if value is not None and name not in stamps},
         )
 
@@ -154,8 +156,9 @@ class Chords:
 
     def _queue_of(self, body: Any) -> str:
         """The check goes to the queue of the body's first task, because that one is sure to have a worker."""
-        first = _first_task(body, self._app)
-        queue = body.options.get("queue") or self._option_of(first, "queue")
+        *containers, first = _path_to_first_task(body, self._app)
+        given = (one.options["queue"] for one in containers if one.options.get("queue"))
+        queue = next(given, None) or self._option_of(first, "queue")
         if not queue:
             task, args = self._app.tasks.get(first.task), first.args if first.immutable else ([], *first.args)
             queue = self._app.amqp.router.route({}, first.task, args, first.kwargs, task)["queue"]
@@ -235,7 +238,7 @@ class Chords:
             countdown=self._sleep_seconds(queue, at_least, 0 if header.get("taken_over") else LONGEST_SLEEP),
             expires=None,
             headers={**(request.headers or {}), CHORD: header},
-            serializer=self._option_of(_first_task(body, self._app), "serializer"),
+            serializer=self._option_of(_path_to_first_task(body, self._app)[-1], "serializer"),
             throw=False,
             **({"exchange_type": "topic"} if request.delivery_info.get("exchange") else {}),  # keeps the exchange
         )
