@@ -44,7 +44,7 @@ def between_send_and_delete(database, client, queue, numbers):
     with contextlib.closing(database.connect()) as blocker:
         blocker.execute("SELECT FROM holdfast_outbox FOR KEY SHARE")
         client.ops.pause(queue=queue.name, mode=PauseMode.NONE)
-        await_blocked(database)
+        until(lambda: queue.stats().ready >= len(numbers), "the jobs")
         yield
 
 
@@ -128,13 +128,25 @@ def test_bad_rows_are_set_aside_and_blocked_queues_hold_up_no_other(database, cl
         assert_once_and_in_order(take(client, blocked), range(20))
 
 
+def test_locked_rows_hold_up_only_their_own_queue(database, client, queue, start_relay):
+    relay, other = start_relay(), client.queue(f"{queue.name}-other")
+    other.create()
+    with between_send_and_delete(database, client, queue, range(5)):
+        until(lambda: "from being deleted" in relay.log(), "the warning")
+        database.insert(other, [7])
+        database.await_rows(5)
+        assert take(client, other) == [b"7"]
+    database.await_rows(0)
+    assert_once_and_in_order(take(client, queue), range(5))
+
+
 def test_crashes_between_the_send_and_the_delete(database, client, queue, start_relay):
     active, standby = start_relay(), start_relay()
     assert "stands by" in standby.log()
     with between_send_and_delete(database, client, queue, range(50)):
         bodies = take(client, queue)
         active.kill()
-        database.sql("SELECT pg_terminate_backend(pid, 60000) FROM pg_locks WHERE NOT granted")
+        until(lambda: "from being deleted" in standby.log(), "the second send")
     database.await_rows(0)
     with between_send_and_delete(database, client, queue, range(50, 100)):
         bodies += take(client, queue)

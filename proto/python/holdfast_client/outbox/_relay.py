@@ -14,7 +14,7 @@ from .._async import AsyncClient
 from .._error import HoldfastError
 from .._spec import Limit
 from ._sender import Sender, log
-from ._table import Connection, Table, connect
+from ._table import Connection, Row, Table, connect
 
 POLL_EVERY = 1.0
 FIRST_PAUSE, LONGEST_PAUSE = 0.05, 5.0
@@ -57,8 +57,7 @@ class Relay:
                 text = f"{error.status}: {error.message}"
                 if len(rows) > 1 and isinstance(error, (*BAD_ROW, errors.QueueFull)):
                     limit = len(rows) // 2  # Halving finds the bad row, or the part for which there is room.
-                elif isinstance(error, BAD_ROW):
-                    await self._table.note_error(rows[0], text, set_aside=True)
+                elif isinstance(error, BAD_ROW) and await self._table.note_error(rows[0], text, set_aside=True):
                     log.error("the row %s for the queue %r is set aside: %s", rows[0].id, queue, text)
                 else:
                     await self._table.note_error(rows[0], text, set_aside=False)
@@ -68,10 +67,17 @@ class Relay:
                     await asyncio.sleep(pause)
                     pause = min(2 * pause, LONGEST_PAUSE)
             else:
-                await self._table.delete(rows)
+                await self._delete(queue, rows)
                 limit, pause = min(2 * limit, Limit.BATCH), FIRST_PAUSE
         self._draining.remove(queue)
         self._wake.set()  # The search may have passed over a new row while this task was ending.
+
+    async def _delete(self, queue: str, rows: list[Row]) -> None:
+        """Wait until the rows are gone, because the queue's next read would return them again."""
+        if not await self._table.delete(rows):
+            log.warning("the queue %r waits: a lock or a policy keeps its sent rows from being deleted", queue)
+            while not await self._table.delete(rows):
+                await asyncio.sleep(POLL_EVERY / 4)
 
 
 async def serve_one_session(database: str, name: list[str], sender: Sender) -> None:

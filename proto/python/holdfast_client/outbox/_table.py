@@ -37,7 +37,9 @@ CREATE TABLE {table} (
     id uuid NOT NULL DEFAULT gen_random_uuid(),
     position bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
     created_at timestamptz NOT NULL DEFAULT clock_timestamp(),
-    CONSTRAINT either_body_or_body_bytes CHECK (num_nonnulls(body, body_bytes) = 1)
+    CONSTRAINT either_body_or_body_bytes CHECK (num_nonnulls(body, body_bytes) = 1),
+    -- A database with the encoding SQL_ASCII would accept any bytes as text.
+    CONSTRAINT valid_utf8 CHECK (convert_to(concat_ws(' ', queue, body, key, group_id), 'UTF8') IS NOT NULL)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 CREATE INDEX ON {table} (queue, position) WHERE NOT set_aside;
 CREATE OR REPLACE FUNCTION {function}() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -75,6 +77,8 @@ ORDER BY position"""
 
 # A sequence can be reset, so the position only finds a row, and the id identifies it.
 THESE_ROWS = "position = ANY(%s::bigint[]) AND id = ANY(%s::uuid[])"
+# All queues share one connection, so no query may wait for a row that somebody has locked.
+UNLOCKED_ROWS = "position = ANY(ARRAY(SELECT position FROM {table} WHERE " + THESE_ROWS + " FOR UPDATE SKIP LOCKED))"
 
 
 class Row(NamedTuple):
@@ -157,9 +161,14 @@ class Table:
         bounds = {"limit": limit, "batch_bytes": Limit.BATCH_BYTES, "body_bytes_max": BODY_BYTES_MAX}
         return [Row(*values) for values in await self._query(FIRST_ROWS, {"queue": queue, **bounds})]
 
-    async def delete(self, rows: list[Row]) -> None:
-        await self._query("DELETE FROM {table} WHERE " + THESE_ROWS, arrays_of(rows))
+    async def delete(self, rows: list[Row]) -> bool:
+        """Returns whether all of them are gone."""
+        deleted = await self._query("DELETE FROM {table} WHERE " + UNLOCKED_ROWS + " RETURNING 1", arrays_of(rows))
+        if len(deleted) == len(rows):
+            return True
+        return not await self._query("SELECT 1 FROM {table} WHERE " + THESE_ROWS, arrays_of(rows))
 
-    async def note_error(self, row: Row, error: str, set_aside: bool) -> None:
-        query = "UPDATE {table} SET error = %s, set_aside = %s WHERE " + THESE_ROWS
-        await self._query(query, (error, set_aside, *arrays_of([row])))
+    async def note_error(self, row: Row, error: str, set_aside: bool) -> bool:
+        """Returns whether the row could be changed."""
+        query = "UPDATE {table} SET error = %s, set_aside = %s WHERE " + UNLOCKED_ROWS + " RETURNING 1"
+        return bool(await self._query(query, (error, set_aside, *arrays_of([row]))))
