@@ -1,5 +1,8 @@
 set(run ${CMAKE_CURRENT_SOURCE_DIR}/run)
 add_layer_test(unit promises_judge "python3;-B;${CMAKE_CURRENT_SOURCE_DIR}/test_judge.py")
-set(choices client=python limit=none history=keep_finished dedup=window on_dead=wait events=producer_restart,handover)
+# On release 0.6.0, the first of these episodes breaks promises 1 to 3, and the second breaks promise 5.
+set(choices client=python limit=quota history=off dead_jobs=consumed max_failures=1 dedup=short_window
+    long_jobs=unstoppable events=producer_restart,deploy_in_a_failover,overlapping_imports)
 add_cluster_test(promises "${run};${choices}")
+add_cluster_test(promises_burst "${run};client=go;limit=disk;events=burst_at_the_limits,handover" slow)
 add_cluster_test(promises_fresh "${SEEDED};0;${run};--seed;SEED;--episodes;15" slow)

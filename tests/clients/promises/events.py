@@ -1,11 +1,13 @@
 """What can happen to the application and its cluster. Each event ends with a healthy cluster and a running worker."""
 
 import contextlib
+import signal
 import socket
-import threading
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from typing import BinaryIO
 
 from promises.application import GRACE_MS, Application, allow_time_for
 from promises.judge import WorkerLost
@@ -142,13 +144,27 @@ def connection_forgotten(app: Application) -> None:
     time.sleep(app.rng.uniform(0, 8))
 
 
+@contextlib.contextmanager
+def paused(process: subprocess.Popen) -> Iterator[None]:
+    process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        process.send_signal(signal.SIGCONT)
+
+
+def write(stream: BinaryIO, data: bytes) -> None:
+    stream.write(data)
+    stream.flush()
+
+
 def publish_at_once(app: Application, subscribers: int, publishers: int, batch: int) -> None:
     """Another application publishes from many connections, and later deletes its queues. Rejections are fine."""
     cluster, topic = app.cluster, app.new_name("other")
     queues = [f"{topic}-{number}" for number in range(subscribers)]
     entries = [{"body": bytes(100), "keys": ["key"]}] * batch
     request = Frame(2, "PUBLISH", {"topic": topic, "entries": entries}).encode()
-    leader, connected = cluster.leader(), threading.Barrier(publishers)
+    leader = cluster.leader()
 
     def attempt(op: str, **fields: object) -> None:
         with contextlib.suppress(OSError):
@@ -158,18 +174,12 @@ def publish_at_once(app: Application, subscribers: int, publishers: int, batch: 
         attempt("QUEUE_CREATE", queue=queue)
         attempt("TOPIC_SUBSCRIBE", topic=topic, queue=queue)
 
-    def publish(_: int) -> None:
-        """All publishers are connected before the first one sends."""
-        with (
-            contextlib.suppress(OSError),
-            socket.create_connection(cluster.direct[leader], PATIENCE) as connection,
-            connection.makefile("rb") as responses,
-        ):
-            connection.sendall(Frame(1, "HELLO", {"version_low": 1, "version_high": 1}).encode())
-            read_frame(responses)
-            connected.wait(PATIENCE)
-            connection.sendall(request)
-            read_frame(responses)
+    def connect(cleanup: contextlib.ExitStack) -> BinaryIO:
+        connection = cleanup.enter_context(socket.create_connection(cluster.direct[leader], PATIENCE))
+        stream = cleanup.enter_context(connection.makefile("rwb"))
+        write(stream, Frame(1, "HELLO", {"version_low": 1, "version_high": 1}).encode())
+        read_frame(stream)
+        return stream
 
     def delete(queue: str) -> None:
         app.wait_for(lambda: app.ask("QUEUE_DELETE", "QueueNotFound", queue=queue, force=True), "a deletion")
@@ -177,9 +187,14 @@ def publish_at_once(app: Application, subscribers: int, publishers: int, batch: 
     attempt("TOPIC_CREATE", topic=topic)
     with ThreadPoolExecutor(publishers) as pool:
         list(pool.map(subscribe, queues))
-        publishes = pool.map(publish, range(publishers))
-        app.use_other_queue()
-        list(publishes)
+        with contextlib.suppress(OSError), contextlib.ExitStack() as cleanup:
+            streams = [connect(cleanup) for _ in range(publishers)]
+            with paused(cluster.processes[leader]):  # for a moment, so that it finds all requests at once
+                for stream in streams:
+                    write(stream, request)
+            app.use_other_queue()
+            for stream in streams:
+                read_frame(stream)
         list(pool.map(delete, queues))
 
 
