@@ -160,6 +160,7 @@ struct lines {
     uint64_t duplicates;
     uint64_t refused;
     uint64_t left_out; /* of them: never sent */
+    uint64_t first_failed; /* The lowest line that stopped the sending, or 0. */
     unsigned told;
     int code; /* the worst so far */
 };
@@ -174,6 +175,14 @@ struct batch {
 static void note_code(struct lines *l, int code)
 {
     l->code = code > l->code ? code : l->code;
+}
+
+/* Batches fail in any order, so the first error that is printed may be that of a later line. */
+static void note_failed(struct lines *l, uint64_t number)
+{
+    if (l->first_failed == 0 || number < l->first_failed) {
+        l->first_failed = number;
+    }
 }
 
 static void tell_line(const struct lines *l, uint64_t number,
@@ -206,7 +215,10 @@ static void note_line(const struct batch *b, size_t i, const struct hf_error *er
         if (l->told++ < TOLD_MAX) {
             tell_line(l, b->first + i, error);
         }
-    } else if (!l->stopped) {
+        return;
+    }
+    note_failed(l, b->first + i);
+    if (!l->stopped) {
         l->stopped = true;
         tell_line(l, b->first + i, error);
     }
@@ -223,6 +235,7 @@ static void note_batch(const struct batch *b, const struct hf_error *error)
     if (!error->unreachable && error->status != HF_E_UNKNOWN_OUTCOME) {
         l->refused += b->count;
     }
+    note_failed(l, b->first);
     if (!l->stopped) {
         note_code(l, tool_refused(l->t, subject, error));
     }
@@ -513,6 +526,10 @@ static void print_summary(const struct lines *l, int64_t took_ms)
             (void)json_object_set_new(line, "stopped_after_line",
                                       json_integer((json_int_t)last));
         }
+        if (l->first_failed != 0) {
+            (void)json_object_set_new(line, "first_failed_line",
+                                      json_integer((json_int_t)l->first_failed));
+        }
         tool_print(line);
         return;
     }
@@ -526,6 +543,9 @@ static void print_summary(const struct lines *l, int64_t took_ms)
     }
     if (l->refused != 0 || unknown != 0) {
         printf("%" PRIu64 " refused, %" PRIu64 " not known\n", l->refused, unknown);
+    }
+    if (l->first_failed != 0) {
+        printf("the failures begin at line %" PRIu64 "\n", l->first_failed);
     }
     if (l->stopped) {
         printf("stopped: nothing after line %" PRIu64 " was sent\n", last);

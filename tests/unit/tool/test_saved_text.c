@@ -428,6 +428,7 @@ static void another_refusal_says_where_it_stopped(void **state)
     assert_int_equal(run("send q --lines", input, len), TOOL_REFUSED);
     refusal = HF_OK;
     expect_said("q line 1: Paused");
+    expect_said("the failures begin at line 1\n");
     at = strstr(said, "stopped: nothing after line ");
     assert_non_null(at);
     assert_int_equal(strtoul(at + strlen("stopped: nothing after line "), NULL, 10),
