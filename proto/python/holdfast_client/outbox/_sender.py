@@ -61,7 +61,12 @@ class Sender:
         if queue not in self._checked:
             await self._check_dedup(queue)
             self._checked.add(queue)
-        await send_together(self._client, queue, rows)
+        try:
+            await send_together(self._client, queue, rows)
+        except errors.InvalidArgument as error:
+            if "deliver_at" in error.message:  # The table has no such column.
+                raise errors.InvalidArgument("the delay exceeds the queue's max_delay") from error
+            raise
 
     async def _check_dedup(self, queue: str) -> None:
         attributes = (await self._client.ops.queue_show(queue=queue)).queue_infos[0].attributes
