@@ -24,8 +24,13 @@ LACKS = {
     "js": {"exit", "fork"},
     "java": {"exit", "fork"},
 }
-# Without HOLDFAST_LONG, these cases of heavy load run only with the C client.
-HEAVY = {"bad_jobs", "only_the_killer_collects_further_failures", "twenty_thousand_messages"}
+# Without HOLDFAST_LONG, these run only with the C client and the CLI, whose drivers cost little CPU time.
+HEAVY = """bad_jobs only_the_killer_collects_further_failures twenty_thousand_messages stops_among_faults
+    pipeline_drains_a_full_disk pipeline_drains_a_full_quota pipeline_drains_full_queues
+    copy_of_a_stop_signal_is_the_same_stop silently_dropped_connection_costs_no_job lost_leader_disturbs_no_handler
+    job_that_another_worker_has_taken_is_not_acked cancelled_job_stops_its_handler job_of_a_dead_worker_runs_alone
+    time_limit_fails_the_job_and_frees_its_slot handler_overfills_another_queue_after_its_wait_if_it_may
+    handlers_send_to_their_own_full_queue failure_that_a_full_disk_rejects_does_not_hold_up_the_stream""".split()
 
 
 def run(name, cluster, lacks):
@@ -61,7 +66,7 @@ def main():
     names = chosen or [name for name, (_, needs) in CASES.items() if not needs & (lacks | {"by name"})]
     if driver == "cli" and not chosen:  # It is only a worker.
         names = [name for name in names if CASES[name][0].__module__ in ("cases.events", "cases.full")]
-    if not (chosen or driver == "c" or os.environ.get("HOLDFAST_LONG")):
+    if not (chosen or driver in ("c", "cli") or os.environ.get("HOLDFAST_LONG")):
         names = [name for name in names if name not in HEAVY]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-clients-"))
