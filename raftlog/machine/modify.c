@@ -485,7 +485,8 @@ static void cancel_bundle(struct change *c, struct op_modify_reply *out)
         op->if_version != 0 ||
         !(op->has_id ? op->id.high != 0 && bundle_find_by_id(c->m, c->q, op->id, &b)
                      : bundle_find(c->m, c->q, op->key, &b)) ||
-        b.state == BUNDLE_FINISHED || b.state == BUNDLE_CANCELLED) {
+        b.state == BUNDLE_FINISHED ||
+        (b.state == BUNDLE_CANCELLED && (b.is_cancelling || b.pending + b.dead == 0))) {
         return;
     }
     bundle_cancel(c->m, &b);

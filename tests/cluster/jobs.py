@@ -143,6 +143,22 @@ class Bundles(unittest.TestCase):
         self.assertEqual(final["attributes"], expected)
         self.assertEqual(rows(f"bundle show {self.queue} b")[0]["final_id"], final["id"])
 
+    def test_a_part_with_the_name_as_its_key_does_not_stand_for_the_bundle(self) -> None:
+        shell(f"holdfast queue set {self.queue} keep_finished=1h")
+        shell(f"holdfast bundle open {self.queue} b --on-dead continue")
+        shell(f"holdfast send {self.parts} bad {self.join}; holdfast send {self.queue} good --key b {self.join}")
+        shell(f"holdfast bundle close {self.queue} b; holdfast worker {self.parts} --until-empty -- false")
+        shell(f"holdfast receive {self.queue} --ack")
+        self.assertIn("dead", shell(f"holdfast job wait {self.queue} --key b", code=1))
+
+    def test_a_cancel_by_name_can_be_repeated_after_a_thaw(self) -> None:
+        shell(f"holdfast bundle open {self.queue} b")
+        shell(f"holdfast send {self.parts} x {self.join}; holdfast send {self.queue} y {self.join}")
+        shell(f"holdfast queue freeze {self.parts}; holdfast job cancel {self.queue} --key b")
+        until(lambda: summary(self.queue, "b") == ["cancelled", 0, 1, 0, 1], "the other part is cancelled")
+        shell(f"holdfast queue thaw {self.parts}; holdfast job cancel {self.queue} --key b")
+        until(lambda: summary(self.queue, "b") == ["cancelled", 0, 0, 0, 2], "both parts are cancelled")
+
     def test_a_transaction_adds_a_part_with_an_ack(self) -> None:
         shell(f"holdfast bundle open {self.queue} b; holdfast send {self.parts} first {self.join}")
         shell(f"holdfast bundle close {self.queue} b")

@@ -80,7 +80,8 @@ void expendable_on_level(struct machine *m, uint32_t level)
                                 q->history.notes * CHARGE_RECORD_BYTES);
             q->ended_bundle_bytes = q->bundle_bytes;
             expendable_subtract(&q->ended_bundle_bytes,
-                                q->bundles * 2 * CHARGE_BUNDLE_BYTES);
+                                q->bundles *
+                                    (2 * CHARGE_BUNDLE_BYTES + BUNDLE_FINAL_BYTES));
             queue_changed(&m->queues, q);
         }
     }

@@ -301,6 +301,13 @@ static void show_message_by_key(struct reading *r, struct slice key, struct op_j
     }
 }
 
+/* Such a job may be one of the parts, whose outcome must not pass for that of the whole. */
+static bool was_sent_during(const struct bundle *b, const struct op_job *job)
+{
+    return job->id.low > b->number &&
+           (b->final_id != 0 ? job->id.low < b->final_id : job->sent_at <= b->ended_ms);
+}
+
 /* A bundle that has not ended stands for its final job. Afterwards it must not hide later jobs that
  * have its name as a key, so it counts only as one more job that has ended. */
 static void show_by_key(struct reading *r, struct slice key, struct op_job *out)
@@ -311,7 +318,7 @@ static void show_by_key(struct reading *r, struct slice key, struct op_job *out)
     if (!is_bundle || bundle_has_ended(&b)) {
         show_message_by_key(r, key, out);
     }
-    if (is_bundle && (out->state == JOB_UNKNOWN ||
+    if (is_bundle && (out->state == JOB_UNKNOWN || was_sent_during(&b, out) ||
                       (out->ended_at != 0 && out->ended_at < b.ended_ms))) {
         show_final_job(r, &b, out);
     }
