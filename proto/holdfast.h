@@ -1886,8 +1886,7 @@ HF_API int hf_topic_configure(struct hf_client *client, const char *topic,
                               unsigned access, struct hf_error *error);
 
 /* Let a final job run although parts did not succeed. The bundle must be closed, and
- * still waits for the parts that are pending. Fails with BundleEnded if it was
- * cancelled or abandoned. */
+ * no part may be pending. Fails with BundleEnded if it was cancelled or abandoned. */
 HF_API int hf_bundle_release(struct hf_client *client, const char *queue,
                              const char *bundle, struct hf_error *error);
 /* END functions */

@@ -874,7 +874,7 @@ const struct tool_command tool_commands[] = {
      "1 if a part was skipped, or if removed parts still hold the final job back.",
      NULL, tool_bundle_retry},
     {"bundle release", "QUEUE NAME", 2, 2, "let the final job run although parts did not succeed",
-     "The bundle must be closed. Its final job still waits for the parts that are pending.",
+     "The bundle must be closed, and no part may be pending.",
      NULL, tool_bundle_release},
     {"bundle cancel", "QUEUE NAME", 2, 2, "cancel a bundle and its parts",
      "The final job is never sent. The parts, also the dead ones, are cancelled in steps, which go "

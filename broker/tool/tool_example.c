@@ -41,7 +41,7 @@ static const char *const examples[] = {
     "holdfast bundle close mail news-7 'send the report'",
     "holdfast bundle cancel mail news-7",
     "holdfast bundle retry mail news-7",
-    "holdfast bundle release mail news-7",
+    "holdfast bundle release mail news-6",
     "holdfast bundle show mail news-7",
     "holdfast bundle list mail",
     "holdfast failed list mail",

@@ -75,7 +75,7 @@ func (b *Bundle) Cancel(ctx context.Context) error {
 	return err
 }
 
-// Release lets the final job of a closed bundle run although parts did not succeed. It still waits for pending ones.
+// Release lets the final job of a closed bundle run although parts did not succeed. No part may be pending.
 func (b *Bundle) Release(ctx context.Context) error {
 	return b.client.Ops.BundleRelease(ctx, wire.BundleReleaseRequest{Queue: b.queue, Bundle: b.name})
 }

@@ -644,7 +644,8 @@ func (o Ops) JobList(ctx context.Context, request wire.JobListRequest) (*wire.Jo
 
 // BundleOpen: Open a bundle of jobs. A bundle belongs to the queue that gets its final job. Sends to any queue
 // join it with bundle and bundle_queue. If the queue has a bundle of this name, in any state, nothing changes
-// and the response describes that bundle.
+// and the response describes that bundle. But on_dead 3 fails with InvalidArgument if that bundle is open or
+// closed without it.
 func (o Ops) BundleOpen(ctx context.Context, request wire.BundleOpenRequest) (*wire.BundleReply, error) {
 	return ask[wire.BundleReply](ctx, o.client, &request)
 }
@@ -677,8 +678,8 @@ func (o Ops) BundleList(ctx context.Context, request wire.BundleListRequest) (*w
 	return ask[wire.BundleListReply](ctx, o.client, &request)
 }
 
-// BundleRelease: Let a final job run although parts did not succeed. The bundle must be closed, and still waits
-// for the parts that are pending. Fails with BundleEnded if it was cancelled or abandoned.
+// BundleRelease: Let a final job run although parts did not succeed. The bundle must be closed, and no part may
+// be pending. Fails with BundleEnded if it was cancelled or abandoned.
 func (o Ops) BundleRelease(ctx context.Context, request wire.BundleReleaseRequest) error {
 	return o.client.do(ctx, &request, &wire.Empty{})
 }

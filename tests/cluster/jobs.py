@@ -193,7 +193,9 @@ class Bundles(unittest.TestCase):
     def test_a_final_job_that_requires_success_waits_for_a_release(self) -> None:
         shell(f"holdfast bundle open {self.queue} b --require-success; holdfast send {self.parts} x {self.join}")
         self.assertIn("still open", shell(f"holdfast bundle release {self.queue} b", code=1))
-        shell(f"holdfast bundle close {self.queue} b last; holdfast queue purge {self.parts}")
+        shell(f"holdfast bundle close {self.queue} b last")
+        self.assertIn("pending parts", shell(f"holdfast bundle release {self.queue} b", code=1))
+        shell(f"holdfast queue purge {self.parts}")
         until(lambda: summary(self.queue, "b") == ["closed", 0, 0, 0, 1], "the part is swept")
         self.assertIn("bundle release", shell(f"holdfast explain {self.queue} --key b"))
         self.assertIn("cannot be retried", shell(f"holdfast bundle retry {self.queue} b", code=1))
@@ -208,6 +210,10 @@ class Bundles(unittest.TestCase):
         self.assertEqual(api("job-status", queue=self.queue, id=as_in_sqs)["job"]["progress"], "half")
         OPENER.open(f"{route}/ack?receipt={job['receipt']}&result=3+pages", b"").close()
         self.assertEqual(rows(f"job status {self.queue} {as_in_sqs}")[0]["result"], "3 pages")
+
+    def test_success_cannot_be_required_of_a_bundle_afterwards(self) -> None:
+        shell(f"holdfast bundle open {self.queue} b")
+        self.assertIn("cannot be added", shell(f"holdfast bundle open {self.queue} b --require-success", code=1))
 
     def test_a_list_has_every_page(self) -> None:
         names = [f"b{number:03}" for number in range(103)]

@@ -77,6 +77,9 @@ class Examples(unittest.TestCase):
             self.settle_one("ack")
         if command == "job retry":
             self.settle_one("park", key="order-19")
+        if command == "bundle release":
+            tool("bundle open mail news-6")
+            tool("bundle close mail news-6")
         if command == "bundle close":
             tool("send mail hello --delay 10m --bundle news-7")  # so that it can still be cancelled
         if command == "failed retry":

@@ -169,7 +169,13 @@ void draw_bundles(struct episode *e, struct op_request *q)
 
 static int open_bundle(struct model *m, int queue, const struct op_bundle_open *op)
 {
-    if (find(m, queue, op->bundle) == NULL) {
+    const struct model_bundle *b = find(m, queue, op->bundle);
+
+    if (b != NULL && b->state < BUNDLE_FINISHED && !b->requires_success &&
+        op->on_dead == ON_DEAD_REQUIRE_SUCCESS) {
+        return HF_E_INVALID_ARGUMENT;
+    }
+    if (b == NULL) {
         m->bundles[place_of_name(op->bundle)] = (struct model_bundle){
             .number = m->next_id++,
             .queue = m->queues[queue].number,
@@ -222,12 +228,17 @@ static int cancel_bundle(struct model *m, int queue, const struct op_bundle_canc
 }
 
 static int release_bundle(struct model *m, int queue,
-                          const struct op_bundle_release *op)
+                          const struct op_bundle_release *op, int got)
 {
     struct model_bundle *b = find(m, queue, op->bundle);
 
     if (b == NULL || b->state == BUNDLE_OPEN) {
         return b == NULL ? HF_E_NOT_FOUND : HF_E_INVALID_ARGUMENT;
+    }
+    /* A purged part is pending until it is swept. */
+    if (b->state == BUNDLE_CLOSED &&
+        (count_parts(m, b, false) > 0 || (b->unswept > 0 && got != HF_OK))) {
+        return HF_E_INVALID_ARGUMENT;
     }
     b->waits_for_dead = false;
     b->requires_success = false;
@@ -249,7 +260,7 @@ bool model_bundle_apply(struct model *m, const struct op_request *q,
     } else if (queue >= 0 && q->op == OP_BUNDLE_CLOSE) {
         wanted = close_bundle(m, queue, &q->bundle_close);
     } else if (queue >= 0 && q->op == OP_BUNDLE_RELEASE) {
-        wanted = release_bundle(m, queue, &q->bundle_release);
+        wanted = release_bundle(m, queue, &q->bundle_release, reply->error.status);
     } else if (queue >= 0) {
         wanted = cancel_bundle(m, queue, &q->bundle_cancel);
     }

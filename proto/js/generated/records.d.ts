@@ -3370,7 +3370,8 @@ export interface Ops {
   /**
    * Open a bundle of jobs. A bundle belongs to the queue that gets its final job. Sends to any queue join it with
    * `bundle` and `bundle_queue`. If the queue has a bundle of this name, in any state, nothing changes and the
-   * response describes that bundle.
+   * response describes that bundle. But `on_dead` 3 fails with InvalidArgument if that bundle is open or closed
+   * without it.
    */
   bundleOpen(request: BundleOpenInput): Promise<BundleReply>;
   /**
@@ -3395,8 +3396,8 @@ export interface Ops {
    */
   bundleList(request: BundleListInput): Promise<BundleListReply>;
   /**
-   * Let a final job run although parts did not succeed. The bundle must be closed, and still waits for the parts
-   * that are pending. Fails with BundleEnded if it was cancelled or abandoned.
+   * Let a final job run although parts did not succeed. The bundle must be closed, and no part may be pending.
+   * Fails with BundleEnded if it was cancelled or abandoned.
    */
   bundleRelease(request: BundleReleaseInput): Promise<unknown>;
   /**

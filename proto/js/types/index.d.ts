@@ -190,7 +190,7 @@ export interface Bundle<T = unknown> extends BundleName {
   close(finalJob?: Outgoing<T>): Promise<void>;
   /** Cancels the parts, and the final job is never sent. Rejects with `BundleEnded` if the bundle has finished. */
   cancel(): Promise<void>;
-  /** Lets the final job of a closed bundle run although parts did not succeed. It still waits for pending ones. */
+  /** Lets the final job of a closed bundle run although parts did not succeed. No part may be pending. */
   release(): Promise<void>;
   /** Its state and counts. Rejects with `NotFound` if it was never opened, or has been forgotten. */
   status(): Promise<BundleStatus>;

@@ -85,7 +85,7 @@ def cancel(self: BaseBundle) -> Plan[None]:
 
 
 def release(self: BaseBundle) -> Plan[None]:
-    """Let the final job of a closed bundle run although parts did not succeed. It still waits for pending ones."""
+    """Let the final job of a closed bundle run although parts did not succeed. No part may be pending."""
     yield from _ask(self, Op.BUNDLE_RELEASE, {})
 
 

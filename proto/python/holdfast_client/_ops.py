@@ -2200,7 +2200,7 @@ def bundle_open(
 ) -> Plan[records.BundleReply]:
     """Open a bundle of jobs. A bundle belongs to the queue that gets its final job. Sends to any queue join it with
     `bundle` and `bundle_queue`. If the queue has a bundle of this name, in any state, nothing changes and the response
-    describes that bundle."""
+    describes that bundle. But `on_dead` 3 fails with InvalidArgument if that bundle is open or closed without it."""
     fields: Fields = {}
     fields[1] = queue
     fields[356] = bundle
@@ -2297,8 +2297,8 @@ def bundle_release(
     queue: str,
     bundle: str,
 ) -> Plan[None]:
-    """Let a final job run although parts did not succeed. The bundle must be closed, and still waits for the parts that
-    are pending. Fails with BundleEnded if it was cancelled or abandoned."""
+    """Let a final job run although parts did not succeed. The bundle must be closed, and no part may be pending. Fails
+    with BundleEnded if it was cancelled or abandoned."""
     fields: Fields = {}
     fields[1] = queue
     fields[356] = bundle

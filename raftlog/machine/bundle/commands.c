@@ -46,6 +46,12 @@ static int prepare_open(struct machine *m, const struct op_bundle_open *op,
         return HF_E_UNSUPPORTED;
     }
     if (bundle_find(m, q, op->bundle, b)) {
+        if (op->on_dead == ON_DEAD_REQUIRE_SUCCESS && b->on_dead != op->on_dead &&
+            !bundle_has_ended(b)) {
+            return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "on_dead",
+                          "the bundle exists without require_success, which cannot be "
+                          "added: open it as before, or use another name");
+        }
         return HF_OK;
     }
     *b = (struct bundle){.queue = q,
@@ -195,6 +201,12 @@ static int prepare_release(struct machine *m, const struct op_bundle_release *op
 {
     const int rc = find_bundle(m, op->queue, op->bundle, b, error);
 
+    /* A release excuses only the failures that its caller could see. */
+    if (rc == HF_OK && b->state == BUNDLE_CLOSED && b->pending > 0) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "bundle",
+                      "the bundle has pending parts, which may still fail: release it "
+                      "when they have ended");
+    }
     if (rc != HF_OK || b->state == BUNDLE_CLOSED || b->state == BUNDLE_FINISHED) {
         return rc;
     }
@@ -225,9 +237,7 @@ void apply_bundle_release(struct machine *m, const struct apply *a)
     if (b.state == BUNDLE_CLOSED) {
         b.on_dead = ON_DEAD_CONTINUE;
         bundle_store(m, &b);
-        if (bundle_is_complete(&b)) {
-            final_job_note(m, &b);
-        }
+        final_job_note(m, &b);
         m->chain = machine_mix(m->chain, b.number);
     }
 }

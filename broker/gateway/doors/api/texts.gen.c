@@ -954,7 +954,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Open a bundle of jobs",
         "A [bundle](bundles.md) belongs to the queue that gets its final job. Sends to any queue join it\n"
         "with `bundle` and `bundle_queue`. If the queue has a bundle of this name, in any state, nothing changes and the response\n"
-        "describes that bundle.\n"
+        "describes that bundle. But `on_dead` 3 fails with InvalidArgument if that bundle is open or closed without it.\n"
         "\n"
         "Permission: `send` on `queue`.\n",
     },
@@ -995,8 +995,8 @@ const struct api_text api_texts[OP_NUMBERS] = {
     [OP_BUNDLE_RELEASE] = {
         "Bundles",
         "Let a final job run although parts did not succeed",
-        "The bundle must be closed, and still waits for the parts that are\n"
-        "pending. Fails with BundleEnded if it was cancelled or abandoned.\n"
+        "The bundle must be closed, and no part may be pending.\n"
+        "Fails with BundleEnded if it was cancelled or abandoned.\n"
         "\n"
         "Permission: `schedule` on `queue`.\n",
     },

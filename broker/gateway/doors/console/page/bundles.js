@@ -74,12 +74,12 @@ function releaseButton(queue, one) {
   const release = () =>
     ask({
       title: `Release the final job of ${bundle}?`,
-      text: `It runs as soon as no part is pending, although ${some(dead + removed, "part")} did not succeed.`,
+      text: `It runs now, although ${some(dead + removed, "part")} did not succeed.`,
       action: "Release the final job",
       danger: true,
       act: () => call("bundle-release", { queue, bundle }).then(() => `Released the final job of ${bundle}.`),
     });
-  return state === CLOSED && one.stuck && may("schedule", queue) && button("Release", release);
+  return state === CLOSED && one.stuck && !one.pending && may("schedule", queue) && button("Release", release);
 }
 
 function cancelButton(queue, { bundle, state }) {

@@ -65,7 +65,7 @@ public final class Bundle {
         client.ops().bundleCancel(new Wire.BundleCancelRequest().queue(queue).bundle(name));
     }
 
-    /** Lets the final job of a closed bundle run although parts did not succeed. It still waits for pending ones. */
+    /** Lets the final job of a closed bundle run although parts did not succeed. No part may be pending. */
     public void release() {
         client.ops().bundleRelease(new Wire.BundleReleaseRequest().queue(queue).bundle(name));
     }

@@ -801,7 +801,8 @@ public final class Ops {
     /**
      * Open a bundle of jobs. A bundle belongs to the queue that gets its final job. Sends to any queue join it
      * with bundle and bundle_queue. If the queue has a bundle of this name, in any state, nothing changes and
-     * the response describes that bundle.
+     * the response describes that bundle. But on_dead 3 fails with InvalidArgument if that bundle is open or
+     * closed without it.
      */
     public Wire.BundleReply bundleOpen(Wire.BundleOpenRequest request) {
         return caller.call(request);
@@ -844,8 +845,8 @@ public final class Ops {
     }
 
     /**
-     * Let a final job run although parts did not succeed. The bundle must be closed, and still waits for the
-     * parts that are pending. Fails with BundleEnded if it was cancelled or abandoned.
+     * Let a final job run although parts did not succeed. The bundle must be closed, and no part may be
+     * pending. Fails with BundleEnded if it was cancelled or abandoned.
      */
     public void bundleRelease(Wire.BundleReleaseRequest request) {
         caller.call(request);
