@@ -22,7 +22,7 @@ from holdfast_client import Client, Outgoing
 from holdfast_client.celery._reserve import send_as_worker
 from holdfast_client.celery._waiting import running_task
 from holdfast_client.errors import AccessDenied, QueueFull
-from holdfast_client.records import ModifyKind, PauseMode
+from holdfast_client.records import ModifyKind, PauseMode, SendEntry
 from kombu.exceptions import EncodeError, OperationalError
 from support import PATIENCE, TIMING, local_cluster, node_metrics, until
 
@@ -380,6 +380,8 @@ def test_workflows_wait_for_a_queue_that_rejects_sends(app, programs, client, pr
         client.ops.pause(queue=following.name, mode=PauseMode.BOTH)
     else:
         following.send("in the way")
+        for _ in range(4):  # A worker may exceed the limit by 1,024 messages, so that room is taken too.
+            client.ops.send(queue=following.name, entries=[SendEntry(body=b"", delay=timedelta(hours=1))] * 256, overfill=True)
     [worker] = start_workers(programs, "prefork")
     result = (app.signature("add", [1]) | app.signature("add", [2], queue="next"))()
     until(lambda: worker.log().count(f"{result.parent.id}] waits") >= 2 or result.parent.ready(), patience=5 * PATIENCE)
