@@ -167,7 +167,9 @@ def archive(one, far):
 
 def stuck_message(one):
     one.run("holdfast send mail stuck && holdfast receive mail --lease 1h")
-    one.inline("queue show Q")
+    one.inline("explain Q")
+    one.inline("holdfast bundle list QUEUE --stuck", QUEUE="mail")
+    one.inline("holdfast cluster digest")
     assert "mail" in one.inline("holdfast stats")
     assert "leased 1" in one.inline("stats Q")
     assert "leased" in one.inline("holdfast explain QUEUE", QUEUE="mail")
