@@ -74,7 +74,7 @@ static void receive_and_ack(struct hf_client *client, const char *queue)
     hf_messages_free(messages);
 }
 
-static void run_round(struct hf_client *client, const char *queue)
+static void send_round(struct hf_client *client, const char *queue)
 {
     static const char body[BODY_BYTES];
     struct hf_send_entry sends[BATCH] = {0};
@@ -86,6 +86,11 @@ static void run_round(struct hf_client *client, const char *queue)
     for (unsigned i = 0; i < ROUND_BATCHES; i++) {
         assert_status(hf_send_batch(client, queue, sends, BATCH, sent, NULL), HF_OK);
     }
+}
+
+static void run_round(struct hf_client *client, const char *queue)
+{
+    send_round(client, queue);
     for (unsigned i = 0; i < ROUND_BATCHES; i++) {
         receive_and_ack(client, queue);
     }
@@ -164,8 +169,16 @@ static void a_quiet_node_returns_its_memory(void **state)
 
     assert_status(hf_client_open(cluster_addresses(c), NULL, &client, NULL), HF_OK);
     assert_status(hf_queue_create(client, "quiet", NULL, 0, NULL, NULL), HF_OK);
-    run_round(client, "quiet");
+    send_round(client, "quiet");
+    /* On a busy machine, the node counts as quiet and returns its memory before the last ack. */
     busy_bytes = probe_memory(pid).anonymous_bytes;
+    for (unsigned i = 0; i < ROUND_BATCHES; i++) {
+        uint64_t bytes;
+
+        receive_and_ack(client, "quiet");
+        bytes = probe_memory(pid).anonymous_bytes;
+        busy_bytes = bytes > busy_bytes ? bytes : busy_bytes;
+    }
     hf_client_close(client);
     until_ms = probe_deadline();
     while (HAS_USUAL_HEAP && probe_memory(pid).anonymous_bytes > busy_bytes - 4 * MIB) {
