@@ -60,6 +60,7 @@ whole_test(whole_rates full --rates --speed usual --seeds 2)
 whole_test(whole_slow full --slow --seeds 25)
 whole_test(whole_slow_late_vote full --slow --nodes 5 --from 1798623029 --seeds 1) # two candidates, and one late voter
 whole_test(whole_slow_early_hang full --slow --from 1612114890 --seeds 1) # the followers have no figures yet
+whole_test(whole_slow_reads full --slow --from 1612114987 --seeds 1) # a follower whose reads are slow
 whole_fresh(whole_slow_fresh slow --slow --seeds 150)
 whole_fresh(whole_slow_five_nodes_fresh slow --slow --seeds 75 --nodes 5)
 # On four, five and three nodes. One run is half an hour on the clock, or more.
