@@ -29,6 +29,9 @@ def driver_command(client: str, release: str | None) -> str:
     build = BUILD / "promises" / (release or "current")
     (build / "clients" / client).mkdir(parents=True, exist_ok=True)
     environment = os.environ | {"HOLDFAST_BUILD": str(build)}
+    if release and client in ("python", "asyncio"):  # Its drivers accept only the packages that it has listed.
+        environment["HOLDFAST_TOOLS"] = str(build / "tools")
+        subprocess.run([source / "tests/tools/install", "python-client"], env=environment, check=True)
     prepare = source / "tests/clients/drivers" / client / "prepare"
     prepared = subprocess.run([prepare], cwd=source, env=environment, stdout=subprocess.PIPE, text=True, check=False)
     if prepared.returncode:
