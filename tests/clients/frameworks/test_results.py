@@ -381,7 +381,9 @@ def test_workflows_wait_for_a_queue_that_rejects_sends(app, programs, client, pr
     else:
         following.send("in the way")
         for _ in range(4):  # A worker may exceed the limit by 1,024 messages, so that room is taken too.
-            client.ops.send(queue=following.name, entries=[SendEntry(body=b"", delay=timedelta(hours=1))] * 256, overfill=True)
+            client.ops.send(
+                queue=following.name, entries=[SendEntry(body=b"", delay=timedelta(hours=1))] * 256, overfill=True
+            )
     [worker] = start_workers(programs, "prefork")
     result = (app.signature("add", [1]) | app.signature("add", [2], queue="next"))()
     until(lambda: worker.log().count(f"{result.parent.id}] waits") >= 2 or result.parent.ready(), patience=5 * PATIENCE)
