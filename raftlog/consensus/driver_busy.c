@@ -8,7 +8,7 @@
  * - A follower repeats its last confirmation, so that a leader which has finished earlier still
  *   hears a majority. To Raft, this is a message that the network has duplicated. It echoes the
  *   leader's old clock, so it extends no lease for reads.
- * - The core's clock stands still. This node reads no messages meanwhile, so the silence of the
+ * - The core's clock is paused. This node reads no messages meanwhile, so the silence of the
  *   others means nothing. A slower clock only delays elections, which is always safe.
  *
  * A process that is paused or blocked makes no calls, and is replaced as usual. So is one that has

@@ -71,7 +71,7 @@ static inline bool place_is_purged(const struct queue *q, uint64_t id,
 }
 
 /* A lease without a `moved` record is found by its id only among the first LOOKUP_LEASES
- * (lookup.h). From this level on, a queue that nears so many gives every lease such a record. */
+ * (lookup.h). From this level on, a queue that nears this many gives every lease such a record. */
 #define LEVEL_INDEXED_LEASES   8u
 #define LEASES_INDEXED_AT_ONCE 5u
 /* Call this for each new lease of such a queue. It gives the record to a few of the older ones,

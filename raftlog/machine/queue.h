@@ -247,7 +247,7 @@ int64_t queue_largest(const struct queue *q);
  * can add, so no message is too large for such a queue. */
 uint64_t queue_size_limit(const struct queue *q);
 
-/* By how much a queue would be above max_messages and max_bytes with so many more of each. Whether
+/* By how much a queue would be above max_messages and max_bytes with this many more of each. Whether
  * a message may enter is decided in admission/admit.h. */
 struct queue_excess {
     uint64_t messages;

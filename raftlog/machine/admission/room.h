@@ -36,7 +36,7 @@ struct shortage {
     struct slice pattern; /* That of the budget; absent for the disk and the quota. */
     uint32_t budget;      /* Its place, below LIMIT_POLICIES. */
     uint64_t bytes;       /* How much should go. */
-    /* The last so many bytes of expendable data keep what is younger than a minute, so that a
+    /* With only this much expendable data left, what is younger than a minute stays, so that a
      * caller still gets the result of its job. */
     uint64_t spared_bytes;
     bool is_precaution; /* No limit is reached yet, so those bytes stay at any age. */
