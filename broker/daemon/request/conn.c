@@ -54,6 +54,7 @@ void conn_set_init(struct conn_set *set, uv_loop_t *loop, struct dispatch *dispa
     set->accept_turn.go_on = conn_set_accept;
     set->share_turn.go_on = conn_set_serve;
     set->sweep_turn.go_on = conn_set_sweep_on;
+    dispatch_share(dispatch)->on_late = conn_ping_on_late;
 }
 
 static void conn_on_closed(uv_handle_t *handle)
@@ -161,7 +162,8 @@ static void conn_finish_state(struct conn *c)
 static bool conn_throttled(const struct conn *c)
 {
     return c->session.in_flight >= LIMIT_REQUESTS_IN_FLIGHT || c->session.in_doubt > 0 ||
-           share_waits(&c->session.account) || turn_waits(&c->turn) ||
+           (share_waits(&c->session.account) && !conn_ping_reads_ahead(c)) ||
+           turn_waits(&c->turn) ||
            conn_unsent(c) > LIMIT_OUT_SOFT_BYTES || c->tunnel_full ||
            (c->checks_leader && c->unscreened == 0);
 }
@@ -241,12 +243,19 @@ static void conn_on_end(void *ctx)
     conn_drain(c);
 }
 
+/* While a request waits for the log, only a ping can be handled. */
+static bool conn_may_take_frame(struct conn *c)
+{
+    return c->state == CONN_OPEN && c->kind != CONN_RELAYING && !conn_throttled(c) &&
+           (!share_waits(&c->session.account) || conn_ping_move_first(c));
+}
+
 /* Handle the whole frames that are there, as far as back-pressure and the turn let. */
 static void conn_take_frames(struct conn *c)
 {
     struct turn *turn = c->set->turn;
 
-    while (c->state == CONN_OPEN && c->kind != CONN_RELAYING && !conn_throttled(c)) {
+    while (conn_may_take_frame(c)) {
         struct slice message;
         uint32_t len = frame_reader_peek(&c->reader, &message);
         const bool whole = len > 0 && message.len == len;
@@ -272,7 +281,7 @@ static void conn_take_frames(struct conn *c)
         }
         (void)turn_switch(turn, lane); /* conn_process switches back */
         rc = dispatch_request(c->set->dispatch, &c->session, message, turn->now_ns);
-        turn_count(turn, dispatch_step_bytes(op, len));
+        turn_count(turn, c->expects_pings ? TURN_COSTLY : dispatch_step_bytes(op, len));
         if (rc == HF_E_VERSION_UNSUPPORTED) {
             conn_refuse_stream(c, "no protocol version in common");
             return;
@@ -344,6 +353,9 @@ static void conn_resume(struct conn *c)
     }
     if (c->kind == CONN_RELAYED) {
         conn_relay_read_more(c);
+    } else if (c->input_ended) {
+        conn_end_input(c);
+        return;
     } else if (!c->reading &&
                uv_read_start((uv_stream_t *)&c->tcp, conn_on_room, conn_on_read) != 0) {
         conn_close(c, "read failed");
@@ -366,6 +378,16 @@ static void conn_on_turn(struct turn_waiter *w)
         conn_relay_verify(c);
     }
     conn_resume(c);
+}
+
+/* The client has closed its side. If only reading ahead has shown that, its requests still count. */
+static bool conn_defers_end(struct conn *c)
+{
+    c->input_ended = c->state == CONN_OPEN && c->expects_pings;
+    if (c->input_ended) {
+        conn_pause(c);
+    }
+    return c->input_ended;
 }
 
 /* TLS is over, or never came about. */
@@ -407,7 +429,7 @@ static void conn_on_cipher(struct conn *c, const uint8_t *data, size_t len)
     }
     conn_process(c);
     conn_throttle(c);
-    if (rc != HF_OK && c->state == CONN_OPEN) {
+    if (rc != HF_OK && c->state == CONN_OPEN && !(rc == HF_E_CLOSED && conn_defers_end(c))) {
         conn_on_tls_failed(c, rc);
     }
 }
@@ -466,7 +488,7 @@ void conn_count_read(struct conn *c, size_t bytes)
 
 static void conn_take_bytes(struct conn *c, ssize_t n, const uv_buf_t *buf)
 {
-    if (n == 0 || c->state == CONN_CLOSED) {
+    if (n == 0 || c->state == CONN_CLOSED || (n == UV_EOF && conn_defers_end(c))) {
         return;
     }
     if (n == UV_ENOBUFS && c->read_refused) {
@@ -711,8 +733,13 @@ static void conn_set_serve(struct turn_waiter *w)
 
     while (turn_take(set->turn, TURN_REQUESTS, w) &&
            (account = share_next(dispatch_share(set->dispatch))) != NULL) {
-        conn_resume((struct conn *)(void *)((char *)account -
-                                            offsetof(struct conn, session.account)));
+        struct conn *c = conn_of_account(account);
+
+        if (c->expects_pings && c->state == CONN_OPEN) {
+            conn_pause(c); /* It goes on like every connection that has waited. */
+        }
+        c->expects_pings = false;
+        conn_resume(c);
         turn_count(set->turn, 0);
     }
 }

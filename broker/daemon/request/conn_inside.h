@@ -30,14 +30,15 @@ struct conn {
     enum conn_place place;
     uint32_t address_slot; /* in set->newcomers_from */
     enum conn_state state;
-    bool reading;      /* libuv reads */
-    bool paused;       /* back-pressure: frames may wait in the reader */
-    bool dirty;        /* in the set's list */
-    bool writing;      /* libuv writes `sending` */
-    bool broken;       /* a write failed: the next flush closes */
-    bool told_end;     /* TLS has ended our side */
-    bool read_refused; /* its socket is readable, but the turn had no time left */
-    bool read_prepaid; /* its next read is not refused: see conn_on_read */
+    bool reading;       /* libuv reads */
+    bool paused;        /* back-pressure: frames may wait in the reader */
+    bool dirty;         /* in the set's list */
+    bool writing;       /* libuv writes `sending` */
+    bool broken;        /* a write failed: the next flush closes */
+    bool told_end;      /* TLS has ended our side */
+    bool read_refused;  /* its socket is readable, but the turn had no time left */
+    bool read_prepaid;  /* its next read is not refused: see conn_on_read */
+    bool expects_pings; /* see conn_ping.c */
     struct turn_waiter turn;
     struct tls *tls; /* NULL: plain text */
     struct frame_reader reader;
@@ -66,7 +67,7 @@ struct conn {
     bool checks_leader; /* CONN_RELAYING: see check_leader */
     struct op_buffer
         first_reply;  /* CONN_RELAYING: held back by check_leader and check_login */
-    bool input_ended; /* CONN_RELAYED: the client has closed its side */
+    bool input_ended; /* the client has closed its side, behind requests that wait */
     char tls_version[16], tls_cipher[48]; /* CONN_RELAYED */
     struct op_buffer
         chain;       /* CONN_RELAYED: the client's certificates, until verified */
@@ -121,5 +122,19 @@ void conn_unmark(struct conn *c);
 void conn_on_reply(void *ctx, const struct op_reply *reply);
 void conn_send(struct conn *c);
 bool conn_is_full(void *ctx);
+
+/* ---- conn_ping.c ---- */
+
+static inline struct conn *conn_of_account(struct share_account *account)
+{
+    return (struct conn *)(void *)((char *)account -
+                                   offsetof(struct conn, session.account));
+}
+
+void conn_ping_on_late(struct share_account *account);
+/* Whether a connection that waits for the log is read nevertheless. */
+bool conn_ping_reads_ahead(const struct conn *c);
+/* Make the first ping that has arrived the next frame. Returns false if there is none. */
+bool conn_ping_move_first(struct conn *c);
 
 #endif

@@ -122,13 +122,14 @@ static bool leads_to_commands(enum op_code op)
 }
 
 /* A request that will be rejected weighs nothing. Nor does a receive, which is weighed when it
- * claims messages. */
-static uint32_t weigh(struct dispatch *d, struct slice message)
+ * claims messages. `growth` may be NULL, and is set only for a valid logged request. */
+static uint32_t weigh(struct dispatch *d, struct slice message, enum share_growth *growth)
 {
     struct machine *m = raftlog_machine(d->log);
     struct op_error error = {0};
     struct op_request request;
     struct slice fields;
+    uint32_t records;
 
     arena_reset(&d->arena);
     if (op_decode_request(message, &d->arena, &request, &fields, &error) != HF_OK) {
@@ -142,7 +143,11 @@ static uint32_t weigh(struct dispatch *d, struct slice message)
     }
     switch (machine_check(m, &request, &error)) {
     case HF_OK:
-        return share_weight(machine_records(m, &request), fields.len);
+        records = machine_records(m, &request);
+        if (growth != NULL) {
+            *growth = propose_growth(&request, records);
+        }
+        return share_weight(records, fields.len);
     case HF_E_UNSUPPORTED: /* It may yet be rewritten for the cluster's level. */
         return share_weight(LIMIT_ENTRY_RECORDS, fields.len);
     default:
@@ -160,7 +165,8 @@ static bool may_propose(struct dispatch *d, const struct dispatch_session *s, st
         return true;
     }
     return share_is_light(&d->share, a, share_weight(1, message.len)) &&
-           (!dispatch_session_is_in(d, s) || share_is_light(&d->share, a, weigh(d, message)));
+           (!dispatch_session_is_in(d, s) ||
+            share_is_light(&d->share, a, weigh(d, message, NULL)));
 }
 
 bool dispatch_admits(struct dispatch *d, struct dispatch_session *s, uint32_t frame_bytes,
@@ -175,6 +181,17 @@ bool dispatch_admits(struct dispatch *d, struct dispatch_session *s, uint32_t fr
     }
     share_wait(&d->share, &s->account, frame_bytes);
     return false;
+}
+
+bool dispatch_multiplies(struct dispatch *d, const struct dispatch_session *s,
+                         struct slice message)
+{
+    enum share_growth growth = SHARE_ADDS_NOTHING;
+
+    if (dispatch_leads(d) && dispatch_session_is_in(d, s)) {
+        (void)weigh(d, message, &growth);
+    }
+    return growth == SHARE_MULTIPLIES_DATA;
 }
 
 /* ---- turns of the loop ---- */

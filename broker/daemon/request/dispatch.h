@@ -164,6 +164,9 @@ struct share *dispatch_share(struct dispatch *d);
  * session waits, and share_next tells when to ask again. */
 bool dispatch_admits(struct dispatch *d, struct dispatch_session *s, uint32_t frame_bytes,
                      struct slice arrived);
+/* Whether this request stores far more than its own size, as a publish to many subscribers does. */
+bool dispatch_multiplies(struct dispatch *d, const struct dispatch_session *s,
+                         struct slice message);
 
 /* The time that the event loop has for clients. */
 struct turn *dispatch_turn(struct dispatch *d);

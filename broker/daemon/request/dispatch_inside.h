@@ -144,6 +144,7 @@ struct op_reply outcome_reply(struct request *r, const struct op_reply *outcome)
 
 /* ---- propose.c ---- */
 
+enum share_growth propose_growth(const struct op_request *request, uint32_t records);
 void propose_request(struct dispatch *d, struct dispatch_session *s,
                      const struct op_request *request, struct slice fields, uint64_t start_ns);
 struct command command_of(struct dispatch *d, const struct dispatch_session *s,

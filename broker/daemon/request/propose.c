@@ -204,7 +204,7 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
 }
 
 /* Settles and purges are what makes room, so they are never turned away for their weight. */
-static enum share_growth growth_of(const struct op_request *request, uint32_t records)
+enum share_growth propose_growth(const struct op_request *request, uint32_t records)
 {
     const uint32_t cheap_records = request->op == OP_PUBLISH
                                        ? PUBLISH_CHEAP_RECORDS * request->publish.count
@@ -242,9 +242,11 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
         return;
     }
     records = machine_records(raftlog_machine(d->log), request);
-    if (s->account.overdue &&
-        share_sheds(&d->share, &s->account, fields.len, growth_of(request, records))) {
-        error = (struct op_error){.message = slice_text(LOG_FULL_TEXT)};
+    if (s->account.overdue && share_sheds(&d->share, &s->account, fields.len,
+                                          propose_growth(request, records))) {
+        error =
+            (struct op_error){.message = slice_text(LOG_FULL_TEXT),
+                              .retry_after_ms = share_retry_ms(&d->share, &s->account)};
         session_refuse(d, s, request, HF_E_RATE_LIMITED, &error, start_ns);
         return;
     }

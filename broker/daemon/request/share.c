@@ -291,6 +291,7 @@ bool share_may_read(struct share *s, struct share_account *a, uint32_t frame_byt
         return true;
     }
     line_join(s, &s->for_memory, a, frame_bytes, false);
+    a->waits_since_us = s->now_us();
     return false;
 }
 
@@ -322,6 +323,8 @@ void share_wait(struct share *s, struct share_account *a, uint32_t frame_bytes)
     share_frame_done(s, a);
     line_join(s, &s->for_log, a, frame_bytes, a == s->serving && a->credit > 0);
     a->credit += a->credit <= 0 ? SHARE_TURN : 0;
+    a->waits_since_us = s->now_us();
+    a->late = false;
     s->limiting = true;
 }
 
@@ -341,18 +344,32 @@ bool share_sheds(const struct share *s, const struct share_account *a, size_t by
                                             LIMIT_PROPOSE_QUEUE_BYTES;
 }
 
+uint32_t share_retry_ms(const struct share *s, const struct share_account *a)
+{
+    return (uint32_t)(shorter(s->now_us() - a->waits_since_us, SHARE_WAIT_MAX_US) /
+                      4000);
+}
+
 static void find_overdue(struct share *s, struct share_line *line)
 {
     int64_t now_us = s->now_us();
     struct share_account *next;
 
     for (struct share_account *a = line->first; a != NULL; a = next) {
+        const int64_t waited_us = now_us - a->waits_since_us;
+
         next = a->next;
         if (a->silent_us == 0) {
             a->silent_us = now_us;
-        } else if (now_us - a->silent_us >= SHARE_PATIENCE_US) {
+        }
+        if (now_us - a->silent_us >= SHARE_PATIENCE_US ||
+            waited_us >= SHARE_WAIT_MAX_US) {
             a->overdue = true;
             line_join(s, &s->overdue, line_leave(s, a), a->large_bytes, false);
+        } else if (line == &s->for_log && !a->late && waited_us >= SHARE_PING_US &&
+                   s->on_late != NULL) {
+            a->late = true;
+            s->on_late(a);
         }
     }
 }

@@ -36,7 +36,10 @@
  * PATIENCE. A client's ping waits behind its requests, and clients give up a leader that is
  * silent for two seconds. So a connection that waits and gets no answer becomes overdue, and
  * is read without limits until it gets one. What could fill the disk then gets RateLimited.
- * WEAK: after a stall of the log, the backlog of overdue connections delays everybody once.
+ * After a stall of the log, the backlog of overdue connections delays everybody once.
+ *
+ * A request that multiplies data must not pass in that way, and a rejection would cost it its
+ * place. So the pings behind it are answered, and it keeps waiting for up to SHARE_WAIT_MAX_US.
  *
  * Knows neither sockets nor the log. */
 #ifndef HF_BROKER_DAEMON_REQUEST_SHARE_H
@@ -59,6 +62,10 @@
 /* A reservation of memory lapses after one to two steps of this length. */
 #define SHARE_STEP_US     50000
 #define SHARE_PATIENCE_US 1400000
+/* A client sends a ping when a response is this late. */
+#define SHARE_PING_US 150000
+/* Clients give a call 10 s by default, and should learn before then that it had no effect. */
+#define SHARE_WAIT_MAX_US 8000000
 
 struct share_account;
 
@@ -93,6 +100,10 @@ struct share_account {
     uint64_t busy_period;
     /* Since when the account has been waiting without any response, or 0. */
     int64_t silent_us;
+    /* When it last began to wait in a line. */
+    int64_t waits_since_us;
+    /* It has waited for the log for SHARE_PING_US, and on_late was called. */
+    bool late;
     bool overdue;
 };
 
@@ -105,6 +116,8 @@ struct share_ticket {
 
 struct share {
     int64_t (*now_us)(void); /* monotonic, above 0 */
+    /* Called once in a wait for the log, when the client will send a ping. It may be NULL. */
+    void (*on_late)(struct share_account *a);
     /* This is SHARE_WINDOW_MAX, unless a test lowers it. */
     uint32_t window_max;
     uint32_t window;
@@ -185,6 +198,9 @@ enum share_growth {
  * waiting than the log would queue. */
 bool share_sheds(const struct share *s, const struct share_account *a, size_t bytes,
                  enum share_growth growth);
+
+/* How long a request that was shed should pause. It grows with the time that it has waited. */
+uint32_t share_retry_ms(const struct share *s, const struct share_account *a);
 
 /* The next account that may go on; its turn lasts until the next call. Call this until it
  * returns NULL, in each turn of the loop and at least once in SHARE_STEP_US. */

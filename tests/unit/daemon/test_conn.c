@@ -1163,6 +1163,101 @@ static void a_leader_that_steps_down_answers_peers_that_wait(void **state)
     peer_close(p);
 }
 
+static int64_t manual_us;
+
+static int64_t manual_clock(void)
+{
+    return manual_us;
+}
+
+/* A peer whose second and third publishes wait, because its first fills the window. */
+static struct peer *peer_with_costly_requests(void)
+{
+    struct op_send_entry entry = {.body = slice_text("x")};
+    struct op_request publish = {.op = OP_PUBLISH};
+    struct share *share = fix_share();
+    struct peer *p = greeted();
+    struct op_buffer b = {0};
+
+    manual_us = 1;
+    share->now_us = manual_clock;
+    fake.topic_subscriptions = LIMIT_SUBSCRIBERS;
+    publish.publish = (struct op_publish){.topic = slice_text("t"), .entries = &entry, .count = 1};
+    for (uint64_t id = 10; id < 13; id++) {
+        frame_request(&b, &publish, id);
+    }
+    peer_write(p, b.data, b.len);
+    while (share->waiting == 0) {
+        turn();
+    }
+    assert_int_equal(fake.count, 1);
+    op_buffer_done(&b);
+    return p;
+}
+
+static void ping_for_seconds(struct peer *p, int seconds)
+{
+    struct op_buffer b = {0};
+
+    frame_request(&b, &(struct op_request){.op = OP_PING}, 99);
+    for (int i = 0; i < seconds; i++) {
+        const uint32_t answers = p->answers;
+
+        manual_us += 1000000;
+        peer_write(p, b.data, b.len);
+        peer_await_answers(p, answers + 1);
+        assert_int_equal(p->last_id, 99);
+    }
+    op_buffer_done(&b);
+}
+
+static void costly_requests_keep_their_order_while_pings_overtake_them(void **state)
+{
+    struct peer *p = peer_with_costly_requests();
+
+    (void)state;
+    ping_for_seconds(p, 7);
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_int_equal(fake.count, 1);
+        apply();
+        peer_await_answers(p, 9 + i);
+        assert_int_equal(p->last_id, 10 + i);
+        assert_int_equal(p->last_status, HF_OK);
+    }
+    peer_close(p);
+}
+
+static void a_costly_request_is_rejected_before_its_client_gives_up(void **state)
+{
+    struct peer *p = peer_with_costly_requests();
+
+    (void)state;
+    ping_for_seconds(p, 7);
+    manual_us += 1000000;
+    peer_await_answers(p, 9);
+    assert_int_equal(p->last_id, 11);
+    assert_int_equal(p->last_status, HF_E_RATE_LIMITED);
+    peer_close(p);
+}
+
+static void costly_requests_before_a_half_close_are_proposed(void **state)
+{
+    struct peer *p = peer_with_costly_requests();
+    const uint64_t proposed = fake.total;
+
+    (void)state;
+    ping_for_seconds(p, 1);
+    assert_int_equal(shutdown(p->fd, SHUT_WR), 0);
+    turn();
+    while (set.count > 0 && fake.total < proposed + 2) {
+        apply();
+        turn();
+    }
+    assert_int_equal(fake.total, proposed + 2);
+    peer_await_end(p);
+    peer_close(p);
+}
+
 /* 50 MiB of requests arrive at once. */
 static void large_requests_of_many_peers_take_bounded_memory(void **state)
 {
@@ -1398,6 +1493,9 @@ int main(void)
         TEST(requests_in_flight_are_bounded),
         TEST(few_messages_of_greedy_peers_are_ahead_of_another),
         TEST(a_leader_that_steps_down_answers_peers_that_wait),
+        TEST(costly_requests_keep_their_order_while_pings_overtake_them),
+        TEST(a_costly_request_is_rejected_before_its_client_gives_up),
+        TEST(costly_requests_before_a_half_close_are_proposed),
         TEST(large_requests_of_many_peers_take_bounded_memory),
         TEST(client_that_does_not_read_is_not_read_from),
         TEST(client_that_never_reads_is_closed),
