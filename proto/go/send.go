@@ -153,6 +153,24 @@ func (p *producer) isolate(ctx context.Context, to destination, entries []wire.S
 	return results
 }
 
+// gathered sends the entries of several callers. A topic with many subscribers gets them in several requests.
+func (p *producer) gathered(ctx context.Context, g *gate, to destination, entries []wire.SendEntry) ([]Result, error) {
+	if !to.topic {
+		return p.request(ctx, g, to, entries)
+	}
+	results, err := p.request(ctx, g, to, entries[:min(len(entries), p.fanOut.most(to.name))])
+	if err != nil || len(results) == len(entries) {
+		return results, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, g.budget.deadline)
+	defer cancel()
+	for len(results) < len(entries) {
+		rest := entries[len(results):]
+		results = p.isolate(ctx, to, rest[:min(len(rest), p.fanOut.most(to.name))], results)
+	}
+	return results, nil
+}
+
 func (p *producer) request(ctx context.Context, g *gate, to destination, entries []wire.SendEntry) ([]Result, error) {
 	var sent wire.SendReply
 	var published wire.PublishReply
@@ -186,6 +204,9 @@ func (p *producer) request(ctx context.Context, g *gate, to destination, entries
 	for _, r := range published.Results {
 		err := entryError(r.Status, r.ErrorDetail)
 		results = append(results, Result{ID: r.TopicMessageID, Due: r.Due, Copies: int(r.Count), Duplicate: r.Duplicate, Err: err})
+	}
+	if to.topic {
+		p.fanOut.learn(to.name, results)
 	}
 	return results, checkCount(len(results), len(entries))
 }

@@ -21,6 +21,7 @@ const sessionIdle = 30 * time.Minute
 type producer struct {
 	client *Client
 	sends  gatherer[destination, wire.SendEntry, Result]
+	fanOut fanOut
 
 	opening   chan struct{} // a lock that a context can interrupt; guards the next three
 	session   *session
@@ -49,7 +50,7 @@ type number struct {
 
 func newProducer(c *Client) *producer {
 	p := &producer{client: c, opening: make(chan struct{}, 1)}
-	p.sends = gatherer[destination, wire.SendEntry, Result]{client: c, request: p.request}
+	p.sends = gatherer[destination, wire.SendEntry, Result]{client: c, request: p.gathered}
 	return p
 }
 

@@ -77,6 +77,18 @@ def two_thousand_sends_at_once_share_requests(t):
 
 
 @case()
+def publishes_at_once_share_only_cheap_requests(t):
+    t.cluster.call("TOPIC_CREATE", topic=t.queue)
+    for number in range(64):
+        t.cluster.call("TOPIC_SUBSCRIBE", topic=t.queue, queue=t.create(f"-{number}"))
+    client, bodies = t.driver(), [f"{number:02}" for number in range(60)]
+    for call in [client.start("publish", topic=t.queue, message=message(body)) for body in bodies]:
+        client.result(call)
+    assert max(len(request.fields["entries"]) for request in t.network.requests("PUBLISH")) <= 16
+    assert sorted(t.bodies(suffix="-0")) == bodies
+
+
+@case()
 def rejected_entries_get_a_new_number(t):
     def make_room(_):
         t.cluster.call("QUEUE_SET", queue=t.queue, attributes={"max_messages": 0})

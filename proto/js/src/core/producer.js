@@ -10,6 +10,7 @@ const { InvalidArgument, NoLeader, Timeout, TooLarge, Unsupported } = require(".
 const { Limit, Op } = require("../../generated/spec.js");
 const { HoldfastError } = require("../error.js");
 const { after, Call, lacksRoom, rejection } = require("./call.js");
+const { FanOut } = require("./fan-out.js");
 const { isSessionGone } = require("./repeat.js");
 const { setImmediate } = require("../timers.js");
 
@@ -97,6 +98,7 @@ class Producer {
   /** @type {Session | undefined} */
   #session;
   #usedAt = 0; // by the wall clock, which also runs while the machine is suspended
+  #fanOut = new FanOut();
   #order = 0;
   #openBytes = 0;
   #opening = false;
@@ -163,11 +165,13 @@ class Producer {
     this.#waiting = []; // a write that fails at once may put parts back
     let start = 0;
     while (start < parts.length && this.#openBytes < OPEN_BYTES && (!this.#session || hasRoom(this.#session))) {
+      const { topic } = parts[start].send.request.fields;
+      const most = topic ? this.#fanOut.most(topic) : Limit.BATCH;
       let end = start + 1;
       let size = parts[start].entry?.length ?? 0;
       for (; end < parts.length && end - start < Limit.BATCH && mayShare(parts[start], parts[end]); end++) {
         size += parts[end].entry?.length ?? 0;
-        if (size > Limit.BATCH_BYTES) {
+        if (size > Limit.BATCH_BYTES || (end - start >= most && parts[end].send !== parts[end - 1].send)) {
           break;
         }
       }
@@ -209,6 +213,10 @@ class Producer {
   #answered(parts, reply) {
     if (!parts[0].entry) {
       return finish(parts[0], reply);
+    }
+    const { topic } = parts[0].send.request.fields;
+    if (topic) {
+      this.#fanOut.learn(topic, reply.fields.results);
     }
     /** @type {[Part, HoldfastError][]} */
     const rejected = [];

@@ -17,6 +17,7 @@ from .._error import HoldfastError, rejection
 from .._spec import Field, Limit, Op
 from .call import NO_ROOM, Call, Done, Outcome, Reply, Request, ends_session
 from .dispatcher import Dispatcher
+from .fan_out import FanOut
 from .link import Lost
 
 DEADLINE_SPREAD = 0.1  # parts share a request, and so its deadline, only if theirs are this close
@@ -80,6 +81,7 @@ class Producer:
         self._dispatcher = dispatcher
         self._waiting: deque[Part] = deque()
         self._pausing: dict[int, list[Part]] = {}
+        self._fan_out = FanOut()
         self._order = self._open_bytes = 0
         self._session: Session | None = None
         self._opening = self._scheduled = self._closing = False
@@ -134,8 +136,11 @@ class Producer:
         if first.entry is None or first.alone:
             return parts
         size, destination, deadline = len(first.entry), first.send.request.fields, first.send.deadline
+        most = self._fan_out.most(destination[Field.TOPIC]) if Field.TOPIC in destination else Limit.BATCH
         while waiting and len(parts) < Limit.BATCH:
             part = waiting[0]
+            if len(parts) >= most and part.send is not parts[-1].send:
+                break
             if part.entry is None or part.alone or part.send.abandoned or part.send.request.fields != destination:
                 break
             size += len(part.entry)
@@ -167,6 +172,8 @@ class Producer:
             return self._request_failed(parts, session, outcome)
         if parts[0].entry is None:
             return parts[0].finish(outcome)
+        if topic := parts[0].send.request.fields.get(Field.TOPIC):
+            self._fan_out.learn(topic, max(result.get(Field.COUNT, 0) for result in outcome.fields[Field.RESULTS]))
         rejected = []
         for part, result in zip(parts, outcome.fields[Field.RESULTS], strict=True):
             if status := result.get(Field.STATUS):

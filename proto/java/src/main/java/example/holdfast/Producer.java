@@ -66,16 +66,17 @@ final class Producer {
     private final Session session;
     private final Gatherer<Destination, Wire.SendEntry, SendResult> blocking;
     private final Gatherer<Destination, Part, SendResult> ordered;
+    private final FanOut fanOut = new FanOut();
     private final Threads callbacks = Threads.forCallbacks();
     private final Semaphore backlog = new Semaphore(BACKLOG_BYTES, true);
 
     Producer(Caller caller) {
         this.caller = caller;
         session = new Session(caller);
-        blocking = new Gatherer<>(caller, 4, this::attempt);
+        blocking = new Gatherer<>(caller, 4, this::gathered);
         // One request at a time keeps the order of asynchronous sends across failovers.
         ordered = new Gatherer<>(caller, 1,
-                (to, parts, deadline) -> retry(parts, attempt(to, entriesOf(parts), deadline), deadline));
+                (to, parts, deadline) -> retry(parts, gathered(to, entriesOf(parts), deadline), deadline));
     }
 
     List<SendResult> send(Destination to, List<Outgoing> messages) {
@@ -182,6 +183,21 @@ final class Producer {
         return parts.stream().map(part -> part.entry).toList();
     }
 
+    /** Sends the entries of several calls. A topic with many subscribers gets them in several requests. */
+    private List<SendResult> gathered(Destination to, List<Wire.SendEntry> entries, long deadline) {
+        List<SendResult> results = new ArrayList<>(entries.size());
+        while (results.size() < entries.size()) {
+            int most = to.route == Route.QUEUE ? entries.size() : fanOut.most(to.name);
+            int end = Math.min(results.size() + most, entries.size());
+            isolate(to, entries.subList(results.size(), end), deadline, results);
+            SendResult last = results.get(end - 1);
+            if (Errors.isRetriable(last.error())) { // The rest must not overtake its retry.
+                results.addAll(Collections.nCopies(entries.size() - end, last));
+            }
+        }
+        return results;
+    }
+
     /** Sends each entry once, in order, in as many requests as that takes. */
     private List<SendResult> attempt(Destination to, List<Wire.SendEntry> entries, long deadline) {
         List<SendResult> results = new ArrayList<>(entries.size());
@@ -240,7 +256,9 @@ final class Producer {
             }
             return n == null ? request : request.session(n.session()).epoch(n.epoch()).sequence(n.sequence());
         }, deadline);
-        return reply.results().stream().map(SendResult::of).toList();
+        List<SendResult> results = reply.results().stream().map(SendResult::of).toList();
+        fanOut.learn(to.name, results);
+        return results;
     }
 
     List<Wire.TxResult> transact(List<TxStep> steps) {
