@@ -313,9 +313,11 @@ static bool covers_every_command(void)
 
 static bool is_selected(const struct scenario *s, char **words, int count)
 {
+    char title[128];
+
+    (void)snprintf(title, sizeof title, "%s %s", command_name(s->type), s->name);
     for (int i = 0; i < count; i++) {
-        if (strstr(command_name(s->type), words[i]) != NULL ||
-            strstr(s->name, words[i]) != NULL) {
+        if (strstr(title, words[i]) != NULL) {
             return true;
         }
     }
