@@ -151,6 +151,13 @@ class Bundles(unittest.TestCase):
         shell(f"holdfast receive {self.queue} --ack")
         self.assertIn("dead", shell(f"holdfast job wait {self.queue} --key b", code=1))
 
+    def test_a_finished_bundle_does_not_hide_another_job_with_its_name_as_the_key(self) -> None:
+        shell(f"holdfast queue set {self.queue} keep_finished=1h; holdfast bundle open {self.queue} b")
+        shell(f"holdfast send {self.queue} unrelated --key b; holdfast bundle close {self.queue} b")
+        self.assertEqual(rows(f"job status {self.queue} --key b")[0]["state"], "waiting")
+        shell(f"holdfast queue purge {self.queue}")
+        shell(f"holdfast job wait {self.queue} --key b", code=1)
+
     def test_a_cancel_by_name_can_be_repeated_after_a_thaw(self) -> None:
         shell(f"holdfast bundle open {self.queue} b")
         shell(f"holdfast send {self.parts} x {self.join}; holdfast send {self.queue} y {self.join}")

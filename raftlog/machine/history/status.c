@@ -2,7 +2,7 @@
 #include "raftlog/machine/history/status.h"
 
 #include "proto/bytes.h"
-#include "raftlog/machine/bundle/bundle.h"
+#include "raftlog/machine/bundle/part.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/history/notes.h"
 #include "raftlog/machine/history/outcome.h"
@@ -301,11 +301,26 @@ static void show_message_by_key(struct reading *r, struct slice key, struct op_j
     }
 }
 
-/* Such a job may be one of the parts, whose outcome must not pass for that of the whole. */
-static bool was_sent_during(const struct bundle *b, const struct op_job *job)
+/* The outcome of a part must not pass for that of the whole. Once its message is gone, only its
+ * time and the bundle's counts can show that a job was no part. */
+static bool may_be_part(struct reading *r, const struct bundle *b,
+                        const struct op_job *job)
 {
-    return job->id.low > b->number &&
-           (b->final_id != 0 ? job->id.low < b->final_id : job->sent_at <= b->ended_ms);
+    const uint64_t id = job->id.low;
+    struct message message;
+    struct bundle own;
+
+    if (id <= b->number ||
+        (b->final_id != 0 ? id >= b->final_id : job->sent_at > b->ended_ms)) {
+        return false;
+    }
+    if (job->state == JOB_DONE) {
+        return true;
+    }
+    if (message_peek(r->m->store, id, &message)) {
+        return part_bundle(r->m, id, &own) && own.number == b->number;
+    }
+    return b->dead + b->removed > 0;
 }
 
 /* A bundle that has not ended stands for its final job. Afterwards it must not hide later jobs that
@@ -318,7 +333,7 @@ static void show_by_key(struct reading *r, struct slice key, struct op_job *out)
     if (!is_bundle || bundle_has_ended(&b)) {
         show_message_by_key(r, key, out);
     }
-    if (is_bundle && (out->state == JOB_UNKNOWN || was_sent_during(&b, out) ||
+    if (is_bundle && (out->state == JOB_UNKNOWN || may_be_part(r, &b, out) ||
                       (out->ended_at != 0 && out->ended_at < b.ended_ms))) {
         show_final_job(r, &b, out);
     }
