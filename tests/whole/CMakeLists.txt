@@ -57,7 +57,7 @@ whole_test(whole_space_short subset --space --seeds 1)
 whole_test(whole_space full --space --seeds 19 --all-mechanisms) # each story once
 whole_fresh(whole_space_fresh slow --space --seeds 38)
 whole_test(whole_rates full --rates --speed usual --seeds 2)
-whole_test(whole_slow full --slow --seeds 25)
+whole_test(whole_slow full --slow --seeds 28)
 whole_test(whole_slow_late_vote full --slow --nodes 5 --from 1798623029 --seeds 1) # two candidates, and one late voter
 whole_test(whole_slow_early_hang full --slow --from 1612114890 --seeds 1) # the followers have no figures yet
 whole_test(whole_slow_reads full --slow --from 1612114987 --seeds 1) # a follower whose reads are slow

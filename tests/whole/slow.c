@@ -396,6 +396,56 @@ static void every_leader_is_slow(int what)
            (int64_t)(term() - before));
 }
 
+static void all_disks_crawl(int least_ms)
+{
+    delay_all_syncs(least_ms + (int64_t)chance_below(&scene.chance, 5000));
+    probe_pause(NOTICE_MS);
+    for (int i = 0; i < 20; i++) {
+        expect(!check_passes(), "the check fails", i);
+        probe_pause(1000);
+    }
+    expect_named(any_node(), "sync");
+}
+
+static void successor_slows_down(int what)
+{
+    const unsigned first = host_leader();
+    unsigned second;
+
+    afflict(first, (enum ailment)what);
+    while ((host_leader() == first || host_leader() == 0) &&
+           clockwork_now() < scene.changed_ms + CURE_MS) {
+        probe_pause(100);
+    }
+    second = host_leader();
+    expect(second != first && second != 0, "the slow leader is replaced", second);
+    scene.ails[first][what] = false;
+    afflict(second, (enum ailment)what);
+    probe_pause(60000 + CURE_MS);
+    expect(host_leader() != second, "its slow successor is replaced after a minute",
+           second);
+}
+
+/* A disk is slow only while it has the load. */
+static void idle_follower_returns(int sync_ms)
+{
+    const unsigned idle = first_follower();
+    const uint64_t before = term();
+
+    for (unsigned i = 1; i <= scene.nodes; i++) {
+        net_cut(idle, i, true);
+        net_cut(i, idle, true);
+    }
+    probe_pause(4000);
+    delay_all_syncs(sync_ms);
+    disk_delay(idle, 0, 0);
+    probe_pause(CURE_MS + (int)chance_below(&scene.chance, 1000));
+    delay_all_syncs(sync_ms);
+    net_heal();
+    probe_pause(CURE_MS);
+    expect(term() == before, "the leader stays", (int64_t)(term() - before));
+}
+
 static void leader_hangs(int what)
 {
     unsigned leader = host_leader();
@@ -533,6 +583,25 @@ static const struct story {
     STORY(random_faults, 5),
 };
 
+/* Recorded seeds depend on the length of that table. So these take the places of its first stories in
+ * every second round. */
+static const struct story further_stories[] = {
+    STORY(all_disks_crawl, 4900),
+    STORY(successor_slows_down, CPU),
+    STORY(idle_follower_returns, 100),
+};
+
+static const struct story *story_of(uint64_t seed)
+{
+    const uint64_t count = sizeof stories / sizeof *stories;
+    const uint64_t place = (seed - 1) % count;
+
+    return (seed - 1) / count % 2 == 1 &&
+                   place < sizeof further_stories / sizeof *further_stories
+               ? &further_stories[place]
+               : &stories[place];
+}
+
 static void passing_check_is_true(void)
 {
     while (clockwork_now() < scene.changed_ms + NOTICE_MS && check_passes()) {
@@ -567,8 +636,7 @@ static void cluster_recovers(void)
 
 void slow_conduct(struct cluster *c, struct verdict *v, uint64_t seed, bool verbose)
 {
-    const struct story *story =
-        &stories[(seed - 1) % (sizeof stories / sizeof *stories)];
+    const struct story *story = story_of(seed);
     struct caller k;
 
     scene.cluster = c;

@@ -2,6 +2,7 @@
 #include "raftlog/node/node.h"
 
 #include "proto/planted.h"
+#include "raftlog/store/store.h"
 
 #include <sys/param.h>
 #include <sys/resource.h>
@@ -9,8 +10,15 @@
 #define PROBE_MS 3000 /* A disk that was idle this long is probed. */
 /* One tick adds at most this to the age of unfinished work. After a pause of the process, work
  * may have finished without the loop having seen it yet. */
-#define STEP_MS_MAX  250
-#define INHERITED_MS 900000 /* How long the figures of a slow leader count as normal. */
+#define STEP_MS_MAX 250
+/* How long the figures of a slow leader count as normal, at first and at most. */
+#define INHERITED_MS     60000
+#define INHERITED_MS_MAX 960000
+/* A node that was cut off has been idle, and would make the others look slow. It reports no figures
+ * until it has shared their load for this many samples. */
+#define LOADED_SECONDS 2U
+/* In a second with this much CPU time, an unfinished entry is being computed, and not waiting. */
+#define COMPUTING_MS 150
 /* The longest sync that a transfer of leadership allows for. */
 #define SLACK_MS_MAX 2000
 /* After this long without a commit, the leader calls the lagging voters stuck. It is longer than
@@ -52,7 +60,8 @@ static void measure_disk(struct raftlog *r, uint64_t writes, int64_t step_ms)
     if (writes != p->writes) {
         p->writes = writes;
         p->written_ms = p->tick_ms;
-        pace_meter_add(&p->meters[PACE_SYNC], disk_posix_last_write_ms(r->disk));
+        p->facts.last_sync_ms = disk_posix_last_write_ms(r->disk);
+        pace_meter_add(&p->meters[PACE_SYNC], p->facts.last_sync_ms);
     }
     if (p->tick_ms - p->written_ms >= (has_figure ? PROBE_MS : NODE_SECOND_MS / 2) &&
         node_may(r, MAY_BEGIN_WORK) && !PLANTED(idle_disk_trusted)) {
@@ -104,6 +113,7 @@ static void measure_catch_up(struct raftlog *r, const struct driver_progress *at
     } else if (node_is_halted(r) || driver_leader_age_ms(r->driver) > absent_ms ||
                replica_receiving(r) != 0) {
         p->caught_up = false;
+        p->loaded_seconds = 0;
         p->round = (struct pace_timer){0};
         p->last_round_ms = INT64_MAX;
     } else if (!p->caught_up && at->current) {
@@ -152,7 +162,7 @@ static int64_t baseline_ms(struct raftlog *r, int wait, int64_t now)
                    ? r->config.election_ms
                    : others;
     }
-    if (since_ms > INHERITED_MS ||
+    if (since_ms > p->inherited_for_ms ||
         (since_ms > (int64_t)PACE_SAMPLES * NODE_SECOND_MS &&
          PACE_FACTOR * pace_meter_worst(&p->meters[wait], (enum pace_wait)wait) <
              p->inherited_ms[wait])) {
@@ -218,14 +228,30 @@ void pace_tick(struct raftlog *r, int64_t now)
     judge(r);
 }
 
+/* Whether the last second went into the steps of one long entry. Every node has that work, so it
+ * makes none of them slow or stuck. */
+static bool computes_long_entry(struct raftlog *r)
+{
+    struct pace *p = &r->pace;
+    const struct pace_mark before = p->second;
+    const struct store_work work = store_work(machine_store(r->machine));
+
+    p->second =
+        (struct pace_mark){p->facts.applied, work.reads + work.writes, p->cpu_ms};
+    return machine_is_in_entry(r->machine) && !r->apply_stalled &&
+           p->second.applied == before.applied && p->second.records != before.records &&
+           p->second.cpu_ms - before.cpu_ms >= COMPUTING_MS;
+}
+
 void pace_second(struct raftlog *r, int64_t now)
 {
     struct pace *p = &r->pace;
+    const bool computes = computes_long_entry(r);
     int64_t round_trip_ms = others_ms(r, PACE_WAITS);
     int64_t turn_ms = MAX(p->turn_ms[0], p->turn_ms[1]);
     const int64_t unfinished_ms[PACE_WAITS] = {
         [PACE_SYNC] = p->sync.age_ms - turn_ms,
-        [PACE_APPLY] = MAX(p->apply.age_ms, p->read.age_ms)};
+        [PACE_APPLY] = MAX(computes ? 0 : p->apply.age_ms, p->read.age_ms)};
 
     if (round_trip_ms != PACE_UNKNOWN) {
         pace_meter_add(&p->meters[PACE_LINK], round_trip_ms - turn_ms);
@@ -239,7 +265,12 @@ void pace_second(struct raftlog *r, int64_t now)
         p->facts.latest_ms[wait] = pace_meter_latest(&p->meters[wait]);
         p->facts.baseline_ms[wait] = baseline_ms(r, wait, now);
     }
-    memmove(p->commits, p->commits + 1, sizeof p->commits - sizeof *p->commits);
+    p->loaded_seconds += p->caught_up;
+    if (computes) {
+        p->apply.age_ms = 0;
+    } else {
+        memmove(p->commits, p->commits + 1, sizeof p->commits - sizeof *p->commits);
+    }
     /* Entries that wait for an operator are not overdue when a halted node goes on. */
     p->commits[PACE_COMMITS - 1] =
         node_is_halted(r) ? 0 : driver_progress(r->driver).committed;
@@ -256,9 +287,29 @@ void pace_write(const struct raftlog *r, const struct peer_report *p,
         out, (uint8_t)(r->driver != NULL ? r->pace.condition : CONDITION_CATCHING_UP));
     bytes_write_u32(out, p != NULL ? (uint32_t)(node_mono(r) - p->reported_ms) : 0);
     for (int wait = 0; wait < PACE_WAITS; wait++) {
-        bytes_write_u32(out, (uint32_t)pace_meter_worst(&r->pace.meters[wait],
-                                                        (enum pace_wait)wait));
+        const int64_t worst_ms =
+            pace_meter_worst(&r->pace.meters[wait], (enum pace_wait)wait);
+
+        bytes_write_u32(out, (uint32_t)(r->pace.loaded_seconds >= LOADED_SECONDS
+                                            ? worst_ms
+                                            : PACE_UNKNOWN));
     }
+}
+
+/* Between two slow leaders that this node sees, it may have led itself, and the other one for twice as
+ * long. So a repeat is one within four periods. */
+static void inherit(struct pace *p, const struct pace_report *leader, uint64_t term,
+                    int64_t now)
+{
+    if (term != p->inherited_term) {
+        const bool is_repeat = now - p->inherited_at_ms < 4 * p->inherited_for_ms;
+
+        p->inherited_for_ms =
+            is_repeat ? MIN(2 * p->inherited_for_ms, INHERITED_MS_MAX) : INHERITED_MS;
+        p->inherited_term = term;
+    }
+    memcpy(p->inherited_ms, leader->worst_ms, sizeof leader->worst_ms);
+    p->inherited_at_ms = now;
 }
 
 void pace_read(struct raftlog *r, struct peer_report *p, int64_t echo_ms,
@@ -276,8 +327,7 @@ void pace_read(struct raftlog *r, struct peer_report *p, int64_t echo_ms,
     }
     said->known = !in->failed && said->condition <= CONDITION_STUCK_BEHIND;
     if (said->known && p->raft_id == r->leader_id && is_impaired(said->condition)) {
-        memcpy(r->pace.inherited_ms, said->worst_ms, sizeof said->worst_ms);
-        r->pace.inherited_at_ms = now;
+        inherit(&r->pace, said, driver_term(r->driver), now);
     }
 }
 

@@ -9,7 +9,7 @@
  * Time in which the loop computes is not a wait, so a leader is not slow just because it has more
  * to do. Load can still cause waits that only a leader has, such as reads of cold messages. So
  * the successor of a slow leader takes that one's figures as normal, until it has done clearly
- * better. */
+ * better, or for a minute. That time doubles while one leader after the other is slow. */
 #ifndef HF_RAFTLOG_PACE_H
 #define HF_RAFTLOG_PACE_H
 
@@ -23,6 +23,13 @@
 struct pace_timer {
     uint64_t goal;
     int64_t age_ms;
+};
+
+/* How much work the node had done at some time. */
+struct pace_mark {
+    uint64_t applied;
+    uint64_t records;
+    int64_t cpu_ms;
 };
 
 /* From a peer's last report. */
@@ -49,13 +56,18 @@ struct pace {
     int64_t checkpoint_ms;          /* When the checkpoint began that is being timed. */
     uint64_t commits[PACE_COMMITS]; /* The commit index of each second, oldest first. */
 
+    struct pace_mark second; /* At the end of the last second. */
+
     bool caught_up;
+    uint64_t loaded_seconds; /* Since it has caught up. */
     /* Measures the current round of catching up with the commit index. */
     struct pace_timer round;
     int64_t last_round_ms;
 
     int64_t inherited_ms[PACE_WAITS]; /* The figures of the last slow leader. */
     int64_t inherited_at_ms;
+    int64_t inherited_for_ms; /* How long they count as normal. */
+    uint64_t inherited_term;
 };
 
 struct peer_report;

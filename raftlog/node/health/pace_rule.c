@@ -84,7 +84,8 @@ static enum condition stuck_by(const struct pace_facts *f)
 {
     bool behind = f->applied < f->overdue && !f->catching_up;
 
-    if (f->sync_age_ms >= PACE_STUCK_MS) {
+    if (f->sync_age_ms >= PACE_STUCK_MS ||
+        MIN(f->usual_ms[PACE_SYNC], f->last_sync_ms) >= PACE_STUCK_USUAL_SYNC_MS) {
         return CONDITION_STUCK_SYNC;
     }
     if (f->checkpoint_age_ms >= PACE_STUCK_CHECKPOINT_MS) {

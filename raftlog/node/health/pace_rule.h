@@ -10,7 +10,8 @@
  * by which the operator has said how much jitter is normal. A healthy node becomes slow only if its
  * latest sample is one of the long ones: a peer that has restarted has no record of earlier seconds.
  *
- * Stuck is absolute: some work has waited for PACE_STUCK_MS. */
+ * Stuck is absolute: some work has waited for PACE_STUCK_MS. So is a disk whose usual sync and last
+ * sync take PACE_STUCK_USUAL_SYNC_MS, because a send waits for two or three in a row. */
 #ifndef HF_RAFTLOG_PACE_RULE_H
 #define HF_RAFTLOG_PACE_RULE_H
 
@@ -19,6 +20,7 @@
 #define PACE_SAMPLES             9U
 #define PACE_FACTOR              4
 #define PACE_STUCK_MS            10000
+#define PACE_STUCK_USUAL_SYNC_MS 4000
 #define PACE_STUCK_CHECKPOINT_MS 60000
 #define PACE_UNKNOWN             (-1)
 
@@ -54,6 +56,7 @@ struct pace_facts {
     int64_t baseline_ms[PACE_WAITS];
     /* How long the unfinished sync, read and checkpoint have been waiting. */
     int64_t sync_age_ms, read_age_ms, checkpoint_age_ms;
+    int64_t last_sync_ms; /* How long the last finished sync took. */
     uint64_t stored, applied;
     uint64_t overdue; /* The last entry that was committed PACE_STUCK_MS ago. */
     bool catching_up;
