@@ -118,6 +118,7 @@
  *      the record of an ending names its queue and its kind (gone.h); an ack with `means` and `last_error`
  *      a bundle remembers the dedup ids of its parts, can require success, and is indexed when stuck
  *      the command BUNDLE_RELEASE; a cancel ends dead parts; MODIFY cancels a bundle by its name
+ *      parts leave the bundles of a frozen queue alone, and are counted after the thaw (bundle/part.h)
  *      a dead letter keeps the time of its first receive
  *      the expiry timer of a dedup id repeats a part of its record (once.h)
  *      a node's data file may have filters and tombstones, and runs in more trees (store/scatter.h)

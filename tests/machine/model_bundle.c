@@ -277,11 +277,22 @@ static struct model_bundle *named_by(struct model *m, int queue,
         e->bundle);
 }
 
+static bool names_frozen_owner(struct model *m, const struct op_send_entry *e)
+{
+    const int owner =
+        e->bundle_queue.data != NULL ? model_queue_of(m, e->bundle_queue) : -1;
+
+    return m->level >= 8 && owner >= 0 && m->queues[owner].frozen;
+}
+
 int model_bundle_verdict(struct model *m, int queue, const struct op_send_entry *e)
 {
     const struct model_bundle *b =
         e->bundle.data != NULL ? named_by(m, queue, e) : NULL;
 
+    if (names_frozen_owner(m, e)) {
+        return HF_E_FROZEN;
+    }
     if (b == NULL) {
         return e->bundle.data != NULL ? HF_E_NOT_FOUND : HF_OK;
     }
@@ -302,9 +313,10 @@ static uint64_t hash_of_id(const struct model *m, int queue,
 uint64_t model_bundle_first_send(struct model *m, int queue,
                                  const struct op_send_entry *e)
 {
-    const struct model_bundle *b = e->bundle.data != NULL && e->dedup_id.data != NULL
-                                       ? named_by(m, queue, e)
-                                       : NULL;
+    const struct model_bundle *b =
+        e->bundle.data != NULL && e->dedup_id.data != NULL && !names_frozen_owner(m, e)
+            ? named_by(m, queue, e)
+            : NULL;
 
     for (uint32_t i = 0; b != NULL && i < b->id_count; i++) {
         if (b->ids[i].hash == hash_of_id(m, queue, e)) {

@@ -145,6 +145,9 @@ static void send_to_older_client(struct dispatch_session *s,
     const bool is_ok = reply->error.status == HF_OK;
     struct op_reply renamed;
 
+    for (uint32_t i = 0; is_ok && reply->op == OP_SEND && i < reply->send.count; i++) {
+        rename_frozen(&reply->send.results[i].error);
+    }
     for (uint32_t i = 0; is_ok && reply->op == OP_PUBLISH && i < reply->publish.count;
          i++) {
         rename_frozen(&reply->publish.results[i].error);

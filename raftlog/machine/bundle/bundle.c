@@ -176,6 +176,9 @@ bool bundle_is_sound(struct slice key, struct slice value)
     case BUNDLE_KEY_PART:
         return key.len == BUNDLE_PART_KEY_BYTES && key.data[BUNDLE_KEY_BYTES] <= 1 &&
                value.len == 1;
+    case BUNDLE_KEY_LATE:
+        return key.len == BUNDLE_LATE_KEY_BYTES && value.len == 1 &&
+               value.data[0] <= COUNT_REMOVED;
     case BUNDLE_KEY_DUE:
         return key.len == BUNDLE_DUE_KEY_BYTES &&
                bytes_get_i64(key.data + BUNDLE_PREFIX_BYTES) > 0 && value.len == 1;
@@ -186,7 +189,8 @@ bool bundle_is_sound(struct slice key, struct slice value)
 
 /* ---- finding ---- */
 
-bool bundle_load(struct machine *m, struct queue *q, uint64_t number, struct bundle *b)
+static int read_record(struct machine *m, struct queue *q, uint64_t number,
+                       struct bundle *b)
 {
     uint8_t key[BUNDLE_KEY_BYTES];
     struct slice value;
@@ -194,15 +198,24 @@ bool bundle_load(struct machine *m, struct queue *q, uint64_t number, struct bun
     if (q->bundle_bytes == 0 ||
         !store_get(m->store, TREE_BUNDLE,
                    bundle_key(key, q->number, BUNDLE_KEY_RECORD, number), &value)) {
-        return false;
-    }
-    if (!decode(value, b)) {
-        store_fail(m->store, HF_E_CORRUPT);
-        return false;
+        return HF_E_NOT_FOUND;
     }
     b->queue = q;
     b->number = number;
-    return true;
+    return decode(value, b) ? HF_OK : HF_E_CORRUPT;
+}
+
+bool bundle_load(struct machine *m, struct queue *q, uint64_t number, struct bundle *b)
+{
+    const int rc = read_record(m, q, number, b);
+
+    store_expect(m->store, rc != HF_E_CORRUPT);
+    return rc == HF_OK;
+}
+
+bool bundle_peek(struct machine *m, struct queue *q, uint64_t number, struct bundle *b)
+{
+    return read_record(m, q, number, b) == HF_OK;
 }
 
 bool bundle_find(struct machine *m, struct queue *q, struct slice name,
@@ -383,6 +396,9 @@ void bundle_expect(struct machine *m, struct queue *q)
     int64_t due_ms;
     uint64_t number;
 
+    if ((q->flags & QUEUE_RECOUNTING) != 0) {
+        queue_expect(&m->queues, q, LANE_CHORE, m->now_ms);
+    }
     if (bundle_first_due(m, q, &due_ms, &number)) {
         queue_expect(&m->queues, q, LANE_CHORE, due_ms);
     }

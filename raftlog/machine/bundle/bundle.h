@@ -10,6 +10,7 @@
  *   BUNDLE_KEY_REPEAT  see repeat.h                  the dedup id of a part
  *   BUNDLE_KEY_STUCK   name                          number u64: it needs a person
  *   BUNDLE_KEY_TOTALS  0 u64                         u64: how many are stuck, unless that is 0
+ *   BUNDLE_KEY_LATE    number u64, message id u64    u8: how that part is yet to be counted (part.h)
  *
  * The record:
  *     0  u8 version = 1    1  u8 enum bundle_state    2  u8 enum bundle_on_dead
@@ -25,11 +26,12 @@
  * The number is drawn from the message ids, so it is never used again. A part's message holds the
  * queue and the number (FIELD_PART_OF), and a part whose bundle is gone is an ordinary message.
  *
- * Bundles count as settings of their queue (owner.h). So parts in other queues keep their counts
- * while that queue is frozen, and only the final job and the chores wait.
+ * While their queue is frozen, bundles do not change (part.h). At level 7, their counts still did, and
+ * only the final job and the chores waited.
  *
  * I36: a bundle is found by its name and by the time of its next chore. Its pending and dead parts
- *      are counted exactly, and each is a stored message whose slot says the same. */
+ *      are counted exactly, and each is a stored message whose slot says the same. This
+ *      need not hold while bundle_counts_lag. */
 #ifndef HF_RAFTLOG_BUNDLE_H
 #define HF_RAFTLOG_BUNDLE_H
 
@@ -38,6 +40,16 @@
 /* Parts are remembered, success can be required, stuck bundles are indexed, and a cancel also ends
  * dead parts. */
 #define LEVEL_SAFE_BUNDLES 8u
+/* The bundles of a frozen queue are frozen with it. */
+#define LEVEL_FROZEN_BUNDLES 8u
+
+/* How a part is counted. These numbers are stored. */
+enum part_count {
+    COUNT_PENDING = 0,
+    COUNT_DEAD = 1,
+    COUNT_SUCCEEDED = 2,
+    COUNT_REMOVED = 3
+};
 
 enum bundle_key_kind {
     BUNDLE_KEY_RECORD = 1,
@@ -47,13 +59,15 @@ enum bundle_key_kind {
     BUNDLE_KEY_DUE = 5,
     BUNDLE_KEY_REPEAT = 6,
     BUNDLE_KEY_STUCK = 7,
-    BUNDLE_KEY_TOTALS = 8
+    BUNDLE_KEY_TOTALS = 8,
+    BUNDLE_KEY_LATE = 9
 };
 
 #define BUNDLE_PREFIX_BYTES   5U
 #define BUNDLE_KEY_BYTES      13U
 #define BUNDLE_PART_KEY_BYTES 22U
 #define BUNDLE_DUE_KEY_BYTES  21U
+#define BUNDLE_LATE_KEY_BYTES 21U
 #define BUNDLE_NAME_KEY_BYTES (BUNDLE_PREFIX_BYTES + LIMIT_KEY)
 #define BUNDLE_SCOPE_BYTES    32U
 #define BUNDLE_REPEAT_KEY_BYTES                                                        \
@@ -98,6 +112,18 @@ static inline bool bundle_has_ended(const struct bundle *b)
     return b->state >= BUNDLE_FINISHED;
 }
 
+static inline bool bundle_owner_is_frozen(const struct machine *m,
+                                          const struct queue *q)
+{
+    return queue_is_frozen(q) && m->level >= LEVEL_FROZEN_BUNDLES;
+}
+
+/* Whether the queue may have parts that are yet to be counted. No final job may be sent then. */
+static inline bool bundle_counts_lag(const struct machine *m, const struct queue *q)
+{
+    return bundle_owner_is_frozen(m, q) || (q->flags & QUEUE_RECOUNTING) != 0;
+}
+
 /* It is closed, and no part holds its final job back. */
 bool bundle_is_complete(const struct bundle *b);
 /* Its final job will not be sent unless a person acts: it is abandoned, or parts that did not
@@ -119,6 +145,8 @@ struct slice bundle_due_key(uint8_t at[BUNDLE_DUE_KEY_BYTES], uint32_t queue,
                             int64_t due_ms, uint64_t number);
 
 bool bundle_load(struct machine *m, struct queue *q, uint64_t number, struct bundle *b);
+/* The same, but a damaged record counts as missing. */
+bool bundle_peek(struct machine *m, struct queue *q, uint64_t number, struct bundle *b);
 bool bundle_find(struct machine *m, struct queue *q, struct slice name,
                  struct bundle *b);
 /* By the provisional id of its final job. */

@@ -109,8 +109,8 @@ static int visit(void *ctx, struct slice key, struct slice value)
     (void)value;
     if (q == NULL) {
         w->fault = "the queue of a bundle does not exist";
-    } else if ((q->flags & QUEUE_DELETED) != 0) {
-        return HF_OK; /* Its records are being dropped one by one. */
+    } else if ((q->flags & QUEUE_DELETED) != 0 || bundle_counts_lag(w->m, q)) {
+        return HF_OK; /* Its records are being dropped one by one, or are not current. */
     } else if (key.data[4] == BUNDLE_KEY_REPEAT) {
         w->tallies[q->position].repeat_bytes -= repeat_charge(key);
     } else if (key.data[4] == BUNDLE_KEY_TOTALS) {
@@ -133,7 +133,7 @@ static const char *compare(const struct walk *w)
     for (uint32_t i = 0; i < w->m->queues.count; i++) {
         const struct queue *q = w->m->queues.all[i];
 
-        if ((q->flags & QUEUE_DELETED) == 0 &&
+        if ((q->flags & QUEUE_DELETED) == 0 && !bundle_counts_lag(w->m, q) &&
             (q->bundles != w->tallies[i].active || w->tallies[i].repeat_bytes != 0 ||
              bundle_count_stuck(w->m, q) != w->tallies[i].stuck ||
              q->bundle_bytes != w->tallies[i].bytes)) {
@@ -166,6 +166,7 @@ bool bundle_check_part(struct machine *m, uint64_t id, const struct slot *slot)
 
     /* A bundle that is being forgotten has let some of its parts go. */
     if (slot->part == PART_NONE || !part_bundle(m, id, &b) ||
+        bundle_counts_lag(m, b.queue) ||
         (bundle_has_ended(&b) && b.deadline_ms <= m->now_ms)) {
         return true;
     }

@@ -6,6 +6,7 @@
 #include "raftlog/machine/bundle/repeat.h"
 #include "raftlog/machine/modify.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/bundle/part.h"
 
 /* Cancelling a part is this many units of the budget, because it may have many keys. */
 #define CANCEL_COST 4U
@@ -97,6 +98,10 @@ void bundle_chores(struct machine *m, struct queue *q, uint32_t *budget)
     int64_t due_ms;
     uint64_t number;
 
+    /* This leaves no budget unless it has counted everything. */
+    if (bundle_counts_lag(m, q)) {
+        part_count_late(m, q, budget);
+    }
     while (*budget > 0 && bundle_first_due(m, q, &due_ms, &number) &&
            due_ms <= m->now_ms) {
         if (!bundle_load(m, q, number, &b) || b.filed_ms != due_ms) {

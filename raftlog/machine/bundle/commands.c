@@ -155,7 +155,7 @@ void apply_bundle_close(struct machine *m, const struct apply *a)
         b.state = BUNDLE_CLOSED;
         b.closed_ms = m->now_ms;
         bundle_store(m, &b);
-        if (bundle_is_complete(&b)) {
+        if (bundle_is_complete(&b) && !bundle_counts_lag(m, b.queue)) {
             final_job_send(m, &b);
         }
     }
@@ -202,7 +202,8 @@ static int prepare_release(struct machine *m, const struct op_bundle_release *op
     const int rc = find_bundle(m, op->queue, op->bundle, b, error);
 
     /* A release excuses only the failures that its caller could see. */
-    if (rc == HF_OK && b->state == BUNDLE_CLOSED && b->pending > 0) {
+    if (rc == HF_OK && b->state == BUNDLE_CLOSED &&
+        (b->pending > 0 || bundle_counts_lag(m, b->queue))) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "bundle",
                       "the bundle has pending parts, which may still fail: release it "
                       "when they have ended");

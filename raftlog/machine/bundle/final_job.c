@@ -193,6 +193,7 @@ void final_job_note(struct machine *m, const struct bundle *b)
 void final_job_after_command(struct machine *m)
 {
     for (uint32_t i = 0; i < m->complete_count; i++) {
+        BLAME(m, m->complete[i].queue);
         struct queue *q = queue_find_number(&m->queues, m->complete[i].queue);
         struct bundle b;
 
@@ -202,7 +203,8 @@ void final_job_after_command(struct machine *m)
               (PLANTED(final_job_not_rechecked) && b.state == BUNDLE_CLOSED))) {
             continue;
         }
-        if (!frozen_stops_queue(m, q) && allowance_take(m, final_job_cost(&b))) {
+        if (!frozen_stops_queue(m, q) && !bundle_counts_lag(m, q) &&
+            allowance_take(m, final_job_cost(&b))) {
             final_job_send(m, &b);
         } else {
             queue_expect(&m->queues, q, LANE_CHORE, b.filed_ms);

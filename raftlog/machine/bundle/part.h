@@ -11,7 +11,11 @@
  *   a dead letter     dead      dead       dead           pending   removed    removed
  *
  * A consumer of the dead-letter queue does not do the part's work, so its ack is no success. A part
- * whose content is replaced is removed. A message that is replayed after its ack is no part. */
+ * whose content is replaced is removed. A message that is replayed after its ack is no part.
+ *
+ * A bundle may be the reason why its queue is frozen, and its parts in other queues must go on. So they
+ * only leave a *late count* then, and new parts are rejected. The thaw applies the first late counts.
+ * If more are left, the queue is QUEUE_RECOUNTING until its FIREs have applied them all. */
 #ifndef HF_RAFTLOG_BUNDLE_PART_H
 #define HF_RAFTLOG_BUNDLE_PART_H
 
@@ -20,6 +24,8 @@
 
 /* The value of FIELD_PART_OF: the bundle's queue, u32, and its number, u64. */
 #define PART_FIELD_BYTES 12U
+/* The late counts that a THAW applies itself. */
+#define PART_COUNTED_AT_THAW 256U
 
 /* Send a message that names a bundle to `q`. If the bundle has had its dedup id, it is a duplicate,
  * and changes nothing. If `q` drops it as the duplicate of another message, it counts as removed. */
@@ -38,6 +44,9 @@ enum part_state part_leaves(struct machine *m, uint64_t id, const struct slot *s
 /* Count the message as removed if it is a part. Its slot is not needed, and its record may be
  * damaged. This is for a replacement, and for the messages of a frozen queue that was deleted. */
 void part_discard(struct machine *m, uint64_t id);
+
+/* Apply late counts of a queue that is not frozen, one for each unit of the budget. */
+void part_count_late(struct machine *m, struct queue *q, uint32_t *budget);
 
 /* The bundle of a part. Returns false if that is gone, or if the message names none. */
 bool part_bundle(struct machine *m, uint64_t id, struct bundle *b);

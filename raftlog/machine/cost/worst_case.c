@@ -11,6 +11,7 @@
 #include "raftlog/machine/cost/deferred.h"
 #include "raftlog/machine/session.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/bundle/part.h"
 
 #define KIB UINT64_C(1024)
 /* The size of the largest message, including its fields. */
@@ -716,6 +717,16 @@ static struct cost worst_sign_in_set(const struct op_sign_in_set *op)
     return times(&one_read, STEP(MOST_SIGN_INS));
 }
 
+/* Parts of its bundles have ended while the queue was frozen. */
+static struct cost worst_thaw(const struct op_thaw *op)
+{
+    static const struct cost late_count = {
+        .reads = 16, .writes = 10, .written_bytes = KIB};
+
+    (void)op;
+    return times(&late_count, PART_COUNTED_AT_THAW);
+}
+
 /* ---- commands that change a few records, whatever is stored ---- */
 
 /* clang-format off */
@@ -729,7 +740,6 @@ static struct cost worst_sign_in_set(const struct op_sign_in_set *op)
 FEW_RECORDS(noop, 0)
 FEW_RECORDS(pause, 0)
 FEW_RECORDS(freeze, 0) /* Other queues are visited only in memory. */
-FEW_RECORDS(thaw, 0)
 FEW_RECORDS(session_open, 0)
 FEW_RECORDS(topic_create, 0)
 FEW_RECORDS(topic_skip, 0)

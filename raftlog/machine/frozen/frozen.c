@@ -9,6 +9,7 @@
 #include "raftlog/machine/lease/stranded.h"
 #include "raftlog/machine/routing/timers.h"
 #include "raftlog/machine/routing/topic.h"
+#include "raftlog/machine/bundle/part.h"
 
 #include <stdio.h>
 
@@ -319,6 +320,9 @@ static void mark_queue(struct machine *m, struct queue *q, bool frozen)
         return;
     }
     resume_leases(m, q);
+    if (m->level >= LEVEL_FROZEN_BUNDLES && q->bundle_bytes != 0) {
+        part_count_late(m, q, &(uint32_t){PART_COUNTED_AT_THAW});
+    }
     if (!queue_is_holding(q)) {
         stranded_target_created(m, q);
     }

@@ -143,6 +143,7 @@ static bool next_of(struct machine *m, uint64_t id, struct slice *key,
 static void remember(struct machine *m, const struct queue *q, uint64_t id,
                      struct slot *slot, enum dead_reason reason)
 {
+    BLAME(m, q->number);
     uint8_t at[RECORD_BYTES_MAX] = {1, (uint8_t)reason};
     uint8_t *p = at + HEAD_BYTES;
     uint8_t key[DEAD_KEY_BYTES];
@@ -303,6 +304,7 @@ static void begin_anew(struct machine *m, struct slot *slot, int64_t position_ms
 static void leave(struct machine *m, struct queue *q, const struct queue *to, uint64_t id,
                   struct slot *slot, enum dead_reason reason)
 {
+    BLAME(m, q->number);
     const struct ending ending = {.kind = reason != DEAD_NOT ? ENDING_DEAD : ENDING_MOVED,
                                   .dead_reason = (uint8_t)reason,
                                   .to = to};
@@ -337,6 +339,8 @@ static void carry(struct machine *m, struct queue *q, struct queue *to, uint64_t
 void dead_letter_put(struct machine *m, struct queue *q, struct queue *to, uint64_t id,
                      struct slot *slot, enum dead_reason reason)
 {
+    BLAME(m, to->number);
+
     remember(m, q, id, slot, reason);
     carry(m, q, to, id, slot, m->now_ms, reason);
 }
@@ -346,6 +350,7 @@ bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
 {
     struct slice target = target_of(&q->config);
     struct queue *to = dead_letter_queue(m, q);
+    BLAME(m, to != NULL ? to->number : q->number);
 
     if (to == NULL || to == q ||
         admit_stored(m, to, SOURCE_DEAD_LETTER, q, slot) != ADMIT_YES) {

@@ -53,7 +53,7 @@ static void load_part(const struct walk *w, const struct op_send_entry *e)
 {
     struct machine *m = w->reads->m;
     struct queue *owner = e->bundle_queue.len > 0
-                              ? queue_find(&m->queues, e->bundle_queue)
+                              ? queue_reach(&m->queues, e->bundle_queue)
                               : queue_find_number(&m->queues, w->queue->number);
     uint8_t at[BUNDLE_REPEAT_KEY_BYTES];
     struct walk of_bundle = *w;

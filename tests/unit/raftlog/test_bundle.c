@@ -1,4 +1,5 @@
 /* test_bundle.c: bundles at their edges. The model mixes them with all other operations. */
+#include "raftlog/machine/bundle/part.h"
 #include "tests/lib/rig.h"
 
 #include <setjmp.h>
@@ -272,6 +273,38 @@ static void the_parts_of_a_discarded_queue_are_removed(void **state)
     assert_int_equal(sent_finals(r), 1);
 }
 
+/* The last part is retried and acked while its death is still to be counted. */
+static void parts_are_counted_after_the_thaw_of_their_bundle(void **state)
+{
+    enum { ACKED = 2 * PART_COUNTED_AT_THAW };
+    struct rig *r = *state;
+    const struct op_request freeze = {.op = OP_FREEZE,
+                                      .freeze.queue = slice_text("last")};
+    const struct op_request thaw = {.op = OP_THAW, .thaw.queue = slice_text("last")};
+    const struct op_request kick = {.op = OP_KICK,
+                                    .kick = {.queue = slice_text("parts"), .count = 1}};
+
+    rig_level(r, 8);
+    closed_with_parts(r, ACKED + 1);
+    assert_int_equal(rig_apply(r, &freeze)->error.status, HF_OK);
+    assert_int_equal(add_part(r, "b"), HF_E_FROZEN);
+    for (int i = 0; i < ACKED; i++) {
+        settle_next(r, "parts", SETTLE_ACK);
+    }
+    settle_next(r, "parts", SETTLE_PARK);
+    assert_int_equal(rig_apply(r, &thaw)->error.status, HF_OK);
+    assert_int_equal(info(r)->succeeded, PART_COUNTED_AT_THAW);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    assert_int_equal(rig_apply(r, &kick)->error.status, HF_OK);
+    settle_next(r, "parts", SETTLE_ACK);
+    assert_int_equal(sent_finals(r), 0);
+    (void)rig_fire_due(r);
+    assert_int_equal(info(r)->succeeded, ACKED + 1);
+    assert_int_equal(info(r)->dead, 0);
+    assert_int_equal(sent_finals(r), 1);
+}
+
 /* One ack of a batch completes more bundles, with larger final jobs, than an entry may send. */
 static void a_fire_sends_what_the_allowance_leaves(void **state)
 {
@@ -425,6 +458,7 @@ int main(void)
         TEST(a_cancel_removes_waiting_and_running_parts),
         TEST(one_that_is_never_closed_is_abandoned),
         TEST(the_parts_of_a_discarded_queue_are_removed),
+        TEST(parts_are_counted_after_the_thaw_of_their_bundle),
         TEST(a_fire_sends_what_the_allowance_leaves),
         TEST(a_repeated_part_is_a_duplicate_while_the_bundle_is_known),
         TEST(the_duplicate_of_another_message_counts_once_as_removed),
