@@ -23,9 +23,9 @@ static const struct health_condition conditions[] = {
     [CONDITION_SLOW_LINK] = {HEALTH_SLOW, "slow", "link",
                              "slow: its round trips take much longer than those of the "
                              "others: check its network"},
-    [CONDITION_STUCK_SYNC] =
-        {HEALTH_STUCK, "stuck", "sync",
-         "stuck: a log sync has not finished for 10 s: check its disk"},
+    [CONDITION_STUCK_SYNC] = {HEALTH_STUCK, "stuck", "sync",
+                              "stuck: a log sync has not finished for 10 s, or each "
+                              "takes over 4 s: check its disk"},
     [CONDITION_STUCK_APPLY] = {HEALTH_STUCK, "stuck", "apply",
                                "stuck: reads or committed entries have waited for 10 "
                                "s: check its disk and memory"},
@@ -99,4 +99,28 @@ void health_sentence(const struct health *h, char *out, size_t size)
     } else {
         (void)snprintf(out, size, "%s", "");
     }
+}
+
+/* All gateways fail together, so only what stops sends counts. A follower that is stuck in a
+ * checkpoint or in applying still stores entries. */
+bool health_sends_are_stuck(const struct op_node_status_reply *leader)
+{
+    struct health storing = {0};
+    bool sync_hangs = false;
+
+    for (uint32_t i = 0; i < leader->member_count; i++) {
+        const struct op_member *m = &leader->members[i];
+        bool hangs = m->condition == CONDITION_STUCK_SYNC;
+
+        if (m->node == leader->leader_id &&
+            (hangs || m->condition == CONDITION_STUCK_APPLY)) {
+            return true;
+        }
+        if (m->role == NODE_VOTER) {
+            storing.voters++;
+            storing.working += !hangs && (m->reachable || m->condition != CONDITION_OK);
+            sync_hangs |= hangs;
+        }
+    }
+    return sync_hangs && !health_serves(&storing);
 }

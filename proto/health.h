@@ -49,4 +49,10 @@ uint32_t health_may_fail(const struct health *h);
  * one node by intention is not warned of: the caller knows. */
 void health_sentence(const struct health *h, char *out, size_t size);
 
+struct op_node_status_reply;
+
+#define HEALTH_SENDS_STUCK "stuck nodes block sends: see 'holdfast cluster status'"
+/* Judged by the status of the leader. */
+bool health_sends_are_stuck(const struct op_node_status_reply *leader);
+
 #endif

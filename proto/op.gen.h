@@ -475,6 +475,10 @@ struct op_node_status {
     /* with `want_process`: also return `files`, `limit`, and the `samples` of the
      * last hour (1) or day (2). Needs the permission `cluster`; 1..2 */
     enum history_range range;
+    /* only tell whether the cluster serves, which needs no login. The response is
+     * empty if this node leads and can store sends; otherwise it is NotLeader,
+     * NoLeader or Unavailable */
+    bool want_ready;
 };
 
 /* A SASL exchange, for now SCRAM-SHA-256 (RFC 7677) without channel binding. */
@@ -1969,8 +1973,9 @@ struct op_node_status_reply {
      * absent = none */
     int64_t archived_at;
     /* if the node is halted: what failed, and where in the program. Otherwise, how
-     * many of its messages have failed their checksums, if any. This field and the
-     * next three need the permission `cluster` */
+     * many of its messages have failed their checksums, or the failure whose work is
+     * in quarantine, if any. This field and the next three need the permission
+     * `cluster` */
     struct slice failure;
     /* the log index of the failing command; absent if the failure was not in a
      * command */

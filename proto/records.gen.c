@@ -177,6 +177,9 @@ static const struct field op_node_status_fields[] = {
      .offset = offsetof(struct op_node_status, range), .low = 1, .high = 2,
      .words = "hour|day", .enumeration = &history_range_names,
      .meaning = "with `want_process`: also return `files`, `limit`, and the `samples` of the last hour (1) or day (2). Needs the permission `cluster`"},
+    {.number = FIELD_WANT_READY, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_node_status, want_ready), .high = 1,
+     .meaning = "only tell whether the cluster serves, which needs no login. The response is empty if this node leads and can store sends; otherwise it is NotLeader, NoLeader or Unavailable"},
 };
 
 static const struct field op_auth_start_fields[] = {
@@ -2464,7 +2467,7 @@ static const struct field op_node_status_reply_fields[] = {
     {.number = FIELD_FAILURE, .kind = KIND_TEXT,
      .offset = offsetof(struct op_node_status_reply, failure),
      .high = LIMIT_FRAME_BYTES,
-     .meaning = "if the node is [halted](operations/bugs.md): what failed, and where in the program. Otherwise, how many of its messages have failed their checksums, if any. This field and the next three need the permission `cluster`"},
+     .meaning = "if the node is [halted](operations/bugs.md): what failed, and where in the program. Otherwise, how many of its messages have failed their checksums, or the failure whose work is in quarantine, if any. This field and the next three need the permission `cluster`"},
     {.number = FIELD_FAILED_ENTRY, .kind = KIND_U64, .flags = FIELD_ANY,
      .offset = offsetof(struct op_node_status_reply, failed_entry),
      .meaning = "the log index of the failing command; absent if the failure was not in a command"},

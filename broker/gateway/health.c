@@ -23,38 +23,15 @@ typedef void (*answer_fn)(void *ctx, bool ready, const char *text);
 struct probe {
     struct hf_client *client;
     int64_t deadline_ms;
+    bool lacks_login;
     answer_fn answer;
     void *ctx;
 };
 
-/* A node that wants a login was reached, and requests bring logins of their own. */
+/* The gateway needs no login of its own, because requests bring theirs. */
 static bool wants_login(int status)
 {
     return status == HF_E_AUTH_FAILED || status == HF_E_ACCESS_DENIED;
-}
-
-/* All gateways fail together, so only what stops sends counts. A follower that is stuck in a
- * checkpoint or in applying still stores entries. */
-static bool sends_are_stuck(const struct op_node_status_reply *leader)
-{
-    struct health storing = {0};
-    bool sync_hangs = false;
-
-    for (uint32_t i = 0; i < leader->member_count; i++) {
-        const struct op_member *m = &leader->members[i];
-        bool hangs = m->condition == CONDITION_STUCK_SYNC;
-
-        if (m->node == leader->leader_id &&
-            (hangs || m->condition == CONDITION_STUCK_APPLY)) {
-            return true;
-        }
-        if (m->role == NODE_VOTER) {
-            storing.voters++;
-            storing.working += !hangs && (m->reachable || m->condition != CONDITION_OK);
-            sync_hangs |= hangs;
-        }
-    }
-    return sync_hangs && !health_serves(&storing);
 }
 
 static void end_probe(struct probe *p, bool ready, const char *text)
@@ -71,14 +48,19 @@ static void on_reply(struct client_call *call, const struct hf_error *error,
     struct probe *p = call->ctx;
 
     (void)kept;
-    if (wants_login(error->status)) {
+    if (wants_login(error->status) && !p->lacks_login) {
+        p->lacks_login = true;
+        ask(p, OP_NODE_STATUS);
+    } else if (p->lacks_login &&
+               (error->status == HF_OK || wants_login(error->status))) {
+        /* A node before release 0.7.0 says nothing without a login. */
         end_probe(p, true, "ready: the cluster requires a login");
     } else if (error->status != HF_OK) {
         end_probe(p, false, error->sentence);
     } else if (call->request.op == OP_QUEUE_LIST) {
         end_probe(p, true, "ready");
-    } else if (sends_are_stuck(&reply->node_status)) {
-        end_probe(p, false, "stuck nodes block sends: see 'holdfast cluster status'");
+    } else if (health_sends_are_stuck(&reply->node_status)) {
+        end_probe(p, false, HEALTH_SENDS_STUCK);
     } else {
         /* A leader that has lost its majority still reports its status, but serves no read. */
         ask(p, OP_QUEUE_LIST);
@@ -95,6 +77,8 @@ static void ask(struct probe *p, enum op_code op)
     }
     if (op == OP_QUEUE_LIST) {
         call->request.queue_list.limit = 1;
+    } else {
+        call->request.node_status.want_ready = p->lacks_login;
     }
     call->read = true;
     call->deadline_ms = p->deadline_ms;

@@ -288,6 +288,24 @@ static int guest_pass(struct dispatch *d, struct dispatch_session *s,
     return HF_OK;
 }
 
+/* It tells no more than /readyz, which needs no login either. */
+static void answer_readiness(struct dispatch *d, struct dispatch_session *s,
+                             const struct op_request *request, uint64_t start_ns)
+{
+    struct op_reply reply = reply_begin(d, request->id, request->op);
+    struct op_node_status_reply node;
+    struct raftlog_status status;
+
+    dispatch_node_status(d, &status, &node);
+    if (!dispatch_leads(d)) {
+        reply_refuse(d, &reply, HF_E_NOT_LEADER);
+    } else if (health_sends_are_stuck(&node)) {
+        reply.error.message = slice_text(HEALTH_SENDS_STUCK);
+        reply_refuse(d, &reply, HF_E_UNAVAILABLE);
+    }
+    (void)session_send(d, s, &reply, start_ns);
+}
+
 int gate_pass(struct dispatch *d, struct dispatch_session *s,
               const struct op_request *request, uint64_t start_ns, bool *answered)
 {
@@ -301,6 +319,10 @@ int gate_pass(struct dispatch *d, struct dispatch_session *s,
     }
     if (request->op == OP_PING) {
         *answered = false;
+        return HF_OK;
+    }
+    if (request->op == OP_NODE_STATUS && request->node_status.want_ready) {
+        answer_readiness(d, s, request, start_ns);
         return HF_OK;
     }
     gate_audit(d, s, request); /* before anything can be answered */

@@ -212,6 +212,9 @@ type NodeStatusRequest struct {
 	// Range: with want_process: also return files, limit, and the samples of the last hour (1) or day (2). Needs the
 	// permission cluster.
 	Range HistoryRange
+	// WantReady: only tell whether the cluster serves, which needs no login. The response is empty if this node
+	// leads and can store sends; otherwise it is NotLeader, NoLeader or Unavailable.
+	WantReady bool
 }
 
 func (r *NodeStatusRequest) encode(e *encoder) {
@@ -232,6 +235,10 @@ func (r *NodeStatusRequest) encode(e *encoder) {
 		e.field(&m, 196)
 		e.uint(uint64(r.Range))
 	}
+	if r.WantReady {
+		e.field(&m, 648)
+		e.bool(r.WantReady)
+	}
 	e.endRecord(m)
 }
 
@@ -246,6 +253,8 @@ func (r *NodeStatusRequest) decode(d *decoder) {
 			r.WantProcess = d.bool()
 		case 196:
 			r.Range = HistoryRange(d.uint())
+		case 648:
+			r.WantReady = d.bool()
 		default:
 			d.skip()
 		}
@@ -6234,7 +6243,8 @@ type NodeStatusReply struct {
 	// ArchivedAt: the latest archived_at of a LOG_READ on this node since it started; 0 or absent = none.
 	ArchivedAt time.Time
 	// Failure: if the node is halted: what failed, and where in the program. Otherwise, how many of its messages
-	// have failed their checksums, if any. This field and the next three need the permission cluster.
+	// have failed their checksums, or the failure whose work is in quarantine, if any. This field and the next three
+	// need the permission cluster.
 	Failure string
 	// FailedEntry: the log index of the failing command; absent if the failure was not in a command.
 	FailedEntry uint64

@@ -113,6 +113,11 @@ export interface NodeStatusInput {
    * the permission `cluster` (see `HistoryRange`)
    */
   range?: number | bigint;
+  /**
+   * only tell whether the cluster serves, which needs no login. The response is empty if this node leads and can
+   * store sends; otherwise it is NotLeader, NoLeader or Unavailable
+   */
+  wantReady?: boolean;
 }
 
 export interface ConnectionListInput {
@@ -1609,7 +1614,8 @@ export interface NodeStatusReply {
   archivedAt?: Date;
   /**
    * if the node is halted: what failed, and where in the program. Otherwise, how many of its messages have failed
-   * their checksums, if any. This field and the next three need the permission `cluster`
+   * their checksums, or the failure whose work is in quarantine, if any. This field and the next three need the
+   * permission `cluster`
    */
   failure: string;
   /** the log index of the failing command; absent if the failure was not in a command */

@@ -44,6 +44,7 @@ const nodeStatusRecord = {
   afterTerm: { number: 187, type: "uint" },
   wantProcess: { number: 225, type: "bool" },
   range: { number: 196, type: "uint" },
+  wantReady: { number: 648, type: "bool" },
 };
 
 /** @type {Table} */

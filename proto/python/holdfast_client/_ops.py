@@ -29,6 +29,7 @@ def node_status(
     after_term: int | None = None,
     want_process: bool | None = None,
     range: records.HistoryRange | None = None,
+    want_ready: bool | None = None,
 ) -> Plan[records.NodeStatusReply]:
     """Show the status of a node and its view of the cluster. Every node answers for itself."""
     fields: Fields = {}
@@ -40,6 +41,8 @@ def node_status(
         fields[225] = want_process
     if range is not None:
         fields[196] = range
+    if want_ready is not None:
+        fields[648] = want_ready
     return records.NodeStatusReply.decode((yield Request(Op.NODE_STATUS, fields)).fields)
 
 

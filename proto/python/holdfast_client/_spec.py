@@ -499,6 +499,7 @@ class Field:
     FROZEN_AT: Final = 645
     FROZEN_REASON: Final = 646
     KNOWS_FROZEN: Final = 647
+    WANT_READY: Final = 648
     FAILURE: Final = 660
     FAILED_ENTRY: Final = 661
     FAILED_COMMAND: Final = 662

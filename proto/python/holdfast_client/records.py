@@ -911,7 +911,8 @@ class NodeStatusReply:
     """the latest `archived_at` of a LOG_READ on this node since it started; 0 or absent = none"""
     failure: str
     """if the node is halted: what failed, and where in the program. Otherwise, how many of its messages have failed
-    their checksums, if any. This field and the next three need the permission `cluster`"""
+    their checksums, or the failure whose work is in quarantine, if any. This field and the next three need the
+    permission `cluster`"""
     failed_entry: int
     """the log index of the failing command; absent if the failure was not in a command"""
     failed_command: int

@@ -1456,6 +1456,14 @@ public final class Wire {
         public HistoryRange range() { return HistoryRange.of(range == null ? 0 : range); }
         public NodeStatusRequest range(HistoryRange value) { range = value.number(); return this; }
 
+        Boolean wantReady;
+        /**
+         * Only tell whether the cluster serves, which needs no login. The response is empty if this node leads and
+         * can store sends; otherwise it is NotLeader, NoLeader or Unavailable.
+         */
+        public boolean wantReady() { return wantReady == null ? false : wantReady; }
+        public NodeStatusRequest wantReady(boolean value) { wantReady = value; return this; }
+
         @Override public int operation() { return 3; }
         @Override public NodeStatusReply newReply() { return new NodeStatusReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -1464,11 +1472,12 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {wantDigest, afterTerm, wantProcess, range});
+            out.begin(new Object[] {wantDigest, afterTerm, wantProcess, range, wantReady});
             out.bool(36, wantDigest);
             out.unsigned(187, afterTerm);
             out.bool(225, wantProcess);
             out.unsigned(196, range);
+            out.bool(648, wantReady);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -1477,6 +1486,7 @@ public final class Wire {
                 case 187 -> afterTerm = in.unsigned();
                 case 225 -> wantProcess = in.bool();
                 case 196 -> range = in.unsigned();
+                case 648 -> wantReady = in.bool();
                 default -> in.skip();
             }
         }
@@ -7599,7 +7609,8 @@ public final class Wire {
         String failure;
         /**
          * If the node is halted: what failed, and where in the program. Otherwise, how many of its messages have
-         * failed their checksums, if any. This field and the next three need the permission cluster.
+         * failed their checksums, or the failure whose work is in quarantine, if any. This field and the next
+         * three need the permission cluster.
          */
         public String failure() { return failure == null ? "" : failure; }
         public NodeStatusReply failure(String value) { failure = value; return this; }
