@@ -794,6 +794,12 @@ const struct tool_command tool_commands[] = {
      "\"unknown\" where it cannot be found without them. Exits with 1 if a message was "
      "skipped because its own record is damaged.",
      NULL, tool_export_frozen},
+    {"queue import", "QUEUE FILE", 2, 2, "send the export of a frozen queue to a queue",
+     "FILE is the output of 'queue export'. The copies get new IDs. Scheduled messages keep "
+     "their time, parked ones stay parked, and acked ones are left out. If the command "
+     "stops, run it again with the same file: it continues, and stores no message twice. "
+     "It needs the permission manage on QUEUE.",
+     NULL, tool_queue_import},
     GENERATED_QUEUE_COMMANDS
     {"send", "QUEUE [BODY]", 1, 2, "send a message, or one per line with --lines",
      "Prints the message ID once a majority of the nodes has the message on disk. If "

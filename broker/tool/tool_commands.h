@@ -148,6 +148,9 @@ int tool_thaw(struct tool *t);
 int tool_export_frozen(struct tool *t);
 int tool_cluster_frozen(struct tool *t);
 
+/* tool_import.c */
+int tool_queue_import(struct tool *t);
+
 /* tool_tx.c */
 int tool_tx(struct tool *t);
 

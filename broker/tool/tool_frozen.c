@@ -6,9 +6,11 @@
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_frozen.h"
+#include "proto/encoding.h"
 #include "proto/slice_ops.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 /* A status must not wait long for a leader that has just gone. */
 #define MENTION_TIMEOUT_MS 1000
@@ -207,17 +209,49 @@ static int convert_page(struct client_answer *answer)
     return client_read_messages(answer, page->messages, page->count);
 }
 
-static void print_exported(const struct hf_messages *messages)
+static bool add_stored(json_t *json, const char *name, struct slice stored)
 {
+    char *text;
+    bool is_added;
+
+    if (stored.len == 0) {
+        return true;
+    }
+    text = malloc((size_t)stored.len / 3 * 4 + 5);
+    if (text == NULL) {
+        return false;
+    }
+    (void)encoding_to_base64(stored, text);
+    is_added = json_object_set_new(json, name, json_string(text)) == 0;
+    free(text);
+    return is_added;
+}
+
+/* JSON cannot show every attribute and key exactly, so an import gets them as they are stored.
+ * Returns false if memory is short. */
+static bool print_exported(const struct client_answer *answer)
+{
+    const struct hf_messages *messages = &answer->messages;
+
     for (size_t i = 0; i < messages->count; i++) {
+        const struct op_message *stored = &answer->reply.frozen_export.messages[i];
         json_t *json =
             format_json_message(&messages->items[i], hf_message_part_of(messages, i));
 
         if (messages->items[i].state == HF_MESSAGE_DELETED) {
             (void)json_object_set_new(json, "state", json_string("unknown"));
         }
+        if (stored->has_rank) {
+            (void)json_object_set_new(json, "rank", json_integer(stored->rank));
+        }
+        if (!add_stored(json, EXPORT_ATTRIBUTES, stored->attributes) ||
+            !add_stored(json, EXPORT_KEYS, stored->keys)) {
+            json_decref(json);
+            return false;
+        }
         tool_print(json);
     }
+    return true;
 }
 
 int tool_export_frozen(struct tool *t)
@@ -239,7 +273,10 @@ int tool_export_frozen(struct tool *t)
         if (rc != TOOL_DONE) {
             return rc;
         }
-        print_exported(&answer->messages);
+        if (!print_exported(answer)) {
+            client_answer_free(answer);
+            return tool_failed(t, "out of memory", "free some memory and try again");
+        }
         exported += answer->messages.count;
         skipped += answer->reply.frozen_export.skipped;
         more = turn_page(&cursor, answer->reply.frozen_export.cursor);

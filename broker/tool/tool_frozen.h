@@ -11,4 +11,8 @@ void tool_add_frozen(json_t *json, int64_t since_ms, struct hf_bytes reason);
 /* Print a line if anything is frozen. It prints nothing if the leader does not tell. */
 void tool_mention_frozen(struct tool *t);
 
+/* The members of an exported message that hold its attributes and keys as stored, in base64. */
+#define EXPORT_ATTRIBUTES "stored_attributes"
+#define EXPORT_KEYS       "stored_keys"
+
 #endif
