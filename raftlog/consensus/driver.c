@@ -9,6 +9,7 @@
 
 #include "proto/check.h"
 #include "proto/planted.h"
+#include "proto/last_copy.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -47,7 +48,7 @@ void driver_fail(struct driver *d, const char *what, const char *why,
 
 void driver_fail_write(struct driver *d, const char *what, int rc)
 {
-    driver_fail(d, what, status_text(rc),
+    driver_fail(d, what, disk_status_text(rc),
                 "check the disk, then restart the node");
 }
 
@@ -60,7 +61,7 @@ bool driver_stepped(struct driver *d, int rc)
         driver_fail(d, "the log contradicts the leader's",
                     "a committed entry differs from the leader's entry",
                     "compare the nodes' digests; remove the data directory and let "
-                    "the node rejoin");
+                    "the node rejoin" LAST_COPY_WARNING);
     }
     return !d->failed;
 }

@@ -3,11 +3,12 @@
 
 #include "proto/check.h"
 #include "proto/status.h"
+#include "proto/last_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#define REJOIN "remove the data directory and let the node rejoin"
+#define REJOIN "remove the data directory and let the node rejoin" LAST_COPY_WARNING
 
 uint64_t journal_term(const struct journal *j, uint64_t index)
 {

@@ -106,4 +106,14 @@ struct disk {
     void *ctx;
 };
 
+/* The status of a write after somebody has deleted the segment in use. */
+#define DISK_E_DELETED HF_E_NOT_FOUND
+
+/* Why a write has failed. */
+static inline const char *disk_status_text(int status)
+{
+    return status == DISK_E_DELETED ? "the log's files were deleted while the node was running"
+                                    : status_text(status);
+}
+
 #endif

@@ -16,6 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define LINK_CHECK_NS 1000000000u
+
 /* What the reading thread does, besides reads. */
 struct disk_chore {
     uint64_t prepare_bytes; /* 0 = nothing to prepare */
@@ -39,10 +41,12 @@ struct disk_posix {
     uint64_t asked_bytes; /* of the file that the next segment takes over */
     uint64_t writes;      /* to this segment */
     uint64_t written_bytes;
+    uint64_t link_checked_ns;
     /* Each thread syncs the segment through its own descriptor, or has -1. The kernel reports a failed
      * write-back once to each descriptor, so with a shared one the wrong sync could get the error. */
     int sync_fds[DISK_WRITES_MAX];
 
+    atomic_uint dropped_before; /* The log has given up the segments below this one. */
     atomic_ullong syncs;
     atomic_ullong sync_ns;
     atomic_ullong last_write_ns;
@@ -164,11 +168,28 @@ static int disk_probe(const struct disk_posix *d)
     return fsync(fd) == 0 || errno == ENOSPC || errno == EDQUOT ? HF_OK : HF_E_IO;
 }
 
+/* Writes and syncs of a deleted file succeed, but nothing of it outlives the process. */
+static bool segment_is_deleted(struct disk_posix *d)
+{
+    const uint64_t now_ns = uv_hrtime();
+    struct stat file;
+
+    if (d->appender.fd < 0 || now_ns - d->link_checked_ns < LINK_CHECK_NS) {
+        return false;
+    }
+    d->link_checked_ns = now_ns;
+    return fstat(d->appender.fd, &file) == 0 && file.st_nlink == 0 &&
+           d->segment >= atomic_load(&d->dropped_before);
+}
+
 static int disk_do_write(void *ctx, unsigned thread, const struct disk_write *w,
                          bool *needs_sync)
 {
     struct disk_posix *d = ctx;
 
+    if (segment_is_deleted(d)) {
+        return DISK_E_DELETED;
+    }
     switch (w->kind) {
     case DISK_WRITE_SEGMENT:
         return disk_append(d, thread, w, needs_sync);
@@ -340,6 +361,7 @@ static void disk_segments_drop(void *ctx, uint32_t before)
 
     uv_mutex_lock(&d->mutex);
     if (before > d->chore.drop_before) {
+        atomic_store(&d->dropped_before, before);
         d->chore.drop_before = before;
         uv_cond_signal(&d->reader_wakes);
     }

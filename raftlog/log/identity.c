@@ -8,6 +8,7 @@
 #include "proto/later_version.h"
 #include "proto/secret.h"
 #include "proto/bytes.h"
+#include "proto/last_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -237,7 +238,7 @@ int identity_open(const struct disk *disk, const char *cluster, uint64_t node,
         (void)snprintf(
             why, size,
             "both copies of the disk's identity are damaged: remove the data "
-            "directory; the node then rejoins as a new member");
+            "directory; the node then rejoins as a new member" LAST_COPY_WARNING);
         return rc;
     }
     if (rc == HF_E_VERSION_UNSUPPORTED) {

@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/later_version.h"
+#include "proto/last_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,7 +11,7 @@
 #include <string.h>
 
 #define REJOIN                                                                         \
-    "restore the file, or remove the data directory and let the node rejoin"
+    "restore the file, or remove the data directory and let the node rejoin" LAST_COPY_WARNING
 
 /* A scan under way. */
 struct pass {
@@ -132,7 +133,7 @@ static int scan_segment(struct pass *p, uint32_t segment, const uint8_t *data,
             "the log segment %" PRIu32 " belongs to another log (%016" PRIx64 ", not "
             "%016" PRIx64 "): this is not this node's data directory, or it mixes "
             "files of several nodes: restore the right one, or remove the data "
-            "directory and let the node rejoin",
+            "directory and let the node rejoin" LAST_COPY_WARNING,
             segment, other, p->scan->log_id);
         return HF_E_CORRUPT;
     }

@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/bytes.h"
+#include "proto/last_copy.h"
 
 #include <stdio.h>
 
@@ -165,7 +166,7 @@ int snapmark_open(struct snapmark *s, struct disk disk, uint64_t log_id,
                 why, size,
                 "it belongs to another log: this is not this node's data directory, "
                 "or it mixes files of several nodes; restore the right one, or "
-                "remove the data directory and let the node rejoin");
+                "remove the data directory and let the node rejoin" LAST_COPY_WARNING);
         }
         s->generation =
             copies[i].generation > s->generation ? copies[i].generation : s->generation;
@@ -179,7 +180,7 @@ int snapmark_open(struct snapmark *s, struct disk disk, uint64_t log_id,
         return refuse(
             why, size,
             "both copies are damaged: remove the data directory and let the node "
-            "rejoin");
+            "rejoin" LAST_COPY_WARNING);
     }
     if (!pending) {
         return HF_OK;

@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/bytes.h"
+#include "proto/last_copy.h"
 
 #include <stdio.h>
 
@@ -75,7 +76,7 @@ int vote_open(struct vote *v, struct disk disk, uint64_t log_id, char *why, size
             why, size,
             "term and vote belong to another log: this is not this node's data "
             "directory, or it mixes files of several nodes: restore the right one, "
-            "or remove the data directory and let the node rejoin");
+            "or remove the data directory and let the node rejoin" LAST_COPY_WARNING);
         return HF_E_CORRUPT;
     }
     if (state[0] == COPY_GOOD && state[1] == COPY_GOOD) {
@@ -91,7 +92,7 @@ int vote_open(struct vote *v, struct disk disk, uint64_t log_id, char *why, size
     (void)snprintf(
         why, size,
         "both copies of term and vote are damaged; without them this node could vote "
-        "twice: remove the data directory and let the node rejoin");
+        "twice: remove the data directory and let the node rejoin" LAST_COPY_WARNING);
     return HF_E_CORRUPT;
 }
 

@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "proto/crc32c.h"
 #include "raftlog/log/scan.h"
+#include "proto/last_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -251,7 +252,7 @@ static int load_refuse(uint64_t position, char *why, size_t size, const char *te
 {
     (void)snprintf(why, size,
                    "the log at segment %" PRIu64 ", byte %" PRIu64 ": %s %" PRIu64 ": "
-                   "remove the data directory and let the node rejoin",
+                   "remove the data directory and let the node rejoin" LAST_COPY_WARNING,
                    position >> 32, position & 0xffffffffu, text, index);
     return HF_E_CORRUPT;
 }
@@ -570,7 +571,7 @@ static void on_written(struct disk_write *write, int status)
         chunk_free(c);
     }
     if (status != HF_OK) {
-        fail(w, "the log cannot be written", status_text(status),
+        fail(w, "the log cannot be written", disk_status_text(status),
              "check the disk, then restart the node");
         return;
     }
@@ -710,7 +711,7 @@ static void on_read(struct disk_read *read, int status)
     }
     if (!read_decode(reading, payloads)) {
         fail(w, "the log cannot be read", "stored bytes are damaged",
-             "check the disk, remove the data directory and let the node rejoin");
+             "check the disk, remove the data directory and let the node rejoin" LAST_COPY_WARNING);
         goto out;
     }
     reading->done(reading->ctx, reading->first, payloads, reading->count);

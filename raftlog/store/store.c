@@ -6,6 +6,7 @@
 
 #include "proto/later_version.h"
 #include "raftlog/store/page_cache.h"
+#include "proto/last_copy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -176,12 +177,12 @@ static void explain(char *why, size_t size, const char *dir, int rc,
                    ? other
                    : "the pages of the file are not 4,096 bytes: it was created on "
                      "another kind of machine; remove the data directory; the node "
-                     "will resync from the others";
+                     "will resync from the others" LAST_COPY_WARNING;
         break;
     case HF_E_CORRUPT:
         text =
             "the file is damaged: remove the data directory; the node will resync "
-            "from the others";
+            "from the others" LAST_COPY_WARNING;
         break;
     case HF_E_VERSION_UNSUPPORTED:
         text = LATER_VERSION;
@@ -218,7 +219,7 @@ int store_open(const char *dir, uint64_t map_bytes, struct store **out, uint64_t
         (void)snprintf(
             why, size,
             "state in %s: there is no checkpoint record, so it is incomplete: remove "
-            "the data directory; the node will resync from the others",
+            "the data directory; the node will resync from the others" LAST_COPY_WARNING,
             dir);
         return HF_E_CORRUPT;
     }
