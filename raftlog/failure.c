@@ -87,14 +87,19 @@ void failure_describe(const struct failure *f, char text[FAILURE_TEXT_BYTES])
                        "entry %" PRIu64 ", command %" PRIu32 " (%s)", f->index,
                        f->command + 1, work);
     } else if (work[0] != '\0') {
-        (void)snprintf(where, sizeof where, "a request (%s) before entry %" PRIu64,
-                       work, f->index);
+        (void)snprintf(where, sizeof where, "%s (near entry %" PRIu64 ")", work,
+                       f->index);
     } else {
         (void)snprintf(where, sizeof where, "an access to the state at entry %" PRIu64,
                        f->index);
     }
     (void)snprintf(text, FAILURE_TEXT_BYTES, "%s failed at %s: %s", where, f->source,
                    f->cause);
+}
+
+bool failure_is_avoidable(const struct failure *f)
+{
+    return f->kind == FAILURE_DEFECT && !f->in_command && f->operation[0] != '\0';
 }
 
 bool failure_is_same_command(const struct failure *a, const struct failure *b)

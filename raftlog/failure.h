@@ -1,7 +1,7 @@
 /* failure.h: the description of a failure of the state machine.
  *
- * A failure is a contradiction in the stored records, an error of the store, a failed CHECK or a
- * signal. Its cause is either one machine or a bug, and a single node cannot tell which. Nodes
+ * A failure is a contradiction in the stored records, an error of the store, a failed CHECK, a
+ * signal or an endless loop. Its cause is either one machine or a bug, and a single node cannot tell which. Nodes
  * therefore describe where they failed, keep the description across a restart, and compare it with
  * each other (raftlog/node/halt/halt.h).
  *
@@ -53,7 +53,7 @@ struct failure {
     bool in_command;  /* A command of that entry was being applied. */
     bool in_skip;     /* That command was itself the replacement for a failing one. */
     uint32_t command; /* The command's position in the entry, from 0. */
-    /* The name of the command or the request, or "" if none was running. */
+    /* The name of the command, the request or the side work (activity.h), or "" if none was running. */
     char operation[FAILURE_NAME_BYTES];
     /* The feature (machine/frozen/frozen.h) that includes the failing work, or "" if there is none. */
     char feature[FAILURE_NAME_BYTES];
@@ -75,6 +75,10 @@ enum failure_subject failure_subject_of(const struct op_request *request,
 /* Write a text such as: entry 724, command 3 (SETTLE on queue "orders") failed at
  * raftlog/machine/lease/settle.c:212: the state is inconsistent */
 void failure_describe(const struct failure *f, char text[FAILURE_TEXT_BYTES]);
+
+/* Whether it is a defect in work that only this node did, and that it can leave out without
+ * consensus (machine/frozen/quarantine.h). */
+bool failure_is_avoidable(const struct failure *f);
 
 /* Whether both failed in the same command of the same entry. */
 bool failure_is_same_command(const struct failure *a, const struct failure *b);

@@ -47,6 +47,7 @@ struct raftlog_config {
     const char *member_file; /* remembers outside of the data disk that this node has been
                                 in a cluster, see member_mark.h; NULL: nothing does */
     bool auto_rejoin; /* leader: replace a member that comes back with an empty disk */
+    bool auto_recover; /* freeze the queue of a bug without an operator: node/halt/recover.c */
     uint32_t election_ms;      /* 300 */
     uint32_t heartbeat_ms;     /* 30 */
     uint64_t checkpoint_bytes; /* of log entries between checkpoints; 128 MiB */
@@ -86,11 +87,6 @@ struct raftlog_events {
     void (*fatal)(void *ctx, const char *what, const char *why, const char *remedy);
     void (*note)(void *ctx, enum raftlog_level level, const char *text);
 };
-
-/* Follows any advice to remove the data directory. */
-#define RAFTLOG_LAST_COPY                                                              \
-    "; but do that only while the other nodes have a leader: otherwise this may be "   \
-    "the last copy, so keep it, and rescue or restore the cluster"
 
 /* The advice of a process that ends because its state machine has failed. */
 #define RAFTLOG_AFTER_FAILURE                                                          \
@@ -229,6 +225,8 @@ struct raftlog_status {
     int64_t quorum_age_ms;
     enum condition condition; /* of this node */
     int64_t sync_wait_ms, apply_wait_ms, cpu_wait_ms, link_wait_ms; /* see pace_rule.h */
+    uint32_t quarantined; /* failures whose work this node leaves out: node/halt/avoid.h */
+    uint32_t foreign_peers; /* configured peers in another cluster of this name */
     struct health voters;   /* as this node sees them; all 0 while it is blank */
     uint32_t silent;        /* members that do not work, as this node sees it */
     struct op_member
@@ -396,13 +394,15 @@ struct raftlog_failure {
 
 /* Whether this node waits before an entry at which it has failed. */
 bool raftlog_is_halted(const struct raftlog *r);
-/* Returns false, and leaves `out` alone, unless the node is halted or has found damaged messages. */
+/* Returns false, and leaves `out` alone, unless the node is halted, has found damaged messages, or
+ * has work in quarantine. */
 bool raftlog_failure(const struct raftlog *r, struct raftlog_failure *out);
 
 struct raftlog_recovery {
     bool force;         /* Do not wait for voters that have not halted. */
     bool accept_loss;   /* Skip the command although some process has applied it. */
     bool whole_feature; /* Freeze the operation or timer for all queues. */
+    bool subject_only;  /* Never do that, even if the queue or topic does not exist. */
 };
 
 /* `result` is borrowed. With HF_OK its advice says what was done, and otherwise why nothing was. */

@@ -98,6 +98,10 @@ struct metrics {
     X(is_leader, "leader", "1 if this node is the leader")                             \
     X(leader_id, "leader_id", "Id of the leader known to this node, or 0")             \
     X(halted, "halted", "1 while this node waits before an entry at which it failed")  \
+    X(quarantined, "quarantined",                                                      \
+      "Kinds of work that this node leaves out because it has failed at them")         \
+    X(foreign_peers, "foreign_peers",                                                  \
+      "Configured peers that belong to another cluster with the same name")            \
     X(term, "term", "Raft term")                                                       \
     X(applied, "applied_index", "Last log entry applied")                              \
     X(commit, "commit_index", "Last log entry known to be committed")                  \

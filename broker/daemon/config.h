@@ -135,6 +135,8 @@
             "all connections")             \
     X(auto_rejoin, "auto-rejoin", FLAG, "yes", 0, 1, false,                            \
       "automatically add a member again when it returns with an empty disk")                \
+    X(auto_recover, "auto-recover", FLAG, "yes", 0, 1, false,                          \
+      "automatically freeze a queue whose bug has halted all nodes")                   \
     X(log_level, "log-level", CHOICE, "info", 0, 0, true, "minimum severity to log: debug, " \
                                                           "info, warn or error", \
       .words = "debug, info, warn, error")

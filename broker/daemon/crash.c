@@ -4,8 +4,10 @@
 #include "broker/daemon/crash_site.h"
 #include "proto/check.h"
 #include "raftlog/raftlog.h"
+#include "proto/last_copy.h"
 
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -74,23 +76,21 @@ static const char *remedy_for(int number, const struct failure *f)
 {
     if (number == SIGBUS) {
         return "its file is truncated, or the disk is failing: check the disk, then remove the "
-               "data directory; the node will resync from the others" RAFTLOG_LAST_COPY;
+               "data directory; the node will resync from the others" LAST_COPY_WARNING;
     }
-    if (f->in_command) {
+    if (f->in_command || failure_is_avoidable(f)) {
         return remedy_in_command;
     }
     return "restart the node; if other nodes crash at the same line, it is a bug in Holdfast: "
-           "report it, wipe no node, and freeze the queue if one is named here; if only this node "
+           "report it, and wipe no node; if only this node "
            "crashes again, remove the data directory; the node will resync from the "
-           "others" RAFTLOG_LAST_COPY;
+           "others" LAST_COPY_WARNING;
 }
 
-static void on_fault(int number, siginfo_t *info, void *context)
+static void report(int number, struct failure f)
 {
-    struct failure f = failure_of_signal(number, info);
     char text[FAILURE_TEXT_BYTES];
 
-    (void)context;
     if (locate(&f)) {
         failure_describe(&f, text);
     } else {
@@ -106,6 +106,20 @@ static void on_fault(int number, siginfo_t *info, void *context)
     say(": ");
     say(remedy_for(number, &f));
     say("\n");
+}
+
+void crash_end_loop(void)
+{
+    report(SIGABRT, (struct failure){.kind = FAILURE_DEFECT,
+                                     .cause = "the process was in an endless loop"});
+    (void)signal(SIGABRT, SIG_DFL);
+    abort();
+}
+
+static void on_fault(int number, siginfo_t *info, void *context)
+{
+    (void)context;
+    report(number, failure_of_signal(number, info));
     if (number == SIGBUS) {
         _exit(1);
     }
@@ -120,6 +134,8 @@ static void handle(int number)
     struct sigaction action = {.sa_sigaction = on_fault,
                                .sa_flags = (int)(SA_RESETHAND | SA_SIGINFO | SA_ONSTACK)};
 
+    /* The watchdog must not take the search for the source line for a loop. */
+    (void)sigaddset(&action.sa_mask, SIGVTALRM);
     if (sigaction(number, NULL, &old) == 0 && old.sa_handler == SIG_DFL) {
         (void)sigaction(number, &action, NULL);
     }

@@ -12,5 +12,7 @@
  * core where that is allowed. The exception is a page that the file does not have or the disk does
  * not give, which is an exit with code 1. A later call only changes the remedy. */
 void crash_install(const char *remedy);
+/* For a signal handler that has interrupted an endless loop: report it as a crash, and abort. */
+_Noreturn void crash_end_loop(void);
 
 #endif

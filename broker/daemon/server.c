@@ -28,6 +28,7 @@
 #include "broker/base/service_manager.h"
 #include "proto/check.h"
 #include "raftlog/machine/frozen/frozen.h"
+#include "broker/daemon/watchdog.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -436,6 +437,7 @@ static void server_on_prepare(uv_prepare_t *prepare)
         CHECK(uv_idle_stop(&s->idle) == 0);
     }
     server_count_turn(s);
+    watchdog_feed();
 }
 
 static uint64_t server_letters_parked(const struct server *s, char *queue, size_t size)
@@ -656,6 +658,8 @@ static void server_gauges(struct server *s, const struct raftlog_status *status,
         .is_leader = leader_active(s->leader),
         .leader_id = (int64_t)leader,
         .halted = raftlog_is_halted(s->log),
+        .quarantined = status->quarantined,
+        .foreign_peers = status->foreign_peers,
         .term = (int64_t)status->term,
         .applied = (int64_t)status->applied,
         .commit = (int64_t)status->commit,
@@ -891,6 +895,7 @@ static int server_open_log(struct server *s)
         .bootstrap = c->bootstrap,
         .member_file = c->member_file,
         .auto_rejoin = c->auto_rejoin,
+        .auto_recover = c->auto_recover,
         .election_ms = (uint32_t)c->election_ms,
         .heartbeat_ms = (uint32_t)c->heartbeat_ms,
         .checkpoint_bytes = (uint64_t)c->checkpoint_bytes,
@@ -1121,6 +1126,10 @@ int server_run(struct config *config, int argc, char **argv)
         server_remove_temporary(config);
         fflush(NULL);
         _exit(1); /* half-built: nothing of it needs an end */
+    }
+    if (!watchdog_start()) {
+        log_line(LOG_WARN, "server", "the system provides no CPU timer, so an endless loop "
+                                     "would not be detected");
     }
     uv_run(&s->loop, UV_RUN_DEFAULT);
 

@@ -52,13 +52,12 @@ static void print_refill(const struct hf_refill *refill)
     printf("\n");
 }
 
-/* It is empty unless the node is halted, and answers once more. */
-static struct hf_failure ask_failure(struct tool *t, const struct hf_node *n, bool ask_all)
+/* It is empty unless the node has a failure to report, and answers once more. */
+static struct hf_failure ask_failure(struct tool *t, const struct hf_node *n)
 {
     struct hf_failure failure = {0};
 
-    if (tool_health_is_halted(n) ||
-        (n->error.status == HF_OK && (ask_all || strcmp(n->state, "damaged") == 0))) {
+    if (n->error.status == HF_OK) {
         (void)hf_node_failure(tool_client(t), n->address, &failure, NULL);
     }
     return failure;
@@ -363,7 +362,7 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
         print_summary(t, &health, agreement, answered, earlier);
     }
     for (size_t i = 0; i < count; i++) {
-        failures[i] = ask_failure(t, &nodes[i], strict || agreement == DIFFER);
+        failures[i] = ask_failure(t, &nodes[i]);
         print_node(t, &nodes[i], &health, &failures[i]);
     }
     if (!t->json) {

@@ -276,6 +276,22 @@ static size_t count_halted(const struct tool_health *h)
     return halted;
 }
 
+/* A node that another has overtaken still stores entries while it waits for its refill. */
+static bool serves_with_damaged(const struct tool_health *h)
+{
+    struct health storing = h->voters;
+
+    for (size_t i = 0; h->leader != NULL && i < h->members; i++) {
+        const struct hf_node *n = &h->nodes[i];
+        const struct hf_member *m = named_by(h->leader, n->node);
+
+        storing.working += answered(n) && strcmp(n->state, "damaged") == 0 &&
+                           m != NULL && m->role == HF_ROLE_VOTER &&
+                           n->leader_id == h->leader_id;
+    }
+    return !health_serves(&h->voters) && health_serves(&storing);
+}
+
 static void judge_voters(struct tool_health *h, size_t count)
 {
     char sentence[HEALTH_SENTENCE];
@@ -289,6 +305,13 @@ static void judge_voters(struct tool_health *h, size_t count)
         return;
     }
     /* The usual sentence would advise a rescue. */
+    if (serves_with_damaged(h)) {
+        say(h, true,
+            "DEGRADED: the cluster serves, but most nodes need a refill, one after the "
+            "other: "
+            "do not stop or wipe the leader");
+        return;
+    }
     if (!health_serves(&h->voters) && count_halted(h) > 0) {
         say(h, true,
             "NO SERVICE: %zu of %zu nodes are halted after a failure of the state "
@@ -514,7 +537,8 @@ void tool_health_judge(struct hf_node *nodes, size_t count, struct tool_health *
         out->voters.working += m->role == HF_ROLE_VOTER && works(nodes, out, m);
         out->voters.lagging += m->role == HF_ROLE_VOTER && lags(out, m);
     }
-    out->serves = out->leader_id != 0 && health_serves(&out->voters);
+    out->serves = out->leader_id != 0 &&
+                  (health_serves(&out->voters) || serves_with_damaged(out));
     judge_voters(out, count);
     for (size_t i = 0; i < out->best->member_count; i++) {
         judge_member(nodes, out, &out->best->members[i]);

@@ -20,6 +20,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} leaders instead of one: the cluster is unavailable"
+      - alert: HoldfastTwoClusters
+        expr: holdfast_foreign_peers > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A peer of {{ $labels.instance }} belongs to another cluster with the same name"
       - alert: HoldfastNodeHalted
         expr: holdfast_halted == 1
         labels: {severity: critical}
@@ -73,6 +78,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.member }} has not caught up with the leader"
+      - alert: HoldfastQuarantine
+        expr: holdfast_quarantined > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} leaves out work at which it has failed: run 'holdfast cluster status'"
       - alert: HoldfastFrozen
         expr: max(holdfast_frozen_queues + holdfast_frozen_topics + holdfast_frozen_features) > 0
         labels: {severity: critical}

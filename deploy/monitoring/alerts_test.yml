@@ -58,6 +58,24 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations: {summary: "a is halted after a failure: wipe no node, and run 'holdfast cluster status'"}
+  - name: a node has work in quarantine, and a peer in another cluster
+    interval: 5s
+    input_series:
+      - {series: 'holdfast_quarantined{instance="a"}', values: "0x3 1x3"}
+      - {series: 'holdfast_foreign_peers{instance="a"}', values: "0x3 1x3"}
+    alert_rule_test:
+      - {eval_time: 10s, alertname: HoldfastQuarantine, exp_alerts: []}
+      - {eval_time: 10s, alertname: HoldfastTwoClusters, exp_alerts: []}
+      - eval_time: 25s
+        alertname: HoldfastQuarantine
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "a leaves out work at which it has failed: run 'holdfast cluster status'"}
+      - eval_time: 25s
+        alertname: HoldfastTwoClusters
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "A peer of a belongs to another cluster with the same name"}
   - name: clients are busy, then idle, and then cut off from the leader
     interval: 15s
     input_series:

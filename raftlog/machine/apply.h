@@ -17,7 +17,7 @@ struct apply {
     const struct command *command;
     const struct op_request *request;
     struct op_reply *reply;
-    bool wanted;
+    bool wanted; /* Work that depends on it belongs between activity_begin and activity_end. */
 };
 
 /* Returns how many records were moved or removed. */

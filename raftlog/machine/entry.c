@@ -212,6 +212,7 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
 {
     const struct entry_reader before = *reader;
     const uint32_t number = m->commands_begun++;
+    const struct op_request *decoded;
     struct cost_meter meter;
     struct command command;
     struct op_request request;
@@ -227,15 +228,19 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
     }
     memset(&reply, 0, sizeof reply);
     cost_begin(m, &meter);
-    m->activity =
-        (struct activity){.in_entry = true, .in_command = true, .type = command.type};
+    m->activity = (struct activity){.in_entry = true,
+                                    .in_command = true,
+                                    .type = command.type,
+                                    .meter = &meter,
+                                    .worst = &worst};
     has_begun = apply_command(m, &command, &request, &reply, outcome != NULL, &worst);
     if (m->complete_count > 0) {
         cost_add(&worst, &(struct cost){.reads = 1}, m->complete_count);
         final_job_after_command(m);
     }
-    m->activity = (struct activity){.in_entry = true};
     budget_book(m);
+    decoded = m->activity.request;
+    m->activity = (struct activity){.in_entry = true};
     if (!has_begun) {
         *reader = before;
         m->commands_begun = number;
@@ -252,7 +257,11 @@ static uint64_t apply_next(struct machine *m, struct entry_reader *reader,
         reply.stamp.term = m->term;
         reply.stamp.index = m->applied;
         reply.stamp.cluster_ms = m->now_ms;
+        /* Only this node responds, so a failure in that is none of the command. */
+        m->activity.type = command.type;
+        m->activity.request = decoded;
         outcome(ctx, number, &reply);
+        m->activity = (struct activity){.in_entry = true};
     }
     arena_reset(&m->arena);
     return cost_size(&cost);

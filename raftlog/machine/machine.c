@@ -24,6 +24,8 @@
 #include "raftlog/machine/state.h"
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/access/user.h"
+#include "raftlog/machine/frozen/quarantine.h"
+#include "proto/last_copy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -273,7 +275,7 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
         (void)snprintf(
             why, size,
             "state in %s: %s: remove the data directory; the node will resync from "
-            "the others",
+            "the others" LAST_COPY_WARNING,
             config->dir, status_text(rc));
         return rc;
     }
@@ -281,7 +283,7 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
         (void)snprintf(why, size,
                        "state in %s: the checkpoint is at entry %llu, but the file "
                        "is at %llu: remove the data directory; the node will resync "
-                       "from the others",
+                       "from the others" LAST_COPY_WARNING,
                        config->dir, (unsigned long long)index,
                        (unsigned long long)machine_applied(m));
         return HF_E_CORRUPT;
@@ -332,6 +334,7 @@ int machine_open(const struct machine_config *config, struct machine **out, char
     }
     m->record_failure = config->record_failure;
     m->failed = config->failed;
+    m->quarantine = config->quarantine;
     m->owner = config->ctx;
     store_watch(m->store, activity_on_store_failure, m);
     machine_choose_layout(m);
@@ -474,7 +477,8 @@ int machine_skip_ids(struct machine *m, int64_t now_ms)
 static int check_request(struct machine *m, const struct op_request *request,
                          struct op_error *error)
 {
-    if (frozen_check(m, request, &m->arena, error) != HF_OK) {
+    if (frozen_check(m, request, &m->arena, error) != HF_OK ||
+        quarantine_check(m, request, &m->arena, error) != HF_OK) {
         return error->status;
     }
     switch (request->op) {

@@ -33,6 +33,7 @@
 #include <stdatomic.h>
 
 struct machine;
+struct quarantine;
 
 struct machine_config {
     const char *dir;      /* the state directory; created when missing */
@@ -41,6 +42,7 @@ struct machine_config {
     uint32_t run_records; /* for store_set_runs; 0 = STORE_RUN_RECORDS */
     uint32_t step_size;   /* the cost_size at which a step ends; 0 = COST_STEP_SIZE */
     uint16_t shard;       /* goes into message ids; 0 today */
+    const struct quarantine *quarantine; /* Borrowed until machine_close. May be NULL. */
     /* The store has failed: called once, from within the function that met it, between
      * machine_open and machine_close. The owner ends the process; if it returns, no
      * answer of this machine may be used any more. May be NULL. */

@@ -10,6 +10,7 @@
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/frozen/quarantine.h"
 
 #include <stdio.h>
 
@@ -187,14 +188,18 @@ bool machine_deletes_soon(struct machine *m, int64_t now_ms,
     for (uint32_t seen = 0;
          seen < m->queues.count && !STEP_REACHED(OLDEST_QUEUES, seen); seen++) {
         struct queue *q = m->queues.all[m->warned_queue++ % m->queues.count];
+        struct activity_scope scope;
         int64_t until_ms;
 
         if (q->config.value[QUEUE_retention] == 0 ||
             q->earliest_ms[LANE_CHORE] > now_ms + warning_ms(q) ||
-            (q->warned_ms != 0 && now_ms - q->warned_ms < WARNED_AGAIN)) {
+            (q->warned_ms != 0 && now_ms - q->warned_ms < WARNED_AGAIN) ||
+            quarantine_stops(m, ACTIVITY_STATISTICS, q)) {
             continue;
         }
+        scope = activity_begin_side_work(m, ACTIVITY_STATISTICS, q->number);
         until_ms = oldest_deletion_ms(m, q);
+        activity_end(m, &scope);
         if (until_ms > now_ms + warning_ms(q)) {
             continue;
         }

@@ -27,6 +27,7 @@
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/retrying.h"
 #include "raftlog/rules/labels.h"
+#include "raftlog/machine/frozen/quarantine.h"
 
 /* One of the moves that a message remembers, in an answer, without its error. */
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + 64u)
@@ -261,12 +262,30 @@ static uint64_t count_overdue(struct machine *m, const struct queue *q, int64_t 
     return STEP_REACHED(OVERDUE_COUNTED, count) ? STEP(OVERDUE_COUNTED) : count;
 }
 
+/* The figures that need the store. Every node gathers them for all queues, so a failure here must
+ * not count against the request. */
+static void search_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool brief,
+                           struct op_queue_info *info)
+{
+    const struct activity_scope scope = activity_begin_side_work(m, ACTIVITY_STATISTICS, q->number);
+    const bool searches = !brief || (q->flags & QUEUE_SWEEPING) == 0;
+    int64_t oldest;
+
+    if (searches && (queue_is_frozen(q) ? frozen_oldest_ready : oldest_ready)(m, q, &oldest)) {
+        info->oldest_ready_ms = now_ms > oldest ? now_ms - oldest : 0;
+    }
+    if (searches && !queue_is_frozen(q)) {
+        oldest = oldest_deletion_ms(m, q);
+        info->first_deletion_ms = oldest != INT64_MAX ? oldest : 0;
+        info->overdue = count_overdue(m, q, now_ms, brief);
+    }
+    info->stuck_bundles = bundle_count_stuck(m, q);
+    activity_end(m, &scope);
+}
+
 void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool brief,
                   struct op_queue_info *info)
 {
-    const bool searches = !queue_is_frozen(q) && (!brief || (q->flags & QUEUE_SWEEPING) == 0);
-    int64_t oldest;
-
     info->created_at = q->config.created_ms;
     info->changed_at =
         q->config.changed_ms != 0 ? q->config.changed_ms : q->config.created_ms;
@@ -279,12 +298,9 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->dead_held = q->dead_held;
     info->acked = q->acked;
     info->bytes = q->bytes;
-    if (searches && oldest_ready(m, q, &oldest)) {
-        info->oldest_ready_ms = now_ms > oldest ? now_ms - oldest : 0;
+    if (!quarantine_stops(m, ACTIVITY_STATISTICS, q)) {
+        search_figures(m, q, now_ms, brief, info);
     }
-    oldest = searches ? oldest_deletion_ms(m, q) : INT64_MAX;
-    info->first_deletion_ms = oldest != INT64_MAX ? oldest : 0;
-    info->overdue = searches ? count_overdue(m, q, now_ms, brief) : 0;
     info->sent = q->sent;
     info->received = q->received;
     info->redelivered = q->redelivered;
@@ -308,7 +324,6 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->finished = history_count(q);
     info->history_bytes = q->history.bytes;
     info->active_bundles = q->bundles;
-    info->stuck_bundles = bundle_count_stuck(m, q);
     info->paused = (enum pause_mode)(pause_holds(m, q, PAUSE_BOTH) ? q->paused : 0);
 }
 
@@ -978,7 +993,8 @@ bool machine_knows_attempt(struct machine *m, const struct op_receive *op)
 static void answer_read(struct machine *m, const struct op_request *request, int64_t now_ms,
                         struct arena *arena, struct op_reply *reply)
 {
-    if (frozen_check(m, request, arena, &reply->error) != HF_OK) {
+    if (frozen_check(m, request, arena, &reply->error) != HF_OK ||
+        quarantine_check(m, request, arena, &reply->error) != HF_OK) {
         return;
     }
     switch (request->op) {

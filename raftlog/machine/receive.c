@@ -439,6 +439,7 @@ static void answer(struct machine *m, const struct claim *claims, uint32_t count
     }
     reply->count = count;
     for (uint32_t i = 0; i < count; i++) {
+        BLAME(m, claims[i].queue->number);
         const struct claim *c = &claims[i];
         struct place place = {.state = MESSAGE_LEASED, .due_ms = c->deadline_ms};
         const uint8_t *receipt;
@@ -519,6 +520,8 @@ void apply_receive(struct machine *m, const struct apply *a)
                                              (uint64_t)claims[i].deadline_ms);
     }
     if (a->wanted) {
+        const struct activity_scope scope = activity_begin(m, a->request);
+
         answer(m, claims, count, op->isolate, &a->reply->receive);
         a->reply->receive.probe =
             op->push_version != 0 && count == 1 && breaker_is_probe(m, claims);
@@ -526,6 +529,7 @@ void apply_receive(struct machine *m, const struct apply *a)
             a->reply->receive.messages[i].last_try =
                 lease_is_last_try(claims[i].queue, &claims[i].slot);
         }
+        activity_end(m, &scope);
     }
 }
 
@@ -553,7 +557,10 @@ void receive_checks(struct machine *m, const struct apply *a, struct queue *q, s
         m->chain = machine_mix(m->chain, t.claims[i].id);
     }
     if (a->wanted) {
+        const struct activity_scope scope = activity_begin(m, a->request);
+
         answer(m, t.claims, t.count, false, &a->reply->receive);
+        activity_end(m, &scope);
     }
     for (uint32_t i = 0; i < a->reply->receive.count; i++) {
         a->reply->receive.messages[i].receipt = (struct slice){0};
@@ -594,6 +601,7 @@ bool machine_may_continue(struct machine *m, const struct op_receive *op)
 bool machine_may_receive(struct machine *m, uint32_t queue, struct slice filter,
                          bool whole)
 {
+    BLAME(m, queue);
     const struct queue *q = queue_find_number(&m->queues, queue);
 
     if (q != NULL && queue_is_frozen(q)) {

@@ -133,6 +133,7 @@ struct machine {
     void *cost_exceeded_ctx;
     /* Memory only: what is running, the first failure, and who is told of it (machine_config). */
     struct activity activity;
+    const struct quarantine *quarantine;
     struct failure failure;
     void (*record_failure)(void *ctx, const struct failure *failure);
     void (*failed)(void *ctx, int status);

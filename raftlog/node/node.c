@@ -46,7 +46,6 @@ void node_fatal(struct raftlog *r, const char *what, const char *why,
     node_set_phase(r, NODE_FAILED);
     if (!remedy_for_full_disk(r, text, sizeof text)) {
         (void)snprintf(text, sizeof text, "%s", remedy);
-        remedy_protect_last_copy(text, sizeof text);
     }
     r->events->fatal(r->ctx, what, why, text);
 }

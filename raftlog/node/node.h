@@ -42,6 +42,7 @@
 #include "raftlog/node/propose/propose.h"
 #include "raftlog/raftlog.h"
 #include "raftlog/node/members/reform.h"
+#include "raftlog/node/members/rivals.h"
 #include "raftlog/node/refill/repair.h"
 #include "raftlog/node/refill/replica.h"
 #include "raftlog/node/recovery/seed.h"
@@ -83,7 +84,9 @@ enum node_frame {
     FRAME_BODY_WANTED = 5, /* see repair.h */
     FRAME_BODY = 6,
     FRAME_KNOCK = 10,
-    FRAME_KNOCK_ANSWER = 11
+    FRAME_KNOCK_ANSWER = 11,
+    FRAME_RESTORED = 12, /* see rivals.h */
+    FRAME_RESTORED_ANSWER = 13
 };
 
 enum member_op_kind {
@@ -208,6 +211,7 @@ struct raftlog {
     struct preloader preloader;
     struct linger_choice linger;
     struct join join;
+    struct rivals rivals;
     struct cluster_time time;
 
     uv_timer_t tick;
@@ -370,6 +374,11 @@ void node_on_check(uv_check_t *handle);
 /* Everything in it is closed. */
 void node_free(struct raftlog *r);
 
+/* ---- node_open.c ---- */
+
+/* Bootstrap the cluster of a restored state on a node that runs already. A failure is fatal. */
+void node_found_restored(struct raftlog *r, const struct seed *seed);
+
 /* ---- watch.c ---- */
 
 void watch_tick(struct raftlog *r, int64_t now);
@@ -380,8 +389,6 @@ uint64_t watch_heir(struct raftlog *r);
 
 /* If the disk is full, write how much space the node needs, and return true. */
 bool remedy_for_full_disk(const struct raftlog *r, char *text, size_t size);
-/* If `text` advises removing the data directory, append when that is safe. */
-void remedy_protect_last_copy(char *text, size_t size);
 
 /* ---- shrink.c ---- */
 

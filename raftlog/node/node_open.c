@@ -7,6 +7,7 @@
 #include "raftlog/node/version_check.h"
 
 #include "proto/check.h"
+#include "proto/last_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -139,7 +140,7 @@ static int check_nameless(struct raftlog *r, bool empty, char *why, size_t size)
         why, size,
         "the data directory %s holds a log or a state, but its identity is missing: "
         "restore the files identity.0 and identity.1, or remove the data directory; "
-        "the node then rejoins as a new member",
+        "the node then rejoins as a new member" LAST_COPY_WARNING,
         r->config.dir);
     return HF_E_CORRUPT;
 }
@@ -175,7 +176,7 @@ static int open_identity(struct raftlog *r, bool seeded, char *why, size_t size)
             why, size,
             "the disk belongs to a member of the cluster, but its log and vote are "
             "missing: remove the data directory %s; the node then rejoins as a new "
-            "member",
+            "member" LAST_COPY_WARNING,
             r->config.dir);
         return HF_E_CORRUPT;
     }
@@ -261,6 +262,10 @@ static int found_seed(struct raftlog *r, const struct seed *seed, char *why,
                            r->config.dir);
             return HF_E_CORRUPT;
         }
+        if (seed->kind == SEED_RESTORED && r->config.peer_count > 1 && !rivals_are_awaited(r)) {
+            r->rivals.seed = *seed;
+            return HF_OK;
+        }
         rc = node_seed(r, seed, why, size);
         if (rc == HF_OK) {
             node_note(r, RAFTLOG_INFO,
@@ -279,6 +284,22 @@ static int found_seed(struct raftlog *r, const struct seed *seed, char *why,
         }
     }
     return rc;
+}
+
+void node_found_restored(struct raftlog *r, const struct seed *seed)
+{
+    char why[1024];
+    int rc = found_seed(r, seed, why, sizeof why);
+
+    if (rc == HF_OK) {
+        peer_net_set_cluster(r->net, r->identity.cluster_id);
+        node_remember(r);
+        rc = node_open_driver(r, why, sizeof why);
+    }
+    if (rc != HF_OK) {
+        node_fatal(r, "the cluster cannot be bootstrapped", why,
+                   "check the disk, then restart the node");
+    }
 }
 
 /* Founding is for the first start of a node. Whoever has been in a cluster waits for it,
@@ -391,7 +412,7 @@ static int open_all(struct raftlog *r, char *why, size_t size)
     if (rc != HF_OK) {
         goto fail_machine;
     }
-    if (r->identity.state == IDENTITY_BLANK) {
+    if (r->identity.state == IDENTITY_BLANK && !rivals_are_awaited(r)) {
         judge_founding(r);
     }
     join_init(&r->join, &r->config, r->identity.disk_id, r->advertised);
@@ -420,7 +441,6 @@ fail_disk:
         remedy_for_full_disk(r, remedy, sizeof remedy)) {
         (void)snprintf(why, size, "the disk is full: %s", remedy);
     }
-    remedy_protect_last_copy(why, size);
     disk_posix_close(r->disk, NULL, NULL);
     return rc;
 }

@@ -1,9 +1,7 @@
 /* remedy.c: correct the advice that a fatal error gives to the operator.
  *
- * The code that meets a failure knows neither the disk's free space nor the state of the cluster.
- * On a full disk, a short write looks like a broken disk, so the advice is replaced by the space
- * that is needed. And whatever stopped this node may have stopped all of them, so advice to
- * remove the data directory gets a warning about the last copy. */
+ * The code that meets a failure does not know the disk's free space. On a full disk, a short write
+ * looks like a broken disk, so the advice is replaced by the space that is needed. */
 #include "raftlog/node/node.h"
 
 #include <inttypes.h>
@@ -29,13 +27,4 @@ bool remedy_for_full_disk(const struct raftlog *r, char *text, size_t size)
             20,
         r->config.dir);
     return true;
-}
-
-void remedy_protect_last_copy(char *text, size_t size)
-{
-    const size_t len = strlen(text);
-
-    if (strstr(text, "remove the data directory") != NULL) {
-        (void)snprintf(text + len, size - len, "%s", RAFTLOG_LAST_COPY);
-    }
 }

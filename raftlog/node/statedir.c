@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "raftlog/store/writeout.h"
+#include "proto/last_copy.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -251,7 +252,7 @@ int statedir_open(const char *dir, uint64_t *number, char *why, size_t size)
         (void)snprintf(
             why, size,
             "%s/CURRENT does not refer to an existing state: remove the data "
-            "directory; the node then rejoins as a new member",
+            "directory; the node then rejoins as a new member" LAST_COPY_WARNING,
             dir);
     } else if (rc != HF_OK) {
         (void)snprintf(

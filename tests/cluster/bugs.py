@@ -11,12 +11,25 @@ import shutil
 import signal
 import sys
 import tarfile
+import time
 import unittest
 import unittest.mock
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from bugs_cluster import ADVICE, BUGGY, CORRECTED, Cluster, Failure, Node, Operator, cli, temporary_cluster
+from bugs_cluster import (
+    ADVICE,
+    BUGGY,
+    BY_HAND,
+    WAITS,
+    CORRECTED,
+    Cluster,
+    Failure,
+    Node,
+    Operator,
+    cli,
+    temporary_cluster,
+)
 from bugs_places import QUEUES, Ledger, frozen
 from sites import ROOT_TOKEN, run, tool
 from support import ROOT, api, until
@@ -28,6 +41,7 @@ FROZEN_ORDERS = [("queue", "orders")]
 
 class Case(unittest.TestCase):
     cluster: Cluster
+    flags: tuple[str, ...] = ()
 
     def run(self, result: unittest.TestResult) -> unittest.TestResult:
         self.result = result
@@ -39,7 +53,7 @@ class Case(unittest.TestCase):
 
     def create(self, size: int, *flags: str) -> Cluster:
         self.enterContext(unittest.mock.patch.dict(os.environ))
-        self.cluster = self.enterContext(temporary_cluster(size, *flags))
+        self.cluster = self.enterContext(temporary_cluster(size, *self.flags, *flags))
         self.ledger = Ledger()
         self.operator = Operator(self.cluster)
         return self.cluster
@@ -116,6 +130,8 @@ class SomeNodes(Case):
 
 
 class Halted(Case):
+    flags = BY_HAND
+
     def test_the_failure_shows_without_a_leader(self) -> None:
         cluster = self.start(3)
         self.assertIn("nothing to recover", tool("cluster recover").stdout)
@@ -231,7 +247,70 @@ class Halted(Case):
         self.assertEqual(frozen(), FROZEN_ORDERS)
 
 
+class Unattended(Case):
+    def await_obstacle(self, why: str) -> None:
+        self.cluster.await_halt()
+        until(lambda: f"{WAITS}, because {why}" in cli("cluster status").stdout, why, interval=0.25)
+
+    def test_only_the_first_bug_needs_no_operator(self) -> None:
+        """The first is a loop that looks like work, because it reads records."""
+        cluster = self.create(3)
+        cluster.plant("walk PAUSE command orders 1;crash PAUSE command mail 1")
+        cluster.hasten_watchdog()
+        cluster.open()
+        self.ledger.fill()
+        self.provoke()
+        until(cluster.automatic_recoveries, "the cluster recovers")
+        cluster.await_ready()
+        self.assertIn("\nholdfast_frozen_queues 1", cluster.nodes[0].get("/metrics")[1])
+        self.provoke("mail")
+        self.await_obstacle("something is frozen already")
+        self.assertIn('freezes queue "mail"', tool("cluster recover").stdout)
+        self.assertEqual(len(cluster.automatic_recoveries()), 1)
+
+    def test_an_entry_that_an_earlier_process_confirmed_waits(self) -> None:
+        cluster = self.start(3, bug="")
+        cluster.plant(BUG)
+        tool("queue create armed")
+        tool("queue resume orders")
+        cluster.restart(cluster.nodes, BUGGY)
+        self.await_obstacle("an earlier process had that entry too")
+        cluster.restart(cluster.nodes, CORRECTED)
+        self.check_whole([])
+
+    def test_a_single_node_waits(self) -> None:
+        self.halt(1)
+        self.await_obstacle("the cause may be a machine")
+
+    def test_neither_a_slow_command_nor_a_pause_is_a_loop(self) -> None:
+        cluster = self.create(1)
+        (node,) = cluster.nodes
+        cluster.plant("slow SEND command orders 1")
+        cluster.hasten_watchdog()
+        cluster.open()
+        tool("queue create orders")
+        tool("queue create armed")
+        node.process.send_signal(signal.SIGSTOP)
+        self.assertNotEqual(cli("send orders paused --timeout 1s").returncode, 0)
+        node.process.send_signal(signal.SIGCONT)
+        began = time.monotonic()
+        self.assertEqual(len(api("send", queue="orders", entries=[{"body": "x"}] * 200)["results"]), 200)
+        self.assertGreater(time.monotonic() - began, 0.6, "the command should outlast the watchdog")
+        self.assertEqual(len(node.starts), 1)
+
+    def test_a_read_that_fails_for_many_queues_is_rejected_for_all(self) -> None:
+        cluster = self.start(1, ";".join(f"assertion NONE status_read {queue} 1" for queue in (*QUEUES, "probe")))
+        tool("queue create armed")
+        for queue in *QUEUES, "probe":
+            until(lambda queue=queue: api("job-status", queue=queue, key="k").get("status") == "Frozen", queue)
+        self.assertEqual(cluster.nodes[0].failures(), len(QUEUES))
+        self.assertIn("rejects such requests, for all queues", cli("cluster status").stdout)
+        self.check_whole([])
+
+
 class OtherWays(Case):
+    flags = BY_HAND
+
     def test_a_corrected_program_needs_no_recovery(self) -> None:
         cluster = self.halt(3)
         cluster.restart(cluster.nodes, CORRECTED, gracefully=True)

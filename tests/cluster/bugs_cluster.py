@@ -14,11 +14,15 @@ import urllib.error
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
-from support import BUILD, OPENER, PATIENCE, TIMING, Gateway, until
+from support import BUILD, OPENER, PATIENCE, ROOT, TIMING, Gateway, until
 
 BUGGY = BUILD / "holdfastd_buggy"
 CORRECTED = BUILD / "holdfastd"
 ADVICE = "Run 'holdfast cluster recover'"
+WAITS = "does not do that by itself"
+BY_HAND = ("--auto-recover", "no")
+UNIT = dict(re.findall(r"^(\w+)=(\d+)$", (ROOT / "deploy/holdfastd.service").read_text(), re.MULTILINE))
+AVOIDED = re.compile(r"before this start, (.*?) \(near entry \d+\) failed at (\S+): (.*?)\. The failing work")
 FAILURE = re.compile(r"entry (\d+), command (\d+) \((\w+)(?: o[nf] (.*?))?\) failed at (\S+): (.*)")
 
 
@@ -36,13 +40,28 @@ class Node:
         self.environment: dict[str, str] = {}
         self.process: subprocess.Popen | None = None
         self.restarts = True
+        self.starts: list[float] = []
+        self.exited_at: float | None = None
         self.folder.mkdir()
 
     def log(self) -> str:
         return (self.folder / "log").read_text()
 
     def has_failed(self, earlier_log: str = "") -> bool:
-        return "the state machine has failed" in self.log().removeprefix(earlier_log)
+        return self.failures(earlier_log) > 0
+
+    def failures(self, earlier_log: str = "") -> int:
+        return len(
+            re.findall("the state machine has failed|the process has crashed", self.log().removeprefix(earlier_log))
+        )
+
+    def is_due_for_restart(self) -> bool:
+        """By the rules of holdfastd.service. A node that has reached its limit of starts stays down."""
+        if not self.restarts or not self.has_exited():
+            return False
+        self.exited_at = self.exited_at or time.monotonic()
+        recent = sum(self.exited_at - start < int(UNIT["StartLimitIntervalSec"]) for start in self.starts)
+        return time.monotonic() - self.exited_at >= int(UNIT["RestartSec"]) and recent < int(UNIT["StartLimitBurst"])
 
     def refills(self) -> int:
         return len(re.findall("restart the node: it will resync from the others", self.log()))
@@ -98,7 +117,7 @@ class Cluster:
     def supervise(self) -> None:
         while not self.closed.wait(0.1):
             with self.lock:
-                self.start(node for node in self.running() if node.restarts and node.has_exited())
+                self.start(node for node in self.running() if node.is_due_for_restart())
 
     def running(self) -> list[Node]:
         """The nodes that the test has not stopped."""
@@ -107,6 +126,15 @@ class Cluster:
     def plant(self, bug: str, nodes: Iterable[Node] | None = None) -> None:
         for node in self.nodes if nodes is None else nodes:
             node.environment["HOLDFAST_BUG"] = bug
+
+    def hasten_watchdog(self) -> None:
+        """A loop then ends after 0.3 s of CPU time instead of 30."""
+        for node in self.nodes:
+            node.environment["HOLDFAST_WATCHDOG_TICK_MS"] = "10"
+
+    def automatic_recoveries(self) -> list["Failure"]:
+        found = re.findall(r"recovered automatically: (.*?)\. The cluster", "".join(node.log() for node in self.nodes))
+        return [Failure.find(text) for text in found]
 
     def start(self, nodes: Iterable[Node]) -> None:
         peers = ",".join(f"{node.number}@{node.peer_address}" for node in self.nodes)
@@ -118,6 +146,8 @@ class Cluster:
                 environment = {**os.environ, **node.environment, **self.shim_for(node)}
                 with open(node.folder / "log", "a") as log:
                     node.process = subprocess.Popen(command, stdout=log, stderr=log, env=environment)
+                node.starts.append(time.monotonic())
+                node.exited_at = None
 
     def shim_for(self, node: Node) -> dict[str, str]:
         if self.power is None:
@@ -228,9 +258,19 @@ class Operator:
         """How long each successful `cluster recover` took."""
         self.flags: set[str] = set()
 
+    def is_needed(self) -> bool:
+        """Like an alert, this looks at the nodes first, which costs less than the status."""
+        running = self.cluster.running()
+        if not any("halted" in node.get("/readyz")[1] for node in running):
+            return False
+        status = cli("cluster status").stdout
+        return ADVICE in status and (WAITS in status or running != self.cluster.nodes)
+
     def watch(self, done: Callable[[], object], what: str) -> None:
         def look() -> object:
-            if ADVICE in cli("cluster status").stdout:
+            for failure in self.cluster.automatic_recoveries():
+                self.recovered[failure.entry, failure.command] = failure
+            if self.is_needed():
                 self.recover()
                 return False
             return done()

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """Seeded histories of a bug in the state machine and the recovery from it: what docs/operations/bugs.md promises.
 
-usage: HOLDFAST_BUILD=build tests/cluster/bugs_histories.py [--jobs N] [--cuts] SEED|FIRST-LAST...
+usage: HOLDFAST_BUILD=build tests/cluster/bugs_histories.py [--jobs N] [--cuts] [--real-watchdog] SEED|FIRST-LAST...
 
-Each seed plants a bug on all nodes, at a place from bugs_places.py. An operator then follows the
-printed advice. With --cuts, nodes are also killed, or lose their power, at one step of the recovery.
+Each seed plants a bug on all nodes, at a place from bugs_places.py. An operator acts only if a node is down, or
+if the status says that the cluster waits. With --cuts, the operator makes every recovery, and nodes are killed, or lose
+their power, at one of its steps. The watchdog is a hundred times faster than usual, except with --real-watchdog.
 """
 
 import argparse
@@ -18,23 +19,24 @@ import re
 import statistics
 import subprocess
 import sys
-import time
 import traceback
 from collections.abc import Callable
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from bugs_cluster import BUGGY, CORRECTED, Cluster, Failure, Node, Operator, cli, temporary_cluster
+from bugs_cluster import AVOIDED, BUGGY, BY_HAND, CORRECTED, Cluster, Failure, Node, Operator, cli, temporary_cluster
 from bugs_places import PLACES, QUEUES, Ledger, await_timers, frozen, short_lease, status_of
 from sites import Archiver, run, tool
-from support import BUILD, api, until
+from support import BUILD, TIMING, api, until
 
 CAUSES = {
     "error": "the state is inconsistent",
     "assertion": "an assertion does not hold",
     "crash": "the process crashed with SIGSEGV",
+    "loop": "the process was in an endless loop",
 }
 CUTS = ("after the failure", "while halted", "during the commit", "before a checkpoint", "after a second failure")
+HALTING = [name for name, place in PLACES.items() if not place.quarantine]
 SECOND_BUG = "error PAUSE command jobs 1"
 
 
@@ -56,7 +58,7 @@ class Plan:
         """Consecutive seeds take the places and the cuts in turn, so that a run misses none."""
         draw = random.Random(seed)
         return cls(
-            place=draw.choice(list(PLACES)) if cuts else list(PLACES)[seed % len(PLACES)],
+            place=draw.choice(HALTING) if cuts else list(PLACES)[seed % len(PLACES)],
             how=draw.choice(list(CAUSES)),
             step=int(2 ** draw.uniform(0, 5.5)) - 1,
             size=draw.choice((3, 5)),
@@ -72,7 +74,7 @@ def check_source(failure: Failure, how: str, cut_at_once: bool) -> None:
     """A crash names an address without debug information, or if the node is killed before it has found the line."""
     lines = Path(__file__).with_name("planted_bug.c").read_text().splitlines()
     number = next(number for number, line in enumerate(lines, 1) if f"/* The {how}. */" in line)
-    if how == "crash" and re.fullmatch(r"holdfastd\+0x[0-9a-f]+", failure.source):
+    if how in ("crash", "loop") and re.fullmatch(r"holdfastd\+0x[0-9a-f]+", failure.source):
         assert cut_at_once or ".debug_line" not in run("readelf", "--sections", BUGGY).stdout, failure
     else:
         assert failure.source == f"tests/cluster/planted_bug.c:{number}", failure
@@ -97,14 +99,20 @@ class History:
         self.archiver: Archiver | None = None
         self.absent: Node | None = None
         self.outage_seconds = 0.0
+        """The longest pause of another queue, if no operator was needed."""
 
     def run(self) -> None:
         try:
             self.prepare()
-            with self.ledger.load():
-                provoked = self.fail_and_recover()
-            self.try_again(provoked)
-            self.check_recovery()
+            if self.place.quarantine:
+                with self.ledger.load():
+                    self.fail_and_avoid()
+                self.check_quarantine()
+            else:
+                with self.ledger.load():
+                    provoked = self.fail_and_recover()
+                self.try_again(provoked)
+                self.check_recovery()
             self.bring_back_absent_node()
             self.cluster.check_digests()
             if self.archiver is not None:
@@ -123,13 +131,14 @@ class History:
                 node.environment["HOLDFAST_CLOCK_BEHIND_S"] = "7200"
         cluster.open()
         self.ledger.fill()
-        if self.plan.archive:
+        if self.plan.archive and not self.place.quarantine:
             self.archiver = Archiver()
             self.archiver.catch_up()
         self.place.prepare(self.ledger)
         if self.plan.absent:
             self.absent = self.draw.choice(cluster.nodes)
             cluster.kill([self.absent])
+        until(lambda: not status_of(self.ledger.send("jobs")), "the cluster serves")
 
     def provoke(self) -> object:
         if self.place.provoke is not None:
@@ -145,15 +154,50 @@ class History:
         api("queue-create", queue="armed")  # The load may meet the bug before this is answered.
         provoked = self.threads.submit(self.provoke)
         until(lambda: any(node.has_failed() for node in cluster.nodes), "the bug is met", interval=0.02)
-        failed = time.monotonic()
         self.cut_before_recovery()
         operator.watch(lambda: operator.recovered and cluster.leader(), "the cluster is recovered")
-        self.outage_seconds = time.monotonic() - failed
+        if cluster.automatic_recoveries():
+            self.watch_while(self.measure_outage)
         if self.plan.cut == "after a second failure":
             self.watch_while(until, lambda: status_of(api("pause", queue="jobs", mode=0)) == "Frozen")
         if self.plan.cut in ("before a checkpoint", "after a second failure"):
             self.cut(self.draw.choice(cluster.running()))
         return provoked
+
+    def measure_outage(self) -> None:
+        seconds = self.ledger.longest_pause()
+        self.outage_seconds = 0 if self.operator.seconds else seconds
+
+    def fail_and_avoid(self) -> None:
+        """The client asks again and again, until that ends no further node."""
+        cluster = self.cluster
+
+        def is_harmless() -> bool:
+            cluster.await_ready()
+            starts = [len(node.starts) for node in cluster.nodes]
+            response = self.provoke()
+            cluster.await_ready()
+            has_failed = any(node.has_failed() for node in cluster.nodes)
+            is_request = self.place.quarantine[0].isupper()
+            is_answered = status_of(response) == ("Frozen" if is_request else "")
+            return has_failed and is_answered and starts == [len(node.starts) for node in cluster.nodes]
+
+        api("queue-create", queue="armed")
+        until(is_harmless, "the work is in quarantine", interval=0.2)
+        self.measure_outage()
+
+    def check_quarantine(self) -> None:
+        self.cluster.await_ready()
+        assert f"{self.place.quarantine} (near entry" in cli("cluster status").stdout
+        assert frozen() == []
+        for queue in set(QUEUES) - {"orders"}:
+            self.ledger.check_service(queue)
+        for node in self.cluster.running():
+            assert node.failures() <= 1 and not node.refills() and "halts" not in node.log(), node.number
+            for work, source, cause in AVOIDED.findall(node.log()):
+                assert work == self.place.quarantine, work
+                check_source(Failure(0, 0, work, "", source, cause), self.plan.how, False)
+                assert "\nholdfast_quarantined 1" in node.get("/metrics")[1]
 
     def try_again(self, provoked: concurrent.futures.Future) -> None:
         """A bug that the freeze has not stopped is met again, when the client retries or the timer fires."""
@@ -210,6 +254,9 @@ class History:
         for failure in failures:
             assert failure.operation == self.place.command and failure.subject in self.place.subjects, failure
             check_source(failure, self.plan.how, self.plan.cut == "after the failure")
+        first = min(failures, key=lambda failure: (failure.entry, failure.command))
+        is_automatic = frozen_for(first)[0] != "feature" and not self.absent and not self.plan.cut
+        assert self.cluster.automatic_recoveries() == [first] * is_automatic, first
         for node in self.cluster.running():
             assert not node.refills(), f"node {node.number} was refilled"
         assert ("--force" in self.operator.flags) <= bool(self.absent)
@@ -261,13 +308,17 @@ class Result:
     command_seconds: float = 0
 
 
-def play(seed: int, cuts: bool) -> Result:
+def play(seed: int, cuts: bool, real_watchdog: bool) -> Result:
     plan = Plan.draw(seed, cuts)
     draw = random.Random(-seed)
     try:
-        with temporary_cluster(plan.size, power=draw if plan.cuts_power else None) as cluster:
+        with temporary_cluster(plan.size, *BY_HAND * cuts, power=draw if plan.cuts_power else None) as cluster:
+            if plan.how == "loop" and not real_watchdog:
+                cluster.hasten_watchdog()
             history = History(plan, cluster, draw)
             history.run()
+            bound = 120 if plan.how == "loop" else 15
+            assert not TIMING or history.outage_seconds <= bound, history.outage_seconds
     except Exception:
         return Result(seed, plan, traceback.format_exc())
     seconds = max(history.operator.seconds, default=0)
@@ -279,16 +330,19 @@ def summarize(results: list[Result]) -> None:
     again = collections.Counter(result.plan.place for result in results if result.recoveries > 1)
     print(f"{again.total()} needed more than one recovery: {dict(again)}")
     for title, seconds in (
-        ("from the first failure until the cluster served", [result.outage_seconds for result in results]),
+        ("unattended, after a crash", [result.outage_seconds for result in results if result.plan.how != "loop"]),
+        ("unattended, after a loop", [result.outage_seconds for result in results if result.plan.how == "loop"]),
         ("of 'holdfast cluster recover'", [result.command_seconds for result in results]),
     ):
-        print(f"seconds {title}: median {statistics.median(seconds):.1f}, at most {max(seconds):.1f}")
+        if known := [each for each in seconds if each]:
+            print(f"seconds {title}: median {statistics.median(known):.1f}, at most {max(known):.1f}, of {len(known)}")
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--jobs", type=int, default=3)
     parser.add_argument("--cuts", action="store_true")
+    parser.add_argument("--real-watchdog", action="store_true")
     parser.add_argument("seeds", nargs="+")
     options = parser.parse_args()
     ranges = [[int(end) for end in text.split("-")] for text in options.seeds]
@@ -296,7 +350,9 @@ def main() -> int:
     passed = []
     # Each history has a process of its own, because it sets the environment and the current folder.
     with concurrent.futures.ProcessPoolExecutor(options.jobs, max_tasks_per_child=1) as pool:
-        for done in concurrent.futures.as_completed([pool.submit(play, seed, options.cuts) for seed in seeds]):
+        for done in concurrent.futures.as_completed(
+            [pool.submit(play, seed, options.cuts, options.real_watchdog) for seed in seeds]
+        ):
             result = done.result()
             print(f"seed {result.seed} {'FAILED' if result.error else 'passed'}: {result.plan}", flush=True)
             if result.error:

@@ -5,6 +5,7 @@ import contextlib
 import dataclasses
 import itertools
 import threading
+import time
 import uuid
 from collections.abc import Callable, Iterator
 
@@ -37,12 +38,16 @@ class Ledger:
         """None means that a request had an unknown outcome."""
         self.receipts: list[str] = []
         """Of messages in "orders" that stay leased."""
+        self.served_at: list[float] = []
+        """When a send to "jobs" was confirmed."""
 
     def put(self, queues: tuple[str, ...], request: Callable[[str], dict]) -> dict:
         body = str(next(self.numbers))
         response = request(body)
         for queue in queues:
             self.present[queue, body] = {"": True, "Frozen": False}.get(status_of(response))
+        if queues == ("jobs",) and not status_of(response):
+            self.served_at.append(time.monotonic())
         return response
 
     def send(self, queue: str, **fields: object) -> dict:
@@ -100,6 +105,12 @@ class Ledger:
             stop.set()
             for thread in threads:
                 thread.join()
+
+    def longest_pause(self) -> float:
+        """In seconds, up to the next send that the load has confirmed."""
+        count = len(self.served_at)
+        until(lambda: len(self.served_at) > count, "the load is served")
+        return max(later - earlier for earlier, later in itertools.pairwise(self.served_at))
 
     def check_service(self, queue: str) -> None:
         assert not status_of(response := self.send(queue, priority=1)), (queue, response)
@@ -167,6 +178,8 @@ class Place:
     """What the failure may name."""
     recoveries: int = 1
     """The most that may be needed. It is 2 if the bug can also be reached without the first subject."""
+    quarantine: str = ""
+    """The work that the failure names, if it is not that of a command."""
 
     @property
     def command(self) -> str:
@@ -208,6 +221,26 @@ def in_turn(*actions: Action) -> Action:
     return lambda ledger: [action(ledger) for action in actions]
 
 
+def with_bundle(ledger: Ledger) -> None:
+    """The bundle belongs to "orders", and three other queues have a leased part each."""
+    ok("bundle-open", queue="orders", bundle="b")
+    ledger.receipts = []
+    for queue in PART_QUEUES:
+        ok("queue-create", queue=queue)
+        ok("send", queue=queue, entries=[{"body": "x", "bundle": "b", "bundle_queue": "orders"}])
+        ledger.receipts.append(ok("receive", queues=[queue], lease="12h")["messages"][0]["receipt"])
+
+
+def ack_parts(ledger: Ledger) -> None:
+    for queue, receipt in zip(PART_QUEUES, ledger.receipts, strict=True):
+        api("settle", queue=queue, kind="ack", entries=[{"receipt": receipt}])
+
+
+def outside(where: str, work: str, provoke: Action) -> Place:
+    return Place(f"{where} orders", provoke, quarantine=f"{work} on {ORDERS}")
+
+
+PART_QUEUES = ("parts-1", "parts-2", "parts-3")
 SESSION = str(uuid.UUID(int=1))
 with_dead_letters = attributes(dead_letter="failed", max_failures=1)
 with_letters = in_turn(with_dead_letters, settle("reject"))
@@ -231,7 +264,7 @@ PLACES = {
     "fail": Place("SETTLE command orders", settle("fail", reason="no")),
     "park": Place("SETTLE command orders", settle("park")),
     "reject": Place("SETTLE command orders", settle("reject"), with_dead_letters, (ORDERS, FAILED), 2),
-    "dead letter": Place("SETTLE place_put failed", settle("fail"), with_dead_letters, (FAILED, ORDERS)),
+    "dead letter": Place("SETTLE place_put failed", settle("fail"), with_dead_letters, (FAILED,)),
     "heartbeat": Place(
         "HEARTBEAT command orders",
         request("heartbeat", session=SESSION, queues=["orders"], lease="1h"),
@@ -280,7 +313,7 @@ PLACES = {
         recoveries=2,
     ),
     "lease expiry": Place("FIRE lease_lapse orders", short_lease),
-    "dead letter by expiry": Place("FIRE place_put failed", short_lease, with_dead_letters, (FAILED, ORDERS)),
+    "dead letter by expiry": Place("FIRE place_put failed", short_lease, with_dead_letters, (FAILED,)),
     "delay": Place("FIRE place_put orders", lambda ledger: ledger.send("orders", delay="200ms")),
     "ttl": Place(
         "FIRE place_expire orders", lambda ledger: ledger.send("orders", ttl="1s"), attributes(on_expire="dead_letter")
@@ -305,4 +338,16 @@ PLACES = {
         setting("receive", queues=["copies"], session=SESSION),
         ('"consumer-sessions"', COPIES),
     ),
+    "parts of a bundle": Place("SETTLE bundle_store orders", ack_parts, with_bundle),
+    "read by key": outside("NONE status_read", "JOB_STATUS", request("job-status", queue="orders", key="later")),
+    "peek": outside("NONE delivery_describe", "PEEK", request("peek", queue="orders")),
+    "statistics": outside("NONE oldest_ready", "gathering statistics", request("queue-list")),
+    "response to a receive": outside(
+        "RECEIVE delivery_describe", "RECEIVE", request("receive", queues=["failed", "orders"])
+    ),
+    "response to a send": outside("NONE propose_outcome", "SEND", lambda ledger: ledger.send("orders")),
+    "check": outside("NONE check_send", "SEND", lambda ledger: ledger.send("orders")),
+    "weighing": outside("NONE machine_records", "PAUSE", request("pause", queue="orders", mode=0)),
+    "offer": outside("NONE machine_may_receive", "RECEIVE", request("receive", queues=["orders"])),
+    "preload": Place("NONE reads_of_receives orders", request("receive", queues=["orders"]), quarantine="preloading"),
 }

@@ -72,6 +72,46 @@ class Frozen(unittest.TestCase):
         tool(f"queue thaw {q}")
         self.assertEqual([row["body"] for row in rows(f"receive {q} --ack")], ["one"])
 
+    def test_the_oldest_message_keeps_its_age(self) -> None:
+        for number, fields in enumerate(({}, {"group": "g"}, {"rank": 1000})):
+            q = f"{self.name}{number}"
+            tool(f"queue create {q}")
+            api("send", queue=q, entries=[{"body": "old", **fields}])
+            before = until(lambda q=q: (age := rows(f"queue show {q}")[0]["oldest_ready_ms"]) > 200 and age)
+            tool(f"send {q} young --priority 1")
+            tool(f"queue freeze {q}")
+            self.assertIn(rows(f"queue show {q}")[0]["oldest_ready_ms"] - before, range(int(PATIENCE * 1000)))
+
+    def test_an_export_is_imported_exactly_and_once(self) -> None:
+        q, copy = self.name, f"{self.name}2"
+        tool(f"queue set {q} retain_acked=1h")
+        api("send", queue=q, entries=[{"body": "acked"}])
+        tool(f"receive {q} --ack")
+        api("send", queue=q, entries=[{"body": "parked"}], park=True)
+        awkward = [
+            {"body_base64": "AP8=", "attributes": {"a": {"base64": "/w=="}, "b": {"base64": "YQ=="}, "c": 1.0}},
+            {"body": "", "keys": ["k"], "tag": "t", "group_base64": "/g==", "priority": 2},
+            {"body": "a\0b" * 60000, "rank": 1000},
+            {"body": "later", "delay": "1h"},
+        ]
+        for entries in awkward, [{"body": "x"}] * 200, [{"body": "y"}] * 200:
+            api("send", queue=q, entries=entries)
+        tool(f"queue freeze {q}")
+        exported = tool(f"queue export {q}").stdout
+        tool(f"queue create {copy} max_messages=300")
+        Path("export").write_text(exported[:-9])
+        self.assertIn("line 406", tool(f"queue import {copy} export", code=1).stderr)
+        self.assertEqual(rows(f"queue show {copy}")[0]["sent"], 0)
+        Path("export").write_text(exported)
+        self.assertIn("stopped after 300 of 405", tool(f"queue import {copy} export", code=1).stderr)
+        tool(f"queue set {copy} max_messages=1000")
+        self.assertEqual(rows(f"queue import {copy} export"), [{"imported": 105, "imported_before": 300, "acked": 1}])
+        self.assertEqual(rows(f"queue import {copy} export")[0]["imported"], 0)
+        tool(f"queue freeze {copy}")
+        for original, imported in zip(rows(f"queue export {q}")[1:], rows(f"queue export {copy}"), strict=True):
+            for name in {*original, *imported} - {"id", "queue", "sent_at"}:
+                self.assertEqual(imported.get(name), original.get(name), name)
+
     def test_an_error_that_is_too_long_for_the_client_keeps_its_advice(self) -> None:
         tool(f"queue freeze {self.name} --reason {'é' * 120}")
         error = tool(f"send {self.name} x", code=1, timeout_s=5).stderr

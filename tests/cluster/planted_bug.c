@@ -3,7 +3,7 @@
  *     HOLDFAST_BUG="HOW COMMAND FUNCTION VICTIM STEP[;...]"
  *
  * The bug lies in FUNCTION, one of those that the linker wraps below, while a command of the type
- * COMMAND is applied. It depends on VICTIM:
+ * COMMAND is applied, or with NONE outside any command. It depends on VICTIM:
  *
  *   - If the function takes a queue, that queue must have this name. "-" is a deleted queue.
  *   - The function "command" is the whole command, whose bytes must contain the name.
@@ -11,27 +11,32 @@
  *
  * Each access to the store within the function has two steps, one before it and one after it. The
  * failure comes at STEP, or at the end of a function that has fewer steps. Step 0 is its beginning.
- * HOW is error, assertion or crash.
+ * HOW is error, assertion, crash, loop, or walk, which is a loop that reads records.
+ * With slow, nothing fails, but each step takes 2 ms of CPU time.
  *
  * A bug is active while a queue named "armed" exists. So it depends only on the log, as a real one
  * does, and all nodes that have it fail in the same command. Nothing here reads the machine's own
  * account of what it is doing, because that is what the tests check.
  *
+ * HOLDFAST_WATCHDOG_TICK_MS shortens the ticks of the watchdog, so that a loop costs little CPU time.
  * Two more settings lead to moments that a test could hardly reach. HOLDFAST_CLOCK_BEHIND_S sets the
  * wall clock back by that many seconds. If the file `stop-in-skip` exists in the current folder, the
  * next node that submits a SKIP removes it, and gets SIGSTOP after as many microseconds as it says. */
 #include "proto/check.h"
 #include "raftlog/consensus/driver.h"
 #include "raftlog/machine/apply.h"
+#include "raftlog/machine/bundle/bundle.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/preload/reads.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <time.h>
 
-#define BUGS_MAX 4
+#define BUGS_MAX 8
 
 struct bug {
     char how[16];
@@ -44,10 +49,15 @@ struct bug {
 static struct bug bugs[BUGS_MAX];
 static int bug_count;
 static long clock_behind_s;
+static long watchdog_tick_ms;
+static bool needs_preloads;
 
 /* The machine that is applying a command, and the type of that command. */
 static _Thread_local struct machine *machine;
 static _Thread_local const char *command;
+/* The last command that was applied, whose outcome is reported next. */
+static _Thread_local struct machine *last_machine;
+static _Thread_local struct command last_command;
 
 /* The call that has a bug, while it runs. */
 static _Thread_local struct {
@@ -59,7 +69,9 @@ static _Thread_local struct {
 __attribute__((constructor)) static void read_environment(void)
 {
     const char *behind = getenv("HOLDFAST_CLOCK_BEHIND_S");
+    const char *tick = getenv("HOLDFAST_WATCHDOG_TICK_MS");
 
+    watchdog_tick_ms = tick != NULL ? strtol(tick, NULL, 10) : 0;
     clock_behind_s = behind != NULL ? strtol(behind, NULL, 10) : 0;
     for (char *text = getenv("HOLDFAST_BUG"); text != NULL && *text != '\0';) {
         struct bug *bug = &bugs[bug_count++];
@@ -70,21 +82,42 @@ __attribute__((constructor)) static void read_environment(void)
                      bug->function, bug->victim, &len) == 4);
         bug->step = strtol(text + len, &text, 10);
         text += *text == ';';
+        needs_preloads |= strcmp(bug->function, "reads_of_receives") == 0;
     }
 }
 
 /* ---- failing ---- */
 
-/* The tests find these three lines by their comments. */
+static int64_t cpu_time_us(void)
+{
+    struct timespec now;
+
+    CHECK(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now) == 0);
+    return now.tv_sec * 1000000 + now.tv_nsec / 1000;
+}
+
+/* The tests find these four lines by their comments. */
 static void fail(void)
 {
     static int *volatile nowhere;
     const char *how = call.bug->how;
 
+    if (strcmp(how, "slow") == 0) {
+        for (const int64_t end_us = cpu_time_us() + 2000; cpu_time_us() < end_us;) {
+        }
+        return;
+    }
     call.bug = NULL;
     if (strcmp(how, "error") == 0) {
         store_fail(machine->store, HF_E_CORRUPT); /* The error. */
         return;
+    }
+    if (strcmp(how, "loop") == 0) {
+        while (nowhere == NULL) { /* The loop. */
+        }
+    }
+    while (strcmp(how, "walk") == 0) {
+        (void)store_get(machine->store, TREE_META, slice_text("?"), &(struct slice){0});
     }
     CHECK(strcmp(how, "assertion") != 0); /* The assertion. */
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): this is the planted bug. */
@@ -156,6 +189,31 @@ static void leave(bool has_bug)
     }
 }
 
+struct visit {
+    bool is_outside;
+    bool has_bug;
+};
+
+static struct visit arrive(struct machine *m, const char *function, struct work work)
+{
+    const bool is_outside = machine == NULL;
+
+    if (is_outside) {
+        machine = m;
+        command = "NONE";
+    }
+    return (struct visit){is_outside, (work.queue != NULL || work.command != NULL) &&
+                                          enter(function, work)};
+}
+
+static void depart(struct visit visit)
+{
+    leave(visit.has_bug);
+    if (visit.is_outside) {
+        machine = NULL;
+    }
+}
+
 /* ---- the wrappers: CMakeLists.txt finds their names in this file ---- */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,bugprone-macro-parentheses): the linker prescribes
@@ -197,6 +255,17 @@ static void leave(bool has_bug)
 #define WRAP_CHORE(function)                                                           \
     AROUND(function, uint32_t, (struct machine * m, uint32_t budget), (m, budget),     \
            const bool has_bug = enter(#function, (struct work){0}), leave(has_bug))
+/* For a function that may run outside a command. */
+#define WRAP_ANYWHERE(function, type, parameters, arguments, m, q)                     \
+    AROUND(function, type, parameters, arguments,                                      \
+           const struct visit visit =                                                  \
+               arrive(m, #function, (struct work){.queue = (q)}),                      \
+           depart(visit))
+#define WRAP_ANYWHERE_VOID(function, parameters, arguments, m, ...)                    \
+    AROUND_VOID(function, parameters, arguments,                                       \
+                const struct visit visit =                                             \
+                    arrive(m, #function, (struct work){__VA_ARGS__}),                  \
+                depart(visit))
 #define WRAP_OTHER(function, type, parameters) DECLARE(type, function, parameters)
 
 /* clang-format off */
@@ -235,6 +304,27 @@ WRAP_QUEUE_VOID(send_message, (QUEUE, const struct op_send_entry *e, struct op_s
 WRAP_QUEUE_VOID(send_copy, (QUEUE, const struct op_send_entry *e, int64_t due_ms,
                             uint64_t original, bool shared, struct slice notice),
                 (m, q, e, due_ms, original, shared, notice))
+
+WRAP_ANYWHERE(delivery_describe, int,
+              (QUEUE, uint64_t id, const struct slot *slot, struct place place, struct arena *arena,
+               struct op_message *out), (m, q, id, slot, place, arena, out), m, q)
+WRAP_ANYWHERE(oldest_ready, bool, (QUEUE, int64_t *position_ms), (m, q, position_ms), m, q)
+WRAP_ANYWHERE(check_send, int, (struct machine *m, const struct op_send *op, struct op_error *error),
+              (m, op, error), m, queue_find(&m->queues, op->queue))
+WRAP_ANYWHERE(machine_records, uint32_t, (struct machine *m, const struct op_request *r), (m, r),
+              m, r->op == OP_PAUSE ? queue_find(&m->queues, r->pause.queue) : NULL)
+WRAP_ANYWHERE(machine_may_receive, bool,
+              (struct machine *m, uint32_t queue, struct slice filter, bool whole),
+              (m, queue, filter, whole), m, queue_find_number(&m->queues, queue))
+WRAP_ANYWHERE(reads_of_receives, uint32_t, (struct reads *r, const struct demand *d, uint32_t window),
+              (r, d, window), r->m, d->queue)
+WRAP_ANYWHERE_VOID(status_read, (struct machine *m, const struct op_job_status *op, struct arena *arena,
+                                 struct op_reply *reply),
+                   (m, op, arena, reply), m, .queue = queue_find(&m->queues, op->queue))
+WRAP_ANYWHERE_VOID(bundle_store, (struct machine *m, struct bundle *b), (m, b), m, .queue = b->queue)
+WRAP_ANYWHERE_VOID(propose_outcome, (void *ctx, uint32_t number, const struct op_reply *reply),
+                   (ctx, number, reply), last_machine,
+                   .command = reply->op == OP_SEND ? &last_command : NULL)
 /* clang-format on */
 
 WRAP_CHORE(gone_sweep)
@@ -254,6 +344,8 @@ WRAP_CHORE(redrive_fire)
         command = #name;                                                               \
         has_bug = a->command != NULL &&                                                \
                   enter("command", (struct work){.command = a->command});              \
+        last_machine = m;                                                              \
+        last_command = a->command != NULL ? *a->command : last_command;                \
         __real_apply_##member(m, a);                                                   \
         leave(has_bug);                                                                \
         machine = NULL;                                                                \
@@ -279,6 +371,28 @@ WRAP_OTHER(clock_gettime, int, (clockid_t id, struct timespec *now))
 
     now->tv_sec -= id == CLOCK_REALTIME ? clock_behind_s : 0;
     return rc;
+}
+
+/* A small state is preloaded only after page faults. */
+WRAP_OTHER(getrusage, int, (int who, struct rusage *usage))
+{
+    const int rc = __real_getrusage(who, usage);
+
+    usage->ru_majflt += needs_preloads ? cpu_time_us() : 0;
+    return rc;
+}
+
+/* Only the watchdog has a timer with an interval. */
+WRAP_OTHER(timer_settime, int,
+           (timer_t timer, int flags, const struct itimerspec *when,
+            struct itimerspec *old))
+{
+    const struct timespec tick = {.tv_nsec = watchdog_tick_ms * 1000000};
+    const struct itimerspec shorter = {tick, tick};
+
+    return __real_timer_settime(
+        timer, flags,
+        when->it_interval.tv_sec != 0 && watchdog_tick_ms != 0 ? &shorter : when, old);
 }
 
 /* Only a recovery calls this function. */

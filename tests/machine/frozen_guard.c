@@ -1,4 +1,4 @@
-/* frozen_guard.c: end the test when anything but the export touches an index of a frozen queue.
+/* frozen_guard.c: end the test when anything but the export or the age touches an index of a frozen queue.
  *
  * The linker sends the machine's calls of the store here (CMakeLists.txt). So every command, FIRE, read,
  * preload and verification of an episode is checked, also where the result would not show the access.
@@ -12,12 +12,12 @@
 #define MACHINES_MAX 8U
 
 static struct machine *machines[MACHINES_MAX];
-static bool is_exporting;
+static bool is_permitted;
 
 static void check_access(const struct store *s, enum store_tree tree, struct slice key)
 {
     /* A commit writes the cached counts of `plan`, which are from before the freeze. */
-    if (is_exporting || tree == TREE_PLAN) {
+    if (is_permitted || tree == TREE_PLAN) {
         return;
     }
     for (size_t i = 0; i < MACHINES_MAX; i++) {
@@ -77,9 +77,20 @@ WRAP(void, machine_close, struct machine *m)
 WRAP(void, frozen_export, struct machine *m, const struct op_frozen_export *op,
      struct arena *arena, struct op_reply *reply)
 {
-    is_exporting = true;
+    is_permitted = true;
     __real_frozen_export(m, op, arena, reply);
-    is_exporting = false;
+    is_permitted = false;
+}
+
+WRAP(bool, frozen_oldest_ready, struct machine *m, const struct queue *q,
+     int64_t *position_ms)
+{
+    bool found;
+
+    is_permitted = true;
+    found = __real_frozen_oldest_ready(m, q, position_ms);
+    is_permitted = false;
+    return found;
 }
 
 WRAP(bool, store_get, struct store *s, enum store_tree tree, struct slice key,

@@ -5,6 +5,8 @@
  *     what waits         receive.c, subscription.c, backup.c */
 #include "broker/daemon/request/dispatch_inside.h"
 #include "proto/check.h"
+#include "raftlog/machine/frozen/activity.h"
+#include "raftlog/machine/frozen/quarantine.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,11 +14,16 @@
 
 static void on_offer(void *ctx, struct waiter *w, uint32_t max)
 {
+    struct machine *m = raftlog_machine(((struct dispatch *)ctx)->log);
+    const struct activity_scope scope =
+        activity_begin_offer(m, WAITING_OF(w)->request.op, w->wants[0].queue);
+
     if (WAITING_OF(w)->request.op == OP_SUBSCRIBE) {
         subscription_on_offer(ctx, w, max);
     } else {
         receive_on_offer(ctx, w, max);
     }
+    activity_end(m, &scope);
 }
 
 static void on_timeout(void *ctx, struct waiter *w)
@@ -129,6 +136,7 @@ static uint32_t weigh(struct dispatch *d, struct slice message, enum share_growt
     struct op_error error = {0};
     struct op_request request;
     struct slice fields;
+    struct activity_scope scope;
     uint32_t records;
 
     arena_reset(&d->arena);
@@ -143,7 +151,9 @@ static uint32_t weigh(struct dispatch *d, struct slice message, enum share_growt
     }
     switch (machine_check(m, &request, &error)) {
     case HF_OK:
+        scope = activity_begin(m, &request);
         records = machine_records(m, &request);
+        activity_end(m, &scope);
         if (growth != NULL) {
             *growth = propose_growth(&request, records);
         }
@@ -578,6 +588,46 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     }
 }
 
+static int pass_and_route(struct dispatch *d, struct dispatch_session *s,
+                          struct op_request *request, struct slice fields, uint64_t start_ns)
+{
+    bool answered;
+    const int rc = gate_pass(d, s, request, start_ns, &answered);
+
+    if (!answered) {
+        route(d, s, request, fields, start_ns);
+    }
+    return rc;
+}
+
+/* Logins and the commands for the cluster are left out, because an operator must always have them. */
+static bool works_on_state(struct dispatch *d, const struct dispatch_session *s, enum op_code op)
+{
+    return (op_is_logged(op) || op == OP_SUBSCRIBE || dispatch_lane(op) == TURN_READS) &&
+           dispatch_session_is_in(d, s) && raftlog_may_show(d->log) &&
+           (dispatch_leads(d) || !dispatch_is_for_leader(d, s, op));
+}
+
+/* If the process fails in here, the next one rejects such requests (quarantine.h). */
+static int serve_watched(struct dispatch *d, struct dispatch_session *s,
+                         struct op_request *request, struct slice fields, uint64_t start_ns)
+{
+    struct machine *m = raftlog_machine(d->log);
+    struct op_error error = {0};
+    struct activity_scope scope;
+    int rc;
+
+    if (quarantine_check(m, request, &d->arena, &error) != HF_OK) {
+        gate_audit(d, s, request);
+        session_refuse(d, s, request, error.status, &error, start_ns);
+        return HF_OK;
+    }
+    scope = activity_begin(m, request);
+    rc = pass_and_route(d, s, request, fields, start_ns);
+    activity_end(m, &scope);
+    return rc;
+}
+
 int dispatch_request(struct dispatch *d, struct dispatch_session *s,
                      struct slice message, uint64_t start_ns)
 {
@@ -585,7 +635,6 @@ int dispatch_request(struct dispatch *d, struct dispatch_session *s,
     struct op_error error = {0};
     struct op_reply reply;
     struct slice fields;
-    bool answered;
     int rc;
 
     request.id = 0;
@@ -608,11 +657,8 @@ int dispatch_request(struct dispatch *d, struct dispatch_session *s,
         rc = rewrite_without_unknown(d, &request, &fields, &error);
     }
     if (rc == HF_OK) {
-        rc = gate_pass(d, s, &request, start_ns, &answered);
-        if (!answered) {
-            route(d, s, &request, fields, start_ns);
-        }
-        return rc;
+        return works_on_state(d, s, request.op) ? serve_watched(d, s, &request, fields, start_ns)
+                                                : pass_and_route(d, s, &request, fields, start_ns);
     }
     if (s->greeted) { /* the fields of an invalid request cannot be relied on */
         gate_audit(d, s, &(struct op_request){.op = request.op, .origin = request.origin});

@@ -2,6 +2,7 @@
  * follows it, by any node for who asked for stale data. */
 #include "broker/daemon/request/access.h"
 #include "broker/daemon/request/dispatch_inside.h"
+#include "raftlog/machine/frozen/activity.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +33,10 @@ static void read_or_take(struct dispatch *d, struct dispatch_session *s,
         reply->error = search->reply.error;
         reply->grant_dependents = search->reply.grant_dependents;
     } else if (request->op == OP_EXPLAIN) {
+        const struct activity_scope scope = activity_begin(raftlog_machine(d->log), request);
+
         explain_answer(d, s, &request->explain, reply);
+        activity_end(raftlog_machine(d->log), &scope);
     } else {
         machine_read(raftlog_machine(d->log), &narrowed, reply->stamp.cluster_ms, &d->arena,
                      reply);
@@ -190,6 +194,8 @@ static struct search *search_of(const struct request *r)
 static int search_on(struct dispatch *d, struct held_read *held,
                      const struct op_request *request, bool *done)
 {
+    struct activity_scope scope;
+
     if (held->search == NULL) {
         held->search = calloc(1, sizeof *held->search);
         if (held->search == NULL) {
@@ -197,9 +203,11 @@ static int search_on(struct dispatch *d, struct held_read *held,
         }
         arena_init(&held->search->arena, DISPATCH_ARENA_BYTES);
     }
+    scope = activity_begin(raftlog_machine(d->log), request);
     *done = machine_grant_dependents_step(raftlog_machine(d->log), &request->grant_dependents,
                                           &held->search->at, &held->search->arena,
                                           &held->search->reply);
+    activity_end(raftlog_machine(d->log), &scope);
     return HF_OK;
 }
 

@@ -3,12 +3,14 @@
 #include "raftlog/machine/frozen/activity.h"
 
 #include "proto/slice_ops.h"
+#include "raftlog/machine/cost/cost.h"
 #include "raftlog/machine/frozen/frozen.h"
 #include "raftlog/machine/state.h"
 
 #include <stdio.h>
 
 static _Thread_local struct machine *watched;
+static _Thread_local struct machine *preloaded;
 
 struct machine *activity_watch(struct machine *m)
 {
@@ -18,21 +20,91 @@ struct machine *activity_watch(struct machine *m)
     return before;
 }
 
-struct activity_scope activity_begin(struct machine *m,
-                                     const struct op_request *request)
+static struct activity_scope begin(struct machine *m, struct activity activity)
 {
     const struct activity_scope scope = {activity_watch(m), m->activity};
 
-    m->activity = (struct activity){.in_entry = scope.outer.in_entry,
-                                    .type = (uint8_t)request->op,
-                                    .request = request};
+    activity.in_entry = scope.outer.in_entry;
+    m->activity = activity;
+    /* Only a signal handler may read it, which the compiler does not know. */
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
     return scope;
+}
+
+struct activity_scope activity_begin(struct machine *m,
+                                     const struct op_request *request)
+{
+    return begin(m,
+                 (struct activity){.type = (uint8_t)request->op, .request = request});
 }
 
 void activity_end(struct machine *m, const struct activity_scope *scope)
 {
+    __atomic_signal_fence(__ATOMIC_SEQ_CST);
     m->activity = scope->outer;
     (void)activity_watch(scope->watched);
+}
+
+struct activity_scope activity_begin_offer(struct machine *m, enum op_code op,
+                                           uint32_t queue)
+{
+    return begin(m, (struct activity){.type = (uint8_t)op, .queue = queue});
+}
+
+struct activity_scope activity_begin_side_work(struct machine *m, const char *name,
+                                               uint32_t queue)
+{
+    return begin(m, (struct activity){.side_work = name, .queue = queue});
+}
+
+void activity_watch_preload(struct machine *m)
+{
+    preloaded = m;
+}
+
+uint64_t activity_progress(void)
+{
+    const struct activity *a = watched != NULL ? &watched->activity : NULL;
+    struct store_work work;
+
+    if (a == NULL || a->meter == NULL || a->worst == NULL) {
+        return 0;
+    }
+    work = store_work(watched->store);
+    if (work.reads - a->meter->before.reads > a->worst->reads ||
+        work.writes - a->meter->before.writes > a->worst->writes) {
+        return 0;
+    }
+    return work.reads + work.writes;
+}
+
+enum failure_subject activity_subject_of(const struct op_request *request,
+                                         uint32_t position, struct slice *name)
+{
+    if (request->op == OP_RECEIVE && position < request->receive.queue_count) {
+        *name = request->receive.queues[position];
+    } else if (request->op == OP_HEARTBEAT &&
+               position < request->heartbeat.queue_count) {
+        *name = request->heartbeat.queues[position];
+    } else if (request->op == OP_TX && position < request->tx.count) {
+        *name = request->tx.items[position].queue;
+    } else {
+        return position == 0 ? failure_subject_of(request, name) : FAILURE_OF_NOTHING;
+    }
+    return FAILURE_OF_QUEUE;
+}
+
+bool activity_request_names(const struct op_request *request, struct slice name)
+{
+    struct slice named;
+
+    for (uint32_t i = 0; activity_subject_of(request, i, &named) != FAILURE_OF_NOTHING;
+         i++) {
+        if (slice_equal(named, name)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void set_subject(struct failure *f, enum failure_subject kind, struct slice name)
@@ -41,6 +113,12 @@ static void set_subject(struct failure *f, enum failure_subject kind, struct sli
         f->subject_kind = kind;
         slice_copy_text(f->subject, sizeof f->subject, name);
     }
+}
+
+static void set_queue(struct failure *f, const struct queue *q)
+{
+    set_subject(f, queue_is_holding(q) ? FAILURE_OF_TOPIC : FAILURE_OF_QUEUE,
+                slice_of(q->name, q->name_len));
 }
 
 static void set_feature(struct failure *f, const char *name)
@@ -88,10 +166,33 @@ static void blame_subject(struct machine *m, struct failure *f)
         return;
     }
     if (q != NULL && (q->flags & QUEUE_DELETED) == 0) {
-        set_subject(f, queue_is_holding(q) ? FAILURE_OF_TOPIC : FAILURE_OF_QUEUE,
-                    slice_of(q->name, q->name_len));
+        set_queue(f, q);
     } else if (a->request != NULL) {
         blame_request(m, a->request, f);
+    }
+}
+
+/* A quarantine must recognize the next such request, so the subject is one that the request names. */
+static void describe_own_work(struct machine *m, struct failure *f)
+{
+    const struct activity *a = &m->activity;
+    const struct queue *q =
+        a->queue != 0 ? queue_find_number(&m->queues, a->queue) : NULL;
+    const char *operation = a->side_work != NULL ? a->side_work : op_name(a->type);
+
+    if (operation == NULL) {
+        return;
+    }
+    (void)snprintf(f->operation, sizeof f->operation, "%s", operation);
+    if (q != NULL &&
+        (a->request == NULL ||
+         activity_request_names(a->request, slice_of(q->name, q->name_len)))) {
+        set_queue(f, q);
+    } else if (a->request != NULL) {
+        struct slice name = {0};
+        const enum failure_subject kind = activity_subject_of(a->request, 0, &name);
+
+        set_subject(f, kind, name);
     }
 }
 
@@ -104,6 +205,10 @@ static void describe(struct machine *m, struct failure *f)
     f->in_command = a->in_command;
     f->in_skip = a->in_skip;
     f->command = a->in_command ? m->commands_begun - 1 : 0;
+    if (!a->in_command) {
+        describe_own_work(m, f);
+        return;
+    }
     if (command_name(a->type) == NULL) {
         return;
     }
@@ -160,14 +265,20 @@ const struct failure *machine_failure(const struct machine *m)
 
 bool machine_crashed(struct failure *f)
 {
-    struct machine *m = watched;
+    struct machine *m = watched != NULL ? watched : preloaded;
 
     if (m == NULL) {
         return false;
     }
-    describe(m, f);
+    if (m == watched) {
+        describe(m, f);
+    } else {
+        /* The activity belongs to the event loop, which is still running. */
+        f->index = machine_applied(m) + 1;
+        (void)snprintf(f->operation, sizeof f->operation, ACTIVITY_PRELOAD);
+    }
     /* Such a crash has changed nothing that a restart would find. */
-    if (!f->in_command) {
+    if (!f->in_command && !failure_is_avoidable(f)) {
         f->kind = FAILURE_LOCAL;
     }
     if (m->record_failure != NULL) {

@@ -10,8 +10,8 @@
  * So the time depends on the size of the whole state, but each step is bounded. Messages that are sent
  * after the deletion are not visited, which ensures that it ends.
  *
- * WEAK: the original of a publish stays if its count of copies is too high, or if the record of this
- * queue's copy is missing.
+ * The original of a publish stays if its count of copies is too high, or if the record of this
+ * queue's copy is missing. That only costs space, whereas a guess could delete another queue's body.
  *
  * The progress takes the place of the sweep's record, in `meta` under 'S' and the queue's number:
  *     0  u8 phase    1  u64 the next id to visit    9  u64 the first id that is not visited */

@@ -11,7 +11,8 @@
  * the queue's messages or indexes. A frozen topic freezes the queues in which it holds messages.
  *
  * Only three things touch those records: a backup, a digest or a transfer copies them as they are,
- * FROZEN_EXPORT reads them, and a deletion discards them (discard.h). machine_verify skips them
+ * FROZEN_EXPORT and frozen_oldest_ready read them without trusting them, and a deletion
+ * discards them (discard.h). machine_verify skips them
  * (owner.h). The tests of the model fail at any other access (tests/machine/frozen_guard.c).
  *
  * If no single queue is to blame, a feature is frozen instead. A feature is a logged operation,
@@ -32,6 +33,8 @@ struct queue;
 #define FROZEN_TAG          'F'
 #define FROZEN_REASON_BYTES 400U
 #define FROZEN_EFFECT_BYTES 160U
+/* Only an administrator can change the answer, so callers need not ask often. */
+#define FROZEN_RETRY_AFTER_MS 5000
 
 /* These numbers are stored. */
 enum frozen_kind { FROZEN_QUEUE = 1, FROZEN_TOPIC = 2, FROZEN_FEATURE = 3 };
@@ -99,6 +102,9 @@ void frozen_list(struct machine *m, const struct op_frozen_list *op,
 /* Answer FROZEN_EXPORT. */
 void frozen_export(struct machine *m, const struct op_frozen_export *op,
                    struct arena *arena, struct op_reply *reply);
+/* As oldest_ready, for a frozen queue. Index entries that are damaged are passed over. */
+bool frozen_oldest_ready(struct machine *m, const struct queue *q,
+                         int64_t *position_ms);
 /* Fill in `frozen_at` and `frozen_reason` of a response. Returns false if the arena is full. */
 bool frozen_describe(struct machine *m, enum frozen_kind kind, struct slice name,
                      struct arena *arena, int64_t *since_ms, struct slice *reason);
@@ -108,6 +114,8 @@ bool frozen_describe(struct machine *m, enum frozen_kind kind, struct slice name
 /* Returns HF_E_FROZEN, with `error` filled, if the request needs something that is frozen. */
 int frozen_check(struct machine *m, const struct op_request *request,
                  struct arena *arena, struct op_error *error);
+/* Whether it repeats a numbered request, whose first result its producer session remembers. */
+bool frozen_is_remembered(struct machine *m, const struct op_request *r);
 /* Fill `error` for a queue that is frozen, and return HF_E_FROZEN. */
 int frozen_refuse_queue(struct machine *m, const struct queue *q, struct arena *arena,
                         struct op_error *error);

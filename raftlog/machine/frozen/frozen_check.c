@@ -12,8 +12,6 @@
 #include <time.h>
 
 #define MESSAGE_BYTES 1024U
-/* Only an administrator can change the answer, so callers need not ask often. */
-#define RETRY_AFTER_MS 5000
 
 /* ---- the error ---- */
 
@@ -58,7 +56,7 @@ static int check_name(struct machine *m, enum frozen_kind kind, struct slice nam
         is_feature ? "" : ", export its messages, or delete it with force");
     error->status = HF_E_FROZEN;
     error->element = slice_text(is_feature ? "operation" : nouns[kind]);
-    error->retry_after_ms = RETRY_AFTER_MS;
+    error->retry_after_ms = FROZEN_RETRY_AFTER_MS;
     error->message.data = arena_copy(arena, text, (size_t)len);
     error->message.len = error->message.data != NULL ? (uint32_t)len : 0;
     return HF_E_FROZEN;
@@ -85,8 +83,7 @@ int frozen_check_number(struct machine *m, uint32_t queue, struct arena *arena,
 
 /* ---- what a request needs ---- */
 
-/* A repeat of a numbered request gets the first result, which its producer session remembers. */
-static bool is_remembered(struct machine *m, const struct op_request *r)
+bool frozen_is_remembered(struct machine *m, const struct op_request *r)
 {
 #define NUMBER_OF(op)                                                                  \
     (&(struct session_number){(op).session, (op).epoch, (op).sequence})
@@ -197,5 +194,6 @@ int frozen_check(struct machine *m, const struct op_request *request,
         return check_name(m, FROZEN_FEATURE, slice_text(op_name(request->op)), arena,
                           error);
     }
-    return is_remembered(m, request) ? HF_OK : check_names(m, request, arena, error);
+    return frozen_is_remembered(m, request) ? HF_OK
+                                            : check_names(m, request, arena, error);
 }

@@ -4,6 +4,7 @@
 #include "proto/crc32c.h"
 #include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/preload/reads.h"
+#include "raftlog/machine/frozen/quarantine.h"
 
 #define SMALL_STATE_BYTES (32U << 20)
 #define WINDOW_MAX        64U
@@ -15,6 +16,7 @@ struct examination {
     struct preload_plan *plan;
     struct reads reads;
     struct arena arena;
+    struct activity_scope scope;
     uint32_t demand_count;
     struct demand demands[DEMANDS_MAX];
 };
@@ -296,6 +298,10 @@ static bool begin(struct examination *x, struct preload_plan *p, struct machine 
     if (!p->reads_disk && store_file_bytes(m->store) < SMALL_STATE_BYTES) {
         return false;
     }
+    if (quarantine_stops(m, ACTIVITY_PRELOAD, NULL)) {
+        return false;
+    }
+    x->scope = activity_begin_side_work(m, ACTIVITY_PRELOAD, 0);
     x->plan = p;
     x->reads = (struct reads){m, &p->requests, now_ms, answers, p->reads_disk, 0};
     x->demand_count = 0;
@@ -307,17 +313,8 @@ static uint64_t finish(struct examination *x)
 {
     examine_demands(x);
     arena_done(&x->arena);
+    activity_end(x->reads.m, &x->scope);
     return x->reads.ticket;
-}
-
-/* A crash here is recorded, so that the next process applies the entry without preloading it. */
-static void examine_watched(struct examination *x, struct machine *m,
-                            const struct command *command)
-{
-    struct machine *watched = activity_watch(m);
-
-    examine(x, command);
-    (void)activity_watch(watched);
 }
 
 uint64_t preload_plan_command(struct preload_plan *p, struct machine *m,
@@ -328,7 +325,7 @@ uint64_t preload_plan_command(struct preload_plan *p, struct machine *m,
     if (!begin(&x, p, m, now_ms, true)) {
         return 0;
     }
-    examine_watched(&x, m, command);
+    examine(&x, command);
     return finish(&x);
 }
 
@@ -344,7 +341,7 @@ uint64_t preload_plan_entry(struct preload_plan *p, struct machine *m,
         return 0;
     }
     while (reader.count > 0 && entry_next(&reader, &command) == HF_OK) {
-        examine_watched(&x, m, &command);
+        examine(&x, &command);
     }
     return finish(&x);
 }

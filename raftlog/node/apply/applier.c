@@ -12,6 +12,7 @@
 #include "raftlog/node/apply/checkpoint_rule.h"
 #include "raftlog/store/progress.h"
 #include "raftlog/store/store.h"
+#include "proto/last_copy.h"
 
 #include <stdio.h>
 #include <sys/param.h>
@@ -30,7 +31,7 @@ static const char *applier_remedy(int rc)
         return LATER_VERSION_REMEDY;
     default:
         return "check the disk, then restart the node; if this happens again, "
-               "remove the data directory, and the node will resync from the others";
+               "remove the data directory, and the node will resync from the others" LAST_COPY_WARNING;
     }
 }
 
@@ -84,6 +85,7 @@ struct machine_config applier_machine_config(struct raftlog *r, const char *dir)
         .map_bytes = r->config.map_bytes,
         .quota_bytes = r->config.quota_bytes,
         .step_size = SCALED(COST_STEP_SIZE),
+        .quarantine = &r->halt.avoid.quarantine,
         .failed = applier_on_failed,
         .record_failure = applier_record_failure,
         .cost_exceeded = applier_on_cost_exceeded,

@@ -8,10 +8,13 @@
  * checksums), or it decided differently. So it serves nobody and elects nobody from
  * then on, and is filled anew when a leader does without it.
  *
+ * A node that doubts its state does not wait for that. Its reports name a cluster time in the near
+ * future, and all nodes take a digest at the entry that passes it, or without one if they are idle.
+ *
  * Nodes of different versions are compared too: what a state holds depends on the level of
  * the cluster and never on the program (level.h). A damaged message needs no majority, because it has
- * a checksum (repair.h). WEAK: two nodes of three with damaged indexes are not told from one
- * another; `holdfast cluster digest` shows three digests then. */
+ * a checksum (repair.h). Indexes have none, so if two nodes of three have damaged ones, no node
+ * is outvoted; `holdfast cluster digest` shows three digests then. */
 #include "raftlog/node/node.h"
 
 #include "proto/check.h"
@@ -20,9 +23,12 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #define COMPARE_FLUSH_MS 5000 /* before a comparison, the write buffer is drained */
 #define VERIFY_PAUSE_MS  60000 /* after a digest that has failed */
+#define CALL_NOTICE_MS   1000  /* from a call for a comparison to its time, and on to the digest of an idle node */
+#define DOUBT_PAUSE_MS   5000
 
 uint32_t compare_program(void)
 {
@@ -73,6 +79,10 @@ void compare_judge(struct raftlog *r)
             continue;
         }
         voters++;
+        if (p != NULL && p->digest_index == r->compare.index && p->digest == r->compare.value &&
+            r->compare.called_ms != 0) {
+            r->compare.doubt_pause_ms = r->compare.called_ms = 0;
+        }
         if (m->members[i].raft_id == r->raft_id || p == NULL ||
             p->digest_index != r->compare.index || p->digest == r->compare.value ||
             (others > 0 && p->digest != value)) {
@@ -207,12 +217,58 @@ static bool comparison_is_near(const struct raftlog *r)
            period - machine_cluster_ms(r->machine) % period <= COMPARE_FLUSH_MS;
 }
 
+/* ---- comparisons that a node calls for ---- */
+
+void compare_doubt(struct raftlog *r)
+{
+    r->compare.doubt_pause_ms = DOUBT_PAUSE_MS;
+}
+
+/* A call comes to nothing if the others are down or busy, so it is repeated, ever more rarely. */
+static void call_if_due(struct raftlog *r)
+{
+    struct compare *c = &r->compare;
+
+    if (c->doubt_pause_ms == 0 || r->leader_id == 0 || !r->pace.caught_up || compare_busy(r) ||
+        !node_may(r, MAY_SERVE) || driver_membership(r->driver)->count < 2 ||
+        raftlog_now_ms(r) < c->called_ms + c->doubt_pause_ms) {
+        return;
+    }
+    c->doubt_pause_ms *= c->called_ms != 0 ? 2 : 1;
+    c->called_ms = raftlog_now_ms(r) + CALL_NOTICE_MS;
+    compare_hear_call(r, c->called_ms);
+    report_all(r);
+}
+
+/* The time of the latest call, unless this node has answered it; else 0. */
+static int64_t open_call_ms(const struct raftlog *r)
+{
+    return r->compare.latest_call_ms > r->compare.answered_ms ? r->compare.latest_call_ms : 0;
+}
+
+void compare_hear_call(struct raftlog *r, int64_t called_ms)
+{
+    r->compare.latest_call_ms = MAX(r->compare.latest_call_ms, called_ms);
+}
+
+static void answer_call_if_idle(struct raftlog *r)
+{
+    if (open_call_ms(r) != 0 && raftlog_now_ms(r) - CALL_NOTICE_MS > open_call_ms(r)) {
+        r->compare.answered_ms = open_call_ms(r);
+        compare_verify(r);
+    }
+}
+
+/* ---- the right moment ---- */
+
 void compare_tick(struct raftlog *r)
 {
     int rc;
 
+    call_if_due(r);
+    answer_call_if_idle(r);
     if (!r->compare.waits) {
-        if (comparison_is_near(r)) {
+        if (comparison_is_near(r) || (open_call_ms(r) != 0 && digest_admit(r) == HF_OK)) {
             (void)applier_flush(r);
         }
         return;
@@ -231,11 +287,16 @@ void compare_tick(struct raftlog *r)
 void compare_applied(struct raftlog *r, int64_t before_ms)
 {
     int64_t period = (int64_t)r->config.compare_ms;
+    const int64_t now_ms = machine_cluster_ms(r->machine);
+    const bool is_called = open_call_ms(r) != 0 && now_ms >= open_call_ms(r);
+    const bool is_periodic =
+        period > 0 && before_ms > 0 && before_ms / period != now_ms / period && compares(r);
 
+    if (is_called) {
+        r->compare.answered_ms = open_call_ms(r);
+    }
     /* What cannot be now is in the next period. */
-    if (period > 0 && before_ms > 0 &&
-        before_ms / period != machine_cluster_ms(r->machine) / period && compares(r) &&
-        !r->compare.waits && digest_admit(r) == HF_OK) {
+    if ((is_called || is_periodic) && !r->compare.waits && digest_admit(r) == HF_OK) {
         r->compare.done = NULL;
         (void)digest_begin(r);
     }

@@ -24,6 +24,13 @@ struct compare {
      * one, so it is not refilled. */
     bool keeps_state;
 
+    /* While this node doubts its state: the pause between two of its calls for a comparison, and
+     * the cluster time at which all nodes shall take the next digest. Otherwise both are 0. */
+    int64_t doubt_pause_ms;
+    int64_t called_ms;
+    /* The latest such time of any node, and the latest for which this one has taken its digest. */
+    int64_t latest_call_ms, answered_ms;
+
     /* The digest that is being computed. */
     /* A digest is wanted, and waits until applier_prepare_view allows it to begin. */
     bool waits;
@@ -44,6 +51,9 @@ uint32_t compare_program(void);
 void compare_judge(struct raftlog *r);
 /* Begin a digest for the sake of its check of the messages, if that is possible now. */
 void compare_verify(struct raftlog *r);
+/* Call for comparisons until another voter has confirmed this state, or a majority refutes it. */
+void compare_doubt(struct raftlog *r);
+void compare_hear_call(struct raftlog *r, int64_t called_ms);
 void compare_tick(struct raftlog *r);
 bool compare_busy(const struct raftlog *r);
 void compare_yield(struct raftlog *r, enum yield_reason why);

@@ -27,8 +27,7 @@ void advice_fail_inconsistent(struct raftlog *r, const char *description)
         remedy = "there is no other node to resync from: restart the node; if it fails "
                  "again, "
                  "freeze the queue that is named here, or restore the newest backup "
-                 "into another, "
-                 "empty directory";
+                 "into another, empty directory";
     }
     node_fatal(r, "the state machine has failed", description, remedy);
 }
@@ -108,7 +107,7 @@ static void advise_refill(const struct raftlog *r, uint64_t overtaker,
 }
 
 static void advise_recovery(const struct failure *target, const struct witnesses *w,
-                            char text[RAFTLOG_ADVICE_BYTES])
+                            const char *obstacle, char text[RAFTLOG_ADVICE_BYTES])
 {
     const struct skip skip = skip_for_failure(target, false);
     char effect[SKIP_EFFECT_BYTES];
@@ -132,9 +131,13 @@ static void advise_recovery(const struct failure *target, const struct witnesses
                        target->index);
     }
     skip_describe(&skip, effect);
-    (void)snprintf(text, RAFTLOG_ADVICE_BYTES,
-                   "%s Do not wipe any node. Run 'holdfast cluster recover', which %s",
-                   verdict, effect);
+    (void)snprintf(
+        text, RAFTLOG_ADVICE_BYTES,
+        "%s Do not wipe any node. Run 'holdfast cluster recover', which %s The cluster "
+        "does %s%s.",
+        verdict, effect,
+        obstacle != NULL ? "not do that by itself, because " : "that by itself ",
+        obstacle != NULL ? obstacle : "only if all voters halt there and agree");
 }
 
 void advice_for_halt(const struct raftlog *r, char text[RAFTLOG_ADVICE_BYTES])
@@ -162,7 +165,7 @@ void advice_for_halt(const struct raftlog *r, char text[RAFTLOG_ADVICE_BYTES])
             "wipe any node. Start every node that is down. If the nodes were upgraded, "
             "the new version has a bug: stop all of them, and start the previous one.");
     } else if (w.same > 1 || w.halted == w.voters) {
-        advise_recovery(target, &w, text);
+        advise_recovery(target, &w, recover_obstacle(r), text);
     } else {
         (void)snprintf(text, RAFTLOG_ADVICE_BYTES,
                        "It is not known yet whether the cause is this machine or a bug "
@@ -188,7 +191,8 @@ bool raftlog_is_halted(const struct raftlog *r)
 bool raftlog_failure(const struct raftlog *r, struct raftlog_failure *out)
 {
     if (!raftlog_is_halted(r)) {
-        return repair_describe(r, out);
+        return repair_describe(r, out) ||
+               avoid_describe(&r->halt.avoid, node_mono(r), out);
     }
     advice_describe(&r->halt.failure, out);
     advice_for_halt(r, out->advice);

@@ -14,6 +14,7 @@
 #define HEAD_BYTES      18U
 #define FAILURE_VERSION 1U
 #define FLAG_WAITED     1U
+#define FLAG_WAS_NEW    2U
 
 _Static_assert(HEAD_BYTES + FAILURE_ENCODED_BYTES <= SLOT_BYTES,
                "a failure fits a slot");
@@ -39,6 +40,7 @@ static void decode_slot(const uint8_t slot[SLOT_BYTES], struct failure_record *r
     if (bytes_get_u32(slot) == crc32c(0, slot + 4, SLOT_BYTES - 4) &&
         slot[4] == FAILURE_VERSION && failure_decode(&in, &record->failure)) {
         record->waited = (slot[5] & FLAG_WAITED) != 0;
+        record->was_new = (slot[5] & FLAG_WAS_NEW) != 0;
         record->sequence = bytes_get_u64(slot + 6);
         record->program = bytes_get_u32(slot + 14);
     }
@@ -77,6 +79,13 @@ const struct failure_record *failure_file_latest(const struct failure_file *file
         }
     }
     return latest->sequence != 0 ? latest : NULL;
+}
+
+const struct failure_record *failure_file_recent(const struct failure_file *file,
+                                                 uint32_t age)
+{
+    return &file->records[(file->next_sequence + FAILURE_FILE_SLOTS - 2 - age) %
+                          FAILURE_FILE_SLOTS];
 }
 
 uint32_t failure_file_count(const struct failure_file *file, const struct failure *f)
@@ -125,7 +134,9 @@ static bool write_slot(const struct failure_file *file, const struct failure *f,
 
 void failure_file_write(struct failure_file *file, const struct failure *f)
 {
-    file->is_written = write_slot(file, f, 0);
+    const bool is_new = file->first_new_index != 0 && f->index >= file->first_new_index;
+
+    file->is_written = write_slot(file, f, is_new ? FLAG_WAS_NEW : 0);
 }
 
 void failure_file_note_wait(struct failure_file *file)

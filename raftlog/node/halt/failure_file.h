@@ -1,9 +1,10 @@
 /* failure_file.h: the file `failures` in the data directory, in which a failure outlives its process.
  *
- * The file exists from a failure until a checkpoint lies beyond it. It holds the latest
+ * The file exists from a failure until a checkpoint lies beyond it, and no quarantine needs it
+ * (avoid.h). It holds the latest
  * FAILURE_FILE_SLOTS failures, because a node can fail again before that checkpoint, and must then
  * still know the earlier place. Each slot is one sector (big-endian):
- *     0  u32 CRC-32C of the rest   4  u8 version = 1   5  u8 flags: 1 waited
+ *     0  u32 CRC-32C of the rest   4  u8 version = 1   5  u8 flags: 1 waited, 2 was_new
  *     6  u64 sequence number, from 1   14  u32 identity of the program   18  the failure (failure.h)
  *
  * A slot that is torn, or of a later version, is ignored. The node then applies the entry again, and
@@ -23,6 +24,8 @@ struct failure_record {
     uint32_t program;
     /* No process failed here. One started and halted because of the failure before. */
     bool waited;
+    /* The failing entry reached the node during that run, so no earlier process of it applied it. */
+    bool was_new;
 };
 
 struct failure_file {
@@ -30,6 +33,8 @@ struct failure_file {
     uint32_t program;       /* The identity of the running program. */
     uint64_t next_sequence; /* Of the failure that may end this process. */
     bool is_written;        /* That failure is on disk. */
+    uint64_t
+        first_new_index; /* The first entry that reaches this process; 0 = unknown. */
     struct failure_record records[FAILURE_FILE_SLOTS];
 };
 
@@ -37,6 +42,9 @@ struct failure_file {
 void failure_file_open(struct failure_file *file, const char *dir);
 /* The latest record, or NULL. */
 const struct failure_record *failure_file_latest(const struct failure_file *file);
+/* The slot that was written `age` records before the latest one. It may be empty. */
+const struct failure_record *failure_file_recent(const struct failure_file *file,
+                                                 uint32_t age);
 /* How often the running program has failed like this: in that command, or else at that line. */
 uint32_t failure_file_count(const struct failure_file *file, const struct failure *f);
 

@@ -16,6 +16,7 @@
 
 #define FLAG_WANTS_TO_LEAD      1U
 #define FLAG_WAS_APPLIED_BEFORE 2U
+#define FLAG_CONSENTS           4U
 
 /* ---- the start ---- */
 
@@ -72,6 +73,18 @@ static void remove_old_mark(const struct raftlog *r)
     (void)unlink(path);
 }
 
+static void begin_quarantine(struct raftlog *r)
+{
+    struct raftlog_failure failure;
+
+    avoid_open(&r->halt.avoid, &r->halt.file, node_mono(r));
+    if (avoid_describe(&r->halt.avoid, node_mono(r), &failure)) {
+        node_note(r, RAFTLOG_ERROR, "before this start, %s. %s", failure.description,
+                  failure.advice);
+        compare_doubt(r);
+    }
+}
+
 void halt_open(struct raftlog *r)
 {
     struct halt *h = &r->halt;
@@ -81,6 +94,7 @@ void halt_open(struct raftlog *r)
 
     remove_old_mark(r);
     failure_file_open(&h->file, r->config.dir);
+    h->file.first_new_index = r->driver != NULL ? driver_last_index(r->driver) + 1 : 1;
     latest = failure_file_latest(&h->file);
     if (latest == NULL) {
         return;
@@ -90,11 +104,16 @@ void halt_open(struct raftlog *r)
         return;
     }
     h->failure = latest->failure;
+    h->was_new = latest->was_new;
     h->resolved_index = h->failure.index;
     h->scanned_index = machine_applied(r->machine);
     h->start_index = driver_last_index(r->driver);
     h->advice_ms = node_mono(r) + ADVICE_PAUSE_MS;
     survey_records(r);
+    begin_quarantine(r);
+    if (failure_is_avoidable(&h->failure)) {
+        return;
+    }
     halts = h->failure.index > machine_applied(r->machine) && must_halt(r, latest);
     failure_describe(&h->failure, description);
     node_note(r, halts ? RAFTLOG_ERROR : RAFTLOG_WARN, "before this start, %s; %s",
@@ -153,7 +172,6 @@ static void forget(struct raftlog *r)
 {
     struct halt *h = &r->halt;
 
-    failure_file_remove(&h->file);
     skip_list_done(&h->skips);
     h->failure = (struct failure){0};
     h->guarded_index = 0;
@@ -199,9 +217,8 @@ static void take_skip(struct raftlog *r, const struct skip *skip, uint64_t index
     if (node_is_halted(r) && ends_halt(r, skip, index)) {
         skip_describe(skip, effect);
         node_note(r, RAFTLOG_WARN,
-                  "an operator has recovered the cluster in entry %" PRIu64
-                  ", which %s",
-                  index, effect);
+                  "the cluster was recovered in entry %" PRIu64 ", which %s", index,
+                  effect);
         node_set_trust(r, NODE_SOUND);
         r->leader_seen = 0;
     }
@@ -266,6 +283,9 @@ void halt_write_report(const struct raftlog *r, struct bytes_writer *out)
 {
     const struct halt *h = &r->halt;
     const bool wants_to_lead = node_mono(r) < h->wants_to_lead_until_ms;
+    const bool consents = raftlog_is_halted(r) && r->machine != NULL &&
+                          recover_obstacle(r) == NULL &&
+                          machine_applied(r->machine) + 1 == h->failure.index;
 
     bytes_write_u64(out, r->driver != NULL ? driver_term(r->driver) : 0);
     if (node_is_halted(r)) {
@@ -277,6 +297,7 @@ void halt_write_report(const struct raftlog *r, struct bytes_writer *out)
                              r->machine != NULL ? skip_last_decision(r->machine) : 0));
     bytes_write_u8(out,
                    (uint8_t)((wants_to_lead ? FLAG_WANTS_TO_LEAD : 0) |
+                             (consents ? FLAG_CONSENTS : 0) |
                              (h->was_applied_before ? FLAG_WAS_APPLIED_BEFORE : 0)));
     failure_encode(node_is_halted(r) ? &h->failure : &(struct failure){0}, out);
 }
@@ -292,6 +313,7 @@ void halt_read_report(struct raftlog *r, struct halt_report *report,
     report->decision_index = bytes_read_u64(in);
     flags = bytes_read_u8(in);
     report->wants_to_lead = (flags & FLAG_WANTS_TO_LEAD) != 0;
+    report->consents = (flags & FLAG_CONSENTS) != 0;
     report->was_applied_before = (flags & FLAG_WAS_APPLIED_BEFORE) != 0;
     if (failure_decode(in, &report->failure) != was_halted) {
         r->leader_seen =
@@ -439,6 +461,14 @@ void halt_tick(struct raftlog *r, int64_t now)
 
     if (h->has_overtaken) {
         cut_first_entry(r);
+    }
+    if (avoid_expire(&h->avoid, now)) {
+        node_note(r, RAFTLOG_INFO,
+                  "the quarantine has ended: this node tries that work again");
+    }
+    if (h->file.next_sequence > 1 && !halt_is_wary(h) &&
+        now >= h->avoid.remember_until_ms) {
+        failure_file_remove(&h->file);
     }
     if (!halt_is_wary(h) || !node_may(r, MAY_USE_LOG)) {
         return;

@@ -8,10 +8,13 @@
  *
  *   - Another voter has applied the entry. Then this node is *overtaken*, and is refilled as any
  *     damaged node is (report.c).
- *   - All voters have halted, which means a bug. An operator runs `holdfast cluster recover`, and the
- *     Raft leader logs a SKIP (recover.c, machine/frozen/skip.h). Each node goes on when it finds that entry
+ *   - All voters have halted, which means a bug. The Raft leader logs a SKIP, by itself or at an
+ *     operator's request (recover.c, machine/frozen/skip.h). Each node goes on when it finds that entry
  *     committed.
  *   - Another program is started, which tries the entry again.
+ *
+ * A failure in work that only this node did needs no halt (avoid.h). That is known from the record, so
+ * a node with peers does not try a command twice: each further restart would lengthen the outage.
  *
  * The SKIP lies later in the log than the entry that it changes. So a node that has failed scans the
  * committed log ahead of its state, and applies no entry at which it once failed before it has scanned
@@ -24,6 +27,7 @@
 #define HF_RAFTLOG_HALT_H
 
 #include "raftlog/machine/frozen/skip.h"
+#include "raftlog/node/halt/avoid.h"
 #include "raftlog/node/halt/failure_file.h"
 #include "raftlog/raftlog.h"
 
@@ -33,6 +37,7 @@ struct halt_report {
     uint64_t commit;    /* A halted node counts only the entries that it has scanned. */
     bool wants_to_lead; /* It has an operator's request to recover. */
     bool was_applied_before; /* As in struct halt. */
+    bool consents;           /* It knows no obstacle to an automatic recovery. */
     uint64_t
         decision_index; /* The latest committed SKIP that the node knows; 0 = none. */
     struct failure failure; /* Its kind is FAILURE_NONE unless the node is halted. */
@@ -40,7 +45,9 @@ struct halt_report {
 
 struct halt {
     struct failure_file file;
+    struct avoid avoid;
     struct failure failure;  /* The latest one, until a checkpoint lies beyond it. */
+    bool was_new;            /* As in the record of that failure. */
     uint64_t resolved_index; /* A checkpoint at this entry makes the file useless. */
 
     uint64_t guarded_index; /* The first entry that may be replaced; 0 = none. */
@@ -64,7 +71,7 @@ struct halt {
     int64_t advice_ms;   /* The earliest time of the next advice in the node's log. */
     uint32_t advice_crc; /* Of the last one. */
 
-    /* The operator's request whose SKIP is not committed yet (recover.c). */
+    /* The recovery whose SKIP is not committed yet (recover.c). */
     struct {
         raftlog_recover_fn done; /* NULL = there is none. */
         void *ctx;
@@ -110,7 +117,9 @@ void advice_for_halt(const struct raftlog *r, char text[RAFTLOG_ADVICE_BYTES]);
 const struct failure *recover_target(const struct raftlog *r);
 /* Whether a node that has halted at `target` knows that some process has applied that entry. */
 bool recover_may_lose(const struct raftlog *r, const struct failure *target);
-/* Answer the operator once the outcome of the SKIP is known. */
+/* Why this halted node leaves the recovery to an operator, as a part of a sentence; NULL if it does not. */
+const char *recover_obstacle(const struct raftlog *r);
+/* Begin an automatic recovery when it is safe, and report the outcome of any recovery. */
 void recover_tick(struct raftlog *r);
 /* End an operator's pending request to recover, if there is one, with an unknown outcome. */
 void recover_abandon(struct raftlog *r);

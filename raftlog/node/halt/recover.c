@@ -1,11 +1,17 @@
-/* recover.c: `holdfast cluster recover`, by which a halted Raft leader logs a SKIP. See halt.h.
+/* recover.c: the recovery, in which a halted Raft leader logs a SKIP. See halt.h.
  *
  * Skipping a command loses nothing only if no node has ever applied it, because such a node may have
  * confirmed it, and later commands too. So every voter must say in the leader's own term that it is
  * halted. A voter in that term no longer leads, and cannot confirm anything afterwards: as a later
  * leader it would first have to apply the SKIP. The operator can overrule a voter that is silent, but
- * never one that is past the failure. */
+ * never one that is past the failure.
+ *
+ * The leader needs no operator if all voters name the same command and the same queue or topic, and
+ * none knows an obstacle. One obstacle is that something is frozen, so an unattended cluster freezes at
+ * most one queue. */
 #include "raftlog/node/node.h"
+
+#include "raftlog/machine/frozen/frozen.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -236,6 +242,9 @@ static int begin(struct raftlog *r, struct raftlog_recovery how,
         return rc;
     }
     skip = skip_for_failure(target, how.whole_feature);
+    if (how.subject_only) {
+        skip.feature[0] = '\0';
+    }
     advice_describe(target, result);
     rc = submit(r, &skip);
     if (rc == HF_OK) {
@@ -281,11 +290,79 @@ void recover_abandon(struct raftlog *r)
     }
 }
 
+/* ---- without an operator ---- */
+
+const char *recover_obstacle(const struct raftlog *r)
+{
+    const struct halt *h = &r->halt;
+
+    if (!r->config.auto_recover) {
+        return "auto-recover is off";
+    }
+    if (h->failure.kind != FAILURE_DEFECT ||
+        membership_voters(driver_membership(r->driver)) < 2) {
+        return "the cause may be a machine";
+    }
+    if (!h->failure.in_command || h->failure.in_skip ||
+        h->failure.subject_kind == FAILURE_OF_NOTHING) {
+        return "no single queue is to blame";
+    }
+    if (!h->was_new || h->was_applied_before) {
+        return "an earlier process had that entry too";
+    }
+    if (machine_level(r->machine) < LEVEL_HIGHEST) {
+        return "an upgrade is not finished";
+    }
+    for (enum frozen_kind kind = FROZEN_QUEUE; kind <= FROZEN_FEATURE; kind++) {
+        if (frozen_count(r->machine, kind) > 0) {
+            return "something is frozen already";
+        }
+    }
+    return NULL;
+}
+
+/* A peer consents only when its state has reached the failing entry, so its obstacles are current. */
+static bool all_voters_consent(const struct raftlog *r)
+{
+    const struct membership *m = driver_membership(r->driver);
+    const struct failure *own = &r->halt.failure;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        const uint64_t raft_id = m->members[i].raft_id;
+        const struct failure *f = halt_failure_of(r, raft_id);
+
+        if (m->members[i].role != MEMBER_VOTER || raft_id == r->raft_id) {
+            continue;
+        }
+        if (f == NULL || !report_of(r, raft_id)->halt.consents ||
+            !failure_is_same_command(f, own) || f->subject_kind != own->subject_kind ||
+            strcmp(f->subject, own->subject) != 0) {
+            return false;
+        }
+    }
+    return recover_obstacle(r) == NULL;
+}
+
+/* After any other status, the next tick tries again. */
+static void on_recovered(void *ctx, int status, const struct raftlog_failure *result)
+{
+    if (status == HF_OK) {
+        node_note(ctx, RAFTLOG_ERROR,
+                  "recovered automatically: on all voters, %s. %s This is a bug in "
+                  "Holdfast: please report it",
+                  result->description, result->advice);
+    }
+}
+
 void recover_tick(struct raftlog *r)
 {
     const struct halt *h = &r->halt;
 
     if (h->recovery.done == NULL) {
+        if (node_is_halted(r) && node_leads(r) && all_voters_consent(r)) {
+            raftlog_recover(r, (struct raftlog_recovery){.subject_only = true},
+                            on_recovered, r);
+        }
         return;
     }
     if (!node_leads(r) || driver_term(r->driver) != h->recovery.term) {

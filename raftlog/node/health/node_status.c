@@ -156,6 +156,8 @@ void raftlog_status(const struct raftlog *r, struct raftlog_status *out)
     out->digest = r->compare.value;
     out->disk_free_bytes = r->space.facts.free_bytes;
     out->disk_why = r->space.why;
+    out->quarantined = r->halt.avoid.quarantine.count;
+    out->foreign_peers = rivals_count(r);
     out->shrinks = r->shrink.count;
     out->entries = r->propose.entries;
     out->commands = r->propose.commands;

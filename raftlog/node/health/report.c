@@ -30,9 +30,11 @@
  *      .  u8   1 if it has repacked lately
  *      .  u8   its security settings (enum health_security). Later than release 0.5.0
  *      .  u64  its term, u64 its commit index, u64 the latest SKIP that it knows, u8 flags (1 it asks
- *              for the leadership of a halted cluster, 2 its failing entry was once applied), and its
+ *              for the leadership of a halted cluster, 2 its failing entry was once applied, 4 it
+ *              consents to an automatic recovery), and its
  *              failure (failure.h) if it is halted, else a zero. Later than release 0.5.0
  *      .  u8   1 if it has repaired messages and wants a refill (repair.h). Later than release 0.6.0
+ *      .  u64  the cluster time at which it calls for a comparison (compare.c), 0 = none
  *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
  *              entries, so it shall carry no reports either, even in an idle cluster
  *
@@ -42,8 +44,8 @@
  * run, or NODE_DOUBT_MS have passed: one that forgot an entry could otherwise elect a
  * leader without it before anybody can say so. One that forgot is mute from then on.
  * When a leader does without it, it takes another disk id and ends: the next start
- * begins with an empty disk, which the others fill. WEAK: who alone could have told may
- * be down or late; then nobody knows. */
+ * begins with an empty disk, which the others fill. If the only node that could tell is down
+ * or late, nobody knows: waiting for it would turn each failure of one node into an outage. */
 #include "raftlog/node/node.h"
 
 #include "proto/bytes.h"
@@ -251,6 +253,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
     bytes_write_u8(&tail, r->security);
     halt_write_report(r, &tail);
     bytes_write_u8(&tail, repair_wants_refill(r));
+    bytes_write_u64(&tail, (uint64_t)r->compare.called_ms);
     welcome_send_copy(l, FRAME_REPORT, payload,
                       PLANTED(reports_unpadded) ? REPORT_BYTES + tail.len : sizeof payload);
 }
@@ -515,6 +518,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         } else if (p->wants_refill_ms == 0) {
             p->wants_refill_ms = node_mono(r);
         }
+        compare_hear_call(r, (int64_t)bytes_read_u64(&tail));
         if (p->disk_full && p->repacks && !raftlog_lacks_space(r, SPACE_FOR_SEND)) {
             space_judge(r);
         }

@@ -306,7 +306,7 @@ void welcome_start(struct raftlog *r)
 {
     uint32_t i;
 
-    if (!node_is_blank(r)) {
+    if (!node_is_blank(r) || rivals_are_awaited(r)) {
         return;
     }
     r->waiting_note_ms = node_mono(r) + WAITING_FIRST_MS;
@@ -321,6 +321,10 @@ void welcome_tick(struct raftlog *r)
     int64_t now = node_mono(r);
     struct membership m;
 
+    rivals_tick(r, now);
+    if (rivals_are_awaited(r) || node_is_failed(r)) {
+        return;
+    }
     if (!node_is_blank(r)) {
         if (r->knock_target_count > 0) {
             knock_targets_drop(r);
@@ -360,7 +364,8 @@ static enum handshake_status on_admit(void *ctx, const struct handshake_peer *pe
 {
     struct raftlog *r = ctx;
 
-    if (!node_may(r, MAY_ADMIT_PEERS)) {
+    if (!node_may(r, MAY_ADMIT_PEERS) ||
+        (rivals_are_awaited(r) && peer->purpose != PURPOSE_KNOCK)) {
         return HANDSHAKE_BUSY;
     }
     if (r->machine != NULL && (peer->level_highest < machine_level(r->machine) ||
@@ -401,7 +406,9 @@ static void on_opened(void *ctx, struct peer_link *l)
         report_send(r, l);
         break;
     case PURPOSE_KNOCK:
-        if (peer_link_target(l) != NULL && node_is_blank(r)) {
+        if (peer_link_target(l) != NULL && rivals_are_awaited(r)) {
+            rivals_ask(l);
+        } else if (peer_link_target(l) != NULL && node_is_blank(r)) {
             knock(r, l);
         }
         break;
@@ -471,6 +478,12 @@ static int on_frame(void *ctx, struct peer_link *l, uint32_t type, struct slice 
         /* What only a later version sends is no fault of the link. */
         return type == FRAME_REPORT ? report_hear(r, l, payload) : HF_OK;
     }
+    if (type == FRAME_RESTORED) {
+        return rivals_hear_question(r, l);
+    }
+    if (type == FRAME_RESTORED_ANSWER) {
+        return rivals_hear_answer(r, l, payload);
+    }
     if (type == FRAME_KNOCK && peer_link_target(l) == NULL) {
         return on_knock(r, l, payload);
     }
@@ -535,6 +548,7 @@ static void on_refused(void *ctx, const struct handshake_peer *wanted,
         }
     }
     if (proven && status == HANDSHAKE_OTHER_ORIGIN) {
+        rivals_note_foreign(r, wanted->node);
         refused_origin(r);
     }
     if (proven && status == HANDSHAKE_REMOVED && r->driver != NULL && !node_is_removed(r)) {
@@ -552,6 +566,7 @@ static void on_absent(void *ctx, const struct handshake_peer *wanted)
 {
     struct raftlog *r = ctx;
 
+    rivals_note_absent(r, wanted->node);
     if (wanted->purpose == PURPOSE_RAFT && r->driver != NULL) {
         driver_died(r->driver, identity_raft_id(wanted->node, wanted->disk_id));
     }

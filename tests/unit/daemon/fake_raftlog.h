@@ -11,7 +11,9 @@
 #include "proto/check.h"
 #include "raftlog/machine/admission/room.h"
 #include "raftlog/machine/history/explain.h"
+#include "raftlog/machine/frozen/activity.h"
 #include "raftlog/machine/frozen/frozen.h"
+#include "raftlog/machine/frozen/quarantine.h"
 #include "raftlog/raftlog.h"
 #include "tests/lib/test.h"
 
@@ -424,6 +426,35 @@ int frozen_check(struct machine *m, const struct op_request *request, struct are
 {
     (void)request;
     return frozen_check_number(m, 0, arena, error);
+}
+
+int quarantine_check(struct machine *m, const struct op_request *request,
+                     struct arena *arena, struct op_error *error)
+{
+    (void)m;
+    (void)request;
+    (void)arena;
+    (void)error;
+    return HF_OK;
+}
+
+struct activity_scope activity_begin(struct machine *m, const struct op_request *request)
+{
+    (void)request;
+    return (struct activity_scope){.watched = m};
+}
+
+struct activity_scope activity_begin_offer(struct machine *m, enum op_code op, uint32_t queue)
+{
+    (void)op;
+    (void)queue;
+    return (struct activity_scope){.watched = m};
+}
+
+void activity_end(struct machine *m, const struct activity_scope *scope)
+{
+    (void)m;
+    (void)scope;
 }
 
 int frozen_check_number(struct machine *m, uint32_t queue, struct arena *arena,

@@ -2,7 +2,7 @@
  * same with real nodes. */
 #include "raftlog/machine/frozen/frozen.h"
 #include "raftlog/machine/frozen/skip.h"
-#include "raftlog/node/halt/failure_file.h"
+#include "raftlog/node/halt/avoid.h"
 #include "tests/lib/folder.h"
 #include "tests/lib/rig.h"
 
@@ -68,6 +68,36 @@ static void the_file_keeps_the_latest_failures_and_ignores_a_torn_one(void **sta
     assert_int_equal(close(fd), 0);
     failure_file_open(&file, dir);
     assert_int_equal(failure_file_latest(&file)->failure.index, last.index - 1);
+    folder_remove(dir);
+}
+
+static void a_quarantine_ends_and_doubles_with_each_repeat(void **state)
+{
+    static struct failure_file file;
+    static struct avoid avoid;
+    struct failure f = failure_at(5, 0);
+    char dir[FOLDER_BYTES];
+
+    (void)state;
+    folder_make(dir);
+    failure_file_open(&file, dir);
+    f.in_command = false;
+    for (uint32_t repeats = 0; repeats <= AVOID_DOUBLINGS + 1; repeats++) {
+        const int64_t end_ms = (int64_t)AVOID_MS
+                               << (repeats < AVOID_DOUBLINGS ? repeats
+                                                             : AVOID_DOUBLINGS);
+
+        failure_file_write(&file, &f);
+        failure_file_open(&file, dir);
+        avoid_open(&avoid, &file, 0);
+        assert_false(avoid_expire(&avoid, end_ms - 1));
+        assert_int_equal(avoid.quarantine.count, 1);
+        assert_true(avoid_expire(&avoid, end_ms));
+        assert_int_equal(avoid.quarantine.count, 0);
+    }
+    file.program++;
+    avoid_open(&avoid, &file, 0);
+    assert_int_equal(avoid.quarantine.count, 0);
     folder_remove(dir);
 }
 
@@ -160,6 +190,7 @@ static void a_state_that_applied_the_command_fails_at_the_decision(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_quarantine_ends_and_doubles_with_each_repeat),
         cmocka_unit_test(a_source_is_named_from_the_root_of_the_tree),
         cmocka_unit_test(the_file_keeps_the_latest_failures_and_ignores_a_torn_one),
         cmocka_unit_test_setup_teardown(

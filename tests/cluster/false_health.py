@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""Clusters that look healthy from one place, but are not: a deleted log, twin clusters, and a gateway without a login.
+
+usage: HOLDFAST_BUILD=build tests/cluster/false_health.py [TEST...]
+"""
+
+import os
+import shutil
+import sys
+import time
+import unittest
+import unittest.mock
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
+from bugs_cluster import CORRECTED, Cluster, cli, temporary_cluster
+from sites import ROOT_TOKEN, run, tool
+from support import TIMING, until
+
+GIVES_WAY = "this restored node does not bootstrap a cluster"
+
+
+class Health(unittest.TestCase):
+    def create(self, *flags: str) -> Cluster:
+        self.enterContext(unittest.mock.patch.dict(os.environ))
+        cluster = self.enterContext(temporary_cluster(3, *flags))
+        for node in cluster.nodes:
+            node.program = CORRECTED
+            node.restarts = False
+        return cluster
+
+    def restore_everywhere(self) -> Cluster:
+        cluster = self.create()
+        cluster.open()
+        tool("queue create mail")
+        tool("cluster backup backup")
+        cluster.kill(cluster.nodes)
+        for node in cluster.nodes:
+            shutil.rmtree(node.data)
+            run(CORRECTED, "--restore", "backup", "--data", node.data)
+        return cluster
+
+    def test_an_idle_leader_whose_log_is_deleted_stops(self) -> None:
+        cluster = self.create()
+        cluster.open()
+        tool("queue create mail")
+        leader = until(cluster.leader)
+        shutil.rmtree(leader.data / "log")
+        deleted = time.monotonic()
+        until(leader.has_exited, "the leader stops")
+        self.assertTrue(not TIMING or time.monotonic() - deleted < 5)
+        self.assertIn("files were deleted", leader.log())
+        self.assertNotEqual(cli("cluster status --check").returncode, 0)
+        tool("send mail after")
+
+    def test_one_of_three_restored_nodes_founds_a_cluster(self) -> None:
+        cluster = self.restore_everywhere()
+        cluster.start(cluster.nodes)
+        until(lambda: sum(node.has_exited() for node in cluster.nodes) == 2, "two nodes give way")
+        for node in filter(lambda node: node.has_exited(), cluster.nodes):
+            self.assertIn(GIVES_WAY, node.log())
+            shutil.rmtree(node.data)
+            cluster.start([node])
+            until(lambda node=node: cli(f"cluster add {node.number}").returncode == 0, "the node is added")
+        cluster.check_digests()
+        tool("send mail after")
+
+    def test_twin_clusters_that_meet_later_say_so(self) -> None:
+        cluster = self.restore_everywhere()
+        late, *twins = cluster.nodes
+        for node in twins:
+            cluster.start([node])
+            cluster.await_ready()
+            self.assertIn("\nholdfast_foreign_peers 0", node.get("/metrics")[1])
+            cluster.kill([node])
+        cluster.start(twins)
+        for node in twins:
+            until(lambda node=node: "\nholdfast_foreign_peers 1" in node.get("/metrics")[1], "the metric")
+            self.assertIn("clients may send to one cluster and receive from the other", node.log())
+        cluster.start([late])
+        until(late.has_exited, "a node with a lower id gives way to a cluster that serves")
+        self.assertIn(GIVES_WAY, late.log())
+
+    def test_a_gateway_without_a_login_knows_whether_the_cluster_serves(self) -> None:
+        cluster = self.create("--auth", "yes", "--root-token-file", "root-token")
+        Path("root-token").write_text(ROOT_TOKEN)
+        Path("root-token").chmod(0o600)
+        cluster.open()
+
+        def await_readiness(status: int) -> None:
+            until(lambda: cluster.gateway.request("GET", "/readyz").status == status, f"status {status}")
+
+        await_readiness(200)
+        followers = [node for node in cluster.nodes if "\nholdfast_leader 1" not in node.get("/metrics")[1]]
+        self.assertEqual(len(followers), 2)
+        cluster.kill(followers)
+        until(lambda: cluster.running()[0].get("/readyz")[0] == 503, "the leader steps down")
+        self.assertEqual(cluster.gateway.request("GET", "/readyz").status, 503)
+        cluster.start(followers)
+        await_readiness(200)
+
+
+if __name__ == "__main__":
+    unittest.main()
