@@ -57,6 +57,10 @@ struct command {
     /* Not logged either. Receives that share a bit here are logged in the order of their
      * proposal, even if one must wait for the disk. */
     uint64_t order_bits;
+    /* Nor are these: the number of the client's connection, or 0, and the queue or topic that it
+     * names, which may be absent (node/apply/delayed.h). */
+    uint64_t connection;
+    struct slice target;
 };
 
 /* COMMAND_MAP, generated from proto/spec, lists the logged operations as X(name, member, records, needs_room):

@@ -137,11 +137,12 @@ typedef void (*raftlog_done_fn)(void *ctx, int status, const struct op_reply *re
  *
  * Group commit is self-clocked: while entries are in flight what arrives forms the next
  * one; an entry closes at LIMIT_ENTRY_COMMANDS or LIMIT_ENTRY_BYTES; the stamp is taken
- * when it closes. Commands are logged in the order of the calls, except that sends and
- * settles may overtake a receive whose messages must first be read from disk. So may
- * other receives: see `order_bits`. */
+ * when it closes. Commands are logged in the order of the calls, except that one whose
+ * records must first be read from disk may be overtaken (node/apply/delayed.h). */
 int raftlog_propose(struct raftlog *r, const struct command *command,
                     raftlog_done_fn done, void *ctx);
+/* Whether the command that was just proposed with this `ctx` waits for the disk, outside the log. */
+bool raftlog_has_delayed(const struct raftlog *r, const void *ctx);
 
 /* ---- state ---- */
 

@@ -565,9 +565,7 @@ int raftlog_propose(struct raftlog *r, const struct command *command,
 {
     int rc = node_check_propose(r);
 
-    return rc != HF_OK || preloader_delays(r, command, done, ctx)
-               ? rc
-               : propose_add(&r->propose, command, done, ctx);
+    return rc == HF_OK ? preloader_propose(r, command, done, ctx) : rc;
 }
 
 uint64_t raftlog_not_found_by(const struct raftlog *r)

@@ -8,6 +8,8 @@
 
 /* Up to this weight, a published message counts like a sent one. */
 #define PUBLISH_CHEAP_RECORDS 8U
+/* The weight of a send of one message of about 1 KiB. */
+#define SMALL_WEIGHT 8U
 
 /* Count a transaction's items in the metrics. A result without an id is a settle. One with an id
  * is a send if its count is 0, and otherwise a cancel. */
@@ -62,7 +64,9 @@ static void request_on_done(void *ctx, int status, const struct op_reply *outcom
     struct op_reply reply;
     uint32_t credit;
 
-    request_settle(r, status);
+    if (r->ticket.weight > 0) {
+        request_settle(r, status);
+    }
     credit = subscription_confirm_credit(r, status == HF_OK &&
                                                 outcome->error.status == HF_OK);
     if (status != HF_OK) {
@@ -88,6 +92,7 @@ struct command command_of(struct dispatch *d, const struct dispatch_session *s,
     struct command command = {
         .type = (uint8_t)op, .random = random_next(&d->random), .body = fields};
 
+    command.connection = s == NULL ? 0 : s->number;
     command.actor = slice_of(s == NULL ? "" : s->actor, s == NULL ? 0 : s->actor_len);
     /* A delete or purge is logged with the user as its actor, so that `archive events` can show
      * who did it. The actor has no effect on these commands. */
@@ -216,6 +221,17 @@ enum share_growth propose_growth(const struct op_request *request, uint32_t reco
     return records > cheap_records ? SHARE_MULTIPLIES_DATA : SHARE_ADDS_DATA;
 }
 
+/* A small request that waits for the disk is not charged, because it would fill the log's window for all
+ * others. A cancel is small too: its weight assumes a key with many messages, and reading them paces it. */
+static bool is_small(const struct op_request *request, uint32_t records,
+                     struct slice fields)
+{
+    const bool may_name_keys = request->op == OP_MODIFY || request->op == OP_TX ||
+                               (request->op == OP_TOPIC_MODIFY && !routes(request));
+
+    return share_weight(may_name_keys ? 1 : records, fields.len) <= SMALL_WEIGHT;
+}
+
 void propose_request(struct dispatch *d, struct dispatch_session *s,
                      const struct op_request *request, struct slice fields,
                      uint64_t start_ns)
@@ -258,6 +274,9 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
                                                               request->modify.consumer)
                                        : command_of(d, s, request->op, fields);
     command.records = records;
+    command.target = request->op == OP_TX && request->tx.count > 0
+                         ? request->tx.items[0].queue
+                         : access_target(request);
     if (PLANTED(ack_before_commit) && request->op == OP_SETTLE &&
         request->settle.kind == SETTLE_ACK) {
         answer_early(d, r, &request->settle);
@@ -273,7 +292,11 @@ void propose_request(struct dispatch *d, struct dispatch_session *s,
         request_refuse(r, rc);
         return;
     }
-    request_charge(r, share_weight(command.records, fields.len));
+    if (raftlog_has_delayed(d->log, r) && is_small(request, records, fields)) {
+        r->ticket = (struct share_ticket){.weight = 0};
+    } else {
+        request_charge(r, share_weight(records, fields.len));
+    }
     if (request->op == OP_SETTLE) {
         session_unhold(s, &request->settle);
         subscription_credit_behind(r, &request->settle);

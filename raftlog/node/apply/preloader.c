@@ -4,25 +4,12 @@
 #include "proto/check.h"
 #include "proto/planted.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
 #include <sys/resource.h>
 
-#define DELAYED_MAX   4096U
 #define AHEAD_ENTRIES 32U
 #define READS_DISK_MS 10000
 #define FAULTED_MS    1000
-
-struct delayed_command {
-    struct delayed_command *next;
-    struct command command;
-    raftlog_done_fn done;
-    void *ctx;
-    uint64_t term;
-    struct preload_wait wait;
-    int status;
-    uint8_t bytes[]; /* The actor and the body of the command. */
-};
 
 static void start_workers(struct raftlog *r);
 
@@ -31,7 +18,7 @@ static bool is_waiting(const struct preloader *p, const struct preload_wait *w)
     return w->ticket > p->plan.requests.loaded;
 }
 
-/* Call this when a wait's preload has ended. It returns whether the command may be examined for a
+/* Call this when a wait's preload has ended. It returns whether the entry may be examined for a
  * further preload. */
 static bool takes_round(const struct raftlog *r, struct preload_wait *w)
 {
@@ -41,151 +28,54 @@ static bool takes_round(const struct raftlog *r, struct preload_wait *w)
 
 /* ---- before the log ---- */
 
-static uint64_t plan_command(struct raftlog *r, const struct command *c)
+/* A receive has loaded the records of its settles. Other writes are examined here only while the state
+ * is on disk, because that is done again before they are applied. */
+static uint64_t examine_command(void *ctx, const struct command *c)
 {
-    return preload_plan_command(&r->preloader.plan, r->machine, c,
-                                c->type == COMMAND_FIRE ? raftlog_now_ms(r) : 0);
+    struct raftlog *r = ctx;
+    struct preload_plan *plan = &r->preloader.plan;
+    const bool is_worth_it = c->type == OP_RECEIVE || c->type == COMMAND_FIRE ||
+                             (plan->reads_disk && c->type != OP_SETTLE);
+
+    return is_worth_it && node_may(r, MAY_BEGIN_WORK)
+               ? preload_plan_command(plan, r->machine, c,
+                                      c->type == COMMAND_FIRE ? raftlog_now_ms(r) : 0)
+               : 0;
 }
 
-static void append_delayed(struct preloader *p, struct delayed_command *d)
+static int propose_command(void *ctx, const struct proposal *p)
 {
-    d->next = NULL;
-    *(p->delayed != NULL ? &p->last_delayed->next : &p->delayed) = d;
-    p->last_delayed = d;
-    p->delayed_count++;
-    p->delayed_order_bits |= d->command.order_bits;
-}
-
-static struct delayed_command *take_delayed(struct preloader *p)
-{
-    struct delayed_command *d = p->delayed;
-
-    p->delayed = d->next;
-    p->delayed_count--;
-    return d;
-}
-
-static int propose_delayed(struct raftlog *r, const struct delayed_command *d)
-{
+    struct raftlog *r = ctx;
     int rc = node_check_propose(r);
 
-    if (rc == HF_OK && driver_term(r->driver) != d->term) {
+    if (rc == HF_OK && driver_term(r->driver) != p->term) {
         rc = HF_E_NOT_LEADER;
     }
-    return rc == HF_OK ? propose_add(&r->propose, &d->command, d->done, d->ctx) : rc;
+    return rc == HF_OK ? propose_add(&r->propose, &p->command, p->done, p->ctx) : rc;
 }
 
-static bool follows_delayed(const struct preloader *p, const struct command *c)
-{
-    return p->delayed != NULL && (p->delayed_order_bits & c->order_bits) != 0 &&
-           !PLANTED(receive_overtakes);
-}
-
-/* Propose the delayed commands that need not wait any longer. A `done` callback may propose
- * again, so the callbacks run only after the list has been rebuilt. */
-static void release_delayed(struct raftlog *r)
-{
-    struct preloader *p = &r->preloader;
-    struct delayed_command *rest = p->delayed;
-    struct delayed_command *rejected = NULL;
-    struct delayed_command **rejected_end = &rejected;
-
-    p->delayed = NULL;
-    p->delayed_count = 0;
-    p->delayed_order_bits = 0;
-    while (rest != NULL) {
-        struct delayed_command *d = rest;
-
-        rest = d->next;
-        d->next = NULL;
-        if (!is_waiting(p, &d->wait) && takes_round(r, &d->wait)) {
-            d->wait.ticket = plan_command(r, &d->command);
-            start_workers(r);
-        }
-        if (is_waiting(p, &d->wait) || follows_delayed(p, &d->command)) {
-            append_delayed(p, d);
-            continue;
-        }
-        d->status = propose_delayed(r, d);
-        if (d->status == HF_OK) {
-            free(d);
-        } else {
-            *rejected_end = d;
-            rejected_end = &d->next;
-        }
-    }
-    while (rejected != NULL) {
-        struct delayed_command *d = rejected;
-
-        rejected = d->next;
-        d->done(d->ctx, d->status, NULL);
-        free(d);
-    }
-}
-
-/* Propose all delayed commands now. If one cannot be proposed, it and the later ones stay until
- * release_delayed. */
-static void propose_all_delayed(struct raftlog *r)
-{
-    struct preloader *p = &r->preloader;
-
-    while (p->delayed != NULL && propose_delayed(r, p->delayed) == HF_OK) {
-        free(take_delayed(p));
-    }
-}
-
-/* Whether this command may be logged before a delayed receive. Others, such as a purge or the end
- * of a session, must keep their order after it. */
-static bool may_overtake(const struct command *c)
-{
-    return c->type == OP_SEND || c->type == OP_PUBLISH || c->type == OP_RECEIVE ||
-           c->type == OP_SETTLE || c->type == OP_TX || c->type == OP_HEARTBEAT ||
-           c->type == COMMAND_FIRE;
-}
-
-static bool delay(struct raftlog *r, const struct command *c, uint64_t ticket,
-                  raftlog_done_fn done, void *ctx)
-{
-    struct delayed_command *d = malloc(sizeof *d + c->actor.len + c->body.len);
-
-    if (d == NULL) {
-        return false;
-    }
-    *d = (struct delayed_command){.command = *c,
-                                  .done = done,
-                                  .ctx = ctx,
-                                  .term = driver_term(r->driver),
-                                  .wait.ticket = ticket};
-    if (c->actor.len > 0) {
-        d->command.actor.data = memcpy(d->bytes, c->actor.data, c->actor.len);
-    }
-    d->command.body.data = memcpy(d->bytes + c->actor.len, c->body.data, c->body.len);
-    append_delayed(&r->preloader, d);
-    return true;
-}
-
-bool preloader_delays(struct raftlog *r, const struct command *command,
+int preloader_propose(struct raftlog *r, const struct command *command,
                       raftlog_done_fn done, void *ctx)
 {
-    struct preloader *p = &r->preloader;
-    uint64_t ticket;
+    const struct delayed_owner owner = {examine_command, propose_command, r};
+    const struct proposal proposal = {*command, done, ctx, driver_term(r->driver)};
+    const int rc = delayed_propose(&r->preloader.delayed, &owner, &proposal);
 
-    if (!may_overtake(command)) {
-        propose_all_delayed(r);
-    }
-    if (command->type != OP_RECEIVE && command->type != COMMAND_FIRE) {
-        return false;
-    }
-    ticket = plan_command(r, command);
     start_workers(r);
-    if (ticket == 0 && !follows_delayed(p, command)) {
-        return false;
-    }
-    if (p->delayed_count < DELAYED_MAX && delay(r, command, ticket, done, ctx)) {
-        return true;
-    }
-    propose_all_delayed(r);
-    return false;
+    return rc;
+}
+
+static void release_delayed(struct raftlog *r)
+{
+    const struct delayed_owner owner = {examine_command, propose_command, r};
+
+    delayed_release(&r->preloader.delayed, &owner, r->preloader.plan.requests.loaded);
+    start_workers(r);
+}
+
+bool raftlog_has_delayed(const struct raftlog *r, const void *ctx)
+{
+    return delayed_ends_with(&r->preloader.delayed, ctx);
 }
 
 /* ---- before apply ---- */
@@ -346,6 +236,6 @@ bool preloader_busy(const struct preloader *p)
 void preloader_done(struct preloader *p)
 {
     CHECK(!preloader_busy(p));
-    CHECK(p->delayed == NULL);
+    CHECK(p->delayed.first == NULL);
     requests_done(&p->plan.requests);
 }

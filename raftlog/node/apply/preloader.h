@@ -3,8 +3,8 @@
  * Workers read what a command will need before the loop applies it (machine/preload/plan.h). A
  * command can wait for them in two places:
  *
- * - Before the log. The leader puts a receive or a FIRE aside until its records are in memory.
- *   Sends, acks and receives from other queues overtake it, so they do not wait for the disk.
+ * - Before the log. The leader puts a command aside until its records are in memory. Others
+ *   overtake it, so they do not wait for the disk (delayed.h).
  * - Before it is applied, on every node. Later entries wait too, but the loop keeps serving
  *   heartbeats, the log and reads. Their records are requested meanwhile.
  *
@@ -13,13 +13,13 @@
 #define HF_RAFTLOG_PRELOADER_H
 
 #include "raftlog/machine/preload/plan.h"
-#include "raftlog/raftlog.h"
+#include "raftlog/node/apply/delayed.h"
 
 #include <uv.h>
 
 #define PRELOADER_WORKERS 4U
 
-/* The progress of one command or entry that waits for preloads. */
+/* The progress of an entry that waits for preloads. */
 struct preload_wait {
     /* The preload that is waited for, or 0 when the wait is over. */
     uint64_t ticket;
@@ -37,12 +37,7 @@ struct preload_worker {
 struct preloader {
     struct preload_plan plan;
     struct preload_worker workers[PRELOADER_WORKERS];
-    /* The commands that were put aside, in the order of their arrival. */
-    struct delayed_command *delayed;
-    struct delayed_command *last_delayed;
-    uint32_t delayed_count;
-    /* The union of the order_bits of the delayed commands. */
-    uint64_t delayed_order_bits;
+    struct delayed delayed;
     uint64_t entry_index; /* The entry that is applied next. */
     struct preload_wait entry_wait;
     uint64_t requested_index; /* The last entry whose records were requested ahead. */
@@ -50,9 +45,8 @@ struct preloader {
     int64_t reads_disk_until_ms;
 };
 
-/* Call this for each command that is being proposed. It returns true if the preloader has
- * put it aside. `done` will then run as raftlog_propose promises. */
-bool preloader_delays(struct raftlog *r, const struct command *command,
+/* The rest of raftlog_propose, on a node that may propose. */
+int preloader_propose(struct raftlog *r, const struct command *command,
                       raftlog_done_fn done, void *ctx);
 /* Whether the entry may be applied now. If not, the preloader calls driver_go_on when it may. */
 bool preloader_admits(struct raftlog *r, uint64_t index, struct slice entry);

@@ -162,6 +162,13 @@ int raftlog_propose(struct raftlog *r, const struct command *command,
     return HF_OK;
 }
 
+bool raftlog_has_delayed(const struct raftlog *r, const void *ctx)
+{
+    (void)r;
+    (void)ctx;
+    return false;
+}
+
 struct machine *raftlog_machine(struct raftlog *r)
 {
     (void)r;
