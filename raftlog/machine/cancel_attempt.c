@@ -65,6 +65,16 @@ void cancel_attempt_put(struct machine *m, const struct queue *q,
                     slice_of(at, is_long ? sizeof at : GONE_CANCEL_VALUE_BYTES));
 }
 
+void cancel_attempt_keys(const struct machine *m, const struct queue *q,
+                         const struct op_modify *op, gone_key_fn each, void *ctx)
+{
+    uint8_t name[GONE_CANCEL_NAME_BYTES];
+
+    if (op->attempt.len == ATTEMPT_BYTES) {
+        gone_keys_of_cancel(m, name_of(name, q, op), each, ctx);
+    }
+}
+
 int64_t cancel_attempt_window_ms(const struct machine *m)
 {
     const int64_t since_ms = m->cancel_attempts_since_ms;

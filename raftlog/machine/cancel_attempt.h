@@ -17,6 +17,9 @@ bool cancel_attempt_find(struct machine *m, const struct queue *q,
                          const struct op_modify *op, struct modify_result *result);
 void cancel_attempt_put(struct machine *m, const struct queue *q,
                         const struct op_modify *op, const struct modify_result *result);
+/* For a preload: the keys that cancel_attempt_find reads, if the request has an attempt id. */
+void cancel_attempt_keys(const struct machine *m, const struct queue *q,
+                         const struct op_modify *op, gone_key_fn each, void *ctx);
 /* How far back a missing record proves that a cancel has not succeeded. */
 int64_t cancel_attempt_window_ms(const struct machine *m);
 /* Call this before the cluster rises to `level`. It notes from when on cancels are recorded. */

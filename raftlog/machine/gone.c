@@ -340,6 +340,24 @@ struct slice gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_
     return (struct slice){0};
 }
 
+void gone_keys_of_ending(const struct machine *m, uint64_t id, gone_key_fn each, void *ctx)
+{
+    uint8_t key[13];
+
+    each(ctx, gone_key(key, bucket_of(m->now_ms), KIND_ONE, id));
+    each(ctx, gone_key(key, bucket_of(m->now_ms), KIND_ENDINGS, id / IDS_PER_RECORD));
+}
+
+void gone_keys_of_cancel(const struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES],
+                         gone_key_fn each, void *ctx)
+{
+    uint8_t key[GONE_CANCEL_KEY_BYTES];
+
+    for (int64_t b = bucket_of(m->now_ms); b >= 0 && forget_ms((uint32_t)b) > m->now_ms; b--) {
+        each(ctx, cancel_key(key, (uint32_t)b, name));
+    }
+}
+
 void gone_flush(struct machine *m)
 {
     for (uint32_t i = 0; i < GONE_CACHED_ENDINGS; i++) {

@@ -99,6 +99,12 @@ void gone_put_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTE
 /* Borrows the value until the next write; absent if there is none. */
 struct slice gone_find_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES]);
 
+/* For a preload: the keys that are read when a message ends without an ack, and by gone_find_cancel. */
+typedef void (*gone_key_fn)(void *ctx, struct slice key);
+void gone_keys_of_ending(const struct machine *m, uint64_t id, gone_key_fn each, void *ctx);
+void gone_keys_of_cancel(const struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTES],
+                         gone_key_fn each, void *ctx);
+
 /* Forget what is old: at most `budget` records. Returns how many. */
 uint32_t gone_sweep(struct machine *m, uint32_t budget);
 

@@ -2,7 +2,7 @@
  *
  * The keys themselves are fields of the message record: they are read back from there
  * when the message goes or moves. Keys that are named twice are written twice, and
- * removed twice: the second time nothing happens. */
+ * removed once. */
 #include "raftlog/machine/keys.h"
 
 #include "proto/pack.h"
@@ -141,16 +141,11 @@ static void remove_keys(struct machine *m, uint32_t queue, uint64_t id,
                         struct slice keys)
 {
     uint8_t at[KEYED_BYTES_MAX];
-    struct pack_reader r;
-    struct slice key;
+    struct slice distinct[LIMIT_KEYS];
+    const uint32_t count = keys_distinct(keys, distinct);
 
-    if (!open_keys(&r, keys)) {
-        return;
-    }
-    while (next_key(&r, &key)) {
-        (void)store_delete(
-            m->store, TREE_KEY,
-            keys_index_key(at, queue, key, id)); /* gone: it was named twice */
+    for (uint32_t i = 0; i < count; i++) {
+        store_forget(m->store, TREE_KEY, keys_index_key(at, queue, distinct[i], id));
     }
 }
 

@@ -10,7 +10,6 @@
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 
-#define SENT_KEY_BYTES   16u
 #define SENT_HEAD_BYTES  10u
 #define SENT_ENTRY_BYTES 18u
 #define SENT_STATE       0x0fu
@@ -49,7 +48,7 @@ static void session_delete(struct machine *m, struct session *session)
     m->sessions--;
 }
 
-static bool session_load(struct machine *m, struct slice id, struct session *session)
+bool session_load(struct machine *m, struct slice id, struct session *session)
 {
     struct slice value;
 
@@ -185,7 +184,7 @@ void apply_session_open(struct machine *m, const struct apply *a)
     m->chain = machine_mix(m->chain, ((uint64_t)session.epoch << 32) ^ session.number);
 }
 
-static struct slice sent_key(uint8_t key[16], uint64_t number, uint64_t sequence)
+struct slice sent_key(uint8_t key[16], uint64_t number, uint64_t sequence)
 {
     bytes_put_u64(key, number);
     bytes_put_u64(key + 8, sequence);

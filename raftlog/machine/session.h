@@ -38,6 +38,7 @@
 #include "raftlog/machine/admission/session_share.h"
 
 #define SESSION_ID_BYTES 16u
+#define SENT_KEY_BYTES 16u
 #define SESSION_BYTES 48u
 #define SESSION_OWNED_BYTES 72u
 /* From level 3 on, results that have left the window are removed only when the highest number
@@ -56,6 +57,10 @@ struct session {
     uint64_t result_bytes; /* It is exact only if there is an owner. */
     uint64_t forgotten;    /* The results up to this sequence number are no longer kept. */
 };
+
+/* Returns false if no session has this id. */
+bool session_load(struct machine *m, struct slice id, struct session *session);
+struct slice sent_key(uint8_t key[SENT_KEY_BYTES], uint64_t number, uint64_t sequence);
 
 /* What a numbered request carries. */
 struct session_number {

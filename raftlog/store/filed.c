@@ -184,6 +184,7 @@ int filed_commit(struct store *s)
         return s->status;
     }
     sizes_recount(s);
+    free_list_note_commit(s);
     return s->status;
 }
 

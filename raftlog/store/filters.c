@@ -1,5 +1,6 @@
 /* filters.c: ask, store and load filters. See filters.h. */
 #include "proto/crc32c.h"
+#include "raftlog/store/lookahead.h"
 #include "raftlog/store/store_inside.h"
 
 #include <stdlib.h>
@@ -251,6 +252,17 @@ void filters_drop(struct store *s, unsigned table, uint32_t index)
         t->filtered &= ~run_bit(table_run(table));
     }
     free(f);
+}
+
+void filters_look_ahead(struct lookahead *l, unsigned table, uint32_t index,
+                        uint32_t count)
+{
+    const struct filter_list *list = store_filter_list(l->store, table);
+    uint8_t room[KEY_HEAD_BYTES + STORE_KEY_MAX];
+
+    for (; count > 0 && index < list->count; count--, index++) {
+        lookahead_add_record(l, record_key(room, table, list->items[index]));
+    }
 }
 
 /* A sound record must be loaded. Otherwise a write would not drop it, and a later start would trust it. */

@@ -77,6 +77,10 @@ uint64_t filter_hash(struct slice id);
 bool filters_add(struct store *s, unsigned table, uint32_t index, struct slice from,
                  struct slice end, const uint64_t *hashes, uint32_t count);
 void filters_drop(struct store *s, unsigned table, uint32_t index);
+/* Name the pages that filters_drop reads for `count` filters from this index on. The
+ * lookahead must be that of TREE_FILTER. */
+void filters_look_ahead(struct lookahead *l, unsigned table, uint32_t index,
+                        uint32_t count);
 
 /* ---- filter_upkeep.c ---- */
 

@@ -44,6 +44,23 @@ void lookahead_add(struct lookahead *l, uint64_t runs, struct slice from,
     }
 }
 
+void lookahead_add_record(struct lookahead *l, struct slice key)
+{
+    const struct page_tree *table = lookahead_table(l, RUN_BASE);
+    struct leaf_record record;
+    struct leaf_cursor c;
+
+    if (table == NULL || !leaf_seek(&c, table, key)) {
+        return;
+    }
+    if (!page_is_cached(&l->file, c.leaf)) {
+        page_set_add(&l->pages, &l->file, c.leaf, 1);
+    } else if (leaf_record(table, c.leaf, leaf_find(table, c.leaf, key), &record) &&
+               record.value_pages > 0) {
+        page_set_add(&l->pages, &l->file, record.value_page, 1);
+    }
+}
+
 bool lookahead_request(struct lookahead *l)
 {
     struct page_set missing = {.pages = 0};

@@ -28,6 +28,8 @@ const struct page_tree *lookahead_table(struct lookahead *l, unsigned run);
 /* Name the leaves of about `records` records from the key `from` on, in each of these runs. */
 void lookahead_add(struct lookahead *l, uint64_t runs, struct slice from,
                    uint64_t records);
+/* Name the leaf of one record of the base. Once that is cached, name the first page of its value. */
+void lookahead_add_record(struct lookahead *l, struct slice key);
 /* Request the named leaves that are not cached, and forget all. Returns true if none was missing. */
 bool lookahead_request(struct lookahead *l);
 void lookahead_done(struct lookahead *l);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 /* By default, the kernel reads at most this many pages for one call. */
 #define REQUEST_PAGES 32U
@@ -52,13 +53,32 @@ void page_set_add(struct page_set *s, const struct page_file *f, uint64_t first,
     }
 }
 
-void page_set_add_if_missing(struct page_set *s, const struct page_file *f,
-                             uint64_t page)
+bool page_is_cached(const struct page_file *f, uint64_t page)
 {
     unsigned char cached = 0;
 
-    if (page < f->pages && (mincore(address_of(f, page), STORE_PAGE, &cached) != 0 ||
-                            (cached & 1U) == 0)) {
+    return page < f->pages && mincore(address_of(f, page), STORE_PAGE, &cached) == 0 &&
+           (cached & 1U) != 0;
+}
+
+/* Linux moves a page to its active list at the second read() of it. Reads through a map count only
+ * when the page is about to be evicted. Two reads of a page in a row count as one, so another lies between. */
+void page_keep(const struct page_file *f, uint64_t page)
+{
+    uint8_t byte;
+
+    for (int i = 0; i < 2; i++) {
+        if (pread(f->fd, &byte, 1, (off_t)(page * STORE_PAGE)) != 1 ||
+            pread(f->fd, &byte, 1, 0) != 1) {
+            return;
+        }
+    }
+}
+
+void page_set_add_if_missing(struct page_set *s, const struct page_file *f,
+                             uint64_t page)
+{
+    if (!page_is_cached(f, page)) {
         page_set_add(s, f, page, 1);
     }
 }

@@ -14,6 +14,10 @@ struct page_set {
     uint64_t pages;
 };
 
+bool page_is_cached(const struct page_file *f, uint64_t page);
+/* Read a page in such a way that the kernel keeps it for longer than pages that were used once. */
+void page_keep(const struct page_file *f, uint64_t page);
+
 void page_set_add(struct page_set *s, const struct page_file *f, uint64_t first,
                   uint32_t count);
 /* Add one page, unless it is in the page cache. */

@@ -47,6 +47,8 @@ struct preload {
     uint64_t since_id;       /* Its view is not older than this transaction. */
     struct op_buffer ranges; /* Of struct listed_range. */
     struct op_buffer freed;  /* Of struct freed_value, whose pages are dropped. */
+    struct page_set garbage; /* Further pages to drop (free_list.h). */
+    bool reads_free_list;
     /* The message that was added last, or 0, and the offset of its range in `ranges`. */
     uint64_t last_message_id;
     size_t last_message_at;
@@ -60,6 +62,7 @@ struct reader {
     struct page_file file;
     struct page_set pages;
     uint64_t message_leaf; /* The leaf of messages that was collected last. */
+    uint64_t kept_leaf;    /* The last one that was passed to page_keep. */
 };
 
 static bool is_one_key(const struct preload_range *range)
@@ -128,6 +131,11 @@ static bool find_tombstones(struct store *s, const struct preload_range *range,
     return true;
 }
 
+bool preload_forget_searches(struct store *s, enum store_tree tree, struct slice key)
+{
+    return tombstones_of_id(s, tree, key, 1) > 0;
+}
+
 bool preload_is_useful(struct store *s, const struct preload_range *range)
 {
     struct preload_range tombstones;
@@ -159,6 +167,11 @@ void preloads_note_freed(struct store *s, enum store_tree tree, struct slice key
     }
 }
 
+void preloads_set_cold(struct store *s, bool is_cold)
+{
+    s->free_list.is_watched = is_cold;
+}
+
 struct preload *preload_new(struct store *s)
 {
     struct preload *p = calloc(1, sizeof *p);
@@ -168,6 +181,9 @@ struct preload *preload_new(struct store *s)
         p->store = s;
         p->freed = s->freed;
         s->freed = (struct op_buffer){0};
+        free_list_take(s, &p->garbage);
+        p->reads_free_list = s->free_list.has_changed;
+        s->free_list.has_changed = false;
         p->since_id = s->pages.last_id;
         p->next = s->preloads;
         s->preloads = p;
@@ -278,10 +294,9 @@ static void add_near_leaves(struct reader *r, const struct preload_range *range,
         leaf_is_sparse(c.tree, c.leaf)) {
         add_neighbours(r, c);
     }
-    /* The store's cursor may go to the next record, and one further unless that is in fragments. */
-    next = first + MAX(fragments, 1);
-    if (!has_fragment(range, &c, next, &record) &&
-        !leaf_record(c.tree, c.leaf, next + 1, &record) && leaf_next(&c)) {
+    /* The store's cursor may go to the next record, and in an index one further. */
+    next = first + MAX(fragments, 1) + (range->tree != TREE_MSG);
+    if (!leaf_record(c.tree, c.leaf, next, &record) && leaf_next(&c)) {
         page_set_add(&r->pages, &r->file, c.leaf, 1);
     }
 }
@@ -335,7 +350,8 @@ static void collect_table(struct reader *r, unsigned table,
     if (!leaf_seek(&c, &r->trees[table], range->from)) {
         return;
     }
-    if (range->depth == PRELOAD_KEYS && !is_lookup(range) && leaf_neighbour(&c) != 0) {
+    if (range->tree != TREE_BLOB && range->depth >= PRELOAD_KEYS && !is_lookup(range) &&
+        leaf_neighbour(&c) != 0) {
         page_set_add(&r->pages, &r->file, leaf_neighbour(&c), 1);
     }
     do {
@@ -343,12 +359,24 @@ static void collect_table(struct reader *r, unsigned table,
         if (values && is_lookup(range) && !(listed->has_previous && listed->has_next)) {
             add_near_leaves(r, range, c);
         }
+        /* A leaf of ids serves many more lookups than the leaves of messages that would push it out. */
+        if (values && range->tree != TREE_DUE && c.leaf != r->kept_leaf &&
+            preload_is_one_id(range)) {
+            r->kept_leaf = c.leaf;
+            page_keep(&r->file, c.leaf);
+        }
         if (!values) {
             add_leaf(r, listed, c.leaf);
         } else if (range->depth > PRELOAD_KEYS) {
             add_values(r, range, &c);
         }
     } while (--leaves > 0 && leaf_next(&c) && is_within(range, c.low));
+    /* The branch page shows that the message is the last of its leaf, so the next leaf will be needed.
+     * If they are adjacent in the file, one request reads both. */
+    if (!values && are_consecutive(message_id_of(range->tree, range->from),
+                                   message_id_of(range->tree, c.low))) {
+        page_set_add(&r->pages, &r->file, c.leaf, 1);
+    }
 }
 
 static void collect(struct reader *r, const struct listed_range *listed, bool values)
@@ -417,6 +445,22 @@ static void evict_freed(const struct page_file *file, const struct op_buffer *fr
     page_set_done(&pages);
 }
 
+/* Nobody waits for the pages of the free list that this requests. */
+static void tend_free_pages(struct reader *r, struct preload *p)
+{
+    struct page_set oldest = {.pages = 0};
+
+    if (r->file.map == NULL) {
+        return;
+    }
+    page_set_evict(&p->garbage, &r->file);
+    if (p->reads_free_list) {
+        free_list_find_oldest(r->view, &r->file, &oldest);
+        page_set_request(&oldest, &r->file);
+        page_set_done(&oldest);
+    }
+}
+
 void preload_run(struct preload *p)
 {
     struct reader r = {.view = NULL};
@@ -424,6 +468,7 @@ void preload_run(struct preload *p)
     CHECK(pthread_mutex_lock(&p->lock) == 0);
     if (p->store != NULL && filed_page_view_open(p->store, &r.view) == HF_OK) {
         request_ranges(&r, &p->ranges, false);
+        tend_free_pages(&r, p);
         wait_for_pages(&r);
         request_ranges(&r, &p->ranges, true);
         /* Do this while the disk reads the values that were just requested. */
@@ -446,6 +491,7 @@ uint64_t preloads_oldest(const struct store *s, uint64_t id)
 void preloads_detach(struct store *s)
 {
     op_buffer_done(&s->freed);
+    op_buffer_done(&s->free_list.pages);
     for (; s->preloads != NULL; s->preloads = s->preloads->next) {
         CHECK(pthread_mutex_lock(&s->preloads->lock) == 0);
         s->preloads->store = NULL;
@@ -469,5 +515,16 @@ void preload_free(struct preload *p)
     CHECK(pthread_mutex_destroy(&p->lock) == 0);
     op_buffer_done(&p->ranges);
     op_buffer_done(&p->freed);
+    page_set_done(&p->garbage);
     free(p);
+}
+
+void preload_now(struct store *s, const struct preload_range *range)
+{
+    struct preload *p = preload_new(s);
+
+    if (p != NULL && preload_add(p, range)) {
+        preload_run(p);
+    }
+    preload_free(p);
 }

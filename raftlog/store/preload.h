@@ -39,6 +39,12 @@ struct preload;
 bool preload_is_one_id(const struct preload_range *range);
 /* False if it is known, without reading a page, that LMDB has no record of this range. */
 bool preload_is_useful(struct store *s, const struct preload_range *range);
+/* Whether store_forget may search for this key after all, because its id has tombstones already. Ask
+ * this once the key is loaded with PRELOAD_FORGET. */
+bool preload_forget_searches(struct store *s, enum store_tree tree, struct slice key);
+
+/* Say whether the state is being read from disk. Preloads then also drop freed pages (free_list.h). */
+void preloads_set_cold(struct store *s, bool is_cold);
 
 /* On the event loop: create an empty preload. Returns NULL if memory is short. */
 struct preload *preload_new(struct store *s);
@@ -48,5 +54,8 @@ bool preload_add(struct preload *p, const struct preload_range *range);
 void preload_run(struct preload *p);
 /* Call this on the event loop. Accepts NULL. */
 void preload_free(struct preload *p);
+
+/* For a start, when nobody waits for the event loop yet: read one range on this thread. */
+void preload_now(struct store *s, const struct preload_range *range);
 
 #endif

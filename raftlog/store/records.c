@@ -22,6 +22,8 @@
 /* This many records are moved to LMDB in one batch, so that they share pages. */
 #define TRIM_RECORDS 512u
 #define TRIM_BYTES   (256u << 10)
+/* Messages whose ids are no further apart count as neighbours for read_ahead.h. */
+#define NEAR_IDS 64u
 
 static bool same_prefix(struct slice a, struct slice b)
 {
@@ -100,6 +102,14 @@ static void seek_filed(struct store *s, enum store_tree tree, struct slice from)
     take_answer(s, tree, found);
 }
 
+/* The distance from one key of a message to a later one. */
+static uint64_t ids_between(struct slice key, struct slice later)
+{
+    return key.len >= MESSAGE_KEY_BYTES && later.len >= MESSAGE_KEY_BYTES
+               ? bytes_get_u64(later.data) - bytes_get_u64(key.data)
+               : UINT64_MAX;
+}
+
 /* Position the tree's cached answer on LMDB's first record at or after `from`. Returns true if
  * that record has exactly this key. */
 static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
@@ -111,9 +121,11 @@ static bool ask_filed(struct store *s, enum store_tree tree, struct slice from)
         int order = a->found ? key_order(from, a->key) : -1;
 
         /* Usually the next record is wanted, and a step is cheaper than a seek. But a step over
-         * fragments could read a leaf that no preload has brought into memory. */
-        if (order > 0 && is_fragmented(a)) {
-            may_be_next = true;
+         * fragments, or to a message that is not wanted, could read a leaf that no preload has
+         * brought into memory. */
+        if (order > 0 && tree == TREE_MSG &&
+            (is_fragmented(a) || ids_between(a->key, from) > 1)) {
+            may_be_next = ids_between(a->key, from) <= NEAR_IDS;
         } else if (order > 0) {
             pass_filed(s, tree);
             order = a->found ? key_order(from, a->key) : -1;
@@ -913,12 +925,25 @@ bool store_here(struct store *s, enum store_tree tree, struct slice *key,
         t->cursor.len > 0 ? find_whole(s, tree, key_of(&t->cursor), value) : NOWHERE;
 
     if (where == IN_RUN) {
-        return store_seek(s, tree, key_of(&t->cursor), key, value);
-    }
-    if (where != NOWHERE) {
+        *key = runs_found_key(s, tree);
+    } else if (where != NOWHERE) {
         *key = (where & YOUNG) != 0 ? young_key(young_here(&t->young)) : t->filed.key;
     }
     return where != NOWHERE;
+}
+
+bool store_find(struct store *s, enum store_tree tree, struct slice key,
+                struct slice *value)
+{
+    struct slice found;
+
+    if (has_runs(s, tree) && runs_may_hold(tree, key) &&
+        find_whole(s, tree, key, value) != NOWHERE) {
+        s->work.reads++;
+        key_keep(&s->trees[tree].cursor, key);
+        return true;
+    }
+    return move_cursor(s, tree, key, 0, &found, value) && slice_equal(found, key);
 }
 
 void store_drop(struct store *s, enum store_tree tree)

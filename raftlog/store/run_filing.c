@@ -267,6 +267,20 @@ static uint64_t merge_step(struct store *s, enum store_tree tree,
     return moved;
 }
 
+/* A step drops the first filters of its sources. */
+static bool filters_are_cached(struct store *s, enum store_tree tree, uint64_t sources)
+{
+    struct lookahead l = {.store = s, .tree = TREE_FILTER};
+    bool cached;
+
+    for (; sources != 0; sources &= sources - 1) {
+        filters_look_ahead(&l, run_table(tree, first_run(sources)), 0, 2);
+    }
+    cached = lookahead_request(&l);
+    lookahead_done(&l);
+    return cached;
+}
+
 /* Also read ahead for the steps that follow. */
 static bool sources_are_cached(struct store *s, enum store_tree tree,
                                const struct run_merge *merge, uint64_t most)
@@ -282,7 +296,7 @@ static bool sources_are_cached(struct store *s, enum store_tree tree,
         (void)lookahead_request(&l);
     }
     lookahead_done(&l);
-    return cached;
+    return filters_are_cached(s, tree, merge->sources) && cached;
 }
 
 /* The lowest tier goes first, because its merge removes the most runs for each move. */

@@ -184,6 +184,7 @@ bool runs_find(struct store *s, enum store_tree tree, uint64_t mask, struct slic
             slice_equal(head.key, key)) {
             *value = head.value;
             r->hit = run;
+            r->hit_key = head.key;
             return true;
         }
     }
@@ -199,6 +200,13 @@ bool runs_sum(struct store *s, enum store_tree tree, struct slice key, uint64_t 
     }
     *sum += run_heads_sum(s, heads, key);
     return true;
+}
+
+struct slice runs_found_key(struct store *s, enum store_tree tree)
+{
+    const struct runs *r = store_runs(s, tree);
+
+    return r->known ? r->heads.items[r->heads.count - 1].key : r->hit_key;
 }
 
 void runs_drop(struct store *s, enum store_tree tree, struct slice key)

@@ -95,6 +95,7 @@ struct runs {
     struct key_copy from;
     struct run_heads heads;
     unsigned hit; /* the run in which runs_find last found a key */
+    struct slice hit_key;
 
     /* New records go to the open run. None of its keys is greater than `last`. */
     unsigned open;
@@ -121,6 +122,8 @@ bool runs_find(struct store *s, enum store_tree tree, uint64_t mask, struct slic
                struct slice *value);
 /* Add the parts of a count to *sum. False: the runs have none. */
 bool runs_sum(struct store *s, enum store_tree tree, struct slice key, uint64_t *sum);
+/* The key that the last runs_find or runs_sum has found. */
+struct slice runs_found_key(struct store *s, enum store_tree tree);
 /* Delete what the last runs_find or runs_sum has found. The key must not be borrowed. */
 void runs_drop(struct store *s, enum store_tree tree, struct slice key);
 

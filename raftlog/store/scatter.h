@@ -5,7 +5,7 @@
  *
  *   runs.h        New records are written in key order, beside the old ones.
  *   filters.h     A lookup skips the tables that do not have its id.
- *   tombstones.h  Expired records are deleted later, in key order.
+ *   tombstones.h  Forgotten records are deleted later, in key order.
  *
  * The *id* of a key is the beginning that a lookup knows, such as a queue and a job's key. Some
  * trees hold several *classes* of records, which the fifth byte of the key tells apart. */
@@ -58,7 +58,7 @@ static inline bool tree_has_counts(enum store_tree tree)
 
 static inline bool tree_has_tombstones(enum store_tree tree)
 {
-    return tree == TREE_ONCE || tree == TREE_HISTORY;
+    return tree == TREE_ONCE || tree == TREE_HISTORY || tree == TREE_KEY;
 }
 
 /* The result depends only on the first RUNS_CLASS_BYTES of the key. */

@@ -188,7 +188,7 @@ void store_insert(struct store *s, enum store_tree tree, struct slice key,
 void store_add(struct store *s, enum store_tree tree, struct slice key, int64_t amount);
 /* True when the record was there. */
 bool store_delete(struct store *s, enum store_tree tree, struct slice key);
-/* As store_delete, for an entry of an index that expires. It mostly reads no page (tombstones.h). */
+/* As store_delete, for an entry of an index of ids. It mostly reads no page (tombstones.h). */
 void store_forget(struct store *s, enum store_tree tree, struct slice key);
 
 /* One cursor per tree. store_seek goes to the first record whose key is not less than
@@ -209,6 +209,9 @@ bool store_next_within(struct store *s, enum store_tree tree, struct slice *key,
  * with the same one, only the tables that may have it are read (filters.h). */
 bool store_seek_until(struct store *s, enum store_tree tree, struct slice from,
                       struct slice last, struct slice *key, struct slice *value);
+/* As store_seek, but true only if a record has exactly this key. It then reads no run that lacks it. */
+bool store_find(struct store *s, enum store_tree tree, struct slice key,
+                struct slice *value);
 /* The record the cursor stands on. */
 bool store_here(struct store *s, enum store_tree tree, struct slice *key,
                 struct slice *value);

@@ -5,6 +5,7 @@
 #include "raftlog/store/progress.h"
 #include "raftlog/store/filters.h"
 #include "raftlog/store/fragments.h"
+#include "raftlog/store/free_list.h"
 #include "raftlog/store/gaps.h"
 #include "raftlog/store/key_copy.h"
 #include "raftlog/store/key_order.h"
@@ -120,6 +121,7 @@ struct store {
     struct changed_keys *changed; /* NULL unless a compaction runs */
     struct preload *preloads;     /* The preloads that may still use the store. */
     struct op_buffer freed; /* large values deleted since the last preload began */
+    struct free_list free_list;
     struct write_buffer buffer;
     struct page_counts pages;
     struct hole_pass holes;

@@ -7,6 +7,7 @@
 #define RECORDS_PER_TOMBSTONE 8U
 #define ALLOWED_PER_TRIM      16U
 #define ALLOWED_PER_NEW       2U
+#define TOMBSTONES_PER_KEY    4U
 #define STEP_TOMBSTONES       2048U
 
 struct slice tombstone_key(struct key_copy *room, enum store_tree tree,
@@ -30,10 +31,53 @@ static bool may_have_one(enum store_tree tree, struct slice key)
            scatter_shared_id(tree, key).len > 0;
 }
 
+/* The index of keys has no runs if its keys rise. They are then mostly deleted in order too. */
 bool tombstones_suit(struct store *s, enum store_tree tree, struct slice key)
 {
-    return s->has_id_layout && s->run_records > 0 && may_have_one(tree, key) &&
-           (store_runs(s, tree)->used != 0 || filed_count(s, tree) >= s->run_records);
+    return s->has_id_layout && s->run_records > 0 && tree_has_tombstones(tree) &&
+           (store_runs(s, tree)->used != 0 ||
+            (tree != TREE_KEY && filed_count(s, tree) >= s->run_records)) &&
+           may_have_one(tree, key);
+}
+
+uint32_t tombstones_of_id(struct store *s, enum store_tree tree, struct slice key,
+                          uint32_t most)
+{
+    const uint64_t reads = s->work.reads;
+    uint8_t last[STORE_KEY_MAX];
+    struct key_copy from;
+    struct slice found;
+    struct slice value;
+    uint32_t count = 0;
+
+    if (!store_may_hide(s, tree) || !may_have_one(tree, key)) {
+        return 0;
+    }
+    (void)tombstone_key(&from, tree, scatter_shared_id(tree, key));
+    memset(last, 0xff, sizeof last);
+    memcpy(last, from.data, from.len);
+    for (;
+         count < most && store_seek_until(s, TREE_TOMBSTONE, key_of(&from),
+                                          slice_of(last, sizeof last), &found, &value);
+         count++) {
+        key_keep(&from, found);
+        from.data[from.len++] = 0;
+    }
+    s->work.reads = reads; /* The caller's work does not depend on this node's file. */
+    return count;
+}
+
+/* Keep T3. The messages of one key are neighbours in the index, so deleting many of them is cheap. */
+static bool is_crowded(struct store *s, enum store_tree tree, struct slice key)
+{
+    const struct slice id = scatter_shared_id(tree, key);
+    struct key_copy *crowded = &s->tombstones.crowded_id;
+
+    if (tree == TREE_KEY && !slice_equal(id, key_of(crowded)) &&
+        tombstones_of_id(s, tree, key, TOMBSTONES_PER_KEY) == TOMBSTONES_PER_KEY) {
+        key_keep(crowded, id);
+    }
+    return tree == TREE_KEY && slice_equal(id, key_of(crowded));
 }
 
 bool tombstones_hide(struct store *s, enum store_tree tree, struct slice key)
@@ -61,7 +105,8 @@ void store_forget(struct store *s, enum store_tree tree, struct slice key)
     bool is_young;
 
     (void)young_seek(&s->trees[tree].young, key, &is_young);
-    if (is_young || s->undo.on || !tombstones_suit(s, tree, key)) {
+    if (is_young || s->undo.on || !tombstones_suit(s, tree, key) ||
+        is_crowded(s, tree, key)) {
         (void)store_delete(s, tree, key);
         return;
     }
@@ -169,6 +214,7 @@ static void remove_some(struct store *s, uint32_t most)
         return;
     }
     tree = (enum store_tree)t->next.data[0];
+    t->crowded_id.len = 0;
     t->allowance -= MIN(t->allowance, most);
     t->passed -= MIN(t->passed, most);
     for (; most > 0 && find_next(s, &t->next, false) && t->next.data[0] == tree;

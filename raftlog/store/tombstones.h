@@ -1,6 +1,6 @@
 /* tombstones.h: delete scattered records later, in key order.
  *
- * Dedup ids and finished jobs expire in the order of time, so deleting each from its index would read
+ * Dedup ids, keys and finished jobs do not go in the order of their indexes, so deleting each would read
  * and write a page. store_forget writes a *tombstone* instead, without a search. Tombstones are
  * records of a tree of their own, which has runs and filters like any scattered tree. Their key is the
  * tree, u8, and the record's key, and their value is one zero byte.
@@ -10,6 +10,7 @@
  *
  * T1: a record that has a tombstone does not exist for any reader or view.
  * T2: no young record has a tombstone. A write first removes its key's tombstone and old record.
+ * T3: a message's key has only a few tombstones, because each lookup of that key passes them all.
  *
  * WEAK: a cursor passes hidden records one by one, so one move can pass many. Lookups avoid that with
  * store_seek_until. Only the deletion of a frozen queue walks these indexes, and what it has passed is
@@ -26,14 +27,20 @@ struct tombstones {
     uint64_t allowance;   /* How many it may remove. */
     uint64_t
         passed; /* The last cursor that met any has passed this many, from `next` on. */
+    struct key_copy
+        crowded_id; /* The last id that was found to have no room for more. */
     struct patience patience;
 };
 
 /* The result borrows from `room`. `key` must be shorter than STORE_KEY_MAX. */
 struct slice tombstone_key(struct key_copy *room, enum store_tree tree,
                            struct slice key);
-/* Whether store_forget would write a tombstone for this key, unless its record is young. */
+/* Whether store_forget would write a tombstone for this key, unless its record is young, or T3
+ * forbids it. */
 bool tombstones_suit(struct store *s, enum store_tree tree, struct slice key);
+/* Count the tombstones that have the id of this key, up to `most`. */
+uint32_t tombstones_of_id(struct store *s, enum store_tree tree, struct slice key,
+                          uint32_t most);
 bool tombstones_hide(struct store *s, enum store_tree tree, struct slice key);
 /* If this key has a tombstone, remove that and its record. The key must not be borrowed from either. */
 void tombstones_clear(struct store *s, enum store_tree tree, struct slice key);

@@ -121,6 +121,13 @@ WRAP(bool, store_seek_until, struct store *s, enum store_tree tree, struct slice
     return __real_store_seek_until(s, tree, from, last, key, value);
 }
 
+WRAP(bool, store_find, struct store *s, enum store_tree tree, struct slice key,
+     struct slice *value)
+{
+    check_access(s, tree, key);
+    return __real_store_find(s, tree, key, value);
+}
+
 WRAP(void, store_forget, struct store *s, enum store_tree tree, struct slice key)
 {
     check_access(s, tree, key);

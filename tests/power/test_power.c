@@ -327,12 +327,14 @@ static void power_loss_takes_no_random_id(void **state)
         assert_in_range(round, 0, 60);
         for (uint32_t i = 0; i < ID_BATCHES; i++, sent += ID_BATCH) {
             send_random_ids(&k, sent, false, &a);
-            if (queue_receive(&k, "ids", ID_BATCH, 0, NO_LEASE, &a) == HF_OK && a.reply.receive.count > 0) {
+            /* The first rounds leave a backlog, so that acks leave tombstones in the index of keys. */
+            if (round >= 2 && queue_receive(&k, "ids", ID_BATCH, 0, NO_LEASE, &a) == HF_OK && a.reply.receive.count > 0) {
                 (void)queue_ack_all(&k, "ids", &a); /* An election may interrupt either. */
             }
         }
         assert_status(caller_call(&k, &forget_some, true, &a), HF_OK);
-        if (has_table(p.c, "once.0") && has_table(p.c, "filter") && has_table(p.c, "tombstone")) {
+        if (has_table(p.c, "once.0") && has_table(p.c, "key.0") &&
+            has_table(p.c, "filter") && has_table(p.c, "tombstone")) {
             cut(&p);
             cuts++;
         }

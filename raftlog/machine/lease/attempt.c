@@ -8,6 +8,7 @@
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/store/preload.h"
 
 #define HEAD_BYTES  10u
 #define ENTRY_BYTES 24u
@@ -384,6 +385,10 @@ static void load_bucket(struct machine *m, uint32_t bucket)
     bool more;
 
     bytes_put_u32(from, bucket);
+    preload_now(m->store, &(struct preload_range){.tree = TREE_ATTEMPT,
+                                                  .from = slice_of(from, 4),
+                                                  .prefix_bytes = 4,
+                                                  .records = ATTEMPT_SERIAL_MAX});
     if (store_seek_within(m->store, TREE_ATTEMPT, slice_of(from, sizeof from), &key, &value)) {
         index_to_fill(m, bucket)->has_unnumbered = key.len == ATTEMPT_KEY_BYTES;
     }

@@ -47,9 +47,8 @@ bool attempt_known(struct machine *m, uint32_t queue, struct slice attempt);
 void attempt_put(struct machine *m, uint32_t queue, struct slice attempt,
                  const struct claim *claims, uint32_t count);
 uint32_t attempt_sweep(struct machine *m, uint32_t budget);
-/* Build the indexes when the state is opened. Returns the store's status.
- *
- * WEAK: it reads both buckets, which are 42 MB after a few minutes of 1,000 receives per second. */
+/* Build the indexes when the state is opened. It reads both buckets, in large requests. Returns the
+ * store's status. */
 int attempt_load(struct machine *m);
 
 #endif

@@ -14,6 +14,9 @@
 #define JOBS_PER_RANGE 128U
 /* A range has room for this many times more records, because a job can fill a leaf. */
 #define JOB_RANGE_FACTOR 24U
+/* The same for the index by id, where jobs have ended in about the order of their ids. */
+#define IDS_PER_RANGE 512U
+#define STREAK_JOBS   4U
 
 /* Request the first records from `from` on that share its id, which has `id_bytes`. */
 static bool load_id(struct walk *w, enum store_tree tree, struct slice from,
@@ -70,6 +73,20 @@ static void load_part(const struct walk *w, const struct op_send_entry *e)
     }
 }
 
+/* A key that was used before may have tombstones, which an insert searches. */
+static void load_new_keys(struct walk *w, const struct op_send_entry *e)
+{
+    uint8_t at[KEYED_BYTES_MAX];
+    struct slice keys[LIMIT_KEYS];
+    const uint32_t count = keys_distinct(e->keys, keys);
+
+    for (uint32_t i = 0; i < count; i++) {
+        (void)walk_key(w, TREE_KEY,
+                       keys_index_key(at, w->queue->number, keys[i], UINT64_MAX),
+                       PRELOAD_INSERT);
+    }
+}
+
 void ids_of_send(struct walk *w, const struct op_send_entry *e)
 {
     const struct queue *q = w->queue;
@@ -78,6 +95,9 @@ void ids_of_send(struct walk *w, const struct op_send_entry *e)
 
     if (e->dedup_id.data != NULL) {
         load_dedup_id(w, e);
+    }
+    if (e->keys.len > 0 && store_run_count(w->reads->m->store, TREE_KEY) > 0) {
+        load_new_keys(w, e);
     }
     if (e->group.len > 0 && e->group.len <= LIMIT_GROUP &&
         walk_group(w, e->group, &g) && g.known) {
@@ -235,13 +255,49 @@ void ids_of_ending_key(struct walk *w, struct slice key)
 
 /* ---- forgetting ---- */
 
-static void load_indexes(struct walk *w, const struct history_job *job, uint64_t number)
+/* A range reaches into the next one, because LMDB refills an emptied leaf from its neighbour. */
+static void load_ids_around(struct walk *w, uint64_t range)
+{
+    uint8_t from[HISTORY_KEY_BYTES];
+    uint8_t until[HISTORY_KEY_BYTES];
+
+    (void)walk_load(w,
+                    &(struct preload_range){
+                        .tree = TREE_HISTORY,
+                        .from = history_key(from, w->queue->number, HISTORY_BY_ID,
+                                            range * IDS_PER_RANGE),
+                        .until = history_key(until, w->queue->number, HISTORY_BY_ID,
+                                             (range + 2) * IDS_PER_RANGE),
+                        .prefix_bytes = HISTORY_KEY_BYTES - 8,
+                        .records = 2 * IDS_PER_RANGE},
+                    0);
+}
+
+/* Consecutive jobs whose ids are in one range. */
+struct streak {
+    uint64_t range;
+    uint32_t jobs;
+};
+
+static void load_old_id(struct walk *w, struct streak *streak, uint64_t id)
+{
+    if (streak->range != id / IDS_PER_RANGE) {
+        *streak = (struct streak){.range = id / IDS_PER_RANGE};
+    }
+    if (++streak->jobs < STREAK_JOBS) {
+        load_history(w, HISTORY_BY_ID, id);
+    } else if (streak->jobs == STREAK_JOBS) {
+        load_ids_around(w, streak->range);
+    }
+}
+
+static void load_old_keys(struct walk *w, const struct history_job *job,
+                          uint64_t number)
 {
     uint8_t at[HISTORY_KEY_BYTES_MAX];
     struct slice keys[LIMIT_KEYS];
     const uint32_t count = keys_distinct(job->keys, keys);
 
-    load_history(w, HISTORY_BY_ID, job->id);
     for (uint32_t i = 0; i < count; i++) {
         (void)walk_key(w, TREE_HISTORY,
                        history_key_by_key(at, w->queue->number, keys[i], number),
@@ -253,11 +309,16 @@ void ids_of_old_jobs(struct walk *w, int64_t before_ms)
 {
     const struct queue *q = w->queue;
     uint64_t number = q->history.first;
+    struct streak streak = {0};
+    bool is_loaded = false;
     struct history_job job;
 
     for (; number < q->history.next && w->messages < w->needed_messages;
          number++, w->messages++) {
-        if (!load_jobs_around(w, number, PRELOAD_HEADS)) {
+        if (number == q->history.first || number % JOBS_PER_RANGE == 0) {
+            is_loaded = load_jobs_around(w, number, PRELOAD_HEADS);
+        }
+        if (!is_loaded) {
             if (number == q->history.first) {
                 return; /* Perhaps none is due. */
             }
@@ -266,7 +327,8 @@ void ids_of_old_jobs(struct walk *w, int64_t before_ms)
         if (!history_get(w->reads->m, q, number, &job) || job.ended_ms >= before_ms) {
             break;
         }
-        load_indexes(w, &job, number);
+        load_old_id(w, &streak, job.id);
+        load_old_keys(w, &job, number);
     }
     if (number > q->history.first) {
         (void)load_jobs_around(w, number + JOBS_PER_RANGE, PRELOAD_HEADS);

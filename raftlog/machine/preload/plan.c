@@ -5,6 +5,7 @@
 #include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/preload/reads.h"
 #include "raftlog/machine/frozen/quarantine.h"
+#include "raftlog/machine/preload/results.h"
 
 #define SMALL_STATE_BYTES (32U << 20)
 #define WINDOW_MAX        64U
@@ -208,6 +209,22 @@ static void examine_other(struct examination *x, const struct op_request *r)
     }
 }
 
+static void examine_session(struct examination *x, const struct op_request *r)
+{
+    if (r->op == OP_SEND) {
+        results_of_sequence(&x->reads, r->send.session, r->send.sequence);
+    } else if (r->op == OP_PUBLISH) {
+        results_of_sequence(&x->reads, r->publish.session, r->publish.sequence);
+    } else if (r->op == OP_TOPIC_PREPARE) {
+        results_of_sequence(&x->reads, r->topic_prepare.session,
+                            r->topic_prepare.sequence);
+    } else if (r->op == OP_TX) {
+        results_of_sequence(&x->reads, r->tx.session, r->tx.sequence);
+    } else if (r->op == OP_SESSION_CLOSE) {
+        results_of_close(&x->reads, r->session_close.session);
+    }
+}
+
 static void examine_request(struct examination *x, const struct command *c)
 {
     struct op_error ignored = {0};
@@ -218,6 +235,9 @@ static void examine_request(struct examination *x, const struct command *c)
         op_decode_logged(c->body, (enum op_code)c->type, x->reads.m->level, &x->arena,
                          &request, &ignored) != HF_OK) {
         return;
+    }
+    if (x->plan->reads_disk) {
+        examine_session(x, &request);
     }
     if (c->type == OP_RECEIVE) {
         examine_receive(x, &request.receive);
@@ -267,6 +287,7 @@ static void examine_fire(struct examination *x, const struct command *c)
             queue_reach_number(&x->reads.m->queues, queues[i] & ~FIRE_SAVES_SPACE);
 
         if (queues[i] == 0) {
+            results_of_fire(&x->reads, limit);
             reads_of_redrives(&x->reads, limit);
         } else if (q != NULL &&
                    !is_cached(x->plan, slice_of(q->name, q->name_len), 0)) {
@@ -280,11 +301,13 @@ static void examine_fire(struct examination *x, const struct command *c)
 
 static void examine(struct examination *x, const struct command *c)
 {
+    x->reads.in_transaction = c->type == OP_TX;
     if (c->type == COMMAND_FIRE) {
         examine_fire(x, c);
     } else if (c->type == OP_RECEIVE || c->type == OP_SETTLE || c->type == OP_TX ||
                names[c->type] != 0 ||
-               (x->plan->reads_disk && (is_send(c) || c->type == OP_QUEUE_LIST))) {
+               (x->plan->reads_disk && (is_send(c) || c->type == OP_QUEUE_LIST ||
+                                        c->type == OP_SESSION_CLOSE))) {
         examine_request(x, c);
     } else {
         return;
@@ -295,6 +318,7 @@ static void examine(struct examination *x, const struct command *c)
 static bool begin(struct examination *x, struct preload_plan *p, struct machine *m,
                   int64_t now_ms, bool answers)
 {
+    preloads_set_cold(m->store, p->reads_disk);
     if (!p->reads_disk && store_file_bytes(m->store) < SMALL_STATE_BYTES) {
         return false;
     }
@@ -303,7 +327,8 @@ static bool begin(struct examination *x, struct preload_plan *p, struct machine 
     }
     x->scope = activity_begin_side_work(m, ACTIVITY_PRELOAD, 0);
     x->plan = p;
-    x->reads = (struct reads){m, &p->requests, now_ms, answers, p->reads_disk, 0};
+    x->reads =
+        (struct reads){m, &p->requests, now_ms, answers, p->reads_disk, 0, false};
     x->demand_count = 0;
     arena_init(&x->arena, DECODE_BYTES);
     return true;

@@ -9,6 +9,7 @@
 #include "raftlog/machine/lease/redrive.h"
 #include "raftlog/machine/lease/retrying.h"
 #include "raftlog/machine/preload/ids.h"
+#include "raftlog/machine/preload/results.h"
 #include "raftlog/machine/purge.h"
 #include "raftlog/machine/read.h"
 #include "raftlog/machine/routing/tags.h"
@@ -227,6 +228,7 @@ static void walk_modify(struct reads *r, const struct queue *q, struct op_modify
     struct walk w = walk_of(r, q, op.kind == MODIFY_CANCEL ? WALK_REMOVE : WALK_MOVE,
                             LIMIT_BATCH, FIRE_WINDOW);
 
+    results_of_cancel(&w, &op);
     walk_named(&w, op.id.low, op.key, op.cursor);
 }
 

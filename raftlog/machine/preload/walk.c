@@ -5,6 +5,7 @@
 #include "proto/pack.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/preload/ids.h"
+#include "raftlog/machine/preload/results.h"
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/schedule/due.h"
 
@@ -180,6 +181,15 @@ static bool has_field(const struct walk *w, uint64_t id, enum message_field kind
            out->len > 0;
 }
 
+static void load_forgotten_key(struct walk *w, struct slice key)
+{
+    if (w->reads->in_transaction ||
+        (walk_key(w, TREE_KEY, key, PRELOAD_FORGET) &&
+         preload_forget_searches(w->reads->m->store, TREE_KEY, key))) {
+        (void)load_key(w, TREE_KEY, key);
+    }
+}
+
 static void load_keys(struct walk *w, uint64_t id)
 {
     uint8_t copy[MESSAGE_KEYS_MAX];
@@ -198,7 +208,7 @@ static void load_keys(struct walk *w, uint64_t id)
          rc == HF_OK && count > 0 && pack_read_bytes(&r, &key) == HF_OK &&
          key.len <= LIMIT_KEY;
          count--) {
-        (void)load_key(w, TREE_KEY, keys_index_key(at, w->queue->number, key, id));
+        load_forgotten_key(w, keys_index_key(at, w->queue->number, key, id));
         ids_of_ending_key(w, key);
         if (w->kind == WALK_MOVE) {
             (void)load_key(w, TREE_KEY,
@@ -281,6 +291,9 @@ static void load_message(struct walk *w, uint64_t id, const struct slot *slot)
     }
     if (w->kind != WALK_RECEIVE) {
         ids_of_ending(w, id);
+    }
+    if (w->kind == WALK_REMOVE) {
+        results_of_removal(w, id);
     }
     if ((slot->flags & SLOT_MOVED) != 0) {
         (void)load_by_id(w, TREE_MOVED, id, PRELOAD_KEYS, 0);

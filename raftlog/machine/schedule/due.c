@@ -35,14 +35,9 @@ bool due_find(struct machine *m, uint32_t queue, enum lane lane, int64_t due_ms,
               uint64_t id, struct slice *value)
 {
     uint8_t wanted[DUE_KEY_BYTES];
-    struct slice from;
-    struct slice key;
 
-    if (due_ms < 0) {
-        return false;
-    }
-    from = due_key(wanted, queue, lane, due_ms, id);
-    return store_seek(m->store, TREE_DUE, from, &key, value) && slice_equal(key, from);
+    return due_ms >= 0 &&
+           store_find(m->store, TREE_DUE, due_key(wanted, queue, lane, due_ms, id), value);
 }
 
 bool due_first(struct machine *m, uint32_t queue, enum lane lane, int64_t due_ms,

@@ -20,6 +20,7 @@ static struct preload_plan plan;
 static uint64_t sent;
 static unsigned uses;
 static bool has_worker;
+static bool has_random_delays;
 
 static void preload(struct rig *r, struct slice entry)
 {
@@ -35,6 +36,7 @@ static void begin(struct rig *r, uint32_t level, unsigned id_uses, bool with_wor
 {
     plan = (struct preload_plan){.reads_disk = true};
     sent = 0;
+    has_random_delays = false;
     uses = id_uses;
     has_worker = with_worker;
     r->config.run_records = RUN_RECORDS;
@@ -68,6 +70,8 @@ static const struct op_send_result *send_jobs(struct rig *r, uint64_t first,
 
     for (uint32_t i = 0; i < count; i++) {
         entries[i] = aged_job(&ids[i], first + i, uses);
+        entries[i].delay.value +=
+            has_random_delays ? (int64_t)aged_pick(first + i, PERIOD_MS) : 0;
     }
     return apply(r,
                  (struct op_request){
@@ -213,7 +217,9 @@ static void expect_cheap_expiry(struct rig *r)
     counts = count_since(counts, sent, "expiries");
     assert_in_range(counts.bytes, 0, 1000);
     assert_in_range(counts.faults, 0, sent / 100);
-    for (int i = 0; i < 100000 && store_tombstone_count(store_of(r)) > 0; i++) {
+    /* The tombstones go first, and then the filters of the emptied runs. */
+    for (int i = 0; i < 100000 && store_used_bytes(store_of(r)) > used_bytes / 10;
+         i++) {
         apply(r, (struct op_request){.op = OP_NOOP});
         rig_fresh(r);
     }
@@ -303,6 +309,115 @@ static void a_cancel_reads_its_key_its_message_and_its_due_time(void **state)
     expect_lookups(*state, cancel, SAMPLES * 7 / 2);
 }
 
+/* It also reads the parts of the count of its minute. */
+static void a_cancel_reads_only_the_run_that_has_its_due_time(void **state)
+{
+    begin(*state, LEVEL_ID_LAYOUT, AGED_KEY | AGED_TIMEOUT, false);
+    has_random_delays = true;
+    run_jobs(*state, JOBS);
+    assert_true(store_run_count(store_of(*state), TREE_DUE) > 1);
+    expect_lookups(*state, cancel, SAMPLES * 4);
+}
+
+static void a_backlog_with_random_keys_is_cheap_to_drain(void **state)
+{
+    struct rig *r = *state;
+    struct counts counts;
+
+    begin(r, LEVEL_ID_LAYOUT, AGED_KEY, false);
+    run_jobs(r, JOBS);
+    restart_cold(r);
+    counts = count_now();
+    for (uint32_t done = BATCH; done <= JOBS / 2; done += BATCH) {
+        finish_batch(r);
+        rig_fresh(r);
+        if (done % JOBS_PER_COMMIT == 0) {
+            assert_int_equal(machine_commit(r->machine), HF_OK);
+        }
+    }
+    counts = count_since(counts, JOBS / 2, "acks");
+    assert_in_range(counts.bytes, 0, 1000);
+    assert_in_range(counts.faults, 0, JOBS / 2 / 100);
+}
+
+static void a_key_that_is_used_again_gathers_few_tombstones(void **state)
+{
+    struct rig *r = *state;
+
+    begin(r, LEVEL_ID_LAYOUT, AGED_KEY | AGED_TIMEOUT, false);
+    run_jobs(r, JOBS / 5);
+    for (int i = 0; i < 50; i++) {
+        cancel(r, 0);
+        (void)send_jobs(r, 0, 1);
+        assert_int_equal(machine_commit(r->machine), HF_OK);
+    }
+    assert_in_range(store_tombstone_count(store_of(r)), 1, 4);
+}
+
+/* Leave the results of a producer's sends, and of as many receives and cancels. */
+static void leave_results(struct rig *r, uint32_t jobs)
+{
+    struct slice queue = QUEUE;
+    struct aged_id name;
+    const struct slice session = slice_of(aged_id(&name, sent).data, 16);
+    const uint32_t epoch =
+        apply(r, (struct op_request){.op = OP_SESSION_OPEN,
+                                     .session_open.session = session})
+            ->session_open.epoch;
+
+    for (uint32_t sequence = 1; sequence <= jobs; sequence++) {
+        struct aged_id id;
+        struct op_send_entry entry = aged_job(&id, sent, AGED_KEY);
+        const struct slice key = aged_id(&id, sent++);
+        const struct slice attempt = slice_of(key.data, 16);
+
+        apply(r, (struct op_request){.op = OP_SEND,
+                                     .send = {.queue = QUEUE,
+                                              .entries = &entry,
+                                              .count = 1,
+                                              .session = session,
+                                              .epoch = epoch,
+                                              .sequence = sequence}});
+        apply(r, (struct op_request){.op = OP_RECEIVE,
+                                     .receive = {.queues = &queue,
+                                                 .queue_count = 1,
+                                                 .max = 1,
+                                                 .attempt = attempt}});
+        apply(r, (struct op_request){.op = OP_MODIFY,
+                                     .modify = {.queue = QUEUE,
+                                                .kind = MODIFY_CANCEL,
+                                                .key = key,
+                                                .revoke = true,
+                                                .attempt = attempt}});
+        rig_fresh(r);
+    }
+}
+
+/* Each of the three trees has more than 100 leaves. */
+static void remembered_results_are_loaded_and_forgotten_without_faults(void **state)
+{
+    struct rig *r = *state;
+    struct counts counts;
+
+    begin(r, LEVEL_ID_LAYOUT, AGED_KEY, false);
+    while (sent < JOBS / 5) {
+        leave_results(r, 1000);
+    }
+    rig_checkpoint(r);
+    counts = count_now();
+    cold_go_back(r);
+    assert_in_range(count_since(counts, 1, "start").faults, 0, 60);
+
+    /* After this time, a start no longer reads the results of receives. */
+    r->now_ms += PERIOD_MS;
+    restart_cold(r);
+    counts = count_now();
+    (void)rig_fire_due(r);
+    counts = count_since(counts, sent, "forgotten results");
+    assert_true(counts.pages > 500);
+    assert_in_range(counts.faults, 0, 30);
+}
+
 static void an_older_state_gets_the_gains_while_it_serves(void **state)
 {
     struct rig *r = *state;
@@ -358,6 +473,10 @@ int main(void)
         CASE(random_groups_are_cheap_to_add),
         CASE(random_tags_are_cheap_to_add),
         CASE(a_cancel_reads_its_key_its_message_and_its_due_time),
+        CASE(a_cancel_reads_only_the_run_that_has_its_due_time),
+        CASE(a_backlog_with_random_keys_is_cheap_to_drain),
+        CASE(a_key_that_is_used_again_gathers_few_tombstones),
+        CASE(remembered_results_are_loaded_and_forgotten_without_faults),
         CASE(an_older_state_gets_the_gains_while_it_serves),
         CASE(the_cost_of_a_steady_load_stops_growing),
     };
