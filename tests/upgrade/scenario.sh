@@ -474,6 +474,34 @@ if [ "$level" -ge 2 ]; then
         printf 'x\n%.0s' {1..2000} | hf send deferring --lines >/dev/null
         hf send deferring "$(printf %01999d 0)"
     fi
+    if [ "$level" -ge 8 ]; then
+        # Bundles that require success, with a repeated part whose ack is none. One is stuck, and one is released.
+        hf queue create strict keep_finished=300d dedup_window=30d
+        for bundle in stuck released; do
+            hf bundle open strict $bundle --require-success
+            for _ in 1 2; do hf send strict part --bundle $bundle --dedup-id $bundle; done
+            api settle "{\"queue\": \"strict\", \"kind\": \"ack\", \"entries\": [{\"receipt\": \"$(receipt_of strict)\",
+                \"means\": \"failed\", \"last_error\": \"no such row\"}]}"
+            hf bundle close strict $bundle last
+        done
+        hf bundle release strict released
+        # A bundle that is cancelled by its name.
+        hf bundle open strict unwanted
+        hf job cancel strict --key unwanted
+        # Runs of dedup ids with their filters, and the tombstone of a key. Each restart files the new records.
+        hf queue create ids dedup_window=30d
+        for round in 1 2; do
+            for batch in $(seq 0 $((round == 1 ? 16 : 1))); do
+                entries=$(seq -s, -f "{\"body\": \"x\", \"dedup_id\": \"$round-$batch-%g\"}" 256)
+                api send "{\"queue\": \"ids\", \"entries\": [$entries]}" >/dev/null
+            done
+            for i in $(seq -w $round 200 4000); do hf send scattered "in a run" --delay 300d --key "$i"; done
+            restart
+            await well
+        done
+        hf queue purge ids
+        hf schedule cancel scattered --key 3000
+    fi
     end 4 -TERM
 fi
 
@@ -529,6 +557,10 @@ show() { echo "\$ $*"; hf "$@" --json --stale 2>/dev/null; }
         show job list imports
         show job status imports --key row-2
         show bundle list imports
+    fi
+    if [ "$level" -ge 8 ]; then
+        show job list strict
+        show bundle list strict
     fi
     show redrive list
     show user list
