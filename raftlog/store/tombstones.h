@@ -25,10 +25,10 @@ struct tombstones {
     bool may_exist;
     struct key_copy next; /* The removal continues at this key of a tombstone. */
     uint64_t allowance;   /* How many it may remove. */
-    uint64_t
-        passed; /* The last cursor that met any has passed this many, from `next` on. */
-    struct key_copy
-        crowded_id; /* The last id that was found to have no room for more. */
+    /* The last cursor that met any has passed this many, from `next` on. */
+    uint64_t passed;
+    /* The last id that was found to have no room for more. */
+    struct key_copy crowded_id;
     struct patience patience;
 };
 

@@ -18,8 +18,8 @@ struct reads {
     bool reads_disk; /* As in struct preload_plan. */
     /* The result: the ticket of the last preload that the commands need, or 0. */
     uint64_t ticket;
-    bool
-        in_transaction; /* A transaction reads what it deletes, to be able to undo that. */
+    /* A transaction reads what it deletes, to be able to undo that. */
+    bool in_transaction;
 };
 
 /* What the receives of one log entry take from a queue, at most. */

@@ -40,7 +40,9 @@ static enum overtakes overtakes_of(const struct command *c)
     case OP_SESSION_OPEN:
     case OP_SESSION_CLOSE:
     case OP_QUEUE_CREATE:
+    case OP_QUEUE_SET:
     case OP_QUEUE_PURGE:
+    case OP_PUSH_CONTROL:
     case OP_MODIFY:
     case OP_KICK:
     case OP_REPLAY:

@@ -8,7 +8,8 @@
  * - Receives that share one of their `order_bits` keep their order.
  * - A command without a connection follows all delayed writes, because it may clean up after one.
  *   Only a FIRE follows nothing.
- * - Before a change of settings or permissions, all delayed commands are proposed.
+ * - Rare commands, such as a change of permissions, overtake nothing: all delayed ones are proposed
+ *   first. Those then wait in the log, which holds up everybody once.
  *
  * A *write* is any command but a receive or a FIRE. The writes of one type to one queue or topic are a
  * *flow*. Only a few of each flow read at a time, so that the disk's own queue stays short.

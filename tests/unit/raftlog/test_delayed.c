@@ -106,12 +106,12 @@ static void the_release_for_a_closed_connection_follows_its_transaction(void **s
     assert_string_equal(f.log, "Ab");
 }
 
-static void a_change_of_settings_overtakes_nothing(void **state)
+static void the_deletion_of_a_queue_overtakes_nothing(void **state)
 {
     (void)state;
     propose('A', OP_MODIFY, 1);
     propose('B', OP_RECEIVE, 2);
-    propose('c', OP_QUEUE_SET, 3);
+    propose('c', OP_QUEUE_DELETE, 3);
     propose('d', OP_SEND, 1);
     assert_string_equal(f.log, "ABcd");
 }
@@ -138,7 +138,7 @@ static void a_command_that_the_log_has_rejected_fails_once(void **state)
     (void)state;
     propose('A', OP_MODIFY, 1);
     f.log_status = HF_E_NOT_LEADER;
-    assert_int_equal(propose_to("q", 'b', OP_QUEUE_SET, 1), HF_E_NOT_LEADER);
+    assert_int_equal(propose_to("q", 'b', OP_QUEUE_DELETE, 1), HF_E_NOT_LEADER);
     f.log_status = HF_OK;
     propose('c', COMMAND_GRACE, 0);
     finish_reads();
@@ -154,7 +154,7 @@ int main(void)
         CASE(a_cancel_holds_up_only_its_own_connection),
         CASE(a_send_overtakes_its_connections_receive_but_a_purge_does_not),
         CASE(the_release_for_a_closed_connection_follows_its_transaction),
-        CASE(a_change_of_settings_overtakes_nothing),
+        CASE(the_deletion_of_a_queue_overtakes_nothing),
         CASE(a_flood_of_cancels_leaves_room_for_other_queues),
         CASE(a_command_that_the_log_has_rejected_fails_once),
     };
