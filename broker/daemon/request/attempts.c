@@ -14,19 +14,25 @@
 static uint32_t bucket_of(const struct attempts_entry *e)
 {
     const uint64_t key =
-        e->request->op == OP_SUBSCRIBE ? e->prefix : e->prefix + e->number;
+        e->request->op == OP_SUBSCRIBE ? e->use.prefix : e->use.prefix + e->use.number;
 
-    return crc32c(e->queue, &key, sizeof key) % ATTEMPTS_BUCKETS;
+    return crc32c(e->use.queue, &key, sizeof key) % ATTEMPTS_BUCKETS;
 }
 
-static bool are_twins(const struct attempts_entry *a, const struct attempts_entry *b)
+static bool are_alike(const struct attempts_use *a, const struct attempts_use *b,
+                      enum op_code op)
 {
     const uint64_t distance = MIN(a->number - b->number, b->number - a->number);
 
     return a->prefix == b->prefix && a->queue == b->queue &&
-           a->request->op == b->request->op &&
+           distance <= (op == OP_SUBSCRIBE ? STREAM_DELIVERIES_MAX : 0);
+}
+
+static bool are_twins(const struct attempts_entry *a, const struct attempts_entry *b)
+{
+    return a->request->op == b->request->op &&
            a->request->session != b->request->session &&
-           distance <= (a->request->op == OP_SUBSCRIBE ? STREAM_DELIVERIES_MAX : 0);
+           are_alike(&a->use, &b->use, a->request->op);
 }
 
 struct attempts_entry attempts_entry_of(struct request *r, uint32_t queue,
@@ -36,9 +42,10 @@ struct attempts_entry attempts_entry_of(struct request *r, uint32_t queue,
         return (struct attempts_entry){.request = NULL};
     }
     return (struct attempts_entry){.request = r,
-                                   .queue = queue,
-                                   .prefix = bytes_get_u64(attempt.data),
-                                   .number = bytes_get_u64(attempt.data + 8)};
+                                   .use = {.queue = queue,
+                                           .prefix = bytes_get_u64(attempt.data),
+                                           .number = bytes_get_u64(attempt.data + 8),
+                                           .connection = r->session->number}};
 }
 
 struct request *attempts_find_twin(const struct attempts *table,
@@ -53,6 +60,23 @@ struct request *attempts_find_twin(const struct attempts *table,
     return other != NULL ? other->request : NULL;
 }
 
+struct attempts_use *attempts_find_ended(struct attempts *table,
+                                         const struct attempts_entry *e)
+{
+    const uint64_t count =
+        e->request != NULL ? MIN(table->ended_count, ATTEMPTS_ENDED) : 0;
+
+    for (uint64_t age = 1; age <= count; age++) {
+        struct attempts_use *use =
+            &table->ended[(table->ended_count - age) % ATTEMPTS_ENDED];
+
+        if (are_alike(use, &e->use, OP_SUBSCRIBE)) {
+            return use;
+        }
+    }
+    return NULL;
+}
+
 void attempts_add(struct attempts *table, struct attempts_entry *e)
 {
     if (e->request != NULL && e->link.le_prev == NULL) {
@@ -64,8 +88,14 @@ void attempts_add(struct attempts *table, struct attempts_entry *e)
 
 void attempts_remove(struct attempts_entry *e)
 {
-    if (e->link.le_prev != NULL) {
-        LIST_REMOVE(e, link);
-        e->link.le_prev = NULL;
+    if (e->link.le_prev == NULL) {
+        return;
+    }
+    LIST_REMOVE(e, link);
+    e->link.le_prev = NULL;
+    if (e->request->op == OP_SUBSCRIBE) {
+        struct attempts *table = &e->request->dispatch->attempts;
+
+        table->ended[table->ended_count++ % ATTEMPTS_ENDED] = e->use;
     }
 }

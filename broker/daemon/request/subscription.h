@@ -16,8 +16,6 @@ struct subscription {
     struct waiter waiter;
     /* It is listed until the subscription ends or is replaced. */
     struct attempts_entry stream;
-    /* The number of the last older connection that asked for this stream and was rejected, or 0. */
-    uint64_t rejected_connection;
     /* It ends because another connection has its stream. */
     bool replaced;
     /* How many messages the client accepts, and how many of them the claims in flight may take. */

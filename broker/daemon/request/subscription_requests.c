@@ -77,15 +77,18 @@ static int check(struct dispatch *d, const struct op_subscribe *op,
 static int take_over_stream(struct dispatch *d, struct subscription *sub)
 {
     struct subscription *twin = (void *)attempts_find_twin(&d->attempts, &sub->stream);
+    struct attempts_use *latest = twin != NULL
+                                      ? &twin->stream.use
+                                      : attempts_find_ended(&d->attempts, &sub->stream);
     const uint64_t connection = sub->request.session->number;
 
+    if (latest != NULL && connection < latest->connection &&
+        connection != latest->rejected_connection) {
+        latest->rejected_connection = connection;
+        sub->replaced = true;
+        return HF_E_UNAVAILABLE;
+    }
     if (twin != NULL) {
-        if (connection < twin->request.session->number &&
-            connection != twin->rejected_connection) {
-            twin->rejected_connection = connection;
-            sub->replaced = true;
-            return HF_E_UNAVAILABLE;
-        }
         attempts_remove(&twin->stream);
         twin->replaced = true;
         subscription_fail(twin, HF_E_UNAVAILABLE);

@@ -73,6 +73,19 @@ def delayed_subscribe_replaces_a_stream_only_if_it_is_repeated(t):
 
 
 @case("c")
+def delayed_subscribe_leaves_the_jobs_of_a_stream_that_has_ended(t):
+    subscribe, old, new = new_stream(t), Connection(t), Connection(t)
+    current = new.start(subscribe(2))
+    t.put("a", "b")
+    assert new.bodies(current) == ["a", "b"]
+    new.reply(new.send(("UNSUBSCRIBE", {"subscription": current})))
+    status = old.reply(old.start(subscribe(1))).status
+    t.expect_stats(leased=2)
+    assert status == "Unavailable"
+    assert old.bodies(old.start(subscribe(2))) == ["a", "b"]
+
+
+@case("c")
 def replaced_receive_takes_no_message(t):
     receive = "RECEIVE", {"queues": [t.create()], "wait": 20_000, "attempt": secrets.token_bytes(16)}
     old, new = Connection(t), Connection(t)
