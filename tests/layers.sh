@@ -72,7 +72,7 @@ broker/gateway/doors/api: proto embed broker/base broker/gateway/codec broker/ga
 broker/gateway/doors/sqs: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/rocketmq: proto embed rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/rocketmq/remoting: proto embed rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message broker/gateway/doors/rocketmq
-broker/gateway/doors/mns: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
+broker/gateway/doors/mns: proto embed rules broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/message
 broker/gateway/doors/console: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/definitions
 broker/gateway/doors/beanstalk: proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call
 broker/gateway:     proto embed broker/base broker/gateway/codec broker/gateway/net broker/gateway/call broker/gateway/push broker/gateway/doors/api broker/gateway/doors/sqs broker/gateway/doors/rocketmq broker/gateway/doors/rocketmq/remoting broker/gateway/doors/mns broker/gateway/doors/console broker/gateway/doors/beanstalk

@@ -41,6 +41,7 @@
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/rules/undecided.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
@@ -255,6 +256,10 @@ static void move_ttl(struct change *c, uint64_t id, struct slot *slot, int64_t b
     }
     if (due_find(c->m, c->q->number, LANE_EXPIRE, slot->expires_ms, id, &value)) {
         store_drop(c->m->store, TREE_DUE);
+    }
+    if (c->m->level >= LEVEL_UNDECIDED_EXPIRES && slot->expires_ms == slot->position_ms) {
+        slot->expires_ms = 0; /* Its sender has confirmed it: see undecided.h. */
+        return;
     }
     slot->expires_ms += by_ms;
     due_put(c->m, c->q, LANE_EXPIRE, slot->expires_ms, id, slice_of(nothing, 1));

@@ -16,7 +16,9 @@
 #include "raftlog/machine/lease/group_delay.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lease/tenant.h"
+#include "raftlog/rules/labels.h"
 #include "raftlog/rules/retry.h"
+#include "raftlog/rules/undecided.h"
 #include "raftlog/machine/session.h"
 
 #include <sys/param.h>
@@ -337,6 +339,13 @@ static uint32_t priority_of(const struct queue *q, const struct op_send_entry *e
                             : (uint32_t)q->config.value[QUEUE_priority_default];
 }
 
+static bool is_undecided(const struct machine *m, const struct queue *q, int64_t due_ms)
+{
+    return due_ms > m->now_ms && m->level >= LEVEL_UNDECIDED_EXPIRES &&
+           due_ms > place_retention_end(q, m->now_ms) &&
+           labels_get(q->config.labels, slice_text(UNDECIDED_LABEL)).data != NULL;
+}
+
 /* The record is written: index, ttl, place and counters. Returns the state. The group and ttl
  * of a held message are for its copies. */
 static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
@@ -356,8 +365,8 @@ static enum message_state enter(struct machine *m, struct queue *q, uint64_t id,
         slot->flags |= SLOT_KEYED;
         keys_put(m, q->number, id, e->keys);
     }
-    if (e->ttl.set && !queue_is_holding(q)) {
-        slot->expires_ms = due_ms + e->ttl.value;
+    if ((e->ttl.set || is_undecided(m, q, due_ms)) && !queue_is_holding(q)) {
+        slot->expires_ms = due_ms + (e->ttl.set ? e->ttl.value : 0);
         due_put(m, q, LANE_EXPIRE, slot->expires_ms, id, slice_of(nothing, 1));
     }
     if (due_ms > m->now_ms || (q->flags & QUEUE_TIMERS) != 0) {

@@ -291,8 +291,17 @@ def a_receipt_works_once(mns):
 
 
 @rule
+def only_a_transaction_queue_expires_undecided_messages(mns):
+    for name, retention in ("undecided", {"MessageRetentionPeriod": 169200}), ("week", {}):
+        for status in 201, 204:
+            assert mns("PUT", f"/queues/{name}", "Queue", {"DelaySeconds": 604800, **retention})[0] == status
+        mns.connection.request("POST", "/v1/queue-show", json.dumps({"queue": name}))
+        assert (b"holdfast.expire_undecided" in mns.connection.getresponse().read()) == bool(retention)
+
+
+@rule
 def a_delayed_message_has_a_receipt(mns):
-    queue = Queue(mns, "prepared", DelaySeconds=172800)
+    queue = Queue(mns, "prepared", DelaySeconds=172800, MessageRetentionPeriod=169200)
     path = queue.path + "/messages"
 
     def change(message, seconds):

@@ -100,8 +100,8 @@ static void on_topic(void *ctx, const struct op_error *error,
     if (reply != NULL) {
         mns_notice_find(&reply->topic_list.topics[0], c->name, &notice);
     } else if (error->status == HF_E_ACCESS_DENIED) {
-        /* WEAK: an error would stop the workers of SIMPLIFIED subscriptions too, in the
-         * middle of an upgrade. */
+        /* Only messages from before level 4 need this lookup. An error would stop the
+         * workers of SIMPLIFIED subscriptions too, in the middle of an upgrade. */
         log_line(
             LOG_WARN, "mns",
             "delivering plain bodies to a user who may not read the topic: upgrade "
