@@ -172,6 +172,10 @@ from celery.app.control import Inspect
 
 pytest_plugins = ["celery.contrib.pytest"]
 
+# Only real tasks have a route, and the worker consumes only their queue, which is not the default one.
+def route(name, *_, **__):
+    return None if name in ("celery.chain", "celery.group", "celery.chord", "celery.chord_unlock") else "celery"
+
 # After each test, the suite asks whether its one worker is idle, and would wait a second for further workers.
 Inspect.active = lambda self: Inspect(app=self.app, limit=1, timeout=60)._request("active")
 
@@ -183,13 +187,19 @@ def pytest_collection_modifyitems(items):
 """
 
 
-def test_canvas_tests_of_celery_pass(programs, prefix):
+def test_canvas_tests_of_celery_pass(programs, client, prefix):
     """Some of them record their calls in Redis, whatever the broker and the backend."""
     url, port = f"holdfast://{os.environ['HOLDFAST_CLUSTER']}/{prefix}", free_address().split(":")[1]
     [archive] = TOOLS.glob("celery-tests/celery-*.tar.gz")
     subprocess.run(["tar", "-xf", archive, "--strip-components=1"], cwd=programs.folder, check=True)
     (programs.folder / "plugin.py").write_text(CANVAS_PLUGIN)
-    (programs.folder / "integration-tests-config.json").write_text('{"result_chord_retry_interval": 0.2}')
+    settings = {
+        "result_chord_retry_interval": 0.2,
+        "task_default_queue": "unread",
+        "task_queues": {"celery": {"exchange": "celery", "routing_key": "celery"}},
+        "task_routes": ["plugin.route"],
+    }
+    (programs.folder / "integration-tests-config.json").write_text(json.dumps(settings))
     [packages] = TOOLS.glob("celery-tests/lib/*/site-packages")
     programs.variables |= {"TEST_BROKER": url, "TEST_BACKEND": url, "REDIS_HOST": "127.0.0.1", "REDIS_PORT": port}
     programs.variables["PYTHONPATH"] = f"{os.environ['PYTHONPATH']}:{packages}"
@@ -201,3 +211,6 @@ def test_canvas_tests_of_celery_pass(programs, prefix):
     programs.python = python
     suite = programs.start("-m", "pytest", "-q", "-pplugin", "--tb=short", "t/integration/test_canvas.py")
     assert suite.wait(10 * PATIENCE) == 0
+    received = {info.name: info.received for info in client.ops.stats(after=prefix).queue_infos}
+    assert received[f"{prefix}/celery"] and not received.get(f"{prefix}/unread")
+    print(suite.log().splitlines()[-1])

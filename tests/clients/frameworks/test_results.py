@@ -152,6 +152,57 @@ def test_a_check_that_returns_after_its_chord_has_ended_does_nothing(app, progra
     assert programs.notes() == ["member", "body"]
 
 
+@pytest.mark.slow
+def test_a_chord_that_reuses_the_ids_of_its_members_waits_for_their_new_results(app, programs, queue, client, prefix):
+    def start(number, **options):
+        return chord([app.signature("add", [number], task_id=name, **options) for name in "ab"])(app.signature("add"))
+
+    crowd(queue)
+    start_workers(programs, "solo")
+    assert start(1).get(PATIENCE) == 2
+    again = start(100, queue="later")
+    wake_check(client, queue, again)
+    until(lambda: queue.stats().acked_total >= 5, "the check")
+    for member in client.queue(f"{prefix}/later").receive(max=2):
+        queue.send(member.body)
+    assert again.get(PATIENCE) == 200
+
+
+@pytest.mark.parametrize("stores_result", [True, False])
+def test_a_member_that_dies_before_the_wake_up_delays_its_chord_by_a_minute(
+    app, queue, client, monkeypatch, stores_result
+):
+    crowd(queue)
+    result = chord([app.signature("add", task_id="member")])(body := app.signature("add"))
+    monkeypatch.setattr(app.backend.chords, "member_ended", Mock(side_effect=SystemExit))
+    with pytest.raises(SystemExit):
+        app.backend.mark_as_done("member", 1, Context(id="member", chord=body), store_result=stores_result)
+    [check] = client.ops.get(queue=queue.name, key=f"chord/{result.parent.id}").messages
+    assert check.next_visible_at.timestamp() < time.time() + 65
+
+
+def test_a_chord_whose_check_is_rejected_leaves_no_tokens(app, queue, client, prefix):
+    queue.create(max_message_bytes=4096)
+    with pytest.raises(Exception, match="4096"):
+        chord([app.signature("add") for _ in range(300)])(app.signature("add"))
+    assert client.queue(f"{prefix}/results/celery").stats().scheduled == 0
+
+
+@pytest.mark.slow
+def test_a_chord_of_60000_members_finishes(app, programs, client, prefix):
+    """The test stores the members' results itself, because running them would take many minutes."""
+    backend, stored = app.backend, client.queue(f"{prefix}/results/celery")
+    ids, body = [str(uuid.uuid4()) for _ in range(60_000)], app.signature("add")
+    result = body.freeze()
+    backend.apply_chord(("large", [app.AsyncResult(one) for one in ids]), body)
+    value = backend.encode({"status": "SUCCESS", "result": 1})
+    for first in range(0, len(ids), 1000):
+        stored.send_batch(Outgoing(value, key=f"celery-task-meta-{one}", delay=86400) for one in ids[first:][:1000])
+    start_workers(programs, "solo")
+    assert result.get(5 * PATIENCE) == len(ids)
+    await_stats(stored, scheduled=len(ids) + 2)  # with the body's result, and the marker of the chord's end
+
+
 def crowd(queue):
     """With this many scheduled messages, a check sleeps for more than an hour."""
     queue.create()

@@ -116,10 +116,12 @@ class Backend(KeyValueStoreBackend):
 
     def _store_result(self, task_id: str, result: Any, state: str, traceback: Any = None, **more: Any) -> Any:
         """Some members end without `on_chord_part_return`, such as the body of an inner chord that fails."""
-        stored = self._store_with(super()._store_result, task_id, result, state, traceback, **more)
         request = more.get("request")
         by_another = getattr(request, "id", None) != task_id
         unusual = by_another or (state != states.SUCCESS and not getattr(request, "chord", None))
+        if (unusual or getattr(request, "chord", None)) and state in states.READY_STATES:
+            self.chords.member_is_ending(self._read_member(task_id)[2])
+        stored = self._store_with(super()._store_result, task_id, result, state, traceback, **more)
         if unusual and state in states.READY_STATES:
             _, copy_state, tokens = self._read_member(task_id)
             if tokens and copy_state != states.SUCCESS:
@@ -162,11 +164,11 @@ class Backend(KeyValueStoreBackend):
         if not request.id:
             return
         stored_state, copy_state, tokens = self._read_member(request.id)
-        if copy_state != states.SUCCESS:
-            self._store_with(self._store_copy, request.id, self.encode_result(result, state), state)
         if stored_state not in states.READY_STATES:
             self.store_result(request.id, result, state, request=request)
             tokens = tokens or self._read_member(request.id)[2]  # a check may have created them meanwhile
+        if copy_state != states.SUCCESS:
+            self._store_with(self._store_copy, request.id, self.encode_result(result, state), state)
         self.chords.member_ended(request.id, tokens)
 
     def on_own_state(self, task_id: str) -> None:
@@ -182,6 +184,11 @@ class Backend(KeyValueStoreBackend):
         ids = list(members)
         values = zip(ids, self._read(map(self.get_key_for_task, ids), with_copies=True), strict=True)
         return [one for one, value in values if self._state_of(value) not in states.READY_STATES]
+
+    def forget_earlier_runs(self, members: Iterable[str]) -> None:
+        """A new chord may reuse the ids of tasks that have ended. Their results must not count for it."""
+        keys = (self.get_key_for_task(f"{one}{ending}") for one in members for ending in ("", CHORD_COPY))
+        self._store.delete(self._store.versions(shorten(bytes_to_str(key)) for key in keys))
 
     def delete_copies(self, members: Iterable[str]) -> None:
         self.delete(*(self.get_key_for_task(f"{one}{CHORD_COPY}") for one in members))

@@ -7,9 +7,10 @@ second. Here it sleeps as a scheduled message, and the last member wakes it.
 Each unfinished member has a token in the result store. A member that ends deletes its token, and wakes the check if the
 chord has no token left. Unlike a counter, that is right if a member runs twice.
 
-Tokens only say when to look; the results decide. A wake-up is missed if the member's worker is killed just then, or is
-of release 0.5.0. So the check also wakes by itself, the more rarely the older the chord is and the more chords wait.
-A check that finds no tokens creates them, which takes over the chords of that release. Such a chord never sleeps for
+Tokens only say when to look; the results decide. A member's worker can be killed between the result and the wake-up. So
+before it stores its result, a member sets the check's alarm to a minute from now. Workers of earlier releases do not, so
+the check also wakes by itself, the more rarely the older the chord is and the more chords wait.
+A check that finds no tokens creates them, which takes over the chords of release 0.5.0. Such a chord never sleeps for
 long, because its members may still run on old workers.
 """
 
@@ -46,6 +47,8 @@ LONGEST_WAIT = 30 * 86400  # seconds, unless result_chord_expires is longer
 SLEEP_PER_CHORD = 5  # seconds; the chords of a queue together cause one check in this time
 LONGEST_SLEEP = 3 * 3600  # seconds
 LONGEST_SLEEP_TAKEN_OVER = 60  # seconds
+ALARM = timedelta(minutes=1)
+MOST_PLAIN_MEMBERS = 10_000  # The check names every member, so that of a larger chord is compressed.
 SHORTEST_MARKER_LIFE = 86400  # seconds; the marker of a chord's end must outlast a second check that still sleeps
 
 
@@ -91,6 +94,12 @@ def _path_to_first_task(body: Any, app: Any) -> list[Any]:
     return path
 
 
+def _queues_of_check(channel: Channel, queue: str) -> Iterator[str]:
+    """The queue that the check was sent to, and then all those to which an exchange may have routed it."""
+    yield channel.broker.queue(queue)
+    yield from (one.name for one in channel.task_queues())
+
+
 def run_check(task: Any, unlock: Callable[..., object], /, group_id: str, callback: Any, **options: Any) -> None:
     """Replaces the function of Celery's task, which is `unlock`."""
     chords, unfinished = getattr(task.backend, "chords", None), []
@@ -132,24 +141,38 @@ class Chords:
     def start(self, header: Any, body: Any, countdown: float | None = None, **options: Any) -> None:
         """Call this before the members are sent."""
         results, queue = [result.as_tuple() for result in header], self._queue_of(body)
-        try:
-            retry_in_task(partial(self._add_tokens, header.id, queue, list(_member_ids(results))))
-            countdown = self._sleep_seconds(queue, countdown or 0)
-        except AccessDenied:  # a producer needs no right to store results, because the check can take the chord over
-            pass
+        members = list(_member_ids(results))
+        # A producer needs no right to read or store results, because the check can take the chord over.
+        with suppress(AccessDenied):
+            retry_in_task(partial(self._backend.forget_earlier_runs, members))
         stamps = body.options.get("stamped_headers", ())
         route = {name: body.options.get(name) for name in ("exchange", "exchange_type", "routing_key")}
-        self._app.tasks[CHORD_CHECK].apply_async(
-            (header.id, body),
-            {**options, "result": results},
-            countdown=countdown,
-            expires=None,
-            headers={CHORD: _header(header.id, body)},
-            priority=body.options.get("priority", getattr(self._app.tasks.get(body.task), "priority", 0)),
-            queue=body.options.get("queue") or queue,
-            serializer=self._option_of(_path_to_first_task(body, self._app)[-1], "serializer"),
-            **{name: value for name, value in route.items() if value is not None and name not in stamps},
-        )
+        try:
+            with suppress(AccessDenied):
+                retry_in_task(partial(self._add_tokens, header.id, queue, members))
+                countdown = self._sleep_seconds(queue, countdown or 0)
+            self._app.tasks[CHORD_CHECK].apply_async(
+                (header.id, body),
+                {**options, "result": results},
+                countdown=countdown,
+                expires=None,
+                headers={CHORD: _header(header.id, body)},
+                priority=body.options.get("priority", getattr(self._app.tasks.get(body.task), "priority", 0)),
+                queue=body.options.get("queue") or queue,
+                **self._encoding(body, members),
+                **{name: value for name, value in route.items() if value is not None and name not in stamps},
+            )
+        except Exception:
+            with suppress(HoldfastError):
+                self._delete_tokens(header.id)
+            raise
+
+    def _encoding(self, body: Any, members: list[str]) -> dict[str, Any]:
+        """The options with which the check can carry the body and the ids of the members."""
+        return {
+            "serializer": self._option_of(_path_to_first_task(body, self._app)[-1], "serializer"),
+            "compression": "zlib" if len(members) > MOST_PLAIN_MEMBERS else None,
+        }
 
     def _option_of(self, signature: Any, name: str) -> Any:
         return signature.options.get(name) or getattr(self._app.tasks.get(signature.task), name, None)
@@ -188,7 +211,21 @@ class Chords:
         names = {digest(f"{key}/{member}"): [key, token_key(member)] for member in members}
         self._store.put_all(names, token, self._longest_wait)
 
+    def _delete_tokens(self, group_id: str) -> None:
+        while self._store.has(key := _chord_key(group_id)):
+            self._store.delete([key])
+
     # The members.
+
+    def member_is_ending(self, tokens: list[bytes]) -> None:
+        """Call this before the member's result is stored. It is only a precaution, so its errors do not count."""
+        for token in map(json.loads, tokens):
+            with suppress(HoldfastError, OperationalError), self._channel() as channel:
+                key = channel.broker.key(token["chord"])
+                for queue in _queues_of_check(channel, token["queue"]):
+                    with suppress(MessageNotFound, QueueNotFound):
+                        channel.holdfast.queue(queue).reschedule(key=key, delay=ALARM)
+                        break
 
     def member_ended(self, task_id: str, tokens: list[bytes]) -> None:
         """Call this after the member's result is stored."""
@@ -211,8 +248,8 @@ class Chords:
                 requests = [Request(Op.GET, {Field.QUEUE: one, Field.KEY: channel.broker.key(key)}) for one in queues]
                 return [check for _, check in find_all(channel.holdfast, requests)]
 
-            # An exchange may have routed it to another queue.
-            for check in find([channel.broker.queue(queue)]) or find(one.name for one in channel.task_queues()):
+            queues = _queues_of_check(channel, queue)
+            for check in find([next(queues)]) or find(queues):
                 if check[Field.STATE] == MessageState.SCHEDULED:
                     with suppress(InFlight, InvalidArgument, MessageNotFound, QueueNotFound):  # it is awake
                         which = {"queue": check[Field.QUEUE], "id": check[Field.ID].hex()}
@@ -234,15 +271,15 @@ class Chords:
             header = {**header, "taken_over": True}
         by_age = min(age / 2, LONGEST_SLEEP_TAKEN_OVER if header.get("taken_over") else LONGEST_SLEEP)
         at_least = max(self._app.conf.result_chord_retry_interval, by_age)
+        members = list(_member_ids(request.kwargs["result"]))
         retry = task.retry(
             countdown=self._sleep_seconds(queue, at_least, 0 if header.get("taken_over") else LONGEST_SLEEP),
             expires=None,
             headers={**(request.headers or {}), CHORD: header},
-            serializer=self._option_of(_path_to_first_task(body, self._app)[-1], "serializer"),
             throw=False,
+            **self._encoding(body, members),
             **({"exchange_type": "topic"} if request.delivery_info.get("exchange") else {}),  # keeps the exchange
         )
-        members = list(_member_ids(request.kwargs["result"]))
         retry_in_task(partial(self._look_again, key, queue, members))
         raise retry
 
@@ -270,7 +307,6 @@ class Chords:
         def clean_up() -> None:
             self._store.put(_ended_key(check.id), b"", seconds)
             self._backend.delete_copies(members)
-            while self._store.has(key := _chord_key(check.args[0])):
-                self._store.delete([key])
+            self._delete_tokens(check.args[0])
 
         retry_in_task(clean_up)
