@@ -23,17 +23,25 @@ def body_of(received):
     return bytes.fromhex(received["body"]).decode()
 
 
+def environment():
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")}
+    return inherited | {"HOLDFAST_PLANTED": os.environ.get("HOLDFAST_PLANTED", "")}  # of tests/mutants
+
+
 class Driver:
+    fork_server = None  # If there is one, it runs DRIVER_COMMAND.
+
     def __init__(self, variables, timeout_ms, command=None):
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("HOLDFAST_")}
-        environment["HOLDFAST_PLANTED"] = os.environ.get("HOLDFAST_PLANTED", "")  # of tests/mutants
-        self.process = subprocess.Popen(
-            [*shlex.split(command or os.environ["DRIVER_COMMAND"]), str(timeout_ms)],
-            env=environment | variables,
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-        )
+        if self.fork_server and not command:
+            self.process = self.fork_server.start(str(timeout_ms), variables)
+        else:
+            self.process = subprocess.Popen(
+                [*shlex.split(command or os.environ["DRIVER_COMMAND"]), str(timeout_ms)],
+                env=environment() | variables,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+            )
         self.ids = itertools.count(1)
         self.lines = collections.defaultdict(queue.Queue)  # by command id or event name
         self.lock = threading.Lock()

@@ -3,6 +3,7 @@
 import importlib
 import os
 import pathlib
+import shlex
 import shutil
 import signal
 import sys
@@ -13,13 +14,15 @@ import traceback
 
 from cluster import RELAY, Cluster
 from context import CASES, Context
+from driver import Driver, environment
+from forks import ForkServer
 
 # The features that a driver's language or library does not have.
 LACKS = {
     "c": {"abort", "cancels", "environment", "exit", "forward", "mixed batch", "serve", "throws", "trace"},
     "cli": {"allowance", "cancels", "lease notice", "serve"},
     "python": {"abort"},
-    "asyncio": {"deaf", "fork"},
+    "asyncio": {"fork"},
     "go": {"fork"},
     "js": {"exit", "fork"},
     "java": {"exit", "fork"},
@@ -27,10 +30,8 @@ LACKS = {
 # Without HOLDFAST_LONG, these run only with the C client and the CLI, whose drivers cost little CPU time.
 HEAVY = """bad_jobs only_the_killer_collects_further_failures twenty_thousand_messages stops_among_faults
     pipeline_drains_a_full_disk pipeline_drains_a_full_quota pipeline_drains_full_queues
-    copy_of_a_stop_signal_is_the_same_stop silently_dropped_connection_costs_no_job lost_leader_disturbs_no_handler
-    job_that_another_worker_has_taken_is_not_acked cancelled_job_stops_its_handler job_of_a_dead_worker_runs_alone
-    time_limit_fails_the_job_and_frees_its_slot handler_overfills_another_queue_after_its_wait_if_it_may
-    handlers_send_to_their_own_full_queue failure_that_a_full_disk_rejects_does_not_hold_up_the_stream""".split()
+    handler_overfills_another_queue_after_its_wait_if_it_may handlers_send_to_their_own_full_queue
+    failure_that_a_full_disk_rejects_does_not_hold_up_the_stream""".split()
 
 
 def run(name, cluster, lacks):
@@ -71,11 +72,15 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-clients-"))
     os.environ["TMPDIR"] = str(folder)
+    if driver in ("python", "asyncio"):
+        Driver.fork_server = ForkServer(shlex.split(os.environ["DRIVER_COMMAND"]), environment())
     cluster = Cluster(folder / "cluster")
     try:
         failed = [name for name in names if not run(name, cluster, lacks)]
     finally:
         cluster.stop()
+        if Driver.fork_server:
+            Driver.fork_server.stop()
         shutil.rmtree(folder)
     print(f"{driver}: {len(names) - len(failed)} of {len(names)} cases passed", *failed)
     return 1 if failed else 0

@@ -4,7 +4,7 @@ import signal
 
 from support import PATIENCE, until
 from context import LEASE_MS, case
-from driver import body_of
+from driver import body_of, message
 
 
 def subscribed(t):
@@ -154,3 +154,21 @@ def serve_ends_with_the_error_of_one_queue(t):
     client.do("stats", queue=t.queue)
     expect_untouched(t, ["after"])
     close(t, client)
+
+
+@case("by name")
+def usual_life_of_a_client(t):
+    """The Java driver archives the classes that this loads."""
+    client = t.driver()
+    client.do("ensure", queue=t.queue, max_failures=1, lease_ms=600_000)
+    client.error("send", queue=t.queue + "-missing", message=message("x"))
+    client.do("batch", queue=t.queue, messages=[message(body) for body in ("received", "ack", "error")])
+    [received] = client.do("receive", queue=t.queue, max=1, wait_ms=0)["messages"]
+    client.do("ack", queue=t.queue, receipt=received["receipt"])
+    t.network.cut_all()
+    work = client.start("work", queue=t.queue, concurrency=1)
+    for outcome in "ack", "error":
+        client.finish(client.begun(), outcome, reason="out of paper")
+    client.do("stop")
+    client.result(work)
+    client.close()
