@@ -1133,7 +1133,7 @@ const struct tool_command tool_commands[] = {
      "The command can also settle the message itself, for example with 'holdfast "
      "fail QUEUE $HOLDFAST_RECEIPT --delay 10m'. Its exit code is then ignored. To give "
      "its job a result, it calls 'holdfast ack' with --result. If the command fails "
-     "after 'holdfast send', 'publish' or 'tx' has found no room, the message is "
+     "after 'holdfast send', 'publish' or 'tx' has found no room or no leader, the message is "
      "released without counting a failure.\n"
      "If the job is cancelled with --revoke, the command gets SIGTERM at once, and SIGKILL "
      "after 3 s.\n"

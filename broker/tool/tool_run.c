@@ -194,8 +194,8 @@ int tool_refused(const struct tool *t, const char *subject, const struct hf_erro
         }
     } /* else the node has said what to do */
     fputc('\n', stderr);
-    if ((e->status == HF_E_QUEUE_FULL || e->status == HF_E_DISK_LOW) && spawn_job_queue() != NULL) {
-        fputs(SPAWN_NO_ROOM_LINE "\n", stderr);
+    if (client_status_excuses_job(e->status) && spawn_job_queue() != NULL) {
+        fputs(SPAWN_EXCUSE_LINE "\n", stderr);
     }
     return e->unreachable || e->status == HF_E_UNKNOWN_OUTCOME ? TOOL_UNREACHABLE
                                                                : TOOL_REFUSED;

@@ -359,9 +359,9 @@ enum hf_settle_kind spawn_end(struct spawn *s, int status)
     return verdict(s, status);
 }
 
-bool spawn_lacked_room(const struct spawn *s)
+bool spawn_is_excused(const struct spawn *s)
 {
-    return memmem(s->reason, s->reason_len, SPAWN_NO_ROOM_LINE, strlen(SPAWN_NO_ROOM_LINE)) != NULL;
+    return memmem(s->reason, s->reason_len, SPAWN_EXCUSE_LINE, strlen(SPAWN_EXCUSE_LINE)) != NULL;
 }
 
 const char *spawn_job_queue(void)

@@ -12,9 +12,9 @@
 #define SPAWN_EXIT_RELEASE 75 /* EX_TEMPFAIL */
 #define SPAWN_EXIT_REJECT  65 /* EX_DATAERR */
 
-/* The CLI adds this line to an error for lack of room if a worker runs it. Unlike an exit code, it
- * reaches the worker through any script. */
-#define SPAWN_NO_ROOM_LINE "holdfast: there is no room, so the job will run again if it fails"
+/* The CLI adds this line to the error of an outage or a lack of room, if a worker runs it. Unlike an
+ * exit code, it reaches the worker through any script. */
+#define SPAWN_EXCUSE_LINE "holdfast: the job is not at fault, so it will run again if it fails"
 
 struct spawn {
     pid_t pid;                       /* and the number of its process group */
@@ -45,8 +45,8 @@ bool spawn_read(struct spawn *s);
  * the last two `reason` is the reason. */
 enum hf_settle_kind spawn_end(struct spawn *s, int status);
 
-/* After spawn_end: whether it has reported SPAWN_NO_ROOM_LINE. */
-bool spawn_lacked_room(const struct spawn *s);
+/* After spawn_end: whether it has reported SPAWN_EXCUSE_LINE. */
+bool spawn_is_excused(const struct spawn *s);
 /* In a process that a worker has started: the queue of its job. Otherwise NULL. */
 const char *spawn_job_queue(void);
 

@@ -79,7 +79,7 @@ struct work {
     int64_t signal_ms;  /* When the command gets its next signal for the time limit. */
     bool overdue;       /* It has had the first one. */
     bool failed;        /* The library has failed the message for the time limit. */
-    bool lacked_room;   /* Its command has failed after a send that found no room. */
+    bool is_excused;    /* Its command has failed after an outage or a lack of room. */
     bool lost;          /* its lease was over before its command was */
     bool cancelled;     /* Its job was cancelled, so the end of its command means nothing. */
     struct spawn command;
@@ -290,7 +290,7 @@ static void settle(struct work *work, enum hf_settle_kind kind)
     (void)client_consumer_settle(work->source->consumer,
                                  &(struct client_settlement){.outcome = outcome,
                                                              .entry = work->entry,
-                                                             .backoff = work->lacked_room});
+                                                             .backoff = work->is_excused});
 }
 
 /* From half of the bound to all of it; the bound doubles with each time that the message
@@ -371,9 +371,9 @@ static void end_command(struct worker *w, struct work *work, int status)
     work->command.pid = 0;
     if (work->cancelled) {
         release_stopped(work);
-    } else if (kind == HF_FAIL && !work->overdue && spawn_lacked_room(&work->command)) {
-        work->lacked_room = true;
-        work->release_ms = CLIENT_NO_ROOM_DELAY_MS;
+    } else if (kind == HF_FAIL && !work->overdue && spawn_is_excused(&work->command)) {
+        work->is_excused = true;
+        work->release_ms = CLIENT_EXCUSED_DELAY_MS;
         settle(work, HF_RELEASE);
     } else if (kind != HF_FAIL || work->overdue || !(w->told || spawn_was_stopped(status))) {
         settle(work, kind);

@@ -198,6 +198,9 @@ bool client_reserve_on_rejection(struct hf_client *c, struct client_call *call,
                                  const struct op_error *error, bool is_last);
 /* A call got AccessDenied. True: that may be due to `overfill`, which is now removed. */
 bool client_reserve_on_denial(struct client_call *call);
+/* A call ends with this status. If that excuses a job, the jobs that may have made it do not fail. */
+void client_excuse_jobs(const struct hf_client *client, const struct client_call *call,
+                        int status);
 
 /* ---- results of batches (client_batch.c) ---- */
 

@@ -294,6 +294,7 @@ void client_end_failed(struct hf_client *c, struct client_call *call,
 
     CHECK(copy.status != HF_OK);
     client_cancel_receive(c, call, copy.status);
+    client_excuse_jobs(c, call, copy.status);
     client_end(c, call, &copy, NULL, NULL);
 }
 

@@ -87,9 +87,28 @@ static void excuse_jobs(const struct hf_client *client, const struct client_call
     for (const struct hf_consumer *c = client->consumers; c != NULL; c = c->next) {
         for (struct held *h = c->first; h != NULL; h = h->next) {
             if (h->state == HELD_BEGUN && h->lease.begun_ms <= call->began_ms) {
-                h->lacked_room = true;
+                h->is_excused = true;
             }
         }
+    }
+}
+
+bool client_status_excuses_job(int status)
+{
+    return status == HF_E_QUEUE_FULL || status == HF_E_DISK_LOW ||
+           status == HF_E_NO_LEADER || status == HF_E_NOT_LEADER ||
+           status == HF_E_TIMEOUT || status == HF_E_UNAVAILABLE ||
+           status == HF_E_UNKNOWN_OUTCOME;
+}
+
+void client_excuse_jobs(const struct hf_client *client, const struct client_call *call,
+                        int status)
+{
+    const enum op_code op = call->request.op;
+
+    if ((op == OP_SEND || op == OP_PUBLISH || op == OP_TX) && !call->forwarded &&
+        client_status_excuses_job(status)) {
+        excuse_jobs(client, call);
     }
 }
 

@@ -39,7 +39,7 @@ struct held {
     bool untouched; /* it was begun, and is released as if it had not been */
     bool backoff;
     bool
-        lacked_room; /* A send that may be its own has found no room, so it does not fail. */
+        is_excused; /* A send that may be its own has met an outage or found no room. */
     struct hf_settle_entry entry; /* How it is being settled. */
     char *reason;                 /* The copy to which `entry` points, or NULL. */
     enum hf_outcome outcome;      /* HF_OUTCOME_LATER until it is being settled. */

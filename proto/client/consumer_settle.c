@@ -233,10 +233,10 @@ static void keep_outcome(struct held *h, enum hf_outcome outcome,
                          const struct hf_settle_entry *how)
 {
     h->outcome = outcome;
-    if (outcome == HF_OUTCOME_FAIL && h->lacked_room && !h->overdue) {
+    if (outcome == HF_OUTCOME_FAIL && h->is_excused && !h->overdue) {
         h->outcome = HF_OUTCOME_RELEASE;
         h->entry = (struct hf_settle_entry){.has_delay = 1,
-                                            .delay_ms = CLIENT_NO_ROOM_DELAY_MS};
+                                            .delay_ms = CLIENT_EXCUSED_DELAY_MS};
         h->backoff = true; /* The node cuts the delay to the queue's max_delay. */
     } else if (how != NULL && !PLANTED(client_drops_reason)) {
         h->entry = *how;

@@ -222,8 +222,10 @@ bool client_consumer_runs_alone(const struct hf_consumer *consumer);
 /* Inside on_message: the message as the cluster sent it, with the fields that hf_message lacks. */
 const struct op_message *client_consumer_received(const struct hf_consumer *consumer);
 
-/* A job returns after this time if it has found no room for a send. */
-#define CLIENT_NO_ROOM_DELAY_MS 1000
+/* An outage or a lack of room. A job whose send ends with such a status is not at fault. */
+bool client_status_excuses_job(int status);
+/* It returns after this time. */
+#define CLIENT_EXCUSED_DELAY_MS 1000
 
 /* hf_consumer_settle_entry with two more fields of SETTLE. */
 struct client_settlement {

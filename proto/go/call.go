@@ -43,7 +43,7 @@ func (c *Client) do(ctx context.Context, request wire.Request, reply wire.Record
 	if wait := waitOf(request); wait != nil {
 		timeout += max(*wait, 0)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errClientTimeout)
 	defer cancel()
 	nameCancel(request)
 	return c.run(ctx, &call{request: request, reply: reply})

@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -29,6 +30,9 @@ func (e *Error) Is(target error) bool {
 
 // Unwrap returns the network or context error behind this one, if there is one.
 func (e *Error) Unwrap() error { return e.cause }
+
+// errClientTimeout tells the end of [Options.Timeout] from a deadline of the caller.
+var errClientTimeout = fmt.Errorf("%w", context.DeadlineExceeded)
 
 func detail(message string) wire.ErrorDetail { return wire.ErrorDetail{Message: message} }
 

@@ -112,7 +112,11 @@ func (f *finder) explain(ctx context.Context) error {
 	if f.search != nil && f.current == nil {
 		return errorf(wire.StatusNoLeader, "found no leader (%s): %w", f.search.report(), ctx.Err())
 	}
-	return errorf(wire.StatusTimeout, "no response in time: %w", ctx.Err())
+	reason := ctx.Err()
+	if context.Cause(ctx) == errClientTimeout {
+		reason = errClientTimeout
+	}
+	return errorf(wire.StatusTimeout, "no response in time: %w", reason)
 }
 
 // retire stops using a connection whose node no longer leads. Its pending requests can still be answered.

@@ -15,11 +15,13 @@ import (
 //
 // The context is cancelled with the cause [ErrCancelled], [ErrLeaseLost], [ErrGaveUp] or [ErrStopped]. What
 // the handler returns after that is ignored, even nil. With ErrGaveUp the message has already failed, and with
-// ErrCancelled it is gone; the others release it. After ErrLeaseLost, a handler that has not watched its context is
-// still acked, if no other worker has its message. Any other handler can call [Message.Ack] with a new context.
+// ErrCancelled it is gone; the others release it. After ErrLeaseLost, a handler that has not found its context
+// cancelled is still acked, if no other worker has its message. Any other handler can call
+// [Message.Ack] with a new context.
 //
 // Pass the context to the handler's sends, so that they can use the reserve of a full cluster. An error that wraps
-// [ErrQueueFull] or [ErrDiskLow] counts no failure: the message is delivered again.
+// [ErrQueueFull], [ErrDiskLow] or that of an outage, such as [ErrNoLeader], counts no failure: the message is
+// delivered again.
 type Handler func(ctx context.Context, m *Message) error
 
 // The causes with which a handler's context is cancelled; see context.Cause.
@@ -88,8 +90,8 @@ func outcomeOf(err error) (o outcome, unexpected error) {
 	}()
 	var v *verdict
 	if !errors.As(err, &v) {
-		if lacksRoom(err) {
-			return postponement(noRoomDelay), err
+		if lacksRoom(err) || isOutage(err) {
+			return postponement(excusedDelay), err
 		}
 		return outcome{kind: wire.SettleFail, reason: withCauses(fmt.Sprintf("%s (%T)", err.Error(), err), err)}, err
 	}
@@ -98,6 +100,12 @@ func outcomeOf(err error) (o outcome, unexpected error) {
 		o.reason = ""
 	}
 	return o, nil
+}
+
+// isOutage leaves out an ErrTimeout that is due to the handler's own deadline, because that job may just be too slow.
+func isOutage(err error) bool {
+	return errors.Is(err, ErrNoLeader) || errors.Is(err, ErrNotLeader) || errors.Is(err, ErrUnavailable) ||
+		errors.Is(err, ErrUnknownOutcome) || errors.Is(err, errClientTimeout)
 }
 
 // withCauses appends the errors that err wraps, unless text already contains them.

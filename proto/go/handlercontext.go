@@ -2,36 +2,63 @@ package holdfast
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 )
 
 // A handlerContext is the context of a handler. It carries the handler's allowance, and notes whether the handler
-// may have seen its cancellation. Such a handler can return nil with its work half done.
+// has found it cancelled. Such a handler can return nil with its work half done.
 type handlerContext struct {
 	context.Context
-	cancel    context.CancelCauseFunc
-	allowance allowance
-	// The handler has found the context cancelled, or has asked for the Done channel, whose use cannot be observed.
-	watched atomic.Bool
+	cancelInner context.CancelCauseFunc
+	allowance   allowance
+	// The cancellation puts one value into this channel before it closes it. The first receive takes that value.
+	done    chan struct{}
+	closing sync.Once
+	// Err or context.Cause has reported the cancellation.
+	reported atomic.Bool
 }
 
 func newHandlerContext(parent context.Context, queue string) *handlerContext {
-	c := &handlerContext{allowance: allowance{ownQueue: queue}}
-	c.Context, c.cancel = context.WithCancelCause(parent)
+	c := &handlerContext{allowance: allowance{ownQueue: queue}, done: make(chan struct{}, 1)}
+	c.Context, c.cancelInner = context.WithCancelCause(parent)
 	return c
 }
 
-func (c *handlerContext) Done() <-chan struct{} {
-	c.watched.Store(true)
-	return c.Context.Done()
+func (c *handlerContext) cancel(cause error) {
+	c.cancelInner(cause)
+	c.closeDone()
 }
 
-func (c *handlerContext) Err() error {
-	err := c.Context.Err()
-	if err != nil {
-		c.watched.Store(true)
+func (c *handlerContext) closeDone() {
+	c.closing.Do(func() {
+		c.done <- struct{}{}
+		close(c.done)
+	})
+}
+
+// isCancelled does not count as a look of the handler. If it returns true, Done is closed.
+func (c *handlerContext) isCancelled() bool {
+	if c.Context.Err() == nil {
+		return false
 	}
-	return err
+	c.closeDone()
+	return true
+}
+
+func (c *handlerContext) Done() <-chan struct{} { return c.done }
+
+func (c *handlerContext) Err() error {
+	if !c.isCancelled() {
+		return nil
+	}
+	c.reported.Store(true)
+	return c.Context.Err()
+}
+
+// AfterFunc spares each derived context a goroutine. One that is still in use at the cancellation then calls Err.
+func (c *handlerContext) AfterFunc(f func()) (stop func() bool) {
+	return context.AfterFunc(c.Context, f)
 }
 
 func (c *handlerContext) Value(key any) any {
@@ -39,10 +66,14 @@ func (c *handlerContext) Value(key any) any {
 		return &c.allowance
 	}
 	value := c.Context.Value(key)
-	if value == any(c.Context) { // This is how context.Cause looks.
-		c.watched.Store(true)
+	if value == any(c.Context) && c.Err() == nil { // context.Cause looks for the inner context, and must not bypass Err.
+		return nil
 	}
 	return value
 }
 
 func (c *handlerContext) cause() error { return context.Cause(c.Context) }
+
+func (c *handlerContext) wasFoundCancelled() bool {
+	return c.isCancelled() && (c.reported.Load() || len(c.done) == 0)
+}

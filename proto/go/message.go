@@ -140,7 +140,7 @@ func bothEnds(reason string) string {
 }
 
 func (m *Message) settle(ctx context.Context, o outcome) settled {
-	ctx, cancel := context.WithTimeout(ctx, m.client.options.Timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, m.client.options.Timeout, errClientTimeout)
 	defer cancel()
 	entry := o.entry(m)
 	result, err := m.client.settles.do(ctx, o.key(m.Queue), entry, settleBytes(entry))

@@ -9,8 +9,8 @@ import (
 
 var notStarted = outcome{kind: wire.SettleRelease, untouched: true}
 
-// A job returns after this time if its handler has found no room for a send.
-const noRoomDelay = time.Second
+// A job returns after this time if its handler has met an outage or a lack of room.
+const excusedDelay = time.Second
 
 // postponement returns a release that the worker itself has chosen.
 func postponement(delay time.Duration) outcome {

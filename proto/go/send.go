@@ -66,7 +66,7 @@ func (p *producer) send(ctx context.Context, to destination, messages []Outgoing
 		done := hook(ctx, to.name, entries)
 		defer func() { done(err) }()
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.client.options.Timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, p.client.options.Timeout, errClientTimeout)
 	defer cancel()
 	results = p.attempt(ctx, to, entries)
 	if a, inHandler := ctx.Value(allowanceKey{}).(*allowance); inHandler {

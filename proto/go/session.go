@@ -87,7 +87,7 @@ func (p *producer) run(ctx context.Context, g *gate, build func(number) wire.Req
 
 // runWhole runs a request that succeeds or fails as a whole, and repeats it after temporary errors.
 func (p *producer) runWhole(ctx context.Context, build func(number) wire.Request, reply wire.Record) error {
-	ctx, cancel := context.WithTimeout(ctx, p.client.options.Timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, p.client.options.Timeout, errClientTimeout)
 	defer cancel()
 	var pause backoff
 	err := p.run(ctx, nil, build, reply)

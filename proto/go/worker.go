@@ -309,14 +309,14 @@ func (w *worker) judge(j *job, err, cancellation error) outcome {
 	if unexpected != nil {
 		err = unexpected
 	}
-	if cancellation != nil && (cancellation != ErrLeaseLost || err != nil || j.ctx.watched.Load()) {
+	if cancellation != nil && (cancellation != ErrLeaseLost || err != nil || j.ctx.wasFoundCancelled()) {
 		if cancellation != ErrCancelled {
 			w.log.Warn("holdfast: the handler was cancelled", "id", j.message.ID.String(), "cause", cancellation, "error", err)
 		}
 		return outcome{kind: wire.SettleRelease}
 	}
 	if unexpected != nil && o.kind == wire.SettleRelease {
-		w.log.Warn("holdfast: the job waits for room, and will run again", "id", j.message.ID.String(), "error", err)
+		w.log.Warn("holdfast: the job waits for the cluster, and will run again", "id", j.message.ID.String(), "error", err)
 	} else if unexpected != nil {
 		w.log.Warn("holdfast: the handler failed", "id", j.message.ID.String(), "error", err)
 	}

@@ -76,7 +76,9 @@ set(cases fields_of_a_send typed_errors transaction tls leader_killed cancelled_
     never_more_than_concurrency give_up_after handler_that_exits revoked_lease_cancels_the_handler stop_when_busy
     stop_past_the_grace_period sigterm serve_stops_all_its_queues_on_sigterm suspect_runs_alone trace_context
     cancel_reaches_a_handler_without_a_renewal final_job_runs_once_after_all_parts
-    outage_beyond_the_lease_runs_a_successful_job_once pipeline_drains_a_full_budget cancelled_receive_takes_no_message)
+    outage_beyond_the_lease_runs_a_successful_job_once pipeline_drains_a_full_budget cancelled_receive_takes_no_message
+    send_that_meets_an_outage_charges_no_failure copy_of_a_stop_signal_is_the_same_stop
+    stop_charges_no_failure_whatever_the_handlers_do)
 add_cluster_test(clients_asyncio_short "${CMAKE_CURRENT_SOURCE_DIR}/run;asyncio;${cases}")
 
 set(run_c ${CMAKE_CURRENT_SOURCE_DIR}/run c)

@@ -22,8 +22,10 @@ class Delivery {
   /** @type {NodeJS.Timeout | undefined} Set while the lease thread does not have the latest progress. */
   #noticeTimer;
   #nextNoticeAt = 0;
-  #isWatched = false;
   #notify;
+  aborted = false;
+  /** The handler has found `signal.aborted` true, so it may return with its work half done. */
+  sawCancellation = false;
 
   /** @param {(text: string) => void} [notify] Passes progress on to the lease thread. */
   constructor(notify) {
@@ -31,24 +33,24 @@ class Delivery {
   }
 
   get signal() {
-    this.#isWatched = true;
     this.#controller ??= new AbortController();
     return this.#controller.signal;
   }
 
-  get aborted() {
-    return this.#controller?.signal.aborted ?? false;
-  }
-
-  /** A handler that has taken the signal may know of its cancellation, and return with its work half done. */
-  get mayHaveSeenCancel() {
-    return this.#isWatched && this.aborted;
-  }
-
   /** @param {Error} reason */
   abort(reason) {
+    if (this.aborted) {
+      return;
+    }
+    this.aborted = true;
     this.#controller ??= new AbortController();
     this.#controller.abort(reason);
+    Object.defineProperty(this.#controller.signal, "aborted", {
+      get: () => {
+        this.sawCancellation = true;
+        return true;
+      },
+    });
   }
 
   /** @param {string} text */

@@ -3,6 +3,7 @@
 "use strict";
 
 const { SettleKind } = require("../generated/enums.js");
+const { NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome } = require("../generated/errors.js");
 const { Limit } = require("../generated/spec.js");
 const { lacksRoom } = require("./core/call.js");
 const { describe, isError, milliseconds } = require("./values.js");
@@ -10,7 +11,11 @@ const { describe, isError, milliseconds } = require("./values.js");
 /** @import { Duration } from "../types/values.js" */
 
 const MAX_CAUSES = 32;
-const NO_ROOM_DELAY = 1000; // after which a job returns whose handler has found no room for a send
+const EXCUSED_DELAY = 1000; // after which a job returns whose handler has met an outage or a lack of room
+const OUTAGE = [NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome];
+
+/** @param {unknown} error */
+const isExcuse = (error) => lacksRoom(error) || OUTAGE.some((kind) => error instanceof kind);
 
 // Settles share requests, so an invalid value in one would reject the others too.
 
@@ -111,8 +116,8 @@ const findVerdict = (error) => unwrap(error).find(isVerdict);
  */
 function verdictOf(error) {
   const asked = findVerdict(error);
-  if (!asked && attempt(() => unwrap(error).some(lacksRoom))) {
-    return { kind: SettleKind.RELEASE, delay: NO_ROOM_DELAY, backoff: true };
+  if (!asked && attempt(() => unwrap(error).some(isExcuse))) {
+    return { kind: SettleKind.RELEASE, delay: EXCUSED_DELAY, backoff: true };
   }
   if (!asked) {
     return { kind: SettleKind.FAIL, reason: reasonOf(withCausesAndStack(error)) };

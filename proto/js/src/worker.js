@@ -165,7 +165,7 @@ class Worker {
     let verdict;
     try {
       await (hooks ? hooks.handling(message, handle) : handle());
-      verdict = delivery.mayHaveSeenCancel
+      verdict = delivery.sawCancellation
         ? { kind: SettleKind.RELEASE }
         : { kind: SettleKind.ACK, jobResult: delivery.jobResult };
     } catch (error) {

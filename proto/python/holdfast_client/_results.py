@@ -16,12 +16,11 @@ from ._plan import blocking
 from ._spec import Field, Limit, Op
 from ._sync import Client
 from ._values import Fields
-from .errors import MessageNotFound, NoLeader, NotLeader, QueueNotFound, Timeout, Unavailable, UnknownOutcome
+from .errors import MessageNotFound, QueueNotFound
 from .records import MessageState, ModifyKind, QueueAttributes
 
 LONGEST_DELAY = timedelta(milliseconds=Limit.DELAY_HARD_MS)
 LARGEST_LIMITS: QueueAttributes = {"max_message_bytes": 4 << 20, "max_delay": LONGEST_DELAY}
-OUTAGE = NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
 
 
 def found(outcome: Outcome) -> list[Fields]:

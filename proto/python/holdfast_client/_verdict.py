@@ -6,7 +6,7 @@ import traceback
 from contextlib import suppress
 from functools import partial
 
-from ._core.call import NO_ROOM
+from ._core.call import NO_ROOM, OUTAGE
 from ._core.worker import Verdict, postponement
 from ._message import BaseMessage
 from ._spec import Field, Limit
@@ -15,7 +15,7 @@ from .records import SettleKind
 
 log = logging.getLogger("holdfast")
 
-NO_ROOM_DELAY = 1.0  # seconds after which a job returns whose handler has found no room for a send
+EXCUSED_DELAY = 1.0  # seconds after which a job returns whose handler has met an outage or a lack of room
 GENERATOR = "the handler is a generator, so its code would not run; remove the yield"
 
 
@@ -74,9 +74,9 @@ def find_verdict(error: BaseException) -> Retry | Later | Reject | None:
     return next((inner for inner in _chain(error) if isinstance(inner, Retry | Later | Reject)), None)
 
 
-def find_lack_of_room(error: BaseException) -> BaseException | None:
-    """The rejection for a full queue, budget or disk that an error is or wraps."""
-    return next((inner for inner in _chain(error) if isinstance(inner, NO_ROOM)), None)
+def find_excuse(error: BaseException) -> BaseException | None:
+    """The outage or lack of room that an error is or wraps. Neither is the fault of the job."""
+    return next((inner for inner in _chain(error) if isinstance(inner, NO_ROOM + OUTAGE)), None)
 
 
 def _describe(error: BaseException) -> str:
@@ -96,9 +96,11 @@ def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
     with suppress(BaseException):  # the error's own methods may raise anything
         if (request := find_verdict(error)) is not None:
             return request._verdict
-        if (full := find_lack_of_room(error)) is not None:
-            log.warning("message %s of %s waits for room, and will run again: %s", message.id, message.queue, full)
-            return postponement(NO_ROOM_DELAY)
+        if (excuse := find_excuse(error)) is not None:
+            log.warning(
+                "message %s of %s waits for the cluster, and will run again: %s", message.id, message.queue, excuse
+            )
+            return postponement(EXCUSED_DELAY)
         reason = _reason(_describe(error))
     try:
         log.error("the handler of message %s of %s failed", message.id, message.queue, exc_info=error)

@@ -94,6 +94,19 @@ def handler_adds_a_part_with_its_ack(t: Context) -> None:
 
 
 @case()
+def release_sends_a_final_job_that_a_removed_part_holds_back(t: Context) -> None:
+    t.create()
+    client = t.driver()
+    bundle(t, client, "open", on_dead="require_success")
+    client.do("send", queue=t.queue, message=part(t, "removed") | {"key": "row"})
+    bundle(t, client, "close", message=message("final"))
+    client.do("cancel", queue=t.queue, key="row", include_ready=True)
+    expect_status(t, client, "closed", removed=1)
+    bundle(t, client, "release")
+    until(lambda: t.bodies() == ["final"], "the final job")
+
+
+@case()
 def cancel_of_a_bundle_reaches_its_running_part(t: Context) -> None:
     t.create()
     client = t.worker()

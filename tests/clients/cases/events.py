@@ -5,6 +5,7 @@ import random
 import signal
 import time
 
+from cases.full import WAYS, create_with_topic, send_on
 from cases.stop import subscribed
 from cases.suspects import put_suspects
 from cases.worker import has_messages
@@ -125,37 +126,59 @@ def start_impatient_worker(t, *bodies, **options):
 
 @case()
 def outage_beyond_the_lease_runs_a_successful_job_once(t):
-    """The clients that cancel handlers do so in the outage. One that sees that may leave its work half done."""
+    """The clients that cancel handlers do so in the outage. One that checks for that may leave its work half done."""
     cancels, obeying = "cancels" not in t.lacks, t.sibling("-obeying")
-    bodies = ["early"] if "deaf" in t.lacks else ["early", "late", "after"]
-    client, running = start_impatient_worker(t, *bodies, deaf=True)
+    client, running = start_impatient_worker(t, "early", "late", "after", carries_on=True)
     if cancels:
         obedient, stopped = start_impatient_worker(obeying, "returns", "throws", "cleans up slowly")
     t.cluster.stop()
-    client.finish(running.pop("early"))
+    client.finish(running["early"])
     if cancels:
         for _ in stopped:
             obedient.next("cancelled")
         cleaned_up = time.monotonic() + AFTER_CANCEL + 0.5
         obedient.finish(stopped["returns"])
         obedient.finish(stopped["throws"], "error", reason="cancelled")
-        client.await_log("(?s)" + "(lease was lost|may have ended).*" * len(running))
+        client.await_log("(?s)" + "(lease was lost|may have ended).*" * 2)
     else:
         time.sleep(LEASE_MS / 1000 + FAILOVER_GRACE)
-    if running:
-        client.finish(running.pop("late"))
+    client.finish(running["late"])
     t.cluster.heal()
-    t.await_stats(acked_total=len(bodies) - len(running))
-    if running:
-        until(lambda: t.peek("leased")[0]["next_visible_at"] > time.time() * 1000, "the renewal")
-        client.finish(running["after"])
-    t.await_stats(acked_total=len(bodies))
-    t.expect_stats(received=len(bodies), failed=0)
+    t.await_stats(acked_total=2)
+    until(lambda: t.peek("leased")[0]["next_visible_at"] > time.time() * 1000, "the renewal")
+    client.finish(running["after"])
+    t.await_stats(acked_total=3)
+    t.expect_stats(received=3, failed=0)
     if cancels:
         time.sleep(max(cleaned_up - time.monotonic(), 0))
         obedient.finish(stopped["cleans up slowly"])
         assert running_jobs(obedient, 3).keys() == stopped.keys()
         obeying.expect_stats(acked_total=0, failed=0)
+
+
+@case()
+def send_that_meets_an_outage_charges_no_failure(t):
+    """One send finds no leader, and the others get no response."""
+
+    def disturb(passing):
+        if passing.is_request("SEND"):
+            return passing.reject("NoLeader")
+        return DROP if passing.is_request("PUBLISH") or passing.is_request("TX") else None
+
+    t.create(max_failures=1)
+    target = t.sibling("-next")
+    create_with_topic(target)
+    t.put(*WAYS)
+    client = t.driver(timeout_ms=4000)
+    client.start("work", queue=t.queue, concurrency=len(WAYS))
+    running = running_jobs(client, len(WAYS))
+    t.network.add(disturb)
+    for way, received in running.items():
+        send_on(client, received, way, target)
+    again = running_jobs(client, len(WAYS))
+    t.expect_stats(failed=0)
+    client.finish(again["send"], "error", reason="its own fault")
+    t.await_stats(failed=1)
 
 
 @case()

@@ -70,7 +70,7 @@ class ClientTest {
         Holdfast.Queue queue = node.client().queue("q");
         Duration lease = Duration.ofSeconds(3);
         queue.create(new QueueOptions().lease(lease).maxLeaseTotal(lease));
-        List.of("polls", "restores", "swallows").forEach(body -> queue.send(Outgoing.text(body)));
+        List.of("polls", "restores", "asks").forEach(body -> queue.send(Outgoing.text(body)));
         CountDownLatch again = new CountDownLatch(3);
         var worker = queue.worker(message -> {
             if (message.deliveries() > 1) {
@@ -85,6 +85,8 @@ class ClientTest {
                 } catch (InterruptedException e) {
                     if (message.text().equals("restores")) {
                         Thread.currentThread().interrupt();
+                    } else if (!message.isCancelled()) {
+                        throw e;
                     }
                 }
             }

@@ -8,13 +8,24 @@ from typing import TYPE_CHECKING
 from .._error import HoldfastError
 from .._spec import Field, Op
 from .._values import Fields
-from ..errors import DiskLow, InvalidArgument, QueueFull, SequenceTooOld
+from ..errors import (
+    DiskLow,
+    InvalidArgument,
+    NoLeader,
+    NotLeader,
+    QueueFull,
+    SequenceTooOld,
+    Timeout,
+    Unavailable,
+    UnknownOutcome,
+)
 
 if TYPE_CHECKING:
     from .link import Link
 
 LONG_POLLS = frozenset({Op.RECEIVE, Op.TOPIC_CHECK, Op.JOB_WAIT})
 NO_ROOM = QueueFull, DiskLow
+OUTAGE = NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
 
 
 @dataclass(slots=True)

@@ -118,7 +118,7 @@ class Job:
     """It waits behind another message of its run."""
     cancellation: Cancellation | None = None
     saw_cancellation: bool = False
-    """The handler knows that it was cancelled, so it may return with its work half done."""
+    """The handler has asked whether it was cancelled and was told yes, so it may return with its work half done."""
     self_settling: bool = False
     """The handler is settling the message, or has done so. A rejected renewal then means nothing."""
     result: Fields | None = None

@@ -12,8 +12,8 @@ from typing import Any, TypeVar
 from celery._state import _task_stack
 from kombu.exceptions import OperationalError
 
+from .._core.call import OUTAGE
 from .._error import HoldfastError
-from .._results import OUTAGE
 from ..errors import DiskLow, Frozen, MemoryLow, Paused, QueueFull, RateLimited
 
 T = TypeVar("T")

@@ -26,15 +26,15 @@ from django.utils import timezone
 from django.utils.module_loading import import_string
 
 from .. import records
-from .._core.call import NO_ROOM, Request
+from .._core.call import NO_ROOM, OUTAGE, Request
 from .._error import HoldfastError
 from .._message import Message
 from .._outgoing import Outgoing
-from .._results import LARGEST_LIMITS, OUTAGE, ResultStore, found
+from .._results import LARGEST_LIMITS, ResultStore, found
 from .._spec import Field, Op
 from .._sync import Client, Queue
 from .._values import seconds
-from .._verdict import Reject, _describe, find_lack_of_room, find_verdict
+from .._verdict import Reject, _describe, find_excuse, find_verdict
 from ..errors import AccessDenied, QueueNotFound, TooLarge
 from ..records import AckMeaning, MessageState, QueueAttributes
 
@@ -338,7 +338,7 @@ class Backend(BaseTaskBackend):
             signals.task_started.send(type(self), task_result=result)
             value = result.task.call(*context, *deepcopy(result.args), **deepcopy(result.kwargs))
         except BaseException as error:
-            if find_lack_of_room(error) and not find_verdict(error):
+            if find_excuse(error) and not find_verdict(error):
                 raise  # The task has not failed: the worker runs it again.
             result.errors.append(_task_error(error))
             self._finish(result, status=Status.FAILED)

@@ -45,7 +45,8 @@ async def handle(command, message):
     try:
         order = await inbox.get()
     except asyncio.CancelledError:
-        emit(event="cancelled", receipt=receipt, cause=message.cancel_cause)
+        if not command.get("carries_on"):
+            emit(event="cancelled", receipt=receipt, cause=message.cancel_cause)
         order = await ignore_cancellations(inbox)
     if order["outcome"] == "odd" and order["n"] == len(common.ODD):
         asyncio.current_task().cancel()

@@ -4,6 +4,17 @@
 #include <string.h>
 
 /* By the numbers of enum hf_bundle_state. */
+static enum hf_on_dead on_dead_in(const json_t *command)
+{
+    const char *word = text_in(command, "on_dead");
+
+    if (word == NULL) {
+        return 0;
+    }
+    return strcmp(word, "continue") == 0 ? HF_ON_DEAD_CONTINUE
+                                         : HF_ON_DEAD_REQUIRE_SUCCESS;
+}
+
 static const char *const states[] = {"",         "open",      "closed",
                                      "finished", "cancelled", "abandoned"};
 
@@ -52,7 +63,7 @@ json_t *bundles_run(struct hf_client *client, const json_t *command,
 
     if (strcmp(action, "open") == 0) {
         const struct hf_bundle_options options = {
-            .on_dead = text_in(command, "on_dead") != NULL ? HF_ON_DEAD_CONTINUE : 0,
+            .on_dead = on_dead_in(command),
             .close_within_ms = number_in(command, "close_within_ms")};
 
         (void)hf_bundle_open(client, queue, name, &options, &got, error);
@@ -62,6 +73,8 @@ json_t *bundles_run(struct hf_client *client, const json_t *command,
                               error);
     } else if (strcmp(action, "cancel") == 0) {
         (void)hf_bundle_cancel(client, queue, name, NULL, error);
+    } else if (strcmp(action, "release") == 0) {
+        (void)hf_bundle_release(client, queue, name, error);
     } else if (strcmp(action, "list") == 0) {
         (void)hf_bundle_list(client, queue, name, limit, &got, error);
     } else {

@@ -23,7 +23,9 @@ func runBundle(ctx context.Context, queue *holdfast.Queue, c command) (object, e
 	switch c.Action {
 	case "open":
 		options := holdfast.BundleOptions{CloseWithin: c.CloseWithin.duration()}
-		if c.OnDead != "" {
+		if c.OnDead == "require_success" {
+			options.OnDead = wire.OnDeadRequireSuccess
+		} else if c.OnDead != "" {
 			options.OnDead = wire.OnDeadContinue
 		}
 		created, err := bundle.Open(ctx, options)
@@ -35,6 +37,8 @@ func runBundle(ctx context.Context, queue *holdfast.Queue, c command) (object, e
 		return nil, bundle.Close(ctx, c.Message.body(), c.Message.options()...)
 	case "cancel":
 		return nil, bundle.Cancel(ctx)
+	case "release":
+		return nil, bundle.Release(ctx)
 	case "parts":
 		parts, err := bundle.Parts(ctx, uint32(c.Limit))
 		for _, part := range parts {

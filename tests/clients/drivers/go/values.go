@@ -23,7 +23,7 @@ type command struct {
 
 	ID, Lanes, Count, Concurrency, Ahead, N                     int
 	Do, Queue, Topic, To, Key, Receipt, Outcome, Reason, Filter string
-	Trace, Cancellable, Auto, Deaf, Wrapped                     bool
+	Trace, Cancellable, Auto, Wrapped                           bool
 	Max                                                         uint32
 	Message                                                     message
 	Messages                                                    []message
@@ -34,6 +34,7 @@ type command struct {
 	Limit                        int
 
 	Action, Name string
+	CarriesOn    bool   `json:"carries_on"`
 	OnDead       string `json:"on_dead"`
 	CloseWithin  millis `json:"close_within_ms"`
 

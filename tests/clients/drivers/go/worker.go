@@ -64,7 +64,9 @@ func (d *driver) handle(ctx context.Context, m *holdfast.Message, c command) err
 	if c.Auto {
 		return nil
 	}
-	if c.Deaf {
+	if c.CarriesOn {
+		_, endStep := context.WithCancel(ctx) // as in any call that takes the context
+		endStep()
 		return d.finish(ctx, m, <-orders)
 	}
 	defer context.AfterFunc(ctx, func() {

@@ -19,7 +19,9 @@ final class Bundles {
         switch (Values.text(c, "action")) {
             case "open" -> {
                 BundleOptions options = new BundleOptions();
-                if (c.has("on_dead")) {
+                if (c.has("on_dead") && Values.text(c, "on_dead").equals("require_success")) {
+                    options.requireSuccess();
+                } else if (c.has("on_dead")) {
                     options.onDead(Wire.BundleOnDead.CONTINUE);
                 }
                 if (c.has("close_within_ms")) {
@@ -35,6 +37,7 @@ final class Bundles {
                 }
             }
             case "cancel" -> bundle.cancel();
+            case "release" -> bundle.release();
             case "parts" -> {
                 return Map.of("parts", bundle.parts(Values.number(c, "limit")).stream()
                         .map(part -> List.<Object>of(part.id(), part.queue(), part.isDead())).toList());

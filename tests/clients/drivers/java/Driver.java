@@ -37,7 +37,6 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.function.Consumer;
@@ -264,7 +263,7 @@ public final class Driver {
     }
 
     private WorkerBuilder worker(JsonObject c) {
-        Handler handler = message -> handle(message, Values.flag(c, "auto"), Values.flag(c, "deaf"));
+        Handler handler = message -> handle(message, Values.flag(c, "auto"), Values.flag(c, "carries_on"));
         WorkerBuilder builder = client.queue(Values.text(c, "queue")).worker(handler)
                 .concurrency(Values.number(c, "concurrency"));
         if (c.has("isolate_suspects")) {
@@ -285,7 +284,7 @@ public final class Driver {
         return builder;
     }
 
-    private void handle(Message message, boolean auto, boolean deaf) throws Exception {
+    private void handle(Message message, boolean auto, boolean carriesOn) throws Exception {
         CompletableFuture<JsonObject> order = new CompletableFuture<>();
         orders.put(Values.receipt(message), order);
         received.put(Values.receipt(message), message);
@@ -294,13 +293,10 @@ public final class Driver {
         if (auto) {
             return;
         }
-        while (deaf && !order.isDone()) {
-            LockSupport.parkNanos(10_000_000);
-        }
         try {
             order.get();
         } catch (InterruptedException e) {
-            if (message.isCancelled()) {
+            if (!carriesOn && message.isCancelled()) {
                 print(Map.of("event", "cancelled", "receipt", Values.receipt(message),
                         "cause", message.cancelCause().name().toLowerCase()));
             }

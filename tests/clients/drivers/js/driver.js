@@ -81,13 +81,16 @@ function describeBundle({ bundle, state, total, pending, succeeded, dead, remove
 
 async function runBundle(queue, { action, name, limit, message, on_dead: onDead, close_within_ms: closeWithin }) {
   const bundle = queue.bundle(name);
+  const rule = onDead === "require_success" ? { requireSuccess: true } : { onDead };
   switch (action) {
     case "open":
-      return { created: await bundle.open({ onDead, closeWithin }) };
+      return { created: await bundle.open({ ...rule, closeWithin }) };
     case "close":
       return bundle.close(message && outgoing(message));
     case "cancel":
       return bundle.cancel();
+    case "release":
+      return bundle.release();
     case "parts":
       return { parts: (await bundle.parts({ limit })).map((part) => [part.id, part.queue, part.isDead]) };
     case "list":
@@ -132,18 +135,20 @@ const THROWN = {
   odd: (order) => ODD[order.n % ODD.length](),
 };
 
-async function handle(message, { auto, deaf }, traceId) {
+async function handle(message, { auto, carries_on: carriesOn }, traceId) {
   received.set(message.receipt, message);
   emit({ event: "begin", message: describe(message), last_try: message.lastTry, trace_id: traceId() });
   if (auto) {
     return;
   }
-  if (!deaf) {
-    message.signal.addEventListener("abort", () => {
-      emit({ event: "cancelled", receipt: message.receipt, cause: message.signal.reason.cause });
-    });
-  }
+  const { signal } = message;
+  signal.addEventListener("abort", () => {
+    emit({ event: "cancelled", receipt: message.receipt, cause: signal.reason.cause });
+  });
   const order = await new Promise((resolve) => orders.set(message.receipt, resolve));
+  if (!carriesOn && signal.aborted && order.outcome === "ack") {
+    return;
+  }
   const end = performance.now() + (order.burn_ms ?? 0);
   while (performance.now() < end) {}
   if (order.outcome === "forward") {

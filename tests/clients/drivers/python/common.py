@@ -84,6 +84,8 @@ def call_bundle(queue, command):
     """Make the call of the command `bundle`. With asyncio, the caller awaits what this returns."""
     bundle = queue.bundle(command["name"])
     match command["action"]:
+        case "open" if command.get("on_dead") == "require_success":
+            return bundle.open(require_success=True)
         case "open":
             close_within = ms(command["close_within_ms"]) if "close_within_ms" in command else None
             return bundle.open(on_dead=command.get("on_dead", "wait"), close_within=close_within)

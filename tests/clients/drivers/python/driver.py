@@ -54,8 +54,8 @@ def handle(command, message):
     if command.get("auto"):
         return
     waiting.add(threading.current_thread())
-    while inbox.empty() and not command.get("deaf"):
-        if message.cancelled.wait(0.005):
+    while inbox.empty() and not command.get("carries_on"):
+        if message.cancelled.wait(0.02):
             emit(event="cancelled", receipt=receipt, cause=message.cancel_cause)
             break
     order = inbox.get()

@@ -111,6 +111,11 @@ final class Errors {
         return has(error, Status.QUEUE_FULL, Status.DISK_LOW);
     }
 
+    static boolean isOutage(Throwable error) {
+        return has(error, Status.NO_LEADER, Status.NOT_LEADER, Status.TIMEOUT, Status.UNAVAILABLE,
+                Status.UNKNOWN_OUTCOME);
+    }
+
     static boolean isQueueLimit(HoldfastException error) {
         return error.status() == Status.QUEUE_FULL && !error.detail().element().equals("max_total_bytes");
     }

@@ -1,6 +1,6 @@
 package example.holdfast;
 
-/** A thread that can tell whether its handler has noticed an interrupt, and so may have left its work half done. */
+/** Notes whether a handler has found its interrupt status set, or has restored it. Its work may be half done. */
 final class HandlerThread extends Thread {
     private volatile boolean noticed;
 
@@ -26,14 +26,14 @@ final class HandlerThread extends Thread {
         super.interrupt();
     }
 
-    /** Clears the current thread's interrupt status. Returns whether it was set, and nothing has noticed that. */
-    static boolean takeUnnoticedInterrupt() {
-        boolean interrupted = interrupted();
+    /** Clears the current thread's interrupt status. Returns whether the handler has found it set, or restored it. */
+    static boolean clearInterrupt() {
+        interrupted();
         if (!(currentThread() instanceof HandlerThread thread)) {
-            return false;
+            return true;
         }
-        boolean unnoticed = interrupted && !thread.noticed;
+        boolean wasNoticed = thread.noticed;
         thread.noticed = false;
-        return unnoticed;
+        return wasNoticed;
     }
 }

@@ -19,7 +19,7 @@ final class Jobs {
     /** A worker waits this long for a handler that it has cancelled. */
     private static final long CANCELLED_HANDLER_WAIT = 5000;
     /** A job returns after this time if its handler has found no room for a send. */
-    private static final long NO_ROOM_DELAY = 1000;
+    private static final long EXCUSED_DELAY = 1000;
     private static final Settler.Result LOST = new Settler.Result(Errors.of(Status.TIMEOUT, "the lease is lost"));
 
     private record Ending(Job job, Outcome outcome, Wire.SettleEntry entry) {
@@ -315,7 +315,7 @@ final class Jobs {
         }
         synchronized (this) {
             // A cancellation must not reach the thread's next task.
-            boolean unaware = HandlerThread.takeUnnoticedInterrupt() && !job.message.cancelWasSeen;
+            boolean unaware = !HandlerThread.clearInterrupt() && !job.message.cancelWasSeen;
             if (job.thread == null) {
                 overdue.returned(job);
                 notifyAll();
@@ -352,9 +352,9 @@ final class Jobs {
             if (verdict != null) {
                 return verdict.outcome;
             }
-            if (Errors.chain(thrown).anyMatch(Errors::lacksRoom)) {
-                Holdfast.LOG.log(Level.WARNING, job.message + " waits for room, and will run again: " + thrown);
-                return Outcome.postponement(NO_ROOM_DELAY);
+            if (Errors.chain(thrown).anyMatch(error -> Errors.lacksRoom(error) || Errors.isOutage(error))) {
+                Holdfast.LOG.log(Level.WARNING, job.message + " waits for the cluster, and will run again: " + thrown);
+                return Outcome.postponement(EXCUSED_DELAY);
             }
             outcome = Outcome.fail(thrown);
             Holdfast.LOG.log(Level.WARNING, "the handler failed on " + job.message, thrown);
