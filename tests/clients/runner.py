@@ -69,6 +69,8 @@ def main():
         names = [name for name in names if CASES[name][0].__module__ in ("cases.events", "cases.full")]
     if not (chosen or driver in ("c", "cli") or os.environ.get("HOLDFAST_LONG")):
         names = [name for name in names if name not in HEAVY]
+    if driver in ("c", "go", "java") and not (chosen or os.environ.get("HOLDFAST_LONG")):
+        names.remove("long_job_that_burns_the_processor")  # With parallel threads, it tests no more than long_job.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     folder = pathlib.Path(tempfile.mkdtemp(prefix="holdfast-clients-"))
     os.environ["TMPDIR"] = str(folder)

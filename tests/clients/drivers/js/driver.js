@@ -149,8 +149,9 @@ async function handle(message, { auto, carries_on: carriesOn }, traceId) {
   if (!carriesOn && signal.aborted && order.outcome === "ack") {
     return;
   }
-  const end = performance.now() + (order.burn_ms ?? 0);
-  while (performance.now() < end) {}
+  if (order.burn_ms) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, order.burn_ms); // blocks the loop, at no cost
+  }
   if (order.outcome === "forward") {
     await message.finish({ send: [{ ...outgoing(order.message), queue: order.to }] });
   } else if (order.outcome === "send") {
