@@ -475,9 +475,9 @@ struct op_node_status {
     /* with `want_process`: also return `files`, `limit`, and the `samples` of the
      * last hour (1) or day (2). Needs the permission `cluster`; 1..2 */
     enum history_range range;
-    /* only tell whether the cluster serves, which needs no login. The response is
-     * empty if this node leads and can store sends; otherwise it is NotLeader,
-     * NoLeader or Unavailable */
+    /* only tell whether the cluster serves, which needs no login. If this node leads
+     * and can store sends, the response has only the fields that HELLO has too.
+     * Otherwise it is NotLeader, NoLeader or Unavailable */
     bool want_ready;
 };
 

@@ -21,6 +21,7 @@ enum { TAG_SERVICE = 0x0a, TAG_STATUS = 0x08, SERVING = 1, NOT_SERVING = 2 };
 typedef void (*answer_fn)(void *ctx, bool ready, const char *text);
 
 struct probe {
+    struct logins *logins;
     struct hf_client *client;
     int64_t deadline_ms;
     bool lacks_login;
@@ -50,6 +51,7 @@ static void on_reply(struct client_call *call, const struct hf_error *error,
     (void)kept;
     if (wants_login(error->status) && !p->lacks_login) {
         p->lacks_login = true;
+        p->client = logins_anonymous(p->logins);
         ask(p, OP_NODE_STATUS);
     } else if (p->lacks_login &&
                (error->status == HF_OK || wants_login(error->status))) {
@@ -97,10 +99,13 @@ static void probe(struct gateway *g, answer_fn answer, void *ctx)
         answer(ctx, false, g->net.draining ? "stopping" : "out of memory");
         return;
     }
-    *p = (struct probe){.client = logins_prober(g->logins),
+    *p = (struct probe){.logins = g->logins,
+                        .lacks_login = logins_has_anonymous(g->logins),
                         .deadline_ms = client_now_ms() + READY_TIMEOUT_MS,
                         .answer = answer,
                         .ctx = ctx};
+    /* A client that was denied pauses before it connects again, so it would only time out. */
+    p->client = p->lacks_login ? logins_anonymous(g->logins) : logins_prober(g->logins);
     ask(p, OP_NODE_STATUS);
 }
 

@@ -110,6 +110,11 @@ size_t client_waits(const struct hf_client *c)
     return count;
 }
 
+void client_skip_login(struct hf_client *c)
+{
+    c->login.is_skipped = true;
+}
+
 void client_demand_login(struct hf_client *c)
 {
     c->login.demanded = true;

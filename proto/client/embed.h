@@ -131,6 +131,8 @@ size_t client_waits(const struct hf_client *c);
 /* From now on ask only nodes that want to know who asks: for a program that answers
  * strangers, by their logins. */
 void client_demand_login(struct hf_client *c);
+/* Never log in. Such a client can only ask whether the cluster is ready. */
+void client_skip_login(struct hf_client *c);
 
 /* ---- subscriptions ---- */
 

@@ -179,6 +179,7 @@ static void ask_status(struct finder *f, struct finder_node *n, int64_t now_ms)
         /* The first leader of a cluster has term 2. */
         request.node_status.after_term = f->term_max > 0 ? f->term_max : 1;
     }
+    request.node_status.want_ready = f->login_as->is_skipped;
     n->status_id = ask(f, n, &request, now_ms);
 }
 
@@ -825,7 +826,7 @@ static void on_hello(struct finder *f, unsigned node, const struct op_reply *rep
     if (!on_said(f, node, hello, now_ms)) {
         return;
     }
-    if (hello->auth.len > 0) {
+    if (hello->auth.len > 0 && !f->login_as->is_skipped) {
         begin_login(f, node, hello, now_ms);
         return;
     }

@@ -16,6 +16,7 @@ struct login {
     char *password;
     char *token; /* or this */
     bool demanded; /* a node that takes everybody is not asked */
+    bool is_skipped; /* see client_skip_login */
     char token_user[LIMIT_USER + 1]; /* whose token it is, once a node has said so */
     struct scram_keys keys;
     /* For an event loop, which must not block: derive the keys for this salt elsewhere, and

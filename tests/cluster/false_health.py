@@ -15,7 +15,7 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
 from bugs_cluster import CORRECTED, Cluster, cli, temporary_cluster
 from sites import ROOT_TOKEN, run, tool
-from support import TIMING, until
+from support import BUILD, TIMING, Gateway, until
 
 GIVES_WAY = "this restored node does not bootstrap a cluster"
 
@@ -85,19 +85,27 @@ class Health(unittest.TestCase):
         cluster = self.create("--auth", "yes", "--root-token-file", "root-token")
         Path("root-token").write_text(ROOT_TOKEN)
         Path("root-token").chmod(0o600)
+        Path("wrong-token").write_text(ROOT_TOKEN[::-1] + "x")
+        Path("wrong-token").chmod(0o600)
         cluster.open()
+        listen = (f"{cluster.net}.101:{cluster.port}", "off", "off")
+        rejected = self.enterContext(
+            Gateway("--token-file", "wrong-token", listen=listen, program=BUILD / "holdfast-gateway")
+        )
 
-        def await_readiness(status: int) -> None:
-            until(lambda: cluster.gateway.request("GET", "/readyz").status == status, f"status {status}")
+        def readiness() -> set[int]:
+            return {gateway.request("GET", "/readyz").status for gateway in (cluster.gateway, rejected)}
 
-        await_readiness(200)
+        until(lambda: readiness() == {200}, "both are ready")
         followers = [node for node in cluster.nodes if "\nholdfast_leader 1" not in node.get("/metrics")[1]]
         self.assertEqual(len(followers), 2)
-        cluster.kill(followers)
+        cluster.kill(followers[:1])
+        self.assertEqual([readiness() for _ in range(5)], [{200}] * 5)
+        cluster.kill(followers[1:])
         until(lambda: cluster.running()[0].get("/readyz")[0] == 503, "the leader steps down")
-        self.assertEqual(cluster.gateway.request("GET", "/readyz").status, 503)
+        self.assertEqual([readiness() for _ in range(2)], [{503}] * 2)
         cluster.start(followers)
-        await_readiness(200)
+        until(lambda: readiness() == {200}, "both are ready again")
 
 
 if __name__ == "__main__":

@@ -288,7 +288,7 @@ static int guest_pass(struct dispatch *d, struct dispatch_session *s,
     return HF_OK;
 }
 
-/* It tells no more than /readyz, which needs no login either. */
+/* It tells no more than HELLO and /readyz, which need no login either. */
 static void answer_readiness(struct dispatch *d, struct dispatch_session *s,
                              const struct op_request *request, uint64_t start_ns)
 {
@@ -302,6 +302,12 @@ static void answer_readiness(struct dispatch *d, struct dispatch_session *s,
     } else if (health_sends_are_stuck(&node)) {
         reply.error.message = slice_text(HEALTH_SENDS_STUCK);
         reply_refuse(d, &reply, HF_E_UNAVAILABLE);
+    } else {
+        reply.node_status = (struct op_node_status_reply){.node = node.node,
+                                                          .leader_id = node.leader_id,
+                                                          .leader = node.leader,
+                                                          .term = node.term,
+                                                          .cluster_id = node.cluster_id};
     }
     (void)session_send(d, s, &reply, start_ns);
 }

@@ -46,8 +46,9 @@ struct logins {
     struct pollers pollers;
     struct hasher hasher;
     struct login_client *own;
-    struct login_client *prober;   /* a lane of `own`, or NULL */
-    struct login_client *by_token; /* main clients */
+    struct login_client *prober;    /* a lane of `own`, or NULL */
+    struct login_client *anonymous; /* likewise */
+    struct login_client *by_token;  /* main clients */
     size_t count;
     size_t count_max;
     int64_t sweep_ms;
@@ -174,6 +175,9 @@ static void drop_one(struct logins *l, struct login_client *c)
     } else {
         CHECK(l->by_token != NULL);
         HASH_DEL(l->by_token, c);
+    }
+    if (c == l->anonymous) {
+        l->anonymous = NULL;
     }
     if (c == l->prober) {
         l->prober = NULL;
@@ -335,7 +339,8 @@ static struct hf_client *lane_with_room(struct login_client *main, bool for_cons
 
     while (lane != NULL &&
            (lane->for_consumers != for_consumers || lane->poller.half_closed ||
-            lane == l->prober || client_waits(lane->client) >= WAITS_PER_LANE)) {
+            lane == l->prober || lane == l->anonymous ||
+            client_waits(lane->client) >= WAITS_PER_LANE)) {
         lane = lane->next_lane;
     }
     if (lane == NULL && (has_its_share(l, main) || !make_room(l) ||
@@ -401,6 +406,27 @@ struct hf_client *logins_prober(struct logins *l)
         client_disconnect(l->prober->client, client_now_ms(), "");
     }
     return l->prober->client;
+}
+
+/* It closes no other client, because it runs in the callback of one. */
+struct hf_client *logins_anonymous(struct logins *l)
+{
+    if (l->anonymous == NULL && (l->count == l->count_max ||
+                                 add(l, "", l->own, &l->anonymous, NULL) != HF_OK)) {
+        return logins_own(l);
+    }
+    poller_touch(&l->anonymous->poller);
+    client_skip_login(l->anonymous->client);
+    /* A node soon ends a connection without a login, which must not happen during a check. */
+    if (hf_pending(l->anonymous->client) == 0) {
+        client_disconnect(l->anonymous->client, client_now_ms(), "");
+    }
+    return l->anonymous->client;
+}
+
+bool logins_has_anonymous(const struct logins *l)
+{
+    return l->anonymous != NULL;
 }
 
 size_t logins_count(const struct logins *l)

@@ -34,6 +34,10 @@ struct hf_client *logins_own(const struct logins *l);
 /* The same for a health check. After a TLS failure it is one that has to connect again, because an
  * open connection says nothing about the nodes' present certificates. */
 struct hf_client *logins_prober(struct logins *l);
+/* A client that does not log in, or that of the gateway's own login if there is no room for one. */
+struct hf_client *logins_anonymous(struct logins *l);
+/* Whether that client has been needed lately. */
+bool logins_has_anonymous(const struct logins *l);
 /* A lane of that login with room for one more hf_consumer; open it in this turn. Such lanes carry
  * no long polls, whose end at a stop would wait for the consumers. NULL: none can be added. */
 struct hf_client *logins_consumer_lane(struct logins *l);

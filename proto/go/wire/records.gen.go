@@ -212,8 +212,8 @@ type NodeStatusRequest struct {
 	// Range: with want_process: also return files, limit, and the samples of the last hour (1) or day (2). Needs the
 	// permission cluster.
 	Range HistoryRange
-	// WantReady: only tell whether the cluster serves, which needs no login. The response is empty if this node
-	// leads and can store sends; otherwise it is NotLeader, NoLeader or Unavailable.
+	// WantReady: only tell whether the cluster serves, which needs no login. If this node leads and can store sends,
+	// the response has only the fields that HELLO has too. Otherwise it is NotLeader, NoLeader or Unavailable.
 	WantReady bool
 }
 

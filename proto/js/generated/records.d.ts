@@ -114,8 +114,8 @@ export interface NodeStatusInput {
    */
   range?: number | bigint;
   /**
-   * only tell whether the cluster serves, which needs no login. The response is empty if this node leads and can
-   * store sends; otherwise it is NotLeader, NoLeader or Unavailable
+   * only tell whether the cluster serves, which needs no login. If this node leads and can store sends, the
+   * response has only the fields that HELLO has too. Otherwise it is NotLeader, NoLeader or Unavailable
    */
   wantReady?: boolean;
 }

@@ -1458,8 +1458,8 @@ public final class Wire {
 
         Boolean wantReady;
         /**
-         * Only tell whether the cluster serves, which needs no login. The response is empty if this node leads and
-         * can store sends; otherwise it is NotLeader, NoLeader or Unavailable.
+         * Only tell whether the cluster serves, which needs no login. If this node leads and can store sends, the
+         * response has only the fields that HELLO has too. Otherwise it is NotLeader, NoLeader or Unavailable.
          */
         public boolean wantReady() { return wantReady == null ? false : wantReady; }
         public NodeStatusRequest wantReady(boolean value) { wantReady = value; return this; }
