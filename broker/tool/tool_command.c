@@ -795,7 +795,8 @@ const struct tool_command tool_commands[] = {
      "skipped because its own record is damaged.",
      NULL, tool_export_frozen},
     {"queue import", "QUEUE FILE", 2, 2, "send the export of a frozen queue to a queue",
-     "FILE is the output of 'queue export'. The copies get new IDs. Scheduled messages keep "
+     "FILE is the output of 'queue export'. The copies get new IDs, and have no ttl, dedup id, "
+     "retry policy or bundle. Scheduled messages keep "
      "their time, parked ones stay parked, and acked ones are left out. If the command "
      "stops, run it again with the same file: it continues, and stores no message twice. "
      "It needs the permission manage on QUEUE.",

@@ -14,6 +14,7 @@
 #include "proto/encoding.h"
 #include "proto/secret.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -49,10 +50,20 @@ static int reject_line(const struct import *im, struct slice why)
 {
     char text[512];
 
-    (void)snprintf(text, sizeof text, "line %" PRIu64 ": %.*s", im->line_number,
-                   (int)why.len, (const char *)why.data);
+    (void)snprintf(text, sizeof text, "%.200s, line %" PRIu64 ": %.*s",
+                   im->tool->words[1], im->line_number, (int)why.len,
+                   (const char *)why.data);
     return tool_failed(im->tool, text,
                        "give a file that 'holdfast queue export' wrote");
+}
+
+static int reject_file(const struct import *im)
+{
+    char text[512];
+
+    (void)snprintf(text, sizeof text, "%.200s: %s", im->tool->words[1],
+                   strerror(errno));
+    return tool_failed(im->tool, text, "check the file");
 }
 
 static bool has_state(const json_t *message, const char *state)
@@ -137,6 +148,18 @@ static int read_entry(struct import *im, const json_t *message,
     return TOOL_DONE;
 }
 
+/* An editor may add a byte order mark or change the ends of lines, and the hash must not change. */
+static struct slice trim(const char *line, size_t len)
+{
+    static const char mark[] = "\xef\xbb\xbf";
+    const size_t start = strncmp(line, mark, strlen(mark)) == 0 ? strlen(mark) : 0;
+
+    while (len > start && isspace((unsigned char)line[len - 1])) {
+        len--;
+    }
+    return slice_of(line + start, len - start);
+}
+
 static int read_lines(struct import *im, line_fn each)
 {
     char *line = NULL;
@@ -150,16 +173,22 @@ static int read_lines(struct import *im, line_fn each)
     }
     im->line_number = 0;
     while (rc == TOOL_DONE && (len = getline(&line, &capacity, im->file)) > 0) {
-        json_t *message = json_memory_load(line, (size_t)len, JSON_ALLOW_NUL, NULL);
+        const struct slice text = trim(line, (size_t)len);
+        json_t *message;
 
         im->line_number++;
+        if (text.len == 0) {
+            continue;
+        }
+        message =
+            json_memory_load((const char *)text.data, text.len, JSON_ALLOW_NUL, NULL);
         rc = json_is_string(json_object_get(message, "state"))
-                 ? each(im, message, slice_of(line, (size_t)len))
+                 ? each(im, message, text)
                  : reject_line(im, slice_text("it is not an exported message"));
         json_decref(message);
     }
     if (rc == TOOL_DONE && !feof(im->file)) {
-        rc = tool_failed(im->tool, strerror(errno), "check the file");
+        rc = reject_file(im);
     }
     free(line);
     return rc;
@@ -300,7 +329,7 @@ int tool_queue_import(struct tool *t)
     int rc;
 
     if (im.file == NULL) {
-        return tool_failed(t, strerror(errno), "check the name of the file");
+        return reject_file(&im);
     }
     arena_init(&im.arena, ARENA_BYTES);
     rc = begin_hash(&im);

@@ -105,6 +105,7 @@ class Frozen(unittest.TestCase):
         Path("export").write_text(exported)
         self.assertIn("stopped after 300 of 405", tool(f"queue import {copy} export", code=1).stderr)
         tool(f"queue set {copy} max_messages=1000")
+        Path("export").write_text("\ufeff" + exported.strip().replace("\n", "\r\n\r\n"))
         self.assertEqual(rows(f"queue import {copy} export"), [{"imported": 105, "imported_before": 300, "acked": 1}])
         self.assertEqual(rows(f"queue import {copy} export")[0]["imported"], 0)
         tool(f"queue freeze {copy}")
