@@ -117,7 +117,8 @@ void advice_for_halt(const struct raftlog *r, char text[RAFTLOG_ADVICE_BYTES]);
 const struct failure *recover_target(const struct raftlog *r);
 /* Whether a node that has halted at `target` knows that some process has applied that entry. */
 bool recover_may_lose(const struct raftlog *r, const struct failure *target);
-/* Why this halted node leaves the recovery to an operator, as a part of a sentence; NULL if it does not. */
+/* Why this halted node leaves the recovery to an operator, as a part of a sentence; NULL if it
+ * knows no reason so far. */
 const char *recover_obstacle(const struct raftlog *r);
 /* Begin an automatic recovery when it is safe, and report the outcome of any recovery. */
 void recover_tick(struct raftlog *r);

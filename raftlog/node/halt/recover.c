@@ -310,6 +310,9 @@ const char *recover_obstacle(const struct raftlog *r)
     if (!h->was_new || h->was_applied_before) {
         return "an earlier process had that entry too";
     }
+    if (machine_applied(r->machine) + 1 < h->failure.index) {
+        return NULL; /* The rest is known only when the log has been replayed. */
+    }
     if (machine_level(r->machine) < LEVEL_HIGHEST) {
         return "an upgrade is not finished";
     }
