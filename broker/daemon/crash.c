@@ -7,6 +7,7 @@
 #include "proto/last_copy.h"
 
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -89,8 +90,14 @@ static const char *remedy_for(int number, const struct failure *f)
 
 static void report(int number, struct failure f)
 {
+    static atomic_int reporter;
     char text[FAILURE_TEXT_BYTES];
+    int first = 0;
 
+    /* Several workers may meet the same bug. The first one ends the process. */
+    if (!atomic_compare_exchange_strong(&reporter, &first, gettid()) && first != gettid()) {
+        (void)sleep(HANDLER_SECONDS);
+    }
     if (locate(&f)) {
         failure_describe(&f, text);
     } else {
@@ -124,6 +131,7 @@ static void on_fault(int number, siginfo_t *info, void *context)
         _exit(1);
     }
     /* The signal is blocked until this returns, and then it has its usual effect. */
+    (void)signal(number, SIG_DFL);
     (void)raise(number);
 }
 
@@ -132,7 +140,7 @@ static void handle(int number)
 {
     struct sigaction old;
     struct sigaction action = {.sa_sigaction = on_fault,
-                               .sa_flags = (int)(SA_RESETHAND | SA_SIGINFO | SA_ONSTACK)};
+                               .sa_flags = SA_SIGINFO | SA_ONSTACK};
 
     /* The watchdog must not take the search for the source line for a loop. */
     (void)sigaddset(&action.sa_mask, SIGVTALRM);

@@ -2,7 +2,7 @@
  *
  * A timer ticks for each second of CPU time that the event loop's thread uses. The process ends when
  * one turn of the loop has lasted for WATCHDOG_TICKS of them. A slow disk or a paused process uses no CPU
- * time, and a jump of that clock is one tick.
+ * time, and a jump of that clock is one tick. Each preload on a worker is watched in the same way.
  *
  * A valid command may take longer on a slow machine. So a tick does not count if the command has read
  * or written records since the last one, and is still within its declared worst case. */

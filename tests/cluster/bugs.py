@@ -298,6 +298,16 @@ class Unattended(Case):
         self.assertGreater(time.monotonic() - began, 0.6, "the command should outlast the watchdog")
         self.assertEqual(len(node.starts), 1)
 
+    def test_a_loop_on_the_worker_of_a_preload_is_avoided(self) -> None:
+        cluster = self.start(1, bug="")
+        cluster.plant("loop NONE preload_run - 0")
+        cluster.hasten_watchdog()
+        cluster.restart(cluster.nodes, BUGGY, gracefully=True)
+        until(lambda: self.ledger.consume("orders"), "a receive succeeds")
+        self.assertRegex(cli("cluster status").stdout, r"preloading .* endless loop")
+        self.check_whole([])
+        self.assertEqual(cluster.nodes[0].failures(), 1)
+
     def test_a_read_that_fails_for_many_queues_is_rejected_for_all(self) -> None:
         cluster = self.start(1, ";".join(f"assertion NONE status_read {queue} 1" for queue in (*QUEUES, "probe")))
         tool("queue create armed")

@@ -82,7 +82,8 @@ __attribute__((constructor)) static void read_environment(void)
                      bug->function, bug->victim, &len) == 4);
         bug->step = strtol(text + len, &text, 10);
         text += *text == ';';
-        needs_preloads |= strcmp(bug->function, "reads_of_receives") == 0;
+        needs_preloads |= strcmp(bug->function, "reads_of_receives") == 0 ||
+                          strcmp(bug->function, "preload_run") == 0;
     }
 }
 
@@ -371,6 +372,16 @@ WRAP_OTHER(clock_gettime, int, (clockid_t id, struct timespec *now))
 
     now->tv_sec -= id == CLOCK_REALTIME ? clock_behind_s : 0;
     return rc;
+}
+
+/* A worker cannot look for the queue "armed", so this bug is always active. */
+WRAP_OTHER(preload_run, void, (struct preload * p))
+{
+    if (bug_count > 0 && strcmp(bugs[0].function, "preload_run") == 0) {
+        call.bug = &bugs[0];
+        fail();
+    }
+    __real_preload_run(p);
 }
 
 /* A small state is preloaded only after page faults. */

@@ -12,6 +12,8 @@
 static _Thread_local struct machine *watched;
 static _Thread_local struct machine *preloaded;
 
+void (*activity_preload_observer)(bool begins);
+
 struct machine *activity_watch(struct machine *m)
 {
     struct machine *before = watched;
@@ -60,6 +62,9 @@ struct activity_scope activity_begin_side_work(struct machine *m, const char *na
 void activity_watch_preload(struct machine *m)
 {
     preloaded = m;
+    if (activity_preload_observer != NULL) {
+        activity_preload_observer(m != NULL);
+    }
 }
 
 uint64_t activity_progress(void)

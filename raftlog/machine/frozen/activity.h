@@ -63,6 +63,8 @@ struct activity_scope activity_begin_side_work(struct machine *m, const char *na
                                                uint32_t queue);
 /* On a worker thread: a preload for this machine begins, or with NULL it ends. */
 void activity_watch_preload(struct machine *m);
+/* That function calls this one, unless it is NULL. Set it before any preload begins. */
+extern void (*activity_preload_observer)(bool begins);
 
 /* The queues or the topic of a request, one for each `position` from 0 on. After the last one it
  * returns FAILURE_OF_NOTHING. `name` is borrowed from the request, and may be invalid. */

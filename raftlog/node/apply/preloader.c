@@ -3,6 +3,7 @@
 
 #include "proto/check.h"
 #include "proto/planted.h"
+#include "raftlog/machine/frozen/activity.h"
 
 #include <sys/param.h>
 #include <sys/resource.h>
@@ -153,7 +154,9 @@ static void on_work(uv_work_t *work)
     const struct rusage before = thread_usage();
     struct rusage after;
 
+    activity_watch_preload(worker->machine);
     preload_run(worker->preload);
+    activity_watch_preload(NULL);
     after = thread_usage();
     worker->read_disk =
         after.ru_inblock != before.ru_inblock || after.ru_majflt != before.ru_majflt;
@@ -197,6 +200,7 @@ static void start_workers(struct raftlog *r)
         if (w->preload == NULL) {
             w->preload = requests_take(&p->plan.requests);
             w->ticket = p->plan.requests.taken;
+            w->machine = r->machine;
             w->work.data = r;
             CHECK(uv_queue_work(r->loop, &w->work, on_work, on_work_done) == 0);
         }

@@ -29,6 +29,7 @@ struct preload_wait {
 struct preload_worker {
     uv_work_t work;
     struct preload *preload; /* NULL while the worker is idle. */
+    struct machine *machine; /* It records a failure of the preload. */
     uint64_t ticket;
     bool read_disk; /* The worker's last preload had to read from the disk. */
 };
