@@ -181,6 +181,15 @@ def test_a_member_that_dies_before_the_wake_up_delays_its_chord_by_a_minute(
     assert check.next_visible_at.timestamp() < time.time() + 65
 
 
+def test_a_check_that_starts_a_chord_twice_keeps_the_results_of_its_members(app, monkeypatch):
+    check = SimpleNamespace(name="celery.chord_unlock", request=Context(id="check"))
+    monkeypatch.setattr("holdfast_client.celery._chords.running_task", lambda: check)
+    for state in "PENDING", "SUCCESS":  # The first result is that of an earlier chord.
+        app.backend.mark_as_done("member", 1)
+        app.backend.apply_chord(("group", [app.AsyncResult("member")]), app.signature("add"))
+        assert app.backend.get_state("member") == state
+
+
 def test_a_chord_whose_check_is_rejected_leaves_no_tokens(app, queue, client, prefix):
     queue.create(max_message_bytes=4096)
     with pytest.raises(Exception, match="4096"):

@@ -144,7 +144,7 @@ class Chords:
         members = list(_member_ids(results))
         # A producer needs no right to read or store results, because the check can take the chord over.
         with suppress(AccessDenied):
-            retry_in_task(partial(self._backend.forget_earlier_runs, members))
+            retry_in_task(partial(self._forget_earlier_runs, header.id, members))
         stamps = body.options.get("stamped_headers", ())
         route = {name: body.options.get(name) for name in ("exchange", "exchange_type", "routing_key")}
         try:
@@ -166,6 +166,17 @@ class Chords:
             with suppress(HoldfastError):
                 self._delete_tokens(header.id)
             raise
+
+    def _forget_earlier_runs(self, group_id: str, members: list[str]) -> None:
+        """A check that runs twice sends the members of its body only once, so their results must survive its repeat."""
+        if not is_chord_check():
+            self._backend.forget_earlier_runs(members)
+        elif not self._store.has(started := shorten(f"chord-started/{running_task().request.id}/{group_id}")):
+            self._backend.forget_earlier_runs(members)
+            self._store.put(started, b"", self._marker_seconds())
+
+    def _marker_seconds(self) -> float | None:
+        return max(self._backend.expires, SHORTEST_MARKER_LIFE) if self._backend.expires else None
 
     def _encoding(self, body: Any, members: list[str]) -> dict[str, Any]:
         """The options with which the check can carry the body and the ids of the members."""
@@ -302,10 +313,9 @@ class Chords:
     def end(self, check: Any) -> None:
         """Delete what the chord has stored. `check` is the request of its check."""
         members = list(_member_ids(check.kwargs["result"]))
-        seconds = self._backend.expires and max(self._backend.expires, SHORTEST_MARKER_LIFE)
 
         def clean_up() -> None:
-            self._store.put(_ended_key(check.id), b"", seconds)
+            self._store.put(_ended_key(check.id), b"", self._marker_seconds())
             self._backend.delete_copies(members)
             self._delete_tokens(check.args[0])
 
