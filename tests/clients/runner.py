@@ -21,9 +21,9 @@ from forks import ForkServer
 LACKS = {
     "c": {"abort", "cancels", "environment", "exit", "forward", "mixed batch", "serve", "throws", "trace"},
     "cli": {"allowance", "cancels", "lease notice", "serve"},
-    "python": {"abort"},
+    "python": {"abort", "interrupts"},
     "asyncio": {"fork"},
-    "go": {"fork"},
+    "go": {"fork", "interrupts"},
     "js": {"exit", "fork"},
     "java": {"exit", "fork"},
 }

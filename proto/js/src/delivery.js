@@ -7,6 +7,7 @@ const { clearTimeout, performance, setTimeout } = require("./timers.js");
 /** @import { Fields } from "./codec.js" */
 
 const NOTICE_INTERVAL = 100; // A handler may set its progress in a tight loop, and each notice crosses threads.
+const PROMPT_RETURN = 1000; // A handler that returns so soon after an abort has stopped for that reason.
 
 class Delivery {
   /** @type {Uint8Array | undefined} What the ack is to carry. */
@@ -24,8 +25,9 @@ class Delivery {
   #nextNoticeAt = 0;
   #notify;
   aborted = false;
-  /** The handler has found `signal.aborted` true, so it may return with its work half done. */
-  sawCancellation = false;
+  #foundAborted = false;
+  /** When a signal that the handler had taken was aborted. */
+  #interruptedAt = -Infinity;
 
   /** @param {(text: string) => void} [notify] Passes progress on to the lease thread. */
   constructor(notify) {
@@ -37,17 +39,25 @@ class Delivery {
     return this.#controller.signal;
   }
 
+  /** Whether a handler that returns now was stopped by its cancellation, with its work perhaps half done. */
+  get wasStopped() {
+    return this.aborted && (this.#foundAborted || performance.now() - this.#interruptedAt < PROMPT_RETURN);
+  }
+
   /** @param {Error} reason */
   abort(reason) {
     if (this.aborted) {
       return;
     }
     this.aborted = true;
+    if (this.#controller) {
+      this.#interruptedAt = performance.now();
+    }
     this.#controller ??= new AbortController();
     this.#controller.abort(reason);
     Object.defineProperty(this.#controller.signal, "aborted", {
       get: () => {
-        this.sawCancellation = true;
+        this.#foundAborted = true;
         return true;
       },
     });

@@ -165,7 +165,7 @@ class Worker {
     let verdict;
     try {
       await (hooks ? hooks.handling(message, handle) : handle());
-      verdict = delivery.sawCancellation
+      verdict = delivery.wasStopped
         ? { kind: SettleKind.RELEASE }
         : { kind: SettleKind.ACK, jobResult: delivery.jobResult };
     } catch (error) {

@@ -16,6 +16,7 @@ from support import PATIENCE, until
 
 HOUR = 3_600_000
 AFTER_CANCEL = FAILOVER_GRACE = 5  # seconds
+PROMPT_RETURN = 1  # second
 
 
 def running_jobs(client, count):
@@ -130,16 +131,18 @@ def outage_beyond_the_lease_runs_a_successful_job_once(t):
     cancels, obeying = "cancels" not in t.lacks, t.sibling("-obeying")
     client, running = start_impatient_worker(t, "early", "late", "after", carries_on=True)
     if cancels:
-        obedient, stopped = start_impatient_worker(obeying, "returns", "throws", "cleans up slowly")
+        checking, swallowing = ["returns", "throws", "cleans up slowly"], ["swallows"] * ("interrupts" not in t.lacks)
+        obedient, stopped = start_impatient_worker(obeying, *checking, *swallowing)
     t.cluster.stop()
     client.finish(running["early"])
     if cancels:
-        for _ in stopped:
+        for _ in checking:
             obedient.next("cancelled")
         cleaned_up = time.monotonic() + AFTER_CANCEL + 0.5
         obedient.finish(stopped["returns"])
         obedient.finish(stopped["throws"], "error", reason="cancelled")
         client.await_log("(?s)" + "(lease was lost|may have ended).*" * 2)
+        time.sleep(3 * PROMPT_RETURN)
     else:
         time.sleep(LEASE_MS / 1000 + FAILOVER_GRACE)
     client.finish(running["late"])
@@ -152,7 +155,7 @@ def outage_beyond_the_lease_runs_a_successful_job_once(t):
     if cancels:
         time.sleep(max(cleaned_up - time.monotonic(), 0))
         obedient.finish(stopped["cleans up slowly"])
-        assert running_jobs(obedient, 3).keys() == stopped.keys()
+        assert running_jobs(obedient, len(stopped)).keys() == stopped.keys()
         obeying.expect_stats(acked_total=0, failed=0)
 
 

@@ -45,6 +45,8 @@ async def handle(command, message):
     try:
         order = await inbox.get()
     except asyncio.CancelledError:
+        if message.body == b"swallows":
+            return
         if not command.get("carries_on"):
             emit(event="cancelled", receipt=receipt, cause=message.cancel_cause)
         order = await ignore_cancellations(inbox)

@@ -296,6 +296,9 @@ public final class Driver {
         try {
             order.get();
         } catch (InterruptedException e) {
+            if (message.text().equals("swallows")) {
+                return;
+            }
             if (!carriesOn && message.isCancelled()) {
                 print(Map.of("event", "cancelled", "receipt", Values.receipt(message),
                         "cause", message.cancelCause().name().toLowerCase()));

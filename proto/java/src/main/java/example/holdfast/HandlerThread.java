@@ -26,9 +26,8 @@ final class HandlerThread extends Thread {
         super.interrupt();
     }
 
-    /** Clears the current thread's interrupt status. Returns whether the handler has found it set, or restored it. */
-    static boolean clearInterrupt() {
-        interrupted();
+    /** Returns whether the current thread's handler has done so, and forgets that. */
+    static boolean takeNotice() {
         if (!(currentThread() instanceof HandlerThread thread)) {
             return true;
         }

@@ -20,6 +20,8 @@ final class Jobs {
     private static final long CANCELLED_HANDLER_WAIT = 5000;
     /** A job returns after this time if its handler has found no room for a send. */
     private static final long EXCUSED_DELAY = 1000;
+    /** A handler that returns so soon after it has consumed its interrupt has stopped for that reason. */
+    private static final long PROMPT_RETURN = 1000;
     private static final Settler.Result LOST = new Settler.Result(Errors.of(Status.TIMEOUT, "the lease is lost"));
 
     private record Ending(Job job, Outcome outcome, Wire.SettleEntry entry) {
@@ -315,22 +317,25 @@ final class Jobs {
         }
         synchronized (this) {
             // A cancellation must not reach the thread's next task.
-            boolean unaware = !HandlerThread.clearInterrupt() && !job.message.cancelWasSeen;
+            boolean interruptWasConsumed = !Thread.interrupted() && job.isCancelled();
+            boolean wasStopped = HandlerThread.takeNotice() || job.message.cancelWasSeen
+                    || interruptWasConsumed && Time.now() - job.cancelledAt < PROMPT_RETURN;
             if (job.thread == null) {
                 overdue.returned(job);
                 notifyAll();
                 return false;
             }
             job.thread = null;
-            conclude(job, outcome, unaware);
+            conclude(job, outcome, wasStopped);
             return true;
         }
     }
 
     /** Settles the message of a handler that has ended. */
-    private void conclude(Job job, Outcome outcome, boolean unaware) {
-        // Only the cluster knows whether a lease is lost, so the success of a handler that has not noticed is offered.
-        boolean finishedAnyway = unaware && outcome == Outcome.ACK && job.message.cancelCause == CancelCause.LEASE_LOST;
+    private void conclude(Job job, Outcome outcome, boolean wasStopped) {
+        // Only the cluster knows whether a lease is lost, so the success of a handler that went on is offered.
+        boolean finishedAnyway = !wasStopped && outcome == Outcome.ACK
+                && job.message.cancelCause == CancelCause.LEASE_LOST;
         if (job.isCancelled() && !finishedAnyway) {
             // The handler may have returned early, so its return is no proof that the work is done.
             settle(job, Outcome.release(null));
