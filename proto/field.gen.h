@@ -406,6 +406,12 @@
     X(STUCK_BUNDLES, 907, "stuck_bundles", "uint") \
     X(EXPENDABLE_BYTES, 930, "expendable_bytes", "uint") \
     X(BACKLOG_BYTES, 931, "backlog_bytes", "uint") \
-    X(UNUSED_FOR, 932, "unused_for", "uint")
+    X(UNUSED_FOR, 932, "unused_for", "uint") \
+    X(KEEP, 950, "keep", "int") \
+    X(ABSENT_AFTER, 951, "absent_after", "int") \
+    X(FROM_FIRST, 952, "from_first", "bool") \
+    X(HISTORY_MESSAGES, 953, "history_messages", "uint") \
+    X(LAG, 954, "lag", "uint") \
+    X(MAY_REST, 955, "may_rest", "bool")
 
 #endif

@@ -904,6 +904,18 @@ HF_API void hf_topic_held(const struct hf_topics *topics, size_t which,
                           struct hf_topic_held *out);
 /* Whether only its publisher may check, decide or cancel a message of topics->items[which]. */
 HF_API int hf_topic_is_restricted(const struct hf_topics *topics, size_t which);
+
+struct hf_topic_history {
+    uint64_t messages;
+    uint64_t bytes;
+    int64_t keep_ms; /* the settings: see hf_topic_keep_history. 0: the topic has no history */
+    int64_t absent_after_ms;
+};
+
+/* The history of items[which]. */
+HF_API void hf_topic_history(const struct hf_topics *topics, size_t which,
+                             struct hf_topic_history *out);
+
 /* hf_topic_configure without `access`. */
 HF_API int hf_topic_set(struct hf_client *client, const char *topic, const int64_t *check_after,
                         int64_t check_interval_ms, unsigned check_max, const int64_t *max_held,
@@ -1865,6 +1877,16 @@ HF_API void hf_grants_free(struct hf_grants *grants);
  * publishes again, and forget the count. */
 HF_API int hf_topic_skip(struct hf_client *client, const char *topic,
                          const char *queue, int off, struct hf_error *error);
+
+/* Let a topic keep a history, or change its settings. The history has the messages
+ * that the topic routes from now on. A queue named `TOPIC:GROUP` gets them when it
+ * subscribes, and again with REPLAY. A setting that is absent stays as it is.
+ * keep_ms (0 to leave it out): how long a message is kept; 3 days at first.
+ * absent_after (NULL to leave it out): time without a consumer after which a group
+ * rests; 5 minutes at first, 0 = never. */
+HF_API int hf_topic_keep_history(struct hf_client *client, const char *topic,
+                                 int64_t keep_ms, const int64_t *absent_after,
+                                 struct hf_error *error);
 
 /* Create a topic. It is not an error if the topic exists. reserve (0 to leave it
  * out): for workers: use the reserve of a full cluster or budget. *existed (may be

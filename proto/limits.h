@@ -95,6 +95,9 @@
 #define LIMIT_CHECK_AFTER_DEFAULT_MS 6000 /* checks of a topic's prepared messages, unless set */
 #define LIMIT_CHECK_INTERVAL_DEFAULT_MS 30000
 #define LIMIT_CHECKS_DEFAULT 15u
+/* The first settings of a topic's history. */
+#define LIMIT_HISTORY_KEEP_DEFAULT_MS 259200000
+#define LIMIT_ABSENT_AFTER_DEFAULT_MS 300000
 #define LIMIT_GRACE_MS 5000
 #define LIMIT_STEP_GRACE_MS 60000 /* after cluster time stepped forward */
 

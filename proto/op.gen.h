@@ -44,6 +44,7 @@
     X(UNSUBSCRIBE, 36, OTHER) \
     X(RECLAIM, 37, LOGGED) \
     X(TOPIC_SKIP, 38, LOGGED) \
+    X(TOPIC_HISTORY, 39, LOGGED) \
     X(MEMBER_ADD, 40, OTHER) \
     X(MEMBER_REMOVE, 41, OTHER) \
     X(MEMBER_PROMOTE, 42, OTHER) \
@@ -129,6 +130,7 @@
     X(REPLAY) \
     X(RECLAIM) \
     X(TOPIC_SKIP) \
+    X(TOPIC_HISTORY) \
     X(MEMBER_ADD) \
     X(MEMBER_REMOVE) \
     X(MEMBER_PROMOTE) \
@@ -1040,6 +1042,7 @@ struct op_publish {
     bool reserve; /* for workers: use the reserve of a full cluster or budget */
     /* for workers: exceed `max_messages` and `max_bytes` of a full queue */
     bool overfill;
+    bool history; /* for gateways: begin the topic's history, as TOPIC_HISTORY does */
 };
 
 /* The one request with several replies: each has its id, and `more` but the last. */
@@ -1101,6 +1104,18 @@ struct op_topic_skip {
     struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
     struct slice queue; /* name of the queue; 1..LIMIT_QUEUE_NAME bytes */
     bool off; /* let the queue fail publishes again, and forget the count */
+};
+
+struct op_topic_history {
+    struct slice topic; /* name of the topic; 1..LIMIT_QUEUE_NAME bytes */
+    /* how long a message is kept; 3 days at first; 1000..LIMIT_RETENTION_MAX_MS */
+    int64_t keep_ms;
+    /* time without a consumer after which a group rests; 5 minutes at first, 0 =
+     * never; 0..LIMIT_RETENTION_MAX_MS */
+    struct optional_ms absent_after;
+    /* only in the log: remove a step of the messages from before this time, because
+     * room is short; 0..LIMIT_TIME_MAX_MS */
+    struct optional_ms before;
 };
 
 struct op_member_add {
@@ -1209,6 +1224,12 @@ struct op_topic_subscribe {
      * 1..LIMIT_QUEUE_NAME bytes */
     struct slice copy_from;
     bool reserve; /* for workers: use the reserve of a full cluster or budget */
+    /* for gateways: the queue is a consumer's own group. It subscribes when it has
+     * caught up with the topic's history, and may rest. This has no effect together
+     * with filters, labels, `fallback`, `replaces` or `copy_from` */
+    bool history;
+    /* with `history`: begin at its oldest message, however old the topic is */
+    bool from_first;
 };
 
 struct op_topic_unsubscribe {
@@ -1527,6 +1548,7 @@ struct op_topic_prepare {
     /* for gateways: who is to answer its checks. Ignored below cluster level 6;
      * 1..LIMIT_TAG bytes */
     struct slice checker;
+    bool history; /* for gateways: begin the topic's history, as TOPIC_HISTORY does */
 };
 
 struct op_topic_decide {
@@ -2098,6 +2120,11 @@ struct op_queue_info {
     /* number of its bundles that are abandoned, or held up by parts that did not
      * succeed */
     uint64_t stuck_bundles;
+    /* at most this many messages wait for it in its topic's history; `ready`
+     * includes them, except after a reset or a partial purge */
+    uint64_t lag;
+    /* it is a consumer group that leaves its topic's subscribers while it is absent */
+    bool may_rest;
     uint64_t runs; /* the same */
     uint64_t run_ms; /* the same */
     const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */
@@ -2390,7 +2417,8 @@ struct op_heartbeat_reply {
 struct op_publish_result {
     struct op_error error; /* status HF_OK, or why this entry was rejected */
     struct message_id topic_message_id; /* the id that all copies share */
-    uint32_t queues; /* number of queues that got a copy */
+    /* number of queues that got a copy; 1 if only the topic's history did */
+    uint32_t queues;
     /* an earlier request published the message; the other fields are from that
      * request */
     bool duplicate;
@@ -2503,6 +2531,11 @@ struct op_topic_info {
     enum topic_access access;
     int64_t frozen_at; /* Unix ms when it was frozen; 0 or absent = it is not frozen */
     struct slice frozen_reason; /* the reason that was given to FREEZE */
+    /* ms that its history keeps a message; absent = it has no history */
+    int64_t keep_ms;
+    int64_t absent_after_ms; /* ms until an absent group rests; absent = never */
+    uint64_t history_messages; /* number of messages in its history */
+    uint64_t history_bytes; /* size of their bodies and attributes */
 };
 
 struct op_topic_list_reply {
@@ -3001,6 +3034,7 @@ struct op_bundle_list_reply {
     struct op_unsubscribe unsubscribe; \
     struct op_reclaim reclaim; \
     struct op_topic_skip topic_skip; \
+    struct op_topic_history topic_history; \
     struct op_member_add member_add; \
     struct op_member_remove member_remove; \
     struct op_member_promote member_promote; \

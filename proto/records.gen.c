@@ -931,6 +931,10 @@ static const struct field op_publish_fields[] = {
     {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_publish, overfill), .high = 1,
      .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
+    {.number = FIELD_HISTORY, .kind = KIND_BOOL,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_publish, history), .high = 1,
+     .meaning = "for gateways: begin the topic's history, as TOPIC_HISTORY does"},
 };
 
 static const struct field op_subscribe_fields[] = {
@@ -1019,6 +1023,25 @@ static const struct field op_topic_skip_fields[] = {
     {.number = FIELD_OFF, .kind = KIND_BOOL,
      .offset = offsetof(struct op_topic_skip, off), .high = 1,
      .meaning = "let the queue fail publishes again, and forget the count"},
+};
+
+static const struct field op_topic_history_fields[] = {
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_topic_history, topic), .low = 1,
+     .high = LIMIT_QUEUE_NAME, .meaning = "name of the topic"},
+    {.number = FIELD_KEEP, .kind = KIND_I64,
+     .offset = offsetof(struct op_topic_history, keep_ms), .low = 1000,
+     .high = LIMIT_RETENTION_MAX_MS,
+     .meaning = "how long a message is kept; 3 days at first"},
+    {.number = FIELD_ABSENT_AFTER, .kind = KIND_OPTIONAL_MS,
+     .offset = offsetof(struct op_topic_history, absent_after),
+     .high = LIMIT_RETENTION_MAX_MS,
+     .meaning = "time without a consumer after which a group rests; 5 minutes at first, 0 = never"},
+    {.number = FIELD_BEFORE, .kind = KIND_OPTIONAL_MS,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON,
+     .offset = offsetof(struct op_topic_history, before), .high = LIMIT_TIME_MAX_MS,
+     .meaning = "only in the log: remove a step of the messages from before this time, because room is short"},
 };
 
 static const struct field op_member_add_fields[] = {
@@ -1166,6 +1189,14 @@ static const struct field op_topic_subscribe_fields[] = {
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(7),
      .offset = offsetof(struct op_topic_subscribe, reserve), .high = 1,
      .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
+    {.number = FIELD_HISTORY, .kind = KIND_BOOL,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_topic_subscribe, history), .high = 1,
+     .meaning = "for gateways: the queue is a consumer's own group. It subscribes when it has caught up with the topic's history, and may rest. This has no effect together with filters, labels, `fallback`, `replaces` or `copy_from`"},
+    {.number = FIELD_FROM_FIRST, .kind = KIND_BOOL,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_topic_subscribe, from_first), .high = 1,
+     .meaning = "with `history`: begin at its oldest message, however old the topic is"},
 };
 
 static const struct field op_topic_unsubscribe_fields[] = {
@@ -1664,6 +1695,10 @@ static const struct field op_topic_prepare_fields[] = {
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(6),
      .offset = offsetof(struct op_topic_prepare, checker), .low = 1, .high = LIMIT_TAG,
      .meaning = "for gateways: who is to answer its checks. Ignored below cluster level 6"},
+    {.number = FIELD_HISTORY, .kind = KIND_BOOL,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_topic_prepare, history), .high = 1,
+     .meaning = "for gateways: begin the topic's history, as TOPIC_HISTORY does"},
 };
 
 static const struct field op_topic_decide_fields[] = {
@@ -2710,6 +2745,12 @@ static const struct field op_queue_info_fields[] = {
      .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_queue_info, stuck_bundles),
      .meaning = "number of its bundles that are abandoned, or held up by parts that did not succeed"},
+    {.number = FIELD_LAG, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_queue_info, lag),
+     .meaning = "at most this many messages wait for it in its [topic's history](rocketmq.md#the-history-of-a-topic); `ready` includes them, except after a reset or a partial purge"},
+    {.number = FIELD_MAY_REST, .kind = KIND_BOOL,
+     .offset = offsetof(struct op_queue_info, may_rest), .high = 1,
+     .meaning = "it is a consumer group that leaves its topic's subscribers while it is [absent](rocketmq.md#absent-groups)"},
 };
 
 static const struct record op_queue_info_record = RECORD(op_queue_info, 0x0U);
@@ -3316,7 +3357,7 @@ static const struct field op_publish_result_fields[] = {
      .meaning = "the id that all copies share"},
     {.number = FIELD_COUNT, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_publish_result, queues), .high = UINT32_MAX,
-     .meaning = "number of queues that got a copy"},
+     .meaning = "number of queues that got a copy; 1 if only the topic's history did"},
     {.number = FIELD_DUPLICATE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_publish_result, duplicate), .high = 1,
      .meaning = "an earlier request published the message; the other fields are from that request"},
@@ -3564,6 +3605,19 @@ static const struct field op_topic_info_fields[] = {
     {.number = FIELD_FROZEN_REASON, .kind = KIND_TEXT,
      .offset = offsetof(struct op_topic_info, frozen_reason),
      .high = LIMIT_FRAME_BYTES, .meaning = "the reason that was given to FREEZE"},
+    {.number = FIELD_KEEP, .kind = KIND_I64,
+     .offset = offsetof(struct op_topic_info, keep_ms), .low = INT64_MIN,
+     .high = INT64_MAX,
+     .meaning = "ms that its history keeps a message; absent = it has no history"},
+    {.number = FIELD_ABSENT_AFTER, .kind = KIND_I64,
+     .offset = offsetof(struct op_topic_info, absent_after_ms), .low = INT64_MIN,
+     .high = INT64_MAX, .meaning = "ms until an absent group rests; absent = never"},
+    {.number = FIELD_HISTORY_MESSAGES, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_topic_info, history_messages),
+     .meaning = "number of messages in its history"},
+    {.number = FIELD_HISTORY_BYTES, .kind = KIND_U64, .flags = FIELD_ANY,
+     .offset = offsetof(struct op_topic_info, history_bytes),
+     .meaning = "size of their bodies and attributes"},
 };
 
 static const struct record op_topic_info_record = RECORD(op_topic_info, 0x0U);
@@ -4438,6 +4492,7 @@ static const struct record requests[OP_NUMBERS] = {
     [OP_UNSUBSCRIBE] = RECORD(op_unsubscribe, 0x1U),
     [OP_RECLAIM] = RECORD(op_reclaim, 0x1U),
     [OP_TOPIC_SKIP] = RECORD(op_topic_skip, 0x3U),
+    [OP_TOPIC_HISTORY] = RECORD(op_topic_history, 0x1U),
     [OP_MEMBER_ADD] = RECORD(op_member_add, 0x1U),
     [OP_MEMBER_REMOVE] = RECORD(op_member_remove, 0x1U),
     [OP_MEMBER_PROMOTE] = RECORD(op_member_promote, 0x1U),
@@ -4550,6 +4605,7 @@ static const struct record replies[OP_NUMBERS] = {
     [OP_UNSUBSCRIBE] = {.name = "nothing"},
     [OP_RECLAIM] = RECORD(op_count_reply, 0x0U),
     [OP_TOPIC_SKIP] = {.name = "nothing"},
+    [OP_TOPIC_HISTORY] = {.name = "nothing"},
     [OP_MEMBER_ADD] = {.name = "nothing"},
     [OP_MEMBER_REMOVE] = {.name = "nothing"},
     [OP_MEMBER_PROMOTE] = {.name = "nothing"},

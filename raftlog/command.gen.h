@@ -22,6 +22,7 @@
     X(PUBLISH, publish, request->publish.count, true) \
     X(RECLAIM, reclaim, LIMIT_FIRE, false) \
     X(TOPIC_SKIP, topic_skip, 1, false) \
+    X(TOPIC_HISTORY, topic_history, LIMIT_FIRE, false) \
     X(NOOP, noop, 1, true) \
     X(TOPIC_CREATE, topic_create, 1, true) \
     X(TOPIC_DELETE, topic_delete, 128, false) \

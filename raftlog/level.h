@@ -123,6 +123,8 @@
  *      undecided messages of MNS transaction queues expire (rules/undecided.h)
  *      the expiry timer of a dedup id repeats a part of its record (once.h)
  *      a node's data file may have filters and tombstones, and runs in more trees (store/scatter.h)
+ *      the history of a topic (routing/topic_history.h), and the groups that read it (routing/backfill.h)
+ *      due checks are also indexed by their checker (routing/publisher.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

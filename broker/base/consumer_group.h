@@ -17,7 +17,7 @@
 #define GROUP_LABEL_FIFO "rocketmq.fifo" /* "yes": in order, one after the other */
 /* "keep": a message that a consumer's filter does not take stays in the queue. */
 #define GROUP_LABEL_UNMATCHED "rocketmq.unmatched"
-/* "yes": a gateway has given the queue its `delete_unused_after`, because the topic was crowded. */
+/* "yes": a gateway of release 0.6.0 has given the queue its `delete_unused_after`. */
 #define GROUP_LABEL_EXPIRES "rocketmq.expires"
 
 #define GROUP_RETENTION_MS (7 * 86400000ll)
@@ -29,7 +29,7 @@
 enum group_part {
     GROUP_ANY_QUEUE, /* every queue that must accept all RocketMQ messages */
     GROUP_RETRYING,  /* a group's own queue; it also names its dead-letter queue */
-    GROUP_KEEPING,   /* the same, from cluster level 4 on */
+    GROUP_KEEPING,   /* the same, at the cluster levels 4 to 7 */
     /* The queue of a broadcasting consumer, together with GROUP_ANY_QUEUE. Nodes let a reader of the
      * topic create it only with exactly these settings, so gateways and nodes must agree on them. */
     GROUP_BROADCAST

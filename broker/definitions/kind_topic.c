@@ -97,6 +97,9 @@ static bool add_topic(struct definitions *d, json_t *item, void *ctx)
         d->held, name,
         json_integer(json_integer_value(json_object_get(topic, "scheduled")) +
                      json_integer_value(json_object_get(topic, "undecided"))));
+    if (json_object_get(topic, "keep") != NULL) { /* It has a history. */
+        json_object_set(d->gateway_topics, name, json_true());
+    }
     json_array_foreach(json_object_get(topic, "subscriptions"), i, one)
     {
         json_t *subscription = canonical_subscription(one);

@@ -1066,11 +1066,11 @@ const struct tool_command tool_commands[] = {
      "create a RocketMQ consumer group",
      "Creates the queue TOPIC:GROUP and its dead-letter queue with the gateway's settings, "
      "and subscribes it. NAME=VALUE overrides a queue attribute, and changes it if the "
-     "group exists. The first group of a topic gets the messages that were held for it.",
+     "group exists. Such a group gets a copy of each message, also while it is absent.",
      group_create_flags, tool_group_create},
     {"group reset", "TOPIC GROUP", 2, 2, "reset a RocketMQ consumer group to a point in time",
      "Delivers the consumed messages again that were sent, or were due, at or after that "
-     "time, as far as the group has kept them.",
+     "time, as far as the topic or the group has kept them.",
      group_reset_flags, tool_group_reset},
     {"group absent", "TOPIC", 1, 1, "list the RocketMQ consumer groups that seem to have ended",
      "A group is listed if its oldest ready message has waited for the given time, and no "

@@ -98,6 +98,7 @@ static const char *const examples[] = {
     "holdfast topic check orders --max 10",
     "holdfast topic set orders --check-interval 1m",
     "holdfast topic skip orders mail",
+    "holdfast topic keep-history orders --keep 1d",
     "holdfast topic unsubscribe orders mail",
     "holdfast group create orders billing --fifo max_failures=5",
     "holdfast group reset orders billing --to 2026-01-01T00:00:00Z",

@@ -5,6 +5,7 @@
 #include "broker/tool/tool_commands.h"
 #include "broker/tool/tool_ineffective.h"
 #include "proto/limits.h"
+#include "broker/tool/tool_ask.h"
 
 #include <inttypes.h>
 #include <unistd.h>
@@ -21,7 +22,8 @@ struct group {
     char held[LIMIT_QUEUE_NAME + sizeof GROUP_HELD_SUFFIX];
     struct hf_attribute given[GIVEN_MAX];
     size_t given_count;
-    bool was_expiring;
+    bool has_history; /* of its topic */
+    bool was_expiring, could_rest;
     struct hf_error error;
 };
 
@@ -155,6 +157,7 @@ static int end_expiry(struct group *g)
         return rc;
     }
     g->was_expiring = has_setting(shown->items, "label." GROUP_LABEL_EXPIRES, "yes");
+    g->could_rest = tool_queue_info(shown, 0)->may_rest;
     hf_queues_free(shown);
     if (!g->was_expiring) {
         return HF_OK;
@@ -171,7 +174,7 @@ static int create_queues(struct group *g, int *existed)
     if (rc != HF_OK) {
         return rc;
     }
-    rc = create_queue(g, GROUP_KEEPING, existed);
+    rc = create_queue(g, g->has_history ? GROUP_RETRYING : GROUP_KEEPING, existed);
     /* An older cluster does not know one of the attributes. */
     if (rc == HF_E_UNSUPPORTED || rc == HF_E_INVALID_ARGUMENT) {
         rc = create_queue(g, GROUP_RETRYING, existed);
@@ -242,8 +245,12 @@ int tool_group_create(struct tool *t)
     if (hf_topic_show(g.client, g.topic, &shown, &g.error) != HF_OK) {
         return tool_refused(t, g.topic, &g.error);
     }
+    /* This fails below cluster level 8. The group then keeps its consumed messages itself. */
+    g.has_history =
+        hf_topic_keep_history(g.client, g.topic, 0, NULL, &g.error) == HF_OK;
     rc = create_queues(&g, &existed);
-    if (rc == HF_OK && !subscribes(shown->items, g.queue)) {
+    /* A group that an operator has subscribed never rests. */
+    if (rc == HF_OK && (g.could_rest || !subscribes(shown->items, g.queue))) {
         rc = hf_topic_subscribe(g.client, g.topic, g.queue, NULL, NULL, &g.error);
     }
     if (rc == HF_OK && subscribes(shown->items, g.held)) {
@@ -257,9 +264,10 @@ int tool_group_create(struct tool *t)
         tool_print(json_pack("{s:s, s:b}", "queue", g.queue, "existed", existed));
     } else {
         printf("%s %s\n", g.queue,
-               !existed                              ? "created"
-               : g.given_count > 0 || g.was_expiring ? "changed"
-                                                     : "already exists");
+               !existed ? "created"
+               : g.given_count > 0 || g.was_expiring || g.could_rest
+                   ? "changed"
+                   : "already exists");
     }
     return TOOL_DONE;
 }
@@ -376,7 +384,8 @@ int tool_group_absent(struct tool *t)
             (void)snprintf(g.queue, sizeof g.queue, "%.*s", (int)q->name.len,
                            (const char *)q->name.data);
             if (is_absent(page, i, strlen(prefix), has_time ? absent_ms : ABSENT_MS) &&
-                subscribes(shown->items, g.queue)) {
+                (tool_queue_info(page, i)->may_rest ||
+                 subscribes(shown->items, g.queue))) {
                 report_absent(t, &g, q);
             }
         }

@@ -33,6 +33,39 @@ int tool_topic_skip(struct tool *t)
     return tool_plain_print(t, "topic", "done", out);
 }
 
+const struct tool_flag tool_topic_history_flags[] = {
+    {"keep", "DURATION", false, "how long a message is kept; 3 days at first"},
+    {"absent-after", "DURATION", false,
+     "time without a consumer after which a group rests; 5 minutes at first, 0 = never"},
+    {NULL, NULL, false, NULL},
+};
+
+int tool_topic_history(struct tool *t)
+{
+    struct tool_plain_argument in[] = {
+        {.name = "topic", .type = TOOL_PLAIN_TEXT, .required = true},
+        {.name = "keep", .type = TOOL_PLAIN_DURATION, .is_flag = true, .low = 1000,
+         .high = LIMIT_RETENTION_MAX_MS},
+        {.name = "absent-after", .type = TOOL_PLAIN_DURATION, .is_flag = true,
+         .low = 0, .high = LIMIT_RETENTION_MAX_MS},
+        {.name = NULL},
+    };
+    struct hf_error error;
+
+    if (!tool_plain_read(t, in) || tool_client(t) == NULL) {
+        return TOOL_USAGE;
+    }
+    if (hf_topic_keep_history(tool_client(t), in[0].text, in[1].number,
+                              in[2].text != NULL ? &in[2].number : NULL,
+                              &error) != HF_OK) {
+        return tool_refused(t, t->word_count > 0 ? t->words[0] : NULL, &error);
+    }
+    const struct tool_plain_result out[] = {
+        {.name = NULL},
+    };
+    return tool_plain_print(t, "topic", "keeps a history", out);
+}
+
 int tool_topic_unsubscribe(struct tool *t)
 {
     struct tool_plain_argument in[] = {

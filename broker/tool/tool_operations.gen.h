@@ -8,6 +8,8 @@
 
 int tool_topic_skip(struct tool *t);
 extern const struct tool_flag tool_topic_skip_flags[];
+int tool_topic_history(struct tool *t);
+extern const struct tool_flag tool_topic_history_flags[];
 int tool_topic_unsubscribe(struct tool *t);
 int tool_topic_set(struct tool *t);
 extern const struct tool_flag tool_topic_set_flags[];
@@ -21,6 +23,9 @@ extern const struct tool_flag tool_topic_set_flags[];
     {"topic skip", "TOPIC QUEUE", 2, 2, \
      "skip a subscriber whenever it cannot take a message", NULL, tool_topic_skip_flags, \
      tool_topic_skip}, \
+    {"topic keep-history", "TOPIC", 1, 1, \
+     "keep a topic's messages for RocketMQ groups that come later", NULL, \
+     tool_topic_history_flags, tool_topic_history}, \
     {"topic unsubscribe", "TOPIC QUEUE", 2, 2, "unsubscribe a queue from a topic", NULL, \
      NULL, tool_topic_unsubscribe}, \
     {"topic set", "TOPIC", 1, 1, \

@@ -140,6 +140,7 @@ static json_t *json_of(const struct hf_queues *queues, size_t i, bool attributes
                         json_integer((json_int_t)hf_queue_displaced(queues, i)));
     json_object_set_new(json, "dead", json_integer((json_int_t)hf_queue_dead(queues, i)));
     json_object_set_new(json, "retrying", json_integer((json_int_t)hf_queue_retrying(queues, i)));
+    json_object_set_new(json, "lag", json_integer((json_int_t)tool_queue_info(queues, i)->lag));
     json_object_set_new(json, "rate_limited_until",
                         json_integer((json_int_t)hf_queue_rate_limited_until(queues, i)));
     json_object_set_new(json, "rate_limited_ms",
@@ -202,6 +203,9 @@ static void print_counters(const struct hf_queues *queues, size_t i)
     if (hf_queue_retrying(queues, i) > 0) {
         printf("  waiting for a retry: %" PRIu64 " (see 'holdfast peek --state retrying')\n",
                hf_queue_retrying(queues, i));
+    }
+    if (tool_queue_info(queues, i)->lag > 0) {
+        printf("  still in the history of its topic: %" PRIu64 "\n", tool_queue_info(queues, i)->lag);
     }
     if (hf_queue_dead(queues, i) > 0) {
         printf("  dead letters: %" PRIu64 " (see 'holdfast failed list')\n", hf_queue_dead(queues, i));

@@ -176,6 +176,34 @@ static void print_labels(struct hf_topics *shown, size_t which)
     }
 }
 
+static void add_history(json_t *json, const struct hf_topics *shown)
+{
+    struct hf_topic_history h;
+
+    hf_topic_history(shown, 0, &h);
+    if (h.keep_ms != 0) {
+        (void)json_object_update_new(
+            json, json_pack("{s:I, s:I, s:I, s:I}", "history_messages", (json_int_t)h.messages,
+                            "history_bytes", (json_int_t)h.bytes, "keep", (json_int_t)h.keep_ms,
+                            "absent_after", (json_int_t)h.absent_after_ms));
+    }
+}
+
+static void print_history(const struct hf_topics *shown)
+{
+    struct hf_topic_history h;
+    char keep[FORMAT_SPAN];
+    char absent[FORMAT_SPAN];
+
+    hf_topic_history(shown, 0, &h);
+    if (h.keep_ms != 0) {
+        format_span(h.keep_ms, keep);
+        format_span(h.absent_after_ms, absent);
+        printf("  history of %" PRIu64 " messages, %" PRIu64 " bytes, keep=%s absent_after=%s\n",
+               h.messages, h.bytes, keep, absent);
+    }
+}
+
 static void add_held(json_t *json, const struct hf_topics *shown)
 {
     struct hf_topic_held h;
@@ -190,6 +218,7 @@ static void add_held(json_t *json, const struct hf_topics *shown)
                         (json_int_t)h.check_max, "max_held", (json_int_t)h.max_held));
     json_object_set_new(json, "access",
                         json_string(hf_topic_is_restricted(shown, 0) ? "publisher" : "shared"));
+    add_history(json, shown);
 }
 
 static void print_held(const struct hf_topics *shown)
@@ -215,6 +244,7 @@ static void print_held(const struct hf_topics *shown)
     if (hf_topic_is_restricted(shown, 0)) {
         printf("  access=publisher\n");
     }
+    print_history(shown);
 }
 
 /* `whole`: it is the answer to a show, and not one of a list. */

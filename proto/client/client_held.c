@@ -169,6 +169,22 @@ int hf_topic_is_restricted(const struct hf_topics *topics, size_t which)
            kept->reply.topic_list.topics[which].access == TOPIC_ACCESS_PUBLISHER;
 }
 
+void hf_topic_history(const struct hf_topics *topics, size_t which,
+                      struct hf_topic_history *out)
+{
+    const struct client_answer *kept = (const struct client_answer *)topics;
+
+    *out = (struct hf_topic_history){0};
+    if (which < topics->count) {
+        const struct op_topic_info *info = &kept->reply.topic_list.topics[which];
+
+        *out = (struct hf_topic_history){.messages = info->history_messages,
+                                         .bytes = info->history_bytes,
+                                         .keep_ms = info->keep_ms,
+                                         .absent_after_ms = info->absent_after_ms};
+    }
+}
+
 int hf_topic_set(struct hf_client *client, const char *topic,
                  const int64_t *check_after, int64_t check_interval_ms,
                  unsigned check_max, const int64_t *max_held, struct hf_error *error)

@@ -27,6 +27,7 @@ bool client_may_repeat(const struct op_request *r)
     case OP_SCHEDULE_COUNT:
     case OP_HEARTBEAT:
     case OP_TOPIC_SKIP:
+    case OP_TOPIC_HISTORY:
     case OP_NOOP:
     case OP_LOG_READ:
     case OP_TOPIC_CREATE:
@@ -227,6 +228,30 @@ int hf_topic_skip(struct hf_client *client, const char *topic, const char *queue
     call->request.topic_skip.topic = slice_text(topic);
     call->request.topic_skip.queue = slice_text(queue);
     call->request.topic_skip.off = off != 0;
+    rc = client_ask_numbers(client, call, &reply, error);
+    return rc;
+}
+
+int hf_topic_keep_history(struct hf_client *client, const char *topic, int64_t keep_ms,
+                          const int64_t *absent_after, struct hf_error *error)
+{
+    struct client_call *call;
+    struct op_reply reply;
+    int rc;
+
+    rc = client_check_name(topic, error);
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call = client_call_new(OP_TOPIC_HISTORY);
+    if (call == NULL) {
+        return client_out_of_memory(error);
+    }
+    call->request.topic_history.topic = slice_text(topic);
+    call->request.topic_history.keep_ms = keep_ms;
+    if (absent_after != NULL) {
+        call->request.topic_history.absent_after = client_optional(1, *absent_after);
+    }
     rc = client_ask_numbers(client, call, &reply, error);
     return rc;
 }

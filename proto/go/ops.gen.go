@@ -210,6 +210,13 @@ func (o Ops) TopicSkip(ctx context.Context, request wire.TopicSkipRequest) error
 	return o.client.do(ctx, &request, &wire.Empty{})
 }
 
+// TopicHistory: Let a topic keep a history, or change its settings. The history has the messages that the topic
+// routes from now on. A queue named TOPIC:GROUP gets them when it subscribes, and again with REPLAY. A setting
+// that is absent stays as it is.
+func (o Ops) TopicHistory(ctx context.Context, request wire.TopicHistoryRequest) error {
+	return o.client.do(ctx, &request, &wire.Empty{})
+}
+
 // MemberAdd: Add a node to the cluster as a learner. The node must have started with an empty data directory and
 // contacted the cluster.
 func (o Ops) MemberAdd(ctx context.Context, request wire.MemberAddRequest) error {

@@ -26,6 +26,7 @@
 #include "raftlog/machine/frozen/owner.h"
 #include "raftlog/machine/history/history_check.h"
 #include "raftlog/machine/bundle/bundle_check.h"
+#include "raftlog/machine/routing/backfill.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -389,12 +390,12 @@ static int see_check(void *ctx, struct slice key, struct slice value)
     uint64_t id = bytes_get_u64(end - 8);
     uint8_t at[READY_KEY_BYTES];
 
-    v->checks++;
+    v->checks += !publisher_is_checker_key(slice_of(key.data + 5, key.data[4]));
     return store_get(v->m->store, TREE_READY,
                      ready_key(at, bytes_get_u32(key.data), bytes_get_u32(end - 20),
                                bytes_get_i64(end - 16), id),
                      &value) &&
-                   publisher_admits(v->m, slice_of(key.data + 5, key.data[4]), id)
+                   publisher_is_filed_under(v->m, slice_of(key.data + 5, key.data[4]), id)
                ? HF_OK
                : wrong(v, "the check of message %llu is left over", (unsigned long long)id);
 }
@@ -865,12 +866,24 @@ static int see_consumer(void *ctx, struct slice key, struct slice value)
 static bool holds_for_topic(struct verify *v, const struct queue *q)
 {
     const struct slice name = slice_of(q->name, q->name_len);
-    const uint32_t kind = q->flags & (QUEUE_TIMERS | QUEUE_PREPARED);
+    const uint32_t kind = q->flags & QUEUE_HOLDING;
     struct slice topic;
 
     return store_get(v->m->store, TREE_TOPIC, name, &topic) &&
            queue_find_holding(&v->m->queues, name, kind) == q &&
            (kind == QUEUE_PREPARED || q->scheduled == queue_messages(q));
+}
+
+/* I37. */
+static bool follows_a_history(struct verify *v, const struct queue *q)
+{
+    const struct queue *history = queue_find_number(&v->m->queues, q->backfill.history);
+
+    return history != NULL && (history->flags & (QUEUE_ROUTED | QUEUE_DELETED)) == QUEUE_ROUTED &&
+           q->backfill.number <= history->sent &&
+           backfill_has(q, BACKFILL_DETACHED) ==
+               (topic_subscription_charge(v->m, q->number,
+                                          slice_of(history->name, history->name_len)) == 0);
 }
 
 static int compare_queue(struct verify *v, const struct queue *q, const struct tally *t)
@@ -881,6 +894,9 @@ static int compare_queue(struct verify *v, const struct queue *q, const struct t
         queue_is_frozen(q) != frozen_find(v->m, queue_is_holding(q) ? FROZEN_TOPIC : FROZEN_QUEUE,
                                           slice_of(q->name, q->name_len), &frozen)) {
         return wrong(v, "queue %u and the record of its freeze disagree", q->number); /* I31 */
+    }
+    if (q->backfill.history != 0 && !queue_is_holding(q) && !follows_a_history(v, q)) {
+        return wrong(v, "queue %u and the history of its topic disagree", q->number);
     }
     if (queue_is_frozen(q)) {
         return HF_OK;

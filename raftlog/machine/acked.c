@@ -11,6 +11,7 @@
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/suspect.h"
+#include "raftlog/machine/routing/backfill.h"
 
 /* Where a replay continues: acked i64, id u64. */
 #define CURSOR_BYTES 16u
@@ -231,7 +232,8 @@ int check_replay(struct machine *m, const struct op_replay *op, struct op_error 
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "cursor",
                       "the cursor is not valid for this request");
     }
-    if (q->config.value[QUEUE_retain_acked] == 0 && q->acked == 0) {
+    if (q->config.value[QUEUE_retain_acked] == 0 && q->acked == 0 &&
+        !backfill_can_replay(m, q, op)) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "queue",
                       "the queue keeps no acked messages: set retain_acked to keep "
                       "those that are acked from now on");
@@ -367,6 +369,10 @@ void apply_replay(struct machine *m, const struct apply *a)
         return;
     }
     q = queue_find(&m->queues, op->queue);
+    if (backfill_can_replay(m, q, op)) {
+        backfill_replay(m, a, q);
+        return;
+    }
     if (op->has_id) {
         if (replay_one(m, q, op->id.low, error) == HF_OK) {
             a->reply->count.count = 1;

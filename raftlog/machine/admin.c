@@ -30,6 +30,7 @@
 #include "raftlog/machine/cost/deferred.h"
 #include "raftlog/machine/frozen/discard.h"
 #include "raftlog/machine/routing/timers.h"
+#include "raftlog/machine/routing/backfill.h"
 
 static int refuse_different(struct machine *m, const struct queue *q,
                             const struct queue_config *wanted, struct op_error *error)
@@ -134,6 +135,7 @@ void apply_queue_create(struct machine *m, const struct apply *a)
     }
     if (q != NULL && !queue_is_frozen(q)) {
         unused_renew(m, q);
+        backfill_note_life(m, q, BACKFILL_RENEWED);
     }
     if (ensured || q != NULL) {
         a->reply->queue_create.existed = true;
@@ -334,6 +336,7 @@ void apply_queue_purge(struct machine *m, const struct apply *a)
         return;
     }
     q = queue_find(&m->queues, op->queue);
+    backfill_on_purge(m, q, op);
     if (purge_is_whole(op)) {
         a->reply->count.count = raise_floor(m, q, m->next_id);
     } else {
@@ -399,6 +402,7 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
     if (queue_is_frozen(q) && !queue_is_holding(q)) {
         frozen_forget(m, FROZEN_QUEUE, slice_of(q->name, q->name_len));
     }
+    backfill_forget_queue(m, q);
     queue_unname(&m->queues, m->store, q);
     topic_forget_queue(m, q->number);
     pause_forget(m, q);

@@ -77,6 +77,10 @@ int check_topic_skip(struct machine *m, const struct op_topic_skip *op,
                      struct op_error *error);
 void apply_topic_skip(struct machine *m, const struct apply *a);
 
+int check_topic_history(struct machine *m, const struct op_topic_history *op,
+                        struct op_error *error);
+void apply_topic_history(struct machine *m, const struct apply *a);
+
 int check_noop(struct machine *m, const struct op_noop *op, struct op_error *error);
 void apply_noop(struct machine *m, const struct apply *a);
 

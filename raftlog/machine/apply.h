@@ -82,6 +82,10 @@ void send_copy(struct machine *m, struct queue *q, const struct op_send_entry *e
  * limits say. Returns how many messages it displaced. */
 uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
                         int64_t sent_ms, uint64_t original, struct slice notice);
+/* One more copy of a stored original, whatever the queue's limits say. `copy` has its times, priority,
+ * original and notice. */
+void send_late_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
+                    const struct message *copy);
 
 /* An array of the reply; the store fails with HF_E_MEMORY_LOW when there is no memory.
  */

@@ -217,8 +217,10 @@ struct machine_use {
     uint64_t mark; /* changes with each use; 0 while something keeps the queue */
     bool is_recorded;  /* Leaders log how long it has been unused. */
     int64_t unused_ms; /* What they have logged, unless it was used since. */
+    /* From this time on, a use must be logged, or the queue rests (routing/backfill.h); 0 = never. */
+    int64_t renew_from_ms;
 };
-/* False: the queue is gone, or is not to be deleted when unused. */
+/* False: the queue is gone, or neither rests nor is deleted when unused. */
 bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *out);
 /* Count a receive that found nothing. Memory only: such receives are not logged. */
 void machine_note_empty_receive(struct machine *m, uint32_t queue);

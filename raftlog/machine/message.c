@@ -438,6 +438,20 @@ void message_put_original_again(struct store *s, uint64_t id, int64_t sent_ms,
                  e);
 }
 
+void message_add_reference(struct store *s, uint64_t original)
+{
+    struct slice value;
+    uint8_t key[8];
+    uint8_t count[4];
+
+    if (!store_get(s, TREE_SHARED, id_key(key, original), &value) || value.len != sizeof count) {
+        store_fail(s, HF_E_CORRUPT);
+        return;
+    }
+    bytes_put_u32(count, bytes_get_u32(value.data) + 1);
+    store_put(s, TREE_SHARED, id_key(key, original), slice_of(count, sizeof count));
+}
+
 bool message_has_parts_of(const struct message *stored, const struct op_send_entry *e)
 {
     return stored->cut && stored->fields_bytes == message_fields_bytes(e);

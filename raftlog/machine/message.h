@@ -200,6 +200,8 @@ bool message_has_parts_of(const struct message *stored, const struct op_send_ent
 /* What several messages share: written once, in no queue. */
 void message_put_original(struct store *s, uint64_t id, int64_t sent_ms,
                           uint32_t references, const struct op_send_entry *e);
+/* Count one more copy of an original. */
+void message_add_reference(struct store *s, uint64_t original);
 /* A message whose payload is that of an original. `notice` may be absent. */
 void message_put_copy(struct store *s, uint64_t id, uint32_t queue, int64_t sent_ms,
                       int64_t position_ms, uint32_t priority, uint64_t original,

@@ -123,6 +123,34 @@ static size_t rate_encode(const struct queue_rate *rate, uint8_t at[QUEUE_HOT_RA
                : QUEUE_HOT_BYTES;
 }
 
+static void backfill_encode(const struct queue_backfill *b, uint8_t at[QUEUE_HOT_BYTES_MAX])
+{
+    bytes_put_u32(at + 440, b->history);
+    bytes_put_u32(at + 444, b->flags);
+    bytes_put_i64(at + 448, b->next_ms);
+    bytes_put_u64(at + 456, b->next_id);
+    bytes_put_u64(at + 464, b->number);
+    bytes_put_i64(at + 472, b->until_ms);
+    bytes_put_u64(at + 480, b->until_number);
+    bytes_put_i64(at + 488, b->seen_ms);
+    bytes_put_i64(at + 496, b->due_ms);
+    bytes_put_u64(at + 504, b->copied);
+}
+
+static void backfill_decode(struct queue_backfill *b, const uint8_t at[QUEUE_HOT_BYTES_MAX])
+{
+    b->history = bytes_get_u32(at + 440);
+    b->flags = bytes_get_u32(at + 444);
+    b->next_ms = bytes_get_i64(at + 448);
+    b->next_id = bytes_get_u64(at + 456);
+    b->number = bytes_get_u64(at + 464);
+    b->until_ms = bytes_get_i64(at + 472);
+    b->until_number = bytes_get_u64(at + 480);
+    b->seen_ms = bytes_get_i64(at + 488);
+    b->due_ms = bytes_get_i64(at + 496);
+    b->copied = bytes_get_u64(at + 504);
+}
+
 /* Write the members after the rate. Returns the length of the shortest form that has all of those
  * that are not 0, which is `len` if there are none. */
 static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX], size_t len)
@@ -138,14 +166,15 @@ static size_t tail_encode(const struct queue *q, uint8_t at[QUEUE_HOT_BYTES_MAX]
     bytes_put_u64(at + 376, q->bundles);
     bytes_put_u64(at + 384, q->bundle_bytes);
     if (q->finished_job_bytes != 0 || q->ended_bundle_bytes != 0 || q->unused_mark != 0 ||
-        q->indexed_lease_id != 0) {
+        q->indexed_lease_id != 0 || q->backfill.history != 0) {
         bytes_put_u64(at + 392, q->finished_job_bytes);
         bytes_put_u64(at + 400, q->ended_bundle_bytes);
         bytes_put_i64(at + 408, q->unused_ms);
         bytes_put_u64(at + 416, q->unused_mark);
         bytes_put_i64(at + 424, q->indexed_lease_ms);
         bytes_put_u64(at + 432, q->indexed_lease_id);
-        return QUEUE_HOT_BYTES_MAX;
+        backfill_encode(&q->backfill, at);
+        return q->backfill.history != 0 ? QUEUE_HOT_BYTES_MAX : QUEUE_HOT_USE_BYTES;
     }
     if (q->history.next != 0 || q->history.notes != 0 || q->side_bytes != 0 ||
         q->record_bytes != 0 || q->unswept_bytes != 0 || q->bundle_bytes != 0) {
@@ -170,13 +199,16 @@ static void tail_decode(struct queue *q, struct slice hot)
         q->bundles = bytes_get_u64(hot.data + 376);
         q->bundle_bytes = bytes_get_u64(hot.data + 384);
     }
-    if (hot.len >= QUEUE_HOT_BYTES_MAX) {
+    if (hot.len >= QUEUE_HOT_USE_BYTES) {
         q->finished_job_bytes = bytes_get_u64(hot.data + 392);
         q->ended_bundle_bytes = bytes_get_u64(hot.data + 400);
         q->unused_ms = bytes_get_i64(hot.data + 408);
         q->unused_mark = bytes_get_u64(hot.data + 416);
         q->indexed_lease_ms = bytes_get_i64(hot.data + 424);
         q->indexed_lease_id = bytes_get_u64(hot.data + 432);
+    }
+    if (hot.len >= QUEUE_HOT_BYTES_MAX) {
+        backfill_decode(&q->backfill, hot.data);
     }
 }
 
@@ -543,7 +575,7 @@ struct queue *queue_find_holding(const struct queue_table *t, struct slice name,
     if (q != NULL) {
         prefetch_queue(q);
     }
-    while (q != NULL && ((q->flags & (QUEUE_TIMERS | QUEUE_PREPARED)) != kind ||
+    while (q != NULL && ((q->flags & QUEUE_HOLDING) != kind ||
                          !slice_equal(name_of(q), name))) {
         q = q->next_by_name;
     }

@@ -6,8 +6,8 @@
  * once per commit.
  *
  * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4), or 320 while
- * messages wait for a retry (level 5), or 392 (level 7) or 440 (level 8) while a later member is
- * not 0:
+ * messages wait for a retry (level 5), or 392 (level 7) or 440 or 512 (level 8) while a later member
+ * is not 0:
  *     0  u64 ready   8 leased   16 scheduled   24 parked   32 acked   40 bytes
  *    48  u64 sent   56 received   64 acked_total   72 failed   80 dead_lettered
  *    88  u64 expired   96 purged
@@ -31,6 +31,7 @@
  *   392  u64 the charge of finished jobs   400  u64 of ended bundles (expendable.h)
  *   408  i64 how long it has been unused   416  u64 its mark in that time (unused.h)
  *   424  i64 deadline   432  u64 id: the cursor of place_index_leases
+ *   440  the members of struct queue_backfill, in their order
  *
  * qconf record: u16 version 1, then {u16 attribute number, u16 length, value}; number 0 is
  * the name, 1000 the labels (labels.h), 1001 and 1002 i64 times of creation and of the
@@ -74,18 +75,21 @@ enum lane {
 #define QUEUE_TIMERS   0x10000u /* it holds the timers of a topic (routing/holding.h) */
 #define QUEUE_PREPARED 0x20000u /* it holds the prepared messages of a topic */
 #define QUEUE_PUBLISHER_ONLY 0x40000u /* of the latter: routing/publisher.h */
+#define QUEUE_ROUTED  0x80000u /* it holds the history of a topic (routing/topic_history.h) */
+#define QUEUE_HOLDING  (QUEUE_TIMERS | QUEUE_PREPARED | QUEUE_ROUTED)
 
 #define QUEUE_HOT_BYTES      256u
 #define QUEUE_HOT_RATE_BYTES 312u
 #define QUEUE_HOT_RETRY_BYTES 320u
 #define QUEUE_HOT_CHARGE_BYTES 392u
-#define QUEUE_HOT_BYTES_MAX  440u
+#define QUEUE_HOT_USE_BYTES  440u
+#define QUEUE_HOT_BYTES_MAX  512u
 
 static inline bool queue_is_hot_length(size_t len)
 {
     return len == QUEUE_HOT_BYTES || len == QUEUE_HOT_RATE_BYTES ||
            len == QUEUE_HOT_RETRY_BYTES || len == QUEUE_HOT_CHARGE_BYTES ||
-           len == QUEUE_HOT_BYTES_MAX;
+           len == QUEUE_HOT_USE_BYTES || len == QUEUE_HOT_BYTES_MAX;
 }
 
 /* lease/rate.h and lease/group_rate.h */
@@ -104,6 +108,20 @@ struct queue_history_counts {
     uint64_t next;  /* The number that the next job gets. */
     uint64_t notes; /* How many live jobs have notes. */
     uint64_t bytes; /* The bytes of the jobs, their indexes and the notes. */
+};
+
+/* Where a consumer group stands in the history of its topic: routing/backfill.h. */
+struct queue_backfill {
+    uint32_t history; /* The number of that queue. If it is 0, so are all other members. */
+    uint32_t flags;
+    int64_t next_ms; /* The cursor: the key of the next message to copy, and its number. */
+    uint64_t next_id;
+    uint64_t number;
+    int64_t until_ms; /* Where the gap of a queue ends that is not detached. */
+    uint64_t until_number; /* The same. If it is detached, its claim begins here. */
+    int64_t seen_ms; /* Its last sign of life. */
+    int64_t due_ms;  /* Its next step is not before this time. */
+    uint64_t copied; /* The copies that no REPLAY has reported yet. */
 };
 
 /* The first of the READY messages without a group, while they all have one priority: oldest.h. */
@@ -144,6 +162,7 @@ struct queue {
     bool is_unbooked; /* It is on the table's list `unbooked`. */
     bool stalled; /* see machine_queue; no command may decide by it */
     bool waits_for_thaw; /* routing/timers.h; it only tells the leader not to fire */
+    bool is_awaited; /* routing/backfill.h; no command may decide by it */
     struct queue_front front; /* nor by this */
     uint64_t redelivered; /* of `received`, since the state was loaded */
     uint64_t dead_away; /* its messages in its dead-letter queue: lease/dead_count.h */
@@ -172,6 +191,7 @@ struct queue {
     uint64_t bundle_bytes; /* The charge of all; 0 exactly if it has no record of one. */
     int64_t indexed_lease_ms; /* place_index_leases goes on at this deadline and id. */
     uint64_t indexed_lease_id;
+    struct queue_backfill backfill;
     int64_t earliest_ms[LANES]; /* by lane; INT64_MAX = none. LANE_CHORE: retention */
     uint64_t salt;
     struct queue_config config;
@@ -202,7 +222,7 @@ struct queue {
 
 static inline bool queue_is_holding(const struct queue *q)
 {
-    return (q->flags & (QUEUE_TIMERS | QUEUE_PREPARED)) != 0;
+    return (q->flags & QUEUE_HOLDING) != 0;
 }
 
 /* No command or timer may read the messages and indexes of a frozen queue: see frozen.h. */
@@ -285,7 +305,7 @@ int queue_table_load(struct queue_table *t, struct store *s);
 void queue_table_done(struct queue_table *t);
 
 struct queue *queue_find(const struct queue_table *t, struct slice name);
-/* `kind` is QUEUE_TIMERS or QUEUE_PREPARED. queue_find never finds these. */
+/* `kind` is one flag of QUEUE_HOLDING. queue_find never finds these. */
 struct queue *queue_find_holding(const struct queue_table *t, struct slice topic,
                                  uint32_t kind);
 struct queue *queue_find_number(const struct queue_table *t, uint32_t number);

@@ -28,6 +28,7 @@
 #include "raftlog/machine/lease/retrying.h"
 #include "raftlog/rules/labels.h"
 #include "raftlog/machine/frozen/quarantine.h"
+#include "raftlog/machine/routing/backfill.h"
 
 /* One of the moves that a message remembers, in an answer, without its error. */
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + 64u)
@@ -45,7 +46,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
 
     out->number = q->number;
     out->ready = tenant_available(q) < room ? tenant_available(q) : room;
-    if (pause_holds(m, q, PAUSE_RECEIVE) || queue_is_frozen(q)) {
+    if (pause_stops_deliveries(m, q) || queue_is_frozen(q)) {
         out->ready = 0;
     }
     out->rate = rate_rule(q);
@@ -59,13 +60,13 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->purged = (q->flags & QUEUE_SWEEPING) != 0 && queue_messages(q) == 0;
     out->single = q->config.value[QUEUE_single_active_consumer] != 0;
     out->prompt = q->config.value[QUEUE_delay] == 0 && limit == 0 && !out->single &&
-                  out->rate.step_ns == 0 && !pause_holds(m, q, PAUSE_RECEIVE) &&
+                  out->rate.step_ns == 0 && !pause_stops_deliveries(m, q) &&
                   !queue_is_frozen(q);
     out->held = out->single && q->leased > 0;
     out->stalled = q->stalled;
     out->has_rate = queue_has_rate(q);
     out->awaits_acks = q->ready > out->ready && q->leased > 0 && !out->single && !out->has_rate &&
-                       !pause_holds(m, q, PAUSE_RECEIVE) && !queue_is_frozen(q);
+                       !pause_stops_deliveries(m, q) && !queue_is_frozen(q);
     out->leased = q->leased;
     out->received = q->received;
     out->acked = q->acked_total;
@@ -324,6 +325,9 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->finished = history_count(q);
     info->history_bytes = q->history.bytes;
     info->active_bundles = q->bundles;
+    info->lag = backfill_lag(m, q);
+    info->ready += backfill_has(q, BACKFILL_BY_TIME) ? 0 : info->lag;
+    info->may_rest = backfill_has(q, BACKFILL_MAY_REST);
     info->paused = (enum pause_mode)(pause_holds(m, q, PAUSE_BOTH) ? q->paused : 0);
 }
 

@@ -511,6 +511,23 @@ uint32_t send_held_copy(struct machine *m, struct queue *q, const struct op_send
     return (uint32_t)(q->displaced - displaced);
 }
 
+void send_late_copy(struct machine *m, struct queue *q, const struct op_send_entry *e,
+                    const struct message *copy)
+{
+    const uint64_t id = m->next_id++;
+    struct slot slot;
+
+    slot_init(&slot);
+    slot.flags = SLOT_COPY;
+    slot.priority = copy->priority;
+    charge_change_slot(m, &slot, copy->notice.len);
+    message_add_reference(m->store, copy->original);
+    message_put_copy(m->store, id, q->number, copy->sent_ms, copy->position_ms, slot.priority,
+                     copy->original, copy->notice, e);
+    (void)enter(m, q, id, e, copy->position_ms, &slot);
+    q->sent++;
+}
+
 uint64_t send_regardless(struct machine *m, struct queue *q, const struct op_send_entry *e)
 {
     const uint64_t id = m->next_id++;

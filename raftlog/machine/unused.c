@@ -3,6 +3,9 @@
 
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/schedule/recur.h"
+#include "raftlog/rules/labels.h"
+#include "raftlog/machine/routing/topic_history.h"
+#include "raftlog/machine/routing/backfill.h"
 
 /* Below level 4 the gateway cannot mark a tube's queue as temporary. Such a queue is known
  * by its attributes, and by never having been changed. */
@@ -30,7 +33,8 @@ bool unused_is_temporary(const struct machine *m, const struct queue *q)
 bool unused_is_watched(const struct queue *q)
 {
     return q->config.value[QUEUE_delete_unused_after] != 0 ||
-           q->config.value[QUEUE_temporary] != 0 || is_unmarked_tube(q);
+           q->config.value[QUEUE_temporary] != 0 || is_unmarked_tube(q) ||
+           backfill_has(q, BACKFILL_MAY_REST);
 }
 
 /* A temporary queue stays while a topic feeds it, or its dead letters may be redriven. */
@@ -55,9 +59,9 @@ static bool must_stay(struct machine *m, const struct queue *q)
     bool with_messages = q->config.value[QUEUE_delete_unused_after] != 0 &&
                          q->config.value[QUEUE_delete_unused] == UNUSED_WITH_MESSAGES;
 
-    return queue_is_frozen(q) || q->leased > 0 || q->paused != PAUSE_NONE ||
-           q->push_version != 0 || (!with_messages && !is_empty(m, q)) ||
-           !may_be_deleted(m, q) ||
+    return queue_is_frozen(q) || !may_be_deleted(m, q) || q->leased > 0 ||
+           q->paused != PAUSE_NONE || q->push_version != 0 ||
+           (!with_messages && !is_empty(m, q)) ||
            queue_find_source(&m->queues, slice_of(q->name, q->name_len)) != NULL;
 }
 
@@ -77,6 +81,22 @@ void unused_renew(struct machine *m, struct queue *q)
     }
 }
 
+/* Gateways of release 0.6.0 gave some RocketMQ groups this label, and their retention as the period.
+ * The period follows a retention that was raised later. */
+static int64_t period_ms(const struct queue *q)
+{
+    const int64_t after_ms = q->config.value[QUEUE_delete_unused_after];
+    const int64_t retention_ms = q->config.value[QUEUE_retention];
+
+    if (after_ms >= TOPIC_HISTORY_GROUP_MS &&
+        q->config.value[QUEUE_delete_unused] == UNUSED_WITH_MESSAGES &&
+        labels_get(q->config.labels, slice_text("rocketmq.expires")).data != NULL &&
+        (retention_ms == 0 || retention_ms > after_ms)) {
+        return retention_ms != 0 ? retention_ms : INT64_MAX;
+    }
+    return after_ms != 0 ? after_ms : LIMIT_TEMPORARY_MS;
+}
+
 bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *out)
 {
     const struct queue *q = queue_find_number(&m->queues, queue);
@@ -85,8 +105,8 @@ bool machine_queue_use(struct machine *m, uint32_t queue, struct machine_use *ou
         return false;
     }
     out->name = slice_of(q->name, q->name_len);
-    out->after_ms = q->config.value[QUEUE_delete_unused_after];
-    out->after_ms = out->after_ms != 0 ? out->after_ms : LIMIT_TEMPORARY_MS;
+    out->after_ms = period_ms(q);
+    out->renew_from_ms = backfill_renew_from_ms(m, q);
     out->mark = unused_mark(m, q);
     out->unused_ms = out->mark == q->unused_mark || out->mark == 0 ? q->unused_ms : 0;
     out->is_recorded = m->level >= LEVEL_UNUSED_RECORDED && !queue_is_frozen(q) &&

@@ -172,6 +172,7 @@ add_cluster_test(remoting_clients ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remot
 add_cluster_test(remoting_scenario "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_compare.py;--short")
 add_cluster_test(remoting_compare_java "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_compare.py;java" slow)
 add_cluster_test(remoting_compare_go "${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_compare.py;go;mqadmin" slow)
+add_cluster_test(rocketmq_histories ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/histories.py slow)
 add_cluster_test(remoting_spring ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_spring.py slow)
 add_cluster_test(remoting_memory ${CMAKE_SOURCE_DIR}/tests/doors/rocketmq/remoting_memory.py slow)
 # Push delivery, to endpoints on loopback.

@@ -21,6 +21,11 @@ else()
     add_layer_test(machine test_model_fresh "${fresh_model};--episodes;300" slow)
 endif()
 
+# Consumer groups and the history of their topic, against a model of what each must get.
+add_executable(test_backfill test_backfill.c)
+target_link_libraries(test_backfill PRIVATE frozen_guard testlib raftlog)
+add_layer_test(machine test_backfill test_backfill full)
+
 # The same commands against limits that are lowered by seed, without the model; see steps/run.h. The files of the state
 # machine that use a limit are compiled again. A change of the table makes CMake search for them again.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/raftlog/machine/cost/steps.h)

@@ -36,6 +36,11 @@ static struct slice draw_caller(struct episode *e)
                : slice_text(one_in(e, 3) ? "bob" : "ann");
 }
 
+bool draw_wants_history(const struct episode *e)
+{
+    return e->model.level >= 8 && e->rig.index % 8 == 0;
+}
+
 static void draw_prepare(struct episode *e, struct slice topic, struct op_request *q)
 {
     struct op_request send = {.op = OP_SEND};
@@ -48,6 +53,7 @@ static void draw_prepare(struct episode *e, struct slice topic, struct op_reques
     q->topic_prepare = (struct op_topic_prepare){
         .topic = topic,
         .send = send.send.entries,
+        .history = draw_wants_history(e),
         .user = draw_caller(e),
         .check_after = {one_in(e, 2), one_in(e, 2) ? 0 : (int64_t)below(e, 5000)},
         .session = send.send.session,
@@ -93,6 +99,16 @@ static void draw_set(struct episode *e, struct slice topic, struct op_request *q
         .access = e->model.level >= 5 ? (enum topic_access)below(e, 3) : 0,
         .has_max_held = one_in(e, 3),
         .max_held = one_in(e, 2) ? 0 : (int64_t)below(e, 10)};
+    if (e->model.level >= 8 && e->rig.index % 3 == 0) {
+        const struct op_topic_set set = q->topic_set;
+
+        q->op = OP_TOPIC_HISTORY;
+        q->topic_history =
+            (struct op_topic_history){.topic = topic,
+                                      .keep_ms = set.check_interval_ms,
+                                      .absent_after = set.check_after,
+                                      .before = {set.has_max_held, LIMIT_TIME_MAX_MS}};
+    }
 }
 
 void draw_held(struct episode *e, struct op_request *q)
@@ -108,6 +124,8 @@ void draw_held(struct episode *e, struct op_request *q)
         draw_publish(e, q);
         q->publish.topic = name;
         q->publish.route_when_due = true;
+        q->publish.history &=
+            t->holder[0] != 0; /* The model numbers one new queue at a time. */
         q->publish.user = draw_caller(e);
         q->publish.entries->dedup_id =
             one_in(e, 4) ? slice_text("d0") : (struct slice){0};

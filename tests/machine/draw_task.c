@@ -103,6 +103,7 @@ void draw_topic(struct episode *e, struct op_request *q)
         q->topic_delete.force = one_in(e, 2);
     } else if (dice < 16) {
         q->op = OP_TOPIC_SUBSCRIBE;
+        q->topic_subscribe.history = q->topic_subscribe.from_first = draw_wants_history(e);
         q->topic_subscribe.reserve = e->model.level >= 7 && one_in(e, 8);
         q->topic_subscribe.topic = topic_name(e);
         q->topic_subscribe.queue = draw_queue_name(e);
@@ -157,6 +158,7 @@ void draw_publish(struct episode *e, struct op_request *q)
     draw_send(e, &send);
     q->op = OP_PUBLISH;
     q->publish.topic = topic_name(e);
+    q->publish.history = draw_wants_history(e);
     q->publish.entries = send.send.entries;
     q->publish.count = send.send.count;
     q->publish.session = send.send.session;

@@ -214,6 +214,9 @@ static bool fire_all(struct episode *e)
             while (holder != 0 && rig_fire(&e->rig, holder) > 0 && !waits) {
             }
         }
+        if (!e->model.topics[i].frozen && !model_timer_is_frozen(&e->model, "timers")) {
+            model_fire_history(&e->model, &e->model.topics[i]);
+        }
         model_held_fire(&e->model, i);
         if (!follow_bundles(e)) {
             return false;

@@ -92,6 +92,8 @@ void draw_purge(struct episode *e, struct op_request *q);
 void draw_topic(struct episode *e, struct op_request *q);
 void draw_publish(struct episode *e, struct op_request *q);
 /* Only from level 4 on. */
+/* Whether a request should ask for the history of its topic. It leaves the dice as they are. */
+bool draw_wants_history(const struct episode *e);
 void draw_held(struct episode *e, struct op_request *q);
 void draw_redrive(struct episode *e, struct op_request *q);
 void draw_recur(struct episode *e, struct op_request *q);

@@ -301,6 +301,7 @@ bool model_apply(struct model *m, const struct op_request *request,
     case OP_TOPIC_SUBSCRIBE:
     case OP_TOPIC_LABEL:
     case OP_TOPIC_SKIP:
+    case OP_TOPIC_HISTORY:
     case OP_TOPIC_UNSUBSCRIBE:
         return model_topic(m, request, reply);
     case OP_TOPIC_PREPARE:

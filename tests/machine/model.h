@@ -336,6 +336,11 @@ struct model_topic {
     uint8_t name[MODEL_QUEUES]; /* its unique label, which is one letter; 0 = none */
     uint64_t published, unrouted;
     uint32_t holder[2]; /* queue numbers: of its timers, of its prepared messages; 0 = none yet */
+    /* No queue here is named like a consumer group. test_backfill.c has the model of those. */
+    bool has_history, is_protected;
+    int64_t keep_ms; /* 0 = never set */
+    uint32_t history_messages;
+    int64_t routed_ms[LIMIT_FIRE]; /* of those messages, the oldest first */
     struct optional_ms check_after;
     int64_t check_interval_ms; /* 0 = never set */
     uint32_t check_max;        /* the same */

@@ -178,6 +178,7 @@ bool model_frozen_rejects(struct model *m, const struct op_request *q)
         BY_NAME(TOPIC_CHECK, topic_check, topic);
         BY_NAME(TOPIC_MODIFY, topic_modify, topic);
         BY_NAME(TOPIC_SET, topic_set, topic);
+        BY_NAME(TOPIC_HISTORY, topic_history, topic);
 #undef BY_NAME
     case OP_SEND:
         return IS_FROZEN(m, queue, q->send.queue) && !IS_REMEMBERED(m, q->send);

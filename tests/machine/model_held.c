@@ -191,8 +191,7 @@ static uint32_t route(struct model *m, struct model_topic *t, struct model_held 
         m->messages[m->count - 1].sent_ms = h->sent_ms;
         c->on_full = on_full;
     }
-    t->published++;
-    t->unrouted += count == 0;
+    count = model_count_routed(m, t, count);
     leave(m, h, GONE_ROUTED);
     return (uint32_t)count;
 }
@@ -312,6 +311,9 @@ static bool prepare(struct model *m, struct model_topic *t,
         entry.publisher = op->user;
         entry.checker = op->checker;
         status = hold(m, t, true, &entry, m->now_ms + after_ms, &wanted);
+        if (op->history) {
+            model_begin_history(m, t);
+        }
         if (s != NULL) {
             s->used_ms = m->now_ms;
         }

@@ -300,6 +300,10 @@ int model_targets(const struct model *m, const struct model_topic *t,
                   const struct op_send_entry *e, int *targets, int64_t *due_ms, int *status,
                   uint32_t *skipped);
 /* `skipped` has the bits that model_targets has set, one for each queue. */
+void model_fire_history(const struct model *m, struct model_topic *t);
+void model_begin_history(struct model *m, struct model_topic *t);
+/* Count a message that `copies` subscribers have got. Returns the count for the response. */
+int model_count_routed(struct model *m, struct model_topic *t, int copies);
 void model_count_skipped(struct model_topic *t, uint32_t skipped);
 
 bool model_held(struct model *m, const struct op_request *q, const struct op_reply *reply);

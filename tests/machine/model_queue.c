@@ -107,7 +107,7 @@ static uint64_t least_charge(const struct model *m, uint32_t p, uint32_t *queues
     for (int i = 0; i < MODEL_TOPICS && policy_fits(m, p, slice_text("t0")); i++) {
         const struct model_topic *t = &m->topics[i];
 
-        *queues += (uint32_t)t->exists + (t->holder[0] != 0) + (t->holder[1] != 0);
+        *queues += (uint32_t)t->exists + (t->holder[0] != 0) + (t->holder[1] != 0) + t->has_history;
         bytes += CHARGE_MESSAGE_BYTES * (model_held_count(m, t->holder[0], 0) +
                                          model_held_count(m, t->holder[1], 0));
     }

@@ -1,6 +1,7 @@
 /* model_topic.c: topics: who subscribes, and publishes that reach all or none. */
 #include "proto/pack.h"
 #include "tests/machine/model_inside.h"
+#include "proto/check.h"
 
 const char *const model_wheres[MODEL_WHERES] = {
     "",
@@ -68,6 +69,54 @@ static uint32_t subscribers(const struct model_topic *t)
         n += t->filter[i] != 0;
     }
     return n;
+}
+
+void model_begin_history(struct model *m, struct model_topic *t)
+{
+    if (!t->has_history) {
+        t->has_history = true;
+        t->is_protected = subscribers(t) == 0;
+        m->next_queue++;
+    }
+}
+
+int model_count_routed(struct model *m, struct model_topic *t, int copies)
+{
+    t->published++;
+    if (t->has_history) {
+        CHECK(t->history_messages < LIMIT_FIRE);
+        t->routed_ms[t->history_messages++] = m->now_ms;
+        m->next_id++;
+        return copies > 0 ? copies : 1;
+    }
+    t->unrouted += m->level >= 2 && copies == 0;
+    return copies;
+}
+
+void model_fire_history(const struct model *m, struct model_topic *t)
+{
+    const int64_t keep_ms = t->keep_ms != 0 ? t->keep_ms : (t->is_protected ? 7 : 3) * 86400000LL;
+
+    while (t->history_messages > 0 && t->routed_ms[0] + keep_ms <= m->now_ms) {
+        memmove(t->routed_ms, t->routed_ms + 1, --t->history_messages * sizeof t->routed_ms[0]);
+    }
+}
+
+/* `before` is drawn as the latest time. */
+static bool change_history(struct model *m, const struct op_topic_history *op,
+                           const struct op_reply *reply)
+{
+    struct model_topic *t = topic_of(m, op->topic);
+
+    if (t->exists && !op->before.set) {
+        model_begin_history(m, t);
+    } else if (!t->is_protected) {
+        t->history_messages = 0;
+    }
+    if (t->has_history && op->keep_ms != 0) {
+        t->keep_ms = op->keep_ms;
+    }
+    return model_same_status(m, reply->error.status, t->exists ? HF_OK : HF_E_NOT_FOUND);
 }
 
 void model_topic_drop_queue(struct model *m, int queue)
@@ -143,6 +192,9 @@ bool model_topic(struct model *m, const struct op_request *q,
     bool existed;
     int queue;
 
+    if (q->op == OP_TOPIC_HISTORY) {
+        return change_history(m, &q->topic_history, reply);
+    }
     if (q->op == OP_TOPIC_CREATE) {
         t = topic_of(m, q->topic_create.topic);
         existed = t->exists;
@@ -163,6 +215,7 @@ bool model_topic(struct model *m, const struct op_request *q,
     if (q->op == OP_TOPIC_DELETE) {
         if (!q->topic_delete.force &&
             (subscribers(t) != 0 || model_held_count(m, t->holder[0], 0) != 0 ||
+             (t->is_protected && t->history_messages > 0) ||
              model_held_count(m, t->holder[1], 0) != 0)) {
             return model_same_status(m, reply->error.status, HF_E_IN_USE);
         }
@@ -214,6 +267,7 @@ bool model_topic(struct model *m, const struct op_request *q,
         copy_ready(m, model_queue_of(m, sub->copy_from), queue);
     }
     t->filter[queue] = 1 + (int)(model_filter_of(sub->filter) - model_filters);
+    t->is_protected = t->is_protected && (existed || sub->fallback);
     t->fallback[queue] = sub->fallback;
     t->where[queue] = where_of(sub->where);
     return model_same_status(m, reply->error.status, HF_OK) &&
@@ -297,13 +351,15 @@ static bool publish_one(struct model *m, struct model_topic *t,
     if (count < 0) {
         return model_same_status(m, got->error.status, status);
     }
+    if (t->has_history && !model_retry_fits(&(struct model_config){0}, model_retry_of(e->retry))) {
+        return model_same_status(m, got->error.status, HF_E_INVALID_ARGUMENT);
+    }
     model_count_skipped(t, skipped);
     original = m->next_id++;
     for (int i = 0; i < count; i++) {
         model_add_message(m, targets[i], e, due_ms[i]);
     }
-    t->published++;
-    t->unrouted += m->level >= 2 && count == 0;
+    count = model_count_routed(m, t, count);
     *accepted = true;
     return model_same_status(m, got->error.status, HF_OK) &&
            ((got->topic_message_id.low == original &&
@@ -353,6 +409,9 @@ bool model_publish(struct model *m, const struct op_publish *op,
     if (known != NULL) {
         return check_repeat(m, known, got);
     }
+    if (op->history) {
+        model_begin_history(m, t);
+    }
     if (got->count != op->count) {
         return model_differ(m, "%u results for %u entries", got->count, op->count);
     }
@@ -395,7 +454,7 @@ bool model_check_topics(struct model *m, const struct op_topic_list_reply *page)
             got->scheduled != model_held_count(m, t->holder[0], 0) ||
             got->undecided != model_held_count(m, t->holder[1], 0) ||
             got->parked != model_held_count(m, t->holder[1], MESSAGE_PARKED) ||
-            got->unrouted != t->unrouted ||
+            got->unrouted != t->unrouted || got->history_messages != t->history_messages ||
             got->published != t->published || got->subscribers != subscribers(t)) {
             return model_differ(m, "topic t%d is not shown as it is", i);
         }

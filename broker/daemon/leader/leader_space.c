@@ -42,6 +42,12 @@ static void warn(struct leader *l, const struct shortage *shortage,
                        (int)shortage->pattern.len,
                        (const char *)shortage->pattern.data);
     }
+    if (found->is_of_topic) {
+        log_line(LOG_WARN, "topic",
+                 "%s: deleting the oldest history of the topic %.*s early", cause,
+                 (int)found->purge.queue.len, (const char *)found->purge.queue.data);
+        return;
+    }
     log_line(LOG_WARN, "queue", "%s: deleting the oldest %s of %.*s early%s", cause,
              words[found->kind].what, (int)found->purge.queue.len,
              (const char *)found->purge.queue.data, words[found->kind].why);
@@ -60,6 +66,11 @@ static uint64_t purge(struct leader *l, const struct shortage *shortage,
     }
     warn(l, shortage, &found);
     request.queue_purge = found.purge;
+    if (found.is_of_topic) {
+        request = (struct op_request){.op = OP_TOPIC_HISTORY,
+                                      .topic_history = {.topic = found.purge.queue,
+                                                        .before = found.purge.before}};
+    }
     return leader_propose_request(l, &request, done, l) == HF_OK ? found.bytes : 0;
 }
 
@@ -111,7 +122,8 @@ static void on_budget_purged(void *ctx, int status, const struct op_reply *reply
     struct leader *l = ctx;
 
     l->space.purging_budget = false;
-    if (status == HF_OK && reply->error.status == HF_OK && reply->count.count > 0) {
+    if (status == HF_OK && reply->error.status == HF_OK &&
+        (reply->op == OP_TOPIC_HISTORY || reply->count.count > 0)) {
         l->space.budget_look_ms = 0;
         leader_free_space(l);
     }

@@ -83,11 +83,21 @@ static void record(struct leader *l, struct leader_queue *q,
     }
 }
 
+/* A receive that finds nothing is not logged, but must keep a consumer group from resting. */
+static void renew(struct leader *l, const struct machine_use *use)
+{
+    const struct op_request request = {
+        .op = OP_QUEUE_CREATE,
+        .queue_create = {.queue = use->name, .ensure = true, .existed = true}};
+
+    (void)leader_propose_request(l, &request, on_recorded, NULL);
+}
+
 static void look(struct leader *l, struct leader_queue *q, int64_t now_ms)
 {
     bool awaited = q->line.count > 0 || q->aside.count > 0 || q->claimed > 0;
     int64_t clock_ms = raftlog_clock_ms(l->log);
-    struct machine_use use;
+    struct machine_use use = {0};
     int64_t step_ms;
 
     if (!machine_queue_use(raftlog_machine(l->log), q->number, &use)) {
@@ -104,6 +114,9 @@ static void look(struct leader *l, struct leader_queue *q, int64_t now_ms)
     }
     if (clock_ms - q->unused_since_ms > use.after_ms) {
         propose(l, &use);
+    } else if ((awaited || q->asked) && use.renew_from_ms != 0 &&
+               now_ms >= use.renew_from_ms) {
+        renew(l, &use);
     } else if (use.is_recorded) {
         record(l, q, &use, clock_ms - q->unused_since_ms);
     }

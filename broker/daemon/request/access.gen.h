@@ -42,6 +42,7 @@
     [OP_UNSUBSCRIBE] = {.needs = ANYBODY}, \
     [OP_RECLAIM] = {.needs = RIGHT_MANAGE, .name = OF(reclaim.queue)}, \
     [OP_TOPIC_SKIP] = {.needs = RIGHT_MANAGE, .name = OF(topic_skip.topic)}, \
+    [OP_TOPIC_HISTORY] = {.needs = RIGHT_MANAGE, .name = OF(topic_history.topic)}, \
     [OP_MEMBER_ADD] = {.needs = RIGHT_CLUSTER, .number = OF(member_add.node)}, \
     [OP_MEMBER_REMOVE] = {.needs = RIGHT_CLUSTER, .number = OF(member_remove.node)}, \
     [OP_MEMBER_PROMOTE] = {.needs = RIGHT_CLUSTER, .number = OF(member_promote.node)}, \

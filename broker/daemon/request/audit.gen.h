@@ -45,6 +45,8 @@
     {OP_RECLAIM, 30, "continued", ""}, \
     {OP_TOPIC_SKIP, 1, "{}", ""}, \
     {OP_TOPIC_SKIP, 279, "off", ""}, \
+    {OP_TOPIC_HISTORY, 950, "keep={}", ""}, \
+    {OP_TOPIC_HISTORY, 951, "absent_after={}", ""}, \
     {OP_BACKUP, 212, "at_least={}", ""}, \
     {OP_TOPIC_CREATE, 674, "reserve", ""}, \
     {OP_TOPIC_DELETE, 34, "force", ""}, \
@@ -56,6 +58,8 @@
     {OP_TOPIC_SUBSCRIBE, 565, "replaces={}", ""}, \
     {OP_TOPIC_SUBSCRIBE, 566, "copy_from={}", ""}, \
     {OP_TOPIC_SUBSCRIBE, 674, "reserve", ""}, \
+    {OP_TOPIC_SUBSCRIBE, 353, "history", ""}, \
+    {OP_TOPIC_SUBSCRIBE, 952, "from_first", ""}, \
     {OP_TOPIC_SUBSCRIBE, 230, "labels.{}", ""}, \
     {OP_TOPIC_UNSUBSCRIBE, 1, "{}", ""}, \
     {OP_REDRIVE_START, 145, "{}", ""}, \

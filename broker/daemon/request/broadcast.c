@@ -128,6 +128,8 @@ static bool may_subscribe(struct auth *a, struct machine *m, const struct op_req
     }
     plain.topic_subscribe =
         (struct op_topic_subscribe){.topic = topic_of(op->queue), .queue = op->queue};
+    plain.topic_subscribe.history = op->history;
+    plain.topic_subscribe.from_first = op->from_first;
     if (is_first_messages_of(op->topic, op->copy_from)) {
         plain.topic_subscribe.copy_from = op->copy_from;
     }

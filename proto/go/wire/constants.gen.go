@@ -82,6 +82,8 @@ const (
 	OpReclaim Op = 37
 	// OpTopicSkip: TOPIC_SKIP.
 	OpTopicSkip Op = 38
+	// OpTopicHistory: TOPIC_HISTORY.
+	OpTopicHistory Op = 39
 	// OpMemberAdd: MEMBER_ADD.
 	OpMemberAdd Op = 40
 	// OpMemberRemove: MEMBER_REMOVE.
@@ -304,6 +306,8 @@ func (v Op) String() string {
 		return "RECLAIM"
 	case OpTopicSkip:
 		return "TOPIC_SKIP"
+	case OpTopicHistory:
+		return "TOPIC_HISTORY"
 	case OpMemberAdd:
 		return "MEMBER_ADD"
 	case OpMemberRemove:

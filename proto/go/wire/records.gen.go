@@ -2150,6 +2150,8 @@ type PublishRequest struct {
 	Reserve bool
 	// Overfill: for workers: exceed max_messages and max_bytes of a full queue.
 	Overfill bool
+	// History: for gateways: begin the topic's history, as TOPIC_HISTORY does.
+	History bool
 }
 
 func (r *PublishRequest) encode(e *encoder) {
@@ -2182,6 +2184,10 @@ func (r *PublishRequest) encode(e *encoder) {
 		e.field(&m, 675)
 		e.bool(r.Overfill)
 	}
+	if r.History {
+		e.field(&m, 353)
+		e.bool(r.History)
+	}
 	e.endRecord(m)
 }
 
@@ -2204,6 +2210,8 @@ func (r *PublishRequest) decode(d *decoder) {
 			r.Reserve = d.bool()
 		case 675:
 			r.Overfill = d.bool()
+		case 353:
+			r.History = d.bool()
 		default:
 			d.skip()
 		}
@@ -2460,6 +2468,46 @@ func (r *TopicSkipRequest) decode(d *decoder) {
 			r.Queue = d.text()
 		case 279:
 			r.Off = d.bool()
+		default:
+			d.skip()
+		}
+	}
+}
+
+// TopicHistoryRequest is the protocol's record topic_history.
+type TopicHistoryRequest struct {
+	// Topic: name of the topic.
+	Topic string
+	// Keep: how long a message is kept; 3 days at first.
+	Keep time.Duration
+	// AbsentAfter: time without a consumer after which a group rests; 5 minutes at first, 0 = never.
+	AbsentAfter *time.Duration
+}
+
+func (r *TopicHistoryRequest) encode(e *encoder) {
+	m := e.beginRecord()
+	e.field(&m, 45)
+	e.text(r.Topic)
+	if r.Keep != 0 {
+		e.field(&m, 950)
+		e.duration(r.Keep)
+	}
+	if r.AbsentAfter != nil {
+		e.field(&m, 951)
+		e.duration(*r.AbsentAfter)
+	}
+	e.endRecord(m)
+}
+
+func (r *TopicHistoryRequest) decode(d *decoder) {
+	for n := d.mapHeader(); n > 0 && d.err == nil; n-- {
+		switch d.field() {
+		case 45:
+			r.Topic = d.text()
+		case 950:
+			r.Keep = d.duration()
+		case 951:
+			r.AbsentAfter = Ptr(d.duration())
 		default:
 			d.skip()
 		}
@@ -2859,6 +2907,12 @@ type TopicSubscribeRequest struct {
 	CopyFrom string
 	// Reserve: for workers: use the reserve of a full cluster or budget.
 	Reserve bool
+	// History: for gateways: the queue is a consumer's own group. It subscribes when it has caught up with the
+	// topic's history, and may rest. This has no effect together with filters, labels, fallback, replaces or
+	// copy_from.
+	History bool
+	// FromFirst: with history: begin at its oldest message, however old the topic is.
+	FromFirst bool
 }
 
 func (r *TopicSubscribeRequest) encode(e *encoder) {
@@ -2899,6 +2953,14 @@ func (r *TopicSubscribeRequest) encode(e *encoder) {
 		e.field(&m, 674)
 		e.bool(r.Reserve)
 	}
+	if r.History {
+		e.field(&m, 353)
+		e.bool(r.History)
+	}
+	if r.FromFirst {
+		e.field(&m, 952)
+		e.bool(r.FromFirst)
+	}
 	e.endRecord(m)
 }
 
@@ -2925,6 +2987,10 @@ func (r *TopicSubscribeRequest) decode(d *decoder) {
 			r.CopyFrom = d.text()
 		case 674:
 			r.Reserve = d.bool()
+		case 353:
+			r.History = d.bool()
+		case 952:
+			r.FromFirst = d.bool()
 		default:
 			d.skip()
 		}
@@ -4244,6 +4310,8 @@ type TopicPrepareRequest struct {
 	Sequence uint64
 	// Checker: for gateways: who is to answer its checks. Ignored below cluster level 6.
 	Checker string
+	// History: for gateways: begin the topic's history, as TOPIC_HISTORY does.
+	History bool
 }
 
 func (r *TopicPrepareRequest) encode(e *encoder) {
@@ -4274,6 +4342,10 @@ func (r *TopicPrepareRequest) encode(e *encoder) {
 		e.field(&m, 563)
 		e.text(r.Checker)
 	}
+	if r.History {
+		e.field(&m, 353)
+		e.bool(r.History)
+	}
 	e.endRecord(m)
 }
 
@@ -4294,6 +4366,8 @@ func (r *TopicPrepareRequest) decode(d *decoder) {
 			r.Sequence = d.uint()
 		case 563:
 			r.Checker = d.text()
+		case 353:
+			r.History = d.bool()
 		default:
 			d.skip()
 		}
@@ -6848,6 +6922,11 @@ type QueueInfo struct {
 	ActiveBundles uint64
 	// StuckBundles: number of its bundles that are abandoned, or held up by parts that did not succeed.
 	StuckBundles uint64
+	// Lag: at most this many messages wait for it in its topic's history; ready includes them, except after a reset
+	// or a partial purge.
+	Lag uint64
+	// MayRest: it is a consumer group that leaves its topic's subscribers while it is absent.
+	MayRest bool
 }
 
 func (r *QueueInfo) encode(e *encoder) {
@@ -7008,6 +7087,14 @@ func (r *QueueInfo) encode(e *encoder) {
 		e.field(&m, 907)
 		e.uint(r.StuckBundles)
 	}
+	if r.Lag != 0 {
+		e.field(&m, 954)
+		e.uint(r.Lag)
+	}
+	if r.MayRest {
+		e.field(&m, 955)
+		e.bool(r.MayRest)
+	}
 	e.endRecord(m)
 }
 
@@ -7092,6 +7179,10 @@ func (r *QueueInfo) decode(d *decoder) {
 			r.ActiveBundles = d.uint()
 		case 907:
 			r.StuckBundles = d.uint()
+		case 954:
+			r.Lag = d.uint()
+		case 955:
+			r.MayRest = d.bool()
 		default:
 			d.skip()
 		}
@@ -8681,7 +8772,7 @@ func (r *HeartbeatReply) decode(d *decoder) {
 type PublishResult struct {
 	// TopicMessageID: the id that all copies share.
 	TopicMessageID ID
-	// Count: number of queues that got a copy.
+	// Count: number of queues that got a copy; 1 if only the topic's history did.
 	Count uint32
 	// Duplicate: an earlier request published the message; the other fields are from that request.
 	Duplicate bool
@@ -9241,6 +9332,14 @@ type TopicInfo struct {
 	FrozenAt time.Time
 	// FrozenReason: the reason that was given to FREEZE.
 	FrozenReason string
+	// Keep: ms that its history keeps a message; absent = it has no history.
+	Keep time.Duration
+	// AbsentAfter: ms until an absent group rests; absent = never.
+	AbsentAfter time.Duration
+	// HistoryMessages: number of messages in its history.
+	HistoryMessages uint64
+	// HistoryBytes: size of their bodies and attributes.
+	HistoryBytes uint64
 }
 
 func (r *TopicInfo) encode(e *encoder) {
@@ -9317,6 +9416,22 @@ func (r *TopicInfo) encode(e *encoder) {
 		e.field(&m, 646)
 		e.text(r.FrozenReason)
 	}
+	if r.Keep != 0 {
+		e.field(&m, 950)
+		e.duration(r.Keep)
+	}
+	if r.AbsentAfter != 0 {
+		e.field(&m, 951)
+		e.duration(r.AbsentAfter)
+	}
+	if r.HistoryMessages != 0 {
+		e.field(&m, 953)
+		e.uint(r.HistoryMessages)
+	}
+	if r.HistoryBytes != 0 {
+		e.field(&m, 352)
+		e.uint(r.HistoryBytes)
+	}
 	e.endRecord(m)
 }
 
@@ -9359,6 +9474,14 @@ func (r *TopicInfo) decode(d *decoder) {
 			r.FrozenAt = d.time()
 		case 646:
 			r.FrozenReason = d.text()
+		case 950:
+			r.Keep = d.duration()
+		case 951:
+			r.AbsentAfter = d.duration()
+		case 953:
+			r.HistoryMessages = d.uint()
+		case 352:
+			r.HistoryBytes = d.uint()
 		default:
 			d.skip()
 		}

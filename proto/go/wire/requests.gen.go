@@ -79,6 +79,8 @@ func Records(op Op) (Request, Record) {
 		return &ReclaimRequest{}, &CountReply{}
 	case OpTopicSkip:
 		return &TopicSkipRequest{}, &Empty{}
+	case OpTopicHistory:
+		return &TopicHistoryRequest{}, &Empty{}
 	case OpMemberAdd:
 		return &MemberAddRequest{}, &Empty{}
 	case OpMemberRemove:
@@ -782,6 +784,21 @@ func (r *TopicSkipRequest) Repeatable() bool {
 
 // ReadOnly implements [Request].
 func (r *TopicSkipRequest) ReadOnly() bool {
+	return false
+}
+
+// Op returns OpTopicHistory.
+func (r *TopicHistoryRequest) Op() Op {
+	return OpTopicHistory
+}
+
+// Repeatable implements [Request].
+func (r *TopicHistoryRequest) Repeatable() bool {
+	return true
+}
+
+// ReadOnly implements [Request].
+func (r *TopicHistoryRequest) ReadOnly() bool {
 	return false
 }
 

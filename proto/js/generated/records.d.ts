@@ -629,6 +629,8 @@ export interface PublishInput {
   reserve?: boolean;
   /** for workers: exceed `max_messages` and `max_bytes` of a full queue */
   overfill?: boolean;
+  /** for gateways: begin the topic's history, as TOPIC_HISTORY does */
+  history?: boolean;
 }
 
 export interface ReclaimInput {
@@ -649,6 +651,15 @@ export interface TopicSkipInput {
   queue: string;
   /** let the queue fail publishes again, and forget the count */
   off?: boolean;
+}
+
+export interface TopicHistoryInput {
+  /** name of the topic */
+  topic: string;
+  /** how long a message is kept; 3 days at first */
+  keep?: Duration;
+  /** time without a consumer after which a group rests; 5 minutes at first, 0 = never */
+  absentAfter?: Duration;
 }
 
 export interface MemberAddInput {
@@ -756,6 +767,13 @@ export interface TopicSubscribeInput {
   copyFrom?: string;
   /** for workers: use the reserve of a full cluster or budget */
   reserve?: boolean;
+  /**
+   * for gateways: the queue is a consumer's own group. It subscribes when it has caught up with the topic's
+   * history, and may rest. This has no effect together with filters, labels, `fallback`, `replaces` or `copy_from`
+   */
+  history?: boolean;
+  /** with `history`: begin at its oldest message, however old the topic is */
+  fromFirst?: boolean;
 }
 
 export interface TopicUnsubscribeInput {
@@ -1083,6 +1101,8 @@ export interface TopicPrepareInput {
   sequence?: number | bigint;
   /** for gateways: who is to answer its checks. Ignored below cluster level 6 */
   checker?: string;
+  /** for gateways: begin the topic's history, as TOPIC_HISTORY does */
+  history?: boolean;
 }
 
 export interface TopicDecideInput {
@@ -1762,6 +1782,13 @@ export interface QueueInfo {
   activeBundles: number;
   /** number of its bundles that are abandoned, or held up by parts that did not succeed */
   stuckBundles: number;
+  /**
+   * at most this many messages wait for it in its topic's history; `ready` includes them, except after a reset or
+   * a partial purge
+   */
+  lag: number;
+  /** it is a consumer group that leaves its topic's subscribers while it is absent */
+  mayRest: boolean;
 }
 
 export interface QueueListReply {
@@ -2149,7 +2176,7 @@ export interface HeartbeatReply {
 export interface PublishResult {
   /** the id that all copies share */
   topicMessageId: string;
-  /** number of queues that got a copy */
+  /** number of queues that got a copy; 1 if only the topic's history did */
   count: number;
   /** an earlier request published the message; the other fields are from that request */
   duplicate: boolean;
@@ -2289,6 +2316,14 @@ export interface TopicInfo {
   frozenAt?: Date;
   /** the reason that was given to FREEZE */
   frozenReason: string;
+  /** ms that its history keeps a message; absent = it has no history */
+  keep: number;
+  /** ms until an absent group rests; absent = never */
+  absentAfter: number;
+  /** number of messages in its history */
+  historyMessages: number;
+  /** size of their bodies and attributes */
+  historyBytes: number;
 }
 
 export interface TopicListReply {
@@ -3046,6 +3081,12 @@ export interface Ops {
    * is no such subscription.
    */
   topicSkip(request: TopicSkipInput): Promise<unknown>;
+  /**
+   * Let a topic keep a history, or change its settings. The history has the messages that the topic routes from
+   * now on. A queue named `TOPIC:GROUP` gets them when it subscribes, and again with REPLAY. A setting that is
+   * absent stays as it is.
+   */
+  topicHistory(request: TopicHistoryInput): Promise<unknown>;
   /**
    * Add a node to the cluster as a learner. The node must have started with an empty data directory and contacted
    * the cluster.

@@ -351,6 +351,7 @@ const publishRecord = {
   routeWhenDue: { number: 450, type: "bool" },
   reserve: { number: 674, type: "bool" },
   overfill: { number: 675, type: "bool" },
+  history: { number: 353, type: "bool" },
 };
 
 /** @type {Table} */
@@ -393,6 +394,13 @@ const topicSkipRecord = {
   topic: { number: 45, type: "text" },
   queue: { number: 1, type: "text" },
   off: { number: 279, type: "bool" },
+};
+
+/** @type {Table} */
+const topicHistoryRecord = {
+  topic: { number: 45, type: "text" },
+  keep: { number: 950, type: "duration" },
+  absentAfter: { number: 951, type: "duration", staysAbsent: true },
 };
 
 /** @type {Table} */
@@ -476,6 +484,8 @@ const topicSubscribeRecord = {
   replaces: { number: 565, type: "text" },
   copyFrom: { number: 566, type: "text" },
   reserve: { number: 674, type: "bool" },
+  history: { number: 353, type: "bool" },
+  fromFirst: { number: 952, type: "bool" },
 };
 
 /** @type {Table} */
@@ -712,6 +722,7 @@ const topicPrepareRecord = {
   epoch: { number: 15, type: "uint" },
   sequence: { number: 16, type: "uint" },
   checker: { number: 563, type: "text" },
+  history: { number: 353, type: "bool" },
 };
 
 /** @type {Table} */
@@ -1137,6 +1148,8 @@ const queueInfoRecord = {
   historyBytes: { number: 352, type: "uint" },
   activeBundles: { number: 372, type: "uint" },
   stuckBundles: { number: 907, type: "uint" },
+  lag: { number: 954, type: "uint" },
+  mayRest: { number: 955, type: "bool" },
 };
 
 /** @type {Table} */
@@ -1482,6 +1495,10 @@ const topicInfoRecord = {
   access: { number: 559, type: "uint" },
   frozenAt: { number: 645, type: "time", staysAbsent: true },
   frozenReason: { number: 646, type: "text" },
+  keep: { number: 950, type: "duration" },
+  absentAfter: { number: 951, type: "duration" },
+  historyMessages: { number: 953, type: "uint" },
+  historyBytes: { number: 352, type: "uint" },
 };
 
 /** @type {Table} */
@@ -2118,6 +2135,13 @@ const Op = {
     reply: noFields,
     mayRepeat: () => true,
   },
+  TOPIC_HISTORY: {
+    number: 39,
+    readOnly: false,
+    request: topicHistoryRecord,
+    reply: noFields,
+    mayRepeat: () => true,
+  },
   MEMBER_ADD: {
     number: 40,
     readOnly: false,
@@ -2655,6 +2679,7 @@ const publicOperations = {
   publish: Op.PUBLISH,
   reclaim: Op.RECLAIM,
   topicSkip: Op.TOPIC_SKIP,
+  topicHistory: Op.TOPIC_HISTORY,
   memberAdd: Op.MEMBER_ADD,
   memberRemove: Op.MEMBER_REMOVE,
   memberPromote: Op.MEMBER_PROMOTE,
@@ -2872,6 +2897,7 @@ module.exports = {
   unsubscribeRecord,
   reclaimRecord,
   topicSkipRecord,
+  topicHistoryRecord,
   memberAddRecord,
   memberRemoveRecord,
   memberPromoteRecord,

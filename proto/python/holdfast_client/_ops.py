@@ -707,6 +707,7 @@ def publish(
     route_when_due: bool | None = None,
     reserve: bool | None = None,
     overfill: bool | None = None,
+    history: bool | None = None,
 ) -> Plan[records.PublishReply]:
     """Publish a batch of messages to a topic. Each subscribed queue whose filter matches gets a copy, atomically. The
     copies have their own ids and share a `topic_message_id`. Size limits and idempotence are as for SEND, but
@@ -728,6 +729,8 @@ def publish(
         fields[674] = reserve
     if overfill is not None:
         fields[675] = overfill
+    if history is not None:
+        fields[353] = history
     return records.PublishReply.decode((yield Request(Op.PUBLISH, fields)).fields)
 
 
@@ -772,6 +775,26 @@ def topic_skip(
     if off is not None:
         fields[279] = off
     yield Request(Op.TOPIC_SKIP, fields)
+
+
+def topic_history(
+    _: Caller,
+    /,
+    *,
+    topic: str,
+    keep: timedelta | None = None,
+    absent_after: timedelta | None = None,
+) -> Plan[None]:
+    """Let a topic keep a history, or change its settings. The history has the messages that the topic routes from now
+    on. A queue named `TOPIC:GROUP` gets them when it subscribes, and again with REPLAY. A setting that is absent stays
+    as it is."""
+    fields: Fields = {}
+    fields[45] = topic
+    if keep is not None:
+        fields[950] = milliseconds(keep)
+    if absent_after is not None:
+        fields[951] = milliseconds(absent_after)
+    yield Request(Op.TOPIC_HISTORY, fields)
 
 
 def member_add(
@@ -986,6 +1009,8 @@ def topic_subscribe(
     replaces: str | None = None,
     copy_from: str | None = None,
     reserve: bool | None = None,
+    history: bool | None = None,
+    from_first: bool | None = None,
 ) -> Plan[records.ExistedReply]:
     """Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and `where`.
     Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a filter. Below
@@ -1009,6 +1034,10 @@ def topic_subscribe(
         fields[566] = copy_from
     if reserve is not None:
         fields[674] = reserve
+    if history is not None:
+        fields[353] = history
+    if from_first is not None:
+        fields[952] = from_first
     return records.ExistedReply.decode((yield Request(Op.TOPIC_SUBSCRIBE, fields)).fields)
 
 
@@ -1604,6 +1633,7 @@ def topic_prepare(
     epoch: int | None = None,
     sequence: int | None = None,
     checker: str | None = None,
+    history: bool | None = None,
 ) -> Plan[records.TopicPrepareReply]:
     """Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never dropped. A repeat
     with the same `sequence`, or within five minutes with the same `dedup_id`, stores nothing and returns the first id.
@@ -1623,6 +1653,8 @@ def topic_prepare(
         fields[16] = sequence
     if checker is not None:
         fields[563] = checker
+    if history is not None:
+        fields[353] = history
     return records.TopicPrepareReply.decode((yield Request(Op.TOPIC_PREPARE, fields)).fields)
 
 
@@ -2354,6 +2386,7 @@ class Ops(SyncCaller):
     publish = blocking(publish)
     reclaim = blocking(reclaim)
     topic_skip = blocking(topic_skip)
+    topic_history = blocking(topic_history)
     member_add = blocking(member_add)
     member_remove = blocking(member_remove)
     member_promote = blocking(member_promote)
@@ -2460,6 +2493,7 @@ class AsyncOps(AsyncCaller):
     publish = awaitable(publish)
     reclaim = awaitable(reclaim)
     topic_skip = awaitable(topic_skip)
+    topic_history = awaitable(topic_history)
     member_add = awaitable(member_add)
     member_remove = awaitable(member_remove)
     member_promote = awaitable(member_promote)

@@ -1160,6 +1160,11 @@ class QueueInfo:
     """number of its bundles that are open or closed"""
     stuck_bundles: int
     """number of its bundles that are abandoned, or held up by parts that did not succeed"""
+    lag: int
+    """at most this many messages wait for it in its topic's history; `ready` includes them, except after a reset or a
+    partial purge"""
+    may_rest: bool
+    """it is a consumer group that leaves its topic's subscribers while it is absent"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -1203,6 +1208,8 @@ class QueueInfo:
             history_bytes=fields.get(352, 0),
             active_bundles=fields.get(372, 0),
             stuck_bundles=fields.get(907, 0),
+            lag=fields.get(954, 0),
+            may_rest=fields.get(955, False),
         )
 
 
@@ -1867,7 +1874,7 @@ class PublishResult:
     topic_message_id: str
     """the id that all copies share"""
     count: int
-    """number of queues that got a copy"""
+    """number of queues that got a copy; 1 if only the topic's history did"""
     duplicate: bool
     """an earlier request published the message; the other fields are from that request"""
     due: datetime | None
@@ -2126,6 +2133,14 @@ class TopicInfo:
     """Unix ms when it was frozen; 0 or absent = it is not frozen"""
     frozen_reason: str
     """the reason that was given to FREEZE"""
+    keep: timedelta
+    """ms that its history keeps a message; absent = it has no history"""
+    absent_after: timedelta
+    """ms until an absent group rests; absent = never"""
+    history_messages: int
+    """number of messages in its history"""
+    history_bytes: int
+    """size of their bodies and attributes"""
 
     @classmethod
     def decode(cls, fields: Fields) -> Self:
@@ -2148,6 +2163,10 @@ class TopicInfo:
             access=TopicAccess(fields.get(559, 0)),
             frozen_at=to_datetime(fields[645]) if fields.get(645) else None,
             frozen_reason=fields.get(646, ""),
+            keep=timedelta(milliseconds=fields.get(950, 0)),
+            absent_after=timedelta(milliseconds=fields.get(951, 0)),
+            history_messages=fields.get(953, 0),
+            history_bytes=fields.get(352, 0),
         )
 
 

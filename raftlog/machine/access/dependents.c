@@ -16,6 +16,7 @@
 #include "raftlog/machine/access/user.h"
 #include "raftlog/machine/push/target.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/routing/backfill.h"
 
 /* One step visits at most this many subscriptions or queues. */
 #define STEP_ITEMS 1024U
@@ -121,6 +122,16 @@ static void consider_queue(const struct search *s, struct slice name)
                     .kind = DEPENDENT_DEAD_LETTER,
                     .source = name,
                     .target = queue_config_text(&q->config, QUEUE_dead_letter)});
+    if (backfill_has(
+            q, BACKFILL_DETACHED)) { /* It gets the topic's messages all the same. */
+        const struct queue *history =
+            queue_find_number(&s->m->queues, q->backfill.history);
+
+        consider(s, (struct op_dependent){
+                        .kind = DEPENDENT_SUBSCRIPTION,
+                        .source = slice_of(history->name, history->name_len),
+                        .target = name});
+    }
     if (!target_get(s->m, q, &t) ||
         !slice_equal(slice_of(t.user, t.user_len), s->op->user)) {
         return;

@@ -11,6 +11,7 @@
 #include "raftlog/machine/oldest.h"
 #include "raftlog/machine/purge.h"
 #include "raftlog/rules/labels.h"
+#include "raftlog/machine/routing/topic_history.h"
 
 #include <sys/param.h>
 
@@ -47,6 +48,9 @@ static inline uint64_t stock_bytes(const struct queue *q, enum expendable_kind k
         return q->bundles == 0 ? q->bundle_bytes
                                : MIN(q->ended_bundle_bytes, q->bundle_bytes);
     case EXPENDABLE_ACKED:
+        if ((q->flags & QUEUE_ROUTED) != 0 && topic_history_expendable(q) < q->acked) {
+            return queue_retained_bytes(q) / q->acked * topic_history_expendable(q);
+        }
         return q->config.value[QUEUE_retain_acked_low_disk] != 0
                    ? queue_retained_bytes(q)
                    : 0;
@@ -277,6 +281,7 @@ static bool select_largest(struct machine *m, const struct shortage *shortage,
         return false;
     }
     out->queue = r.q->number;
+    out->is_of_topic = queue_is_holding(r.q);
     out->purge.queue = slice_of(r.q->name, r.q->name_len);
     selectors[r.kind](
         &(struct selection){.m = m,

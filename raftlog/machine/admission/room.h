@@ -46,7 +46,8 @@ struct shortage {
 struct expendable {
     enum expendable_kind kind;
     uint32_t queue;
-    uint64_t bytes; /* About what the purge frees. */
+    uint64_t bytes;   /* About what the purge frees. */
+    bool is_of_topic; /* The purge names a topic, and is meant for its history. */
     struct op_queue_purge purge;
     uint8_t cursor[48]; /* The purge may point here. */
 };

@@ -28,7 +28,10 @@ static uint32_t at_most(uint64_t value, uint32_t most)
  * subscription. */
 static uint32_t routing_records(struct machine *m, struct slice topic)
 {
-    return 1 + topic_sum_subscriptions(m, topic, match_records);
+    const bool has_history =
+        queue_find_holding(&m->queues, topic, QUEUE_ROUTED) != NULL;
+
+    return (has_history ? 2U : 1U) + topic_sum_subscriptions(m, topic, match_records);
 }
 
 static uint32_t create_records(struct machine *m, const struct op_queue_create *op)
@@ -167,6 +170,10 @@ uint32_t machine_records(struct machine *m, const struct op_request *request)
     case OP_PUBLISH:
         return records * routing_records(m, request->publish.topic);
     case OP_TOPIC_SUBSCRIBE:
+        if (request->topic_subscribe.history &&
+            request->topic_subscribe.copy_from.data == NULL) {
+            return LIMIT_FIRE; /* Its first step may read the largest message. */
+        }
         return request->topic_subscribe.copy_from.data != NULL ? BACKLOG_MESSAGES
                                                                : records;
     case OP_TOPIC_PREPARE:

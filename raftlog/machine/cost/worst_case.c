@@ -324,6 +324,26 @@ static struct cost worst_session_close(const struct op_session_close *op)
     return times(&one_deletion, STEP(CLOSE_RESULTS));
 }
 
+/* A topic's history is created, configured, and told of its first subscriber. */
+static struct cost history_creation(void)
+{
+    const struct cost change = reconfiguration(0);
+    struct cost cost = times(&queue_creation, 2);
+
+    cost_add(&cost, &change, 3);
+    return cost;
+}
+
+/* A consumer group subscribes to a full topic, and takes the place of the most silent one. */
+static struct cost attachment(void)
+{
+    struct cost cost = times(&topic_record, 4);
+
+    add(&cost, reconfiguration(0));
+    cost_add(&cost, &one_read, 4 * (uint64_t)STEP_MOST_SUBSCRIBERS);
+    return cost;
+}
+
 /* Each subscriber is asked whether it has room for each message that the topic is to hold. */
 static struct cost holding(uint64_t messages)
 {
@@ -332,6 +352,7 @@ static struct cost holding(uint64_t messages)
 
     cost_add(&each, &one_read, 16);
     add(&cost, audience()); /* Filters may be evaluated in advance. */
+    add(&cost, history_creation());
     add(&cost, queue_creation);
     add(&cost, arrivals(messages));
     cost_add(&cost, &each, messages * STEP_MOST_SUBSCRIBERS);
@@ -486,7 +507,10 @@ static struct cost worst_tx(const struct op_tx *op)
 /* The queue keeps a full step of acked messages. */
 static struct cost worst_replay(const struct op_replay *op)
 {
-    return returns(op->has_id ? 1 : STEP(REPLAY_RECORDS));
+    struct cost cost = returns(op->has_id ? 1 : STEP(REPLAY_RECORDS));
+
+    add(&cost, attachment());
+    return cost;
 }
 
 /* The queue has a full step of dead letters, unless the request names them. */
@@ -595,6 +619,11 @@ static struct cost worst_topic_subscribe(const struct op_topic_subscribe *op)
     cost_add(&cost, &one_read, 4 * (uint64_t)STEP_MOST_SUBSCRIBERS);
     add(&cost,
         label_change(op->labels, 2 * (uint64_t)LIMIT_TOPIC_LABELS_BYTES + 8 * KIB));
+    add(&cost, attachment());
+    if (op->history) {
+        add(&cost, history_creation());
+        add(&cost, firing(LIMIT_BATCH));
+    }
     if (op->copy_from.data != NULL) {
         const uint64_t messages = STEP(BACKLOG_MESSAGES);
         const uint64_t bytes = STEP(BACKLOG_BYTES) + messages * FIELD_BYTES;
@@ -615,9 +644,24 @@ static struct cost worst_topic_unsubscribe(const struct op_topic_unsubscribe *op
 
 static struct cost worst_topic_label(const struct op_topic_label *op)
 {
-    struct cost cost = topic_record;
+    struct cost cost = attachment();
 
     add(&cost, label_change(op->labels, LIMIT_TOPIC_LABELS_BYTES));
+    return cost;
+}
+
+static struct cost worst_topic_skip(const struct op_topic_skip *op)
+{
+    (void)op;
+    return attachment();
+}
+
+/* The history is new, or a step of its messages gives way. Its groups are visited in memory. */
+static struct cost worst_topic_history(const struct op_topic_history *op)
+{
+    struct cost cost = history_creation();
+
+    cost_add(&cost, &message_change, op->before.set ? STEP(PURGE_RECORDS) + 1 : 0);
     return cost;
 }
 
@@ -660,7 +704,8 @@ static struct cost worst_topic_check(const struct op_topic_check *op)
     add(&cost, line_search(op->filter, op->max + 1));
     add(&cost, queue_creation);
     add(&cost, message_change);
-    cost_add(&cost, &one_read, 32 * ((uint64_t)STEP(CHECKS_SKIPPED) + op->max));
+    cost_add(&cost, &one_read,
+             32 * ((uint64_t)STEP(CHECKS_SKIPPED) + LIMIT_BATCH + op->max));
     return cost;
 }
 
@@ -742,7 +787,6 @@ FEW_RECORDS(pause, 0)
 FEW_RECORDS(freeze, 0) /* Other queues are visited only in memory. */
 FEW_RECORDS(session_open, 0)
 FEW_RECORDS(topic_create, 0)
-FEW_RECORDS(topic_skip, 0)
 FEW_RECORDS(bundle_open, 0)
 FEW_RECORDS(bundle_cancel, 0) /* A FIRE cancels its parts. */
 FEW_RECORDS(redrive_control, 0)

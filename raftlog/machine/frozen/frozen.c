@@ -10,6 +10,7 @@
 #include "raftlog/machine/routing/timers.h"
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/bundle/part.h"
+#include "raftlog/machine/routing/backfill.h"
 
 #include <stdio.h>
 
@@ -323,6 +324,9 @@ static void mark_queue(struct machine *m, struct queue *q, bool frozen)
     if (m->level >= LEVEL_FROZEN_BUNDLES && q->bundle_bytes != 0) {
         part_count_late(m, q, &(uint32_t){PART_COUNTED_AT_THAW});
     }
+    if ((q->flags & QUEUE_ROUTED) != 0) {
+        backfill_wake_all(m, q);
+    }
     if (!queue_is_holding(q)) {
         stranded_target_created(m, q);
     }
@@ -339,6 +343,8 @@ static void take_effect(struct machine *m, struct subject subject, bool frozen)
         mark_queue(m, queue_find_holding(&m->queues, subject.name, QUEUE_TIMERS),
                    frozen);
         mark_queue(m, queue_find_holding(&m->queues, subject.name, QUEUE_PREPARED),
+                   frozen);
+        mark_queue(m, queue_find_holding(&m->queues, subject.name, QUEUE_ROUTED),
                    frozen);
     } else if (timer_of(subject.name) == FROZEN_TIMER_SWEEP ||
                timer_of(subject.name) == FROZEN_TIMER_ALL) {

@@ -18,7 +18,7 @@
 
 struct export_page {
     struct machine *m;
-    const struct queue *queues[2]; /* A topic has two. Either may be NULL. */
+    const struct queue *queues[3]; /* A topic has three. Any may be NULL. */
     struct arena *arena;
     struct op_frozen_export_reply *reply;
     uint64_t bytes;
@@ -157,7 +157,7 @@ static int visit(struct export_page *page, uint64_t id, struct slice record)
 {
     const uint32_t owner = owner_of_message(page->m->store, id, record);
 
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < 3; i++) {
         if (page->queues[i] != NULL && page->queues[i]->number == owner) {
             return add_message(page, page->queues[i], id, record);
         }
@@ -229,6 +229,7 @@ void frozen_export(struct machine *m, const struct op_frozen_export *op,
     page.queues[0] = is_queue ? queue_find(&m->queues, op->queue)
                               : queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS);
     page.queues[1] = queue_find_holding(&m->queues, op->topic, QUEUE_PREPARED);
+    page.queues[2] = queue_find_holding(&m->queues, op->topic, QUEUE_ROUTED);
     page.reply->messages = arena_get(arena, op->limit * sizeof *page.reply->messages);
     reply->error.status =
         page.reply->messages != NULL ? fill_page(&page, op) : HF_E_MEMORY_LOW;

@@ -17,6 +17,7 @@
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lease/suspect.h"
+#include "raftlog/machine/routing/backfill.h"
 
 /* The longest form in msgpack of a message's own retry policy: a map in which each pair has the
  * longest name and a list of steps. */
@@ -122,6 +123,9 @@ int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot
         consumer_hold(m, q, id, slot, place.due_ms, session);
     }
     q->received++;
+    if (q->backfill.history != 0) {
+        backfill_note_life(m, q, BACKFILL_DELIVERED);
+    }
     q->redelivered += slot->deliveries > 1;
     charge_rates(m, q, id, slot);
     if (q->leased >= STEP(LOOKUP_LEASES) - STEP(LOOKUP_LEASES) / 4 &&

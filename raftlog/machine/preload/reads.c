@@ -16,6 +16,7 @@
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/sweep.h"
 #include "raftlog/rules/filter.h"
+#include "raftlog/machine/routing/backfill.h"
 
 #include <sys/param.h>
 
@@ -151,6 +152,25 @@ static uint64_t walk_old_ids(struct reads *r, const struct queue *q, uint32_t li
     return w.messages;
 }
 
+static uint64_t walk_backfill(struct reads *r, const struct queue *q, uint32_t limit)
+{
+    const struct queue *history =
+        queue_reach_number(&r->m->queues, q->backfill.history);
+    uint8_t from[ACKED_KEY_BYTES];
+
+    if (history == NULL || backfill_due_ms(r->m, q) > r->now_ms) {
+        return 0;
+    }
+    struct walk w = walk_of(r, history, WALK_SHOW, 1 + limit / 2, FIRE_WINDOW);
+
+    w.needed_bytes = (uint64_t)limit * STORE_PAGE;
+    walk_index(
+        &w, TREE_ACKED,
+        acked_key(from, history->number, q->backfill.next_ms, q->backfill.next_id), 4,
+        UINT64_MAX);
+    return w.messages;
+}
+
 uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit)
 {
     static const enum lane timed[] = {LANE_LEASE, LANE_SCHEDULED, LANE_EXPIRE};
@@ -177,6 +197,9 @@ uint32_t reads_of_fire(struct reads *r, const struct queue *q, uint32_t limit)
     }
     if (r->reads_disk) {
         w.messages += walk_old_ids(r, q, limit);
+    }
+    if (backfill_has(q, BACKFILL_BEHIND)) {
+        w.messages += walk_backfill(r, q, limit);
     }
     return (uint32_t)MIN(w.messages, limit);
 }

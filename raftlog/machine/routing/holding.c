@@ -6,8 +6,9 @@
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/topic.h"
+#include "raftlog/machine/routing/topic_history.h"
 
-static const uint32_t kinds[] = {QUEUE_TIMERS, QUEUE_PREPARED};
+static const uint32_t kinds[] = {QUEUE_TIMERS, QUEUE_PREPARED, QUEUE_ROUTED};
 
 #define KINDS (sizeof kinds / sizeof kinds[0])
 
@@ -103,6 +104,7 @@ void holding_describe(const struct machine *m, struct op_topic_info *info)
     info->check_after_ms = LIMIT_CHECK_AFTER_DEFAULT_MS;
     info->check_interval_ms = LIMIT_CHECK_INTERVAL_DEFAULT_MS;
     info->check_max = LIMIT_CHECKS_DEFAULT;
+    topic_history_describe(m, info);
     if (timers != NULL) {
         info->scheduled = timers->scheduled;
         info->bytes = timers->bytes;
@@ -128,7 +130,7 @@ void machine_each_holding(struct machine *m,
         const struct queue *q = m->queues.all[i];
         struct op_topic_info info = {.name = slice_of(q->name, q->name_len)};
 
-        if (!queue_is_holding(q) || (q->flags & QUEUE_DELETED) != 0 ||
+        if (!queue_is_holding(q) || (q->flags & (QUEUE_DELETED | QUEUE_ROUTED)) != 0 ||
             ((q->flags & QUEUE_TIMERS) != 0 &&
              queue_find_holding(&m->queues, info.name, QUEUE_PREPARED) != NULL)) {
             continue;
@@ -148,7 +150,7 @@ int check_topic_set(struct machine *m, const struct op_topic_set *op,
     if (rc == HF_OK && op->has_max_held &&
         queue_find_holding(&m->queues, op->topic, QUEUE_PREPARED) == NULL &&
         queue_find_holding(&m->queues, op->topic, QUEUE_TIMERS) == NULL) {
-        rc = check_budget(m, op->topic, KINDS, error);
+        rc = check_budget(m, op->topic, 2, error);
     }
     return rc == HF_OK && op->has_max_held
                ? holding_check(m, op->topic, QUEUE_TIMERS, error)

@@ -15,6 +15,8 @@
  * The settings of a topic are their attributes: check_after is `delay`, check_interval `lease`,
  * check_max `max_failures`, max_held `max_messages`.
  *
+ * The history of a topic is a third queue of this kind: see topic_history.h.
+ *
  * I26: a holding queue that is not deleted belongs to a topic, and a timer is SCHEDULED. */
 #ifndef HF_RAFTLOG_HOLDING_H
 #define HF_RAFTLOG_HOLDING_H

@@ -11,6 +11,7 @@
 #include "raftlog/machine/session.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/publisher.h"
+#include "raftlog/machine/routing/topic_history.h"
 
 int check_topic_prepare(struct machine *m, const struct op_topic_prepare *op,
                         struct op_error *error)
@@ -36,6 +37,10 @@ static void prepare(struct machine *m, const struct apply *a,
         return;
     }
     q = holding_open(m, op->topic, QUEUE_PREPARED, a->command->random);
+    if (op->history && !topic_history_begin(m, a, op->topic)) {
+        result->error = a->reply->error;
+        return;
+    }
     if (q != NULL && publish_audience(m, op->topic, &audience)) {
         e.delay = op->check_after;
         e.publisher = op->user;

@@ -17,6 +17,7 @@
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/removal.h"
 #include "raftlog/machine/lease/group.h"
+#include "raftlog/machine/routing/topic_history.h"
 
 #include <stdlib.h>
 
@@ -211,10 +212,13 @@ static bool complete_notices(const struct op_send_entry *e, struct target *targe
     return any;
 }
 
-static void publish_one(struct machine *m, struct slice topic,
-                        const struct topic_subscription *subs, uint32_t count,
+static void publish_one(struct machine *m, const struct audience *audience,
                         const struct op_send_entry *e, struct op_publish_result *result)
 {
+    const struct slice topic = audience->topic;
+    const struct topic_subscription *subs = audience->subs;
+    const uint32_t count = audience->count;
+    const bool is_kept = audience->history != NULL;
     struct op_send_entry smaller = *e;
     struct target targets[LIMIT_SUBSCRIBERS];
     int found;
@@ -241,24 +245,29 @@ static void publish_one(struct machine *m, struct slice topic,
         result->error = (struct op_error){0};
         found = route(m, subs, count, e, targets, &result->error);
     }
-    if (found < 0) {
+    if (found < 0 ||
+        (is_kept && topic_history_check(m, audience->history, e, &result->error) != HF_OK)) {
         return;
     }
     found = drop_skipped(m, topic, targets, found);
     original = m->next_id++;
-    shared = found > 1 || m->level < 3;
+    shared = found > 1 || m->level < 3 || is_kept;
     if (m->level >= 4 && complete_notices(e, targets, found)) {
         shared = true; /* only the record of a copy has room for a notice */
     }
-    if (found > 0 && shared) {
-        message_put_original(m->store, original, m->now_ms, (uint32_t)found, e);
+    if (found + is_kept > 0 && shared) {
+        message_put_original(m->store, original, m->now_ms, (uint32_t)found + is_kept, e);
     }
     for (int i = 0; i < found; i++) {
         send_copy(m, targets[i].queue, e, targets[i].due_ms, original, shared,
                   targets[i].notice);
     }
+    if (is_kept) {
+        topic_history_add(m, audience->history, e, m->now_ms, original);
+    }
     result->topic_message_id = machine_message_id(m, m->now_ms, original);
-    result->queues = (uint32_t)found;
+    /* Callers take 0 to mean that the message is lost, and may publish it again. */
+    result->queues = found > 0 ? (uint32_t)found : is_kept;
 }
 
 bool publish_audience(struct machine *m, struct slice topic, struct audience *out)
@@ -274,6 +283,7 @@ bool publish_audience(struct machine *m, struct slice topic, struct audience *ou
         return false;
     }
     out->topic = topic;
+    out->history = topic_history_find(m, topic);
     skipping_load(m, topic, subs, out->count);
     out->count -= PLANTED(publish_short) && out->count > 1;
     return true;
@@ -324,9 +334,8 @@ void publish_hold(struct machine *m, struct queue *q, const struct audience *aud
     }
 }
 
-/* A stored message as an entry. It is in `arena`, so it survives writes to the store. */
-static int read_held(struct machine *m, uint64_t id, struct arena *arena,
-                     struct op_send_entry *e, int64_t *sent_ms)
+int publish_read(struct machine *m, uint64_t id, struct arena *arena,
+                 struct op_send_entry *e, int64_t *sent_ms)
 {
     struct message held;
     struct slice *const parts[] = {&e->body,  &e->attributes, &e->tag,      &e->keys,
@@ -399,7 +408,7 @@ uint32_t publish_held(struct machine *m, struct queue *q, const struct audience 
     int rc;
 
     arena_init(&arena, STEP(MESSAGE_ARENA_BYTES));
-    rc = read_held(m, id, &arena, &e, &sent_ms);
+    rc = publish_read(m, id, &arena, &e, &sent_ms);
     if (rc != HF_OK) {
         store_fail(m->store, rc);
         arena_done(&arena);
@@ -412,13 +421,18 @@ uint32_t publish_held(struct machine *m, struct queue *q, const struct audience 
     *cost += (uint32_t)found * COPY_COST;
     found = drop_skipped(m, audience->topic, targets, found);
     (void)complete_notices(&e, targets, found);
-    if (found > 0) {
-        make_original(m, q, id, slot, (uint32_t)found, sent_ms, &e);
+    if (found > 0 || audience->history != NULL) {
+        make_original(m, q, id, slot, (uint32_t)found + (audience->history != NULL), sent_ms, &e);
     } else {
         (void)place_forget(m, q, id, slot); /* counted below, by its bytes */
     }
     for (int i = 0; i < found; i++) {
         *cost += send_held_copy(m, targets[i].queue, &e, sent_ms, id, targets[i].notice);
+    }
+    if (audience->history != NULL) {
+        topic_history_add(m, audience->history, &e, sent_ms, id);
+        *cost += COPY_COST;
+        found += found == 0; /* as in publish_one */
     }
     *cost += HELD_COST + audience->count / 8 + slot->bytes / STORE_PAGE;
     topic->published++;
@@ -509,7 +523,7 @@ void publish_backlog(struct machine *m, const struct queue *from, struct queue *
         int rc;
 
         arena_init(&arena, STEP(MESSAGE_ARENA_BYTES));
-        rc = read_held(m, items[left].id, &arena, &e, &sent_ms);
+        rc = publish_read(m, items[left].id, &arena, &e, &sent_ms);
         if (rc == HF_OK) {
             e.has_rank = e.ttl.set = false; /* a copy follows the settings of its queue */
             e.retry = (struct slice){0};
@@ -594,6 +608,9 @@ void apply_publish(struct machine *m, const struct apply *a)
     if (op->route_when_due) {
         timers = holding_open(m, op->topic, QUEUE_TIMERS, a->command->random);
     }
+    if (op->history && !topic_history_begin(m, a, op->topic)) {
+        return;
+    }
     if (!publish_audience(m, op->topic, &audience) || store_status(m->store) != HF_OK) {
         return;
     }
@@ -607,7 +624,7 @@ void apply_publish(struct machine *m, const struct apply *a)
         if (timers != NULL) {
             hold_one(m, timers, &audience, &e, r);
         } else {
-            publish_one(m, op->topic, audience.subs, audience.count, &e, r);
+            publish_one(m, &audience, &e, r);
             topic.published += r->error.status == HF_OK;
             topic.unrouted += m->level >= 2 && r->error.status == HF_OK && r->queues == 0;
         }

@@ -8,6 +8,7 @@
 /* The subscriptions of a topic, read once for a command. */
 struct audience {
     struct slice topic;
+    struct queue *history; /* NULL if the topic has none. */
     uint32_t count;
     struct topic_subscription subs[LIMIT_SUBSCRIBERS];
 };
@@ -28,6 +29,10 @@ void publish_hold(struct machine *m, struct queue *q, const struct audience *aud
 uint32_t publish_held(struct machine *m, struct queue *q,
                       const struct audience *audience, struct topic *topic, uint64_t id,
                       const struct slot *slot, uint32_t *cost);
+
+/* A stored message as an entry. It is in `arena`, so it survives writes to the store. */
+int publish_read(struct machine *m, uint64_t id, struct arena *arena,
+                 struct op_send_entry *e, int64_t *sent_ms);
 
 /* Send `to` copies of the ready messages of `from`: see `copy_from` of TOPIC_SUBSCRIBE. */
 void publish_backlog(struct machine *m, const struct queue *from, struct queue *to);

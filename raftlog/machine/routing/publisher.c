@@ -6,6 +6,8 @@
 #include "raftlog/rules/refuse.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/routing/tags.h"
+#include "proto/bytes.h"
+#include "proto/crc32c.h"
 
 #include <stdlib.h>
 
@@ -53,39 +55,76 @@ int publisher_refuse(struct machine *m, struct op_error *error)
         "act as that user, or with the permission to manage the topic");
 }
 
-/* Absent if the message does not belong in the index. */
-static struct slice key_of(struct machine *m, const struct queue *q, uint64_t id,
-                           const struct slot *slot, uint8_t key[TAGS_KEY_MAX])
+#define CHECKER_KEY_BYTES 5U
+
+static struct slice checker_key(struct slice checker, uint8_t key[CHECKER_KEY_BYTES])
+{
+    const uint32_t hash = checker.len > 0 ? crc32c(0, checker.data, checker.len) : 0;
+
+    key[0] = 0;
+    bytes_put_u32(key + 1, hash);
+    return slice_of(key, CHECKER_KEY_BYTES);
+}
+
+/* What the message is listed under. It is absent if the message has no such entry. */
+static struct slice name_of(struct machine *m, uint64_t id, bool by_checker,
+                            uint8_t copy[LIMIT_TAG])
+{
+    if (!by_checker) {
+        return field_of(m, id, FIELD_PUBLISHER, copy);
+    }
+    return m->level >= LEVEL_CHECKER_INDEX
+               ? checker_key(field_of(m, id, FIELD_CHECKER, copy), copy)
+               : (struct slice){0};
+}
+
+bool publisher_is_checker_key(struct slice name)
+{
+    return name.len == CHECKER_KEY_BYTES && name.data[0] == 0;
+}
+
+bool publisher_is_filed_under(struct machine *m, struct slice name, uint64_t id)
 {
     uint8_t copy[LIMIT_TAG];
-    struct slice user = field_of(m, id, FIELD_PUBLISHER, copy);
 
-    return user.data != NULL
-               ? tags_key(key, q->number, user, slot->priority, slot->position_ms, id)
-               : user;
+    return slice_equal(name, name_of(m, id, publisher_is_checker_key(name), copy));
+}
+
+static void change_entries(struct machine *m, const struct queue *q, uint64_t id,
+                           const struct slot *slot, bool adds)
+{
+    static const uint8_t nothing[1];
+    uint8_t room[TAGS_KEY_MAX];
+    uint8_t copy[LIMIT_TAG];
+
+    for (int by_checker = 0; by_checker < 2; by_checker++) {
+        const struct slice name = name_of(m, id, by_checker, copy);
+
+        if (name.data == NULL) {
+            continue;
+        }
+        const struct slice key =
+            tags_key(room, q->number, name, slot->priority, slot->position_ms, id);
+
+        if (adds) {
+            store_put(m->store, TREE_CHECKS, key, slice_of(nothing, sizeof nothing));
+        } else {
+            (void)store_delete(m->store, TREE_CHECKS,
+                               key); /* absent if it was not READY */
+        }
+    }
 }
 
 void publisher_file(struct machine *m, const struct queue *q, uint64_t id,
                     const struct slot *slot)
 {
-    static const uint8_t nothing[1];
-    uint8_t room[TAGS_KEY_MAX];
-    struct slice key = key_of(m, q, id, slot, room);
-
-    if (key.data != NULL) {
-        store_put(m->store, TREE_CHECKS, key, slice_of(nothing, sizeof nothing));
-    }
+    change_entries(m, q, id, slot, true);
 }
 
 void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
                       const struct slot *slot)
 {
-    uint8_t room[TAGS_KEY_MAX];
-    struct slice key = key_of(m, q, id, slot, room);
-
-    if (key.data != NULL) {
-        (void)store_delete(m->store, TREE_CHECKS, key); /* absent if it was not READY */
-    }
+    change_entries(m, q, id, slot, false);
 }
 
 /* The tags of a filter in order, so that a long filter is not parsed again for each message. */
@@ -135,6 +174,32 @@ static bool is_wanted(struct machine *m, const struct op_topic_check *check,
            bsearch(&tag, set->tags, set->count, sizeof tag, by_bytes) != NULL;
 }
 
+/* Nearly all of these entries match, so a small limit is enough. */
+static bool find_by_checker(struct machine *m, const struct queue *q,
+                            struct publisher_search *search, const struct tag_set *set)
+{
+    const struct slice checkers[] = {search->check->checker, {0}};
+    uint8_t key[CHECKER_KEY_BYTES];
+
+    for (int i = 0; i < (search->check->unassigned ? 2 : 1); i++) {
+        for (; search->indexed_skipped < LIMIT_BATCH; search->indexed_skipped++) {
+            search->spot =
+                tags_seek(m, TREE_CHECKS, q->number, checker_key(checkers[i], key),
+                          &search->indexed[i]);
+            if (!search->spot.found) {
+                break;
+            }
+            search->indexed[i] = search->spot;
+            search->indexed[i].id++;
+            if (publisher_admits(m, search->user, search->spot.id) &&
+                is_wanted(m, search->check, set, search->spot.id)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 bool publisher_find_check(struct machine *m, const struct queue *q,
                           struct publisher_search *search)
 {
@@ -155,7 +220,7 @@ bool publisher_find_check(struct machine *m, const struct queue *q,
             return spot->found;
         }
     }
-    return false;
+    return search->check->checker.data != NULL && find_by_checker(m, q, search, &set);
 }
 
 bool machine_may_check(struct machine *m, uint32_t queue,

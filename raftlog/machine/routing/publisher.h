@@ -9,11 +9,18 @@
  *
  *   `checks`   key: queue u32, length u8, user, priority u32, position i64, id u64; value: one zero
  *
- * I28: a prepared message is in `checks` exactly while it is READY and has a publisher. */
+ * From level 8 on, a message that becomes READY is also listed under its checker: in place of the
+ * user stand a zero byte and the u32 CRC-32C of the checker, or 0 if it has none. A search turns to
+ * these entries when it has skipped too many, so the checks of absent checkers block no others.
+ *
+ * I28: a prepared message is in `checks` only while it is READY, and then under its publisher if it
+ *      has one. */
 #ifndef HF_RAFTLOG_PUBLISHER_H
 #define HF_RAFTLOG_PUBLISHER_H
 
 #include "raftlog/machine/line.h"
+
+#define LEVEL_CHECKER_INDEX 8U
 
 /* `user` if the topic limits requests to the caller's messages; otherwise absent. */
 struct slice publisher_limit(const struct machine *m, struct slice topic,
@@ -30,6 +37,10 @@ void publisher_file(struct machine *m, const struct queue *q, uint64_t id,
 void publisher_unfile(struct machine *m, const struct queue *q, uint64_t id,
                       const struct slot *slot);
 
+/* For machine_verify. `name` is the part of a key of `checks` that names a user or a checker. */
+bool publisher_is_checker_key(struct slice name);
+bool publisher_is_filed_under(struct machine *m, struct slice name, uint64_t id);
+
 /* A search among the due checks. */
 struct publisher_search {
     struct slice user; /* The result of publisher_limit. */
@@ -37,6 +48,9 @@ struct publisher_search {
     struct spot spot;
     /* Checks that did not match. The search ends at CHECKS_SKIPPED. */
     uint32_t skipped;
+    /* The same for the entries of the request's checker, and for those without a checker. */
+    struct spot indexed[2];
+    uint32_t indexed_skipped;
 };
 
 /* Advance to the next check that passes the request's `filter` and `checker`. */

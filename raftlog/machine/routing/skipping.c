@@ -3,6 +3,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/routing/timers.h"
+#include "raftlog/machine/routing/backfill.h"
 
 static uint64_t decode(struct machine *m, struct slice value)
 {
@@ -72,7 +73,10 @@ int check_topic_skip(struct machine *m, const struct op_topic_skip *op,
 {
     const struct op_topic_unsubscribe same = {op->topic, op->queue};
 
-    return check_topic_unsubscribe(m, &same, error);
+    return check_topic_unsubscribe(m, &same, error) == HF_OK
+               ? topic_check_place(m, op->topic, queue_find(&m->queues, op->queue),
+                                   error)
+               : error->status;
 }
 
 void apply_topic_skip(struct machine *m, const struct apply *a)
@@ -86,6 +90,7 @@ void apply_topic_skip(struct machine *m, const struct apply *a)
     if (check_topic_skip(m, op, &a->reply->error) != HF_OK) {
         return;
     }
+    backfill_make_lasting(m, op->topic, queue_find(&m->queues, op->queue));
     queue = queue_find(&m->queues, op->queue)->number;
     key = topic_sub_key(bytes, op->topic, queue);
     if (op->off) {

@@ -13,6 +13,9 @@
 #include "raftlog/rules/labels.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/timers.h"
+#include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/routing/notice.h"
+#include "raftlog/machine/routing/topic_history.h"
 
 #include <stdlib.h>
 
@@ -203,6 +206,26 @@ int topic_subscriptions(struct machine *m, struct slice name, struct arena *aren
     return HF_OK;
 }
 
+bool topic_load_subscription(struct machine *m, struct slice name, const struct queue *q,
+                             struct topic_subscription *out)
+{
+    uint8_t key[TOPIC_SUB_KEY_MAX];
+    struct slice value;
+    int rc = HF_E_CORRUPT;
+
+    where_cache_trim(&m->wheres);
+    if (store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, name, q->number), &value)) {
+        rc = load_subscription(m, q->number, value, &m->arena, out);
+    }
+    if (rc == HF_OK) {
+        rc = notice_find(m, name, q->number, &m->arena, &out->notice);
+    }
+    if (rc != HF_OK) {
+        store_fail(m->store, rc);
+    }
+    return rc == HF_OK;
+}
+
 const struct queue *topic_next_subscriber(struct machine *m, struct slice name,
                                           const struct queue *after)
 {
@@ -356,6 +379,17 @@ int topic_refuse(struct machine *m, struct slice name, struct op_error *error)
                   "there is no topic %s: create it first", shown);
 }
 
+int topic_check_place(struct machine *m, struct slice name, const struct queue *q,
+                      struct op_error *error)
+{
+    if (backfill_is_detached(name, q) && !backfill_has_place(m, name, q)) {
+        return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
+                      "the group must subscribe for this, but the topic or the queue has "
+                      "reached its limit of subscriptions");
+    }
+    return HF_OK;
+}
+
 int check_topic_create(struct machine *m, const struct op_topic_create *op,
                        struct op_error *error)
 {
@@ -374,6 +408,7 @@ int check_topic_create(struct machine *m, const struct op_topic_create *op,
 int check_topic_delete(struct machine *m, const struct op_topic_delete *op,
                        struct op_error *error)
 {
+    const struct queue *history = topic_history_find(m, op->topic);
     struct frozen_record frozen;
     struct topic topic;
 
@@ -383,11 +418,18 @@ int check_topic_delete(struct machine *m, const struct op_topic_delete *op,
     if (!topic_find(m, op->topic, &topic)) {
         return topic_refuse(m, op->topic, error);
     }
+    topic.subscriptions += history != NULL ? backfill_count_detached(m, op->topic) : 0;
     if (topic.subscriptions != 0 && !op->force) {
         return refuse(&m->arena, error, HF_E_IN_USE, "topic",
                       "%u queues subscribe to the topic: unsubscribe them, or delete "
                       "it with force",
                       topic.subscriptions);
+    }
+    if (history != NULL && topic_history_protects(history) && history->acked != 0 && !op->force) {
+        return refuse(&m->arena, error, HF_E_IN_USE, "topic",
+                      "the topic keeps %llu messages for its first consumer group: delete it "
+                      "with force",
+                      (unsigned long long)history->acked);
     }
     if (holding_count(m, op->topic) != 0 && !op->force) {
         return refuse(&m->arena, error, HF_E_IN_USE, "topic",
@@ -523,13 +565,14 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
     if (rc == HF_OK && m->level >= 7) {
         rc = check_filtered(m, op, &topic, q->number, error);
     }
-    if (rc != HF_OK ||
+    if (rc != HF_OK || backfill_takes(m, op, q) ||
         store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, q->number),
                   &value)) {
         return rc;
     }
     if (STEP_REACHED(MOST_SUBSCRIPTIONS, topic.subscriptions) &&
-        (m->level < 7 || topic.subscriptions >= STEP_MOST_SUBSCRIBERS)) {
+        (m->level < 7 ||
+         (topic.subscriptions >= STEP_MOST_SUBSCRIBERS && !backfill_has_place(m, op->topic, q)))) {
         return refuse(&m->arena, error, HF_E_INVALID_ARGUMENT, "topic",
                       "the topic has reached the limit of %u subscriptions",
                       topic.subscriptions);
@@ -557,7 +600,8 @@ int check_topic_unsubscribe(struct machine *m, const struct op_topic_unsubscribe
     if (q == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
     }
-    if (!store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, q->number),
+    if (!backfill_is_detached(op->topic, q) &&
+        !store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, q->number),
                    &value)) {
         refuse_printable(op->queue, shown);
         return refuse(&m->arena, error, HF_E_NOT_FOUND, "queue",
@@ -585,6 +629,9 @@ static int changed_labels(struct machine *m, const struct op_topic_label *op,
             return rc;
         }
         q = queue_find(&m->queues, op->queue);
+        if (topic_check_place(m, op->topic, q, error) != HF_OK) {
+            return error->status;
+        }
     }
     before = q != NULL ? topic_subscription_labels(m, q->number, op->topic)
                        : slice_of(topic.labels, topic.labels_len);
@@ -644,6 +691,7 @@ void apply_topic_delete(struct machine *m, const struct apply *a)
         budget_change_topic(m, op->topic, charge_of_topic(topic_labels_bytes(value)),
                             (struct charge){0});
     }
+    backfill_forget_all(m, op->topic);
     holding_delete(m, op->topic);
     frozen_forget(m, FROZEN_TOPIC, op->topic);
     store_delete(m->store, TREE_TOPIC, op->topic);
@@ -660,11 +708,34 @@ static void unsubscribe(struct machine *m, struct slice name, struct topic *topi
     }
 }
 
-/* NULL if the name is absent, unknown, or that of `own`. */
-static const struct queue *other_queue(struct machine *m, struct slice name,
-                                       const struct queue *own)
+void topic_attach(struct machine *m, struct slice name, const struct queue *q)
 {
-    const struct queue *q = name.data != NULL ? queue_find(&m->queues, name) : NULL;
+    uint8_t key[TOPIC_SUB_KEY_MAX];
+    struct topic topic;
+
+    if (topic_find(m, name, &topic)) {
+        store_put(m->store, TREE_TOPICSUB, topic_sub_key(key, name, q->number), slice_text("*"));
+        store_sub_labels(m, q->number, name, (struct slice){0});
+        count_in_queue(m, q->number, name, 1);
+        topic.subscriptions++;
+        topic_store(m, name, &topic);
+    }
+}
+
+void topic_detach(struct machine *m, struct slice name, const struct queue *q)
+{
+    struct topic topic;
+
+    if (topic_find(m, name, &topic)) {
+        unsubscribe(m, name, &topic, q);
+        topic_store(m, name, &topic);
+    }
+}
+
+/* NULL if the name is absent, unknown, or that of `own`. */
+static struct queue *other_queue(struct machine *m, struct slice name, const struct queue *own)
+{
+    struct queue *q = name.data != NULL ? queue_find(&m->queues, name) : NULL;
 
     return q != own ? q : NULL;
 }
@@ -679,11 +750,15 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
     struct slice value;
     struct queue *q;
 
-    if (check_topic_subscribe(m, op, &a->reply->error) != HF_OK ||
-        !topic_find(m, op->topic, &topic)) {
+    if (check_topic_subscribe(m, op, &a->reply->error) != HF_OK) {
         return;
     }
     q = queue_find(&m->queues, op->queue);
+    if (backfill_takes(m, op, q)) {
+        backfill_join(m, a, q);
+        return;
+    }
+    backfill_make_lasting(m, op->topic, q);
     if (op->labels.data != NULL &&
         subscribed_labels(m, op, q->number, &labels, &a->reply->error) != HF_OK) {
         store_fail(m->store, HF_E_MEMORY_LOW); /* nothing else is left after the check */
@@ -699,13 +774,19 @@ void apply_topic_subscribe(struct machine *m, const struct apply *a)
     }
     count_in_queue(m, q->number, op->topic, 1);
     if (!a->reply->existed.existed) {
-        const struct queue *replaced = other_queue(m, op->replaces, q);
+        struct queue *replaced = other_queue(m, op->replaces, q);
         const struct queue *source = other_queue(m, op->copy_from, q);
+        const bool is_supplied = !op->fallback && backfill_on_subscribe(m, op->topic, q, source);
 
+        backfill_make_place(m, op->topic);
+        if (!topic_find(m, op->topic, &topic)) {
+            return;
+        }
         if (replaced != NULL) {
+            backfill_forget(m, op->topic, replaced);
             unsubscribe(m, op->topic, &topic, replaced);
         }
-        if (source != NULL) {
+        if (source != NULL && !is_supplied) {
             publish_backlog(m, source, q);
         }
         topic.subscriptions++;
@@ -724,6 +805,7 @@ void apply_topic_unsubscribe(struct machine *m, const struct apply *a)
         return;
     }
     q = queue_find(&m->queues, op->queue);
+    backfill_forget(m, op->topic, q);
     unsubscribe(m, op->topic, &topic, q);
     topic_store(m, op->topic, &topic);
 }
@@ -740,6 +822,7 @@ void apply_topic_label(struct machine *m, const struct apply *a)
     if (op->queue.data != NULL) {
         const uint32_t queue = queue_find(&m->queues, op->queue)->number;
 
+        backfill_make_lasting(m, op->topic, queue_find(&m->queues, op->queue));
         count_in_queue(m, queue, op->topic, -1);
         store_sub_labels(m, queue, op->topic, labels);
         count_in_queue(m, queue, op->topic, 1);

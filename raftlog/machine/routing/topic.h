@@ -81,6 +81,17 @@ struct slice topic_subscription_labels(struct machine *m, uint32_t queue,
 /* How many topics the queue subscribes to. */
 uint32_t topic_count_of_queue(struct machine *m, uint32_t queue);
 
+/* One subscription that exists, with its notice, in the machine's arena. False: the store has failed. */
+bool topic_load_subscription(struct machine *m, struct slice name, const struct queue *q,
+                             struct topic_subscription *out);
+
+/* For backfill.h: give a queue a subscription without filters and labels, and take that away. */
+void topic_attach(struct machine *m, struct slice name, const struct queue *q);
+void topic_detach(struct machine *m, struct slice name, const struct queue *q);
+/* Returns HF_OK unless the queue is detached from the topic and could not subscribe now. */
+int topic_check_place(struct machine *m, struct slice name, const struct queue *q,
+                      struct op_error *error);
+
 /* The queue is deleted: it subscribes to nothing any more. */
 void topic_forget_queue(struct machine *m, uint32_t queue);
 

@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/age.h"
 #include "raftlog/machine/lease/consumer.h"
+#include "raftlog/machine/routing/backfill.h"
 
 #include <sys/param.h>
 
@@ -108,6 +109,11 @@ int64_t due_next_saving_ms(const struct machine *m, const struct queue *q)
     }
     if (q->push_due_ms != 0 && q->push_due_ms < next) {
         next = q->push_due_ms;
+    }
+    if (q->backfill.history != 0) {
+        const int64_t step_ms = backfill_due_ms(m, q);
+
+        next = MIN(next, step_ms);
     }
     return age_is_due(m, q) && m->now_ms < next ? m->now_ms : next;
 }

@@ -46,4 +46,9 @@ int64_t due_next_chore_ms(const struct machine *m);
 int64_t due_next_saving_ms(const struct machine *m, const struct queue *q);
 int64_t due_next_saving_chore_ms(const struct machine *m);
 
+static inline bool due_ends_leases(const struct machine *m, const struct queue *q, int64_t now_ms)
+{
+    return q->earliest_ms[LANE_LEASE] <= now_ms && m->grace_ms <= now_ms;
+}
+
 #endif

@@ -32,6 +32,7 @@
 #include "raftlog/machine/sweep.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/lease/group_rate.h"
+#include "raftlog/machine/routing/backfill.h"
 
 static void spend(uint32_t *budget, uint32_t cost)
 {
@@ -192,6 +193,8 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
                        uint32_t *budget)
 {
     BLAME(m, q->number);
+    /* A FIRE that is to end leases does not tell whether space is short: see raftlog_fire_scope. */
+    const bool ends_leases = due_ends_leases(m, q, m->now_ms);
     uint32_t unspent = 0;
 
     m->activity.timer = NULL;
@@ -233,6 +236,9 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
         sweep_retention(m, q, budget);
         bundle_chores(m, q, budget);
         sweep_expect(m, q);
+    }
+    if (saves_space || !ends_leases) {
+        backfill_fire(m, q, saves_space, budget);
     }
     spend(budget, unspent);
     /* Also when there was nothing to do, as in a grace: the leader, which thought that

@@ -8,6 +8,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/state.h"
+#include "raftlog/machine/routing/backfill.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -159,7 +160,7 @@ static enum fire_scope saving_scope(const struct raftlog *r, int64_t due_ms)
     return r->machine->level >= 6 ? FIRE_SAVING : FIRE_ALL;
 }
 
-enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
+static enum fire_scope scope_of_timers(const struct raftlog *r, uint32_t queue)
 {
     const struct machine *m = r->machine;
     const struct queue *q;
@@ -179,6 +180,20 @@ enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
     return raftlog_lacks_space(r, SPACE_FOR_LEASE) && has_ready_messages(m, q)
                ? saving_scope(r, due_next_saving_ms(m, q))
                : FIRE_ALL;
+}
+
+/* While sends are rejected, a consumer group that is behind copies only what it consumes. */
+enum fire_scope raftlog_fire_scope(const struct raftlog *r, uint32_t queue)
+{
+    const enum fire_scope scope = scope_of_timers(r, queue);
+    const struct queue *q = r->machine != NULL && raftlog_lacks_space(r, SPACE_FOR_SEND)
+                                ? queue_find_number(&r->machine->queues, queue)
+                                : NULL;
+
+    return scope == FIRE_ALL && q != NULL && backfill_has(q, BACKFILL_BEHIND) &&
+                   !due_ends_leases(r->machine, q, r->machine->now_ms)
+               ? FIRE_SAVING
+               : scope;
 }
 
 uint64_t raftlog_space_left_bytes(const struct raftlog *r)

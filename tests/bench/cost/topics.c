@@ -173,6 +173,52 @@ static void set_topics(void)
     }
 }
 
+static struct slice topic_with_history(uint32_t batches, uint32_t count,
+                                       struct shape shape)
+{
+    const struct slice topic = scene_topic(slice_text("t"), 1, plain);
+
+    for (uint32_t i = 0; i < batches; i++) {
+        (void)scene_apply(REQUEST(PUBLISH, publish, .topic = topic, .history = true,
+                                  .entries = scene_messages(count, shape),
+                                  .count = count));
+    }
+    return topic;
+}
+
+static void trim_history(void)
+{
+    const struct slice topic =
+        topic_with_history(32, LIMIT_BATCH, (struct shape){.body_bytes = 2000});
+
+    while (scene_has_room()) {
+        scene_add(REQUEST(TOPIC_HISTORY, topic_history, .topic = topic,
+                          .before = {true, LIMIT_TIME_MAX_MS}));
+    }
+}
+
+static void join_history(void)
+{
+    const struct slice topic =
+        topic_with_history(2, LIMIT_BATCH, (struct shape){.indexed = true});
+
+    for (uint32_t i = 0; scene_has_room(); i++) {
+        scene_add(REQUEST(TOPIC_SUBSCRIBE, topic_subscribe, .topic = topic,
+                          .history = true,
+                          .queue = scene_queue(scene_name("t:g", i), "")));
+    }
+}
+
+static void fill_gap(void)
+{
+    const struct slice topic =
+        topic_with_history(8, LIMIT_BATCH, (struct shape){.indexed = true});
+
+    (void)scene_apply(REQUEST(TOPIC_SUBSCRIBE, topic_subscribe, .topic = topic,
+                              .queue = scene_queue(scene_name("t:g", 0), "")));
+    scene_add_fire("t:g", 1);
+}
+
 static void prepare_searched(void)
 {
     for (uint32_t i = 0; scene_has_room(); i++) {
@@ -300,6 +346,9 @@ const struct scenario topic_scenarios[] = {
     {OP_TOPIC_SKIP, "topics with labels", skip_subscribers},
     {OP_TOPIC_LABEL, "topics with labels", label_topics},
     {OP_TOPIC_SET, "many topics", set_topics},
+    {OP_TOPIC_HISTORY, "a history gives way", trim_history},
+    {OP_TOPIC_SUBSCRIBE, "new groups begin with a history", join_history},
+    {COMMAND_FIRE, "a group copies a history with keys", fill_gap},
     {OP_TOPIC_PREPARE, "256 slow filter expressions", prepare_searched, HF_OK,
      SCENE_FILTERS_LIMIT},
     {OP_TOPIC_DECIDE, "128 commits of 4 MiB", commit_large},

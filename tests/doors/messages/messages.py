@@ -318,7 +318,6 @@ def protocols_label_their_own_queues_and_sqs_does_not_show_it():
         beanstalk.send(tube, Message(b"m"))
     api.call("topic-create", topic="labelled")
     rocketmq.send("labelled", Message(b"m"))
-    assert creator("labelled:.held") == "rocketmq"
     rocketmq.receive("labelled:readers")
     queues = ("default", "passing", "labelled:readers", "dlq:readers")
     assert [creator(queue) for queue in queues] == ["beanstalk", None, "rocketmq", "rocketmq"]

@@ -97,6 +97,11 @@ class Topic:
         self.group = {"name": group}
         holdfast("topic", "create", self.name["name"])
 
+    def hold(self):
+        """Leave the topic as a gateway did below cluster level 8, before its first group came."""
+        holdfast("queue", "create", self.name["name"] + ":.held", "retention=7d", "max_message_bytes=4MiB")
+        holdfast("topic", "subscribe", self.name["name"], self.name["name"] + ":.held")
+
     def settings(self, kind=SIMPLE, group=None, client="a-client", filter="*", topic=None, filter_kind=1, **more):
         entry = {"topic": topic or self.name, "filter": {"type": filter_kind, "expression": filter}}
         settings = {"client": kind, "subscription": {"group": group or self.group, "entries": [entry]}, **more}
@@ -443,10 +448,9 @@ def a_scheduled_message_is_held_if_it_is_due_before_any_group():
     t.settings()
     t.send("for a group that goes")
     holdfast("queue", "delete", "due-alone:readers", "--force")
-    time.sleep(1)  # for this long the gateway trusts what it has seen
     t.send("timer", deliver_at=stamp(now() + 3600), keys=["k"])
     holdfast("schedule", "fire", "due-alone", "--topic", "--key", "k")
-    assert t.bodies(wait=20) == ["timer"]
+    assert t.bodies(wait=20) == ["for a group that goes", "timer"]
 
 
 @rule
@@ -470,6 +474,7 @@ def one_send_may_have_scheduled_and_other_messages():
 @rule
 def old_and_new_messages_of_one_receive_all_come():
     t = Topic("mixed")
+    t.hold()
     t.send("older")
     t.settings(PUSH)
     t.ack(*t.receive(wait=20))
@@ -479,6 +484,9 @@ def old_and_new_messages_of_one_receive_all_come():
     assert [m["body"] for m in messages] == [b"old", b"a1"], messages
     t.ack(*messages)
     assert t.bodies(renew=True, wait=20) == ["a2"]
+    holdfast("queue", "delete", "mixed:.held", "--force")
+    t.send("newer")
+    assert t.bodies() == ["newer"]
 
 
 @rule
@@ -515,8 +523,7 @@ def the_first_group_gets_what_was_sent_before_it():
     second = {"name": "second"}
     t.settings(group=second)
     t.send("newer")
-    assert t.bodies(group=second) == ["newer"]
-    holdfast("queue", "delete", "before:.held", "--force")
+    assert t.bodies(group=second) == [*seen, "newer"]
     assert t.bodies() == ["newer"]
     by_hand = Topic("before-by-hand")
     by_hand.send("old")
@@ -545,12 +552,10 @@ def held_messages_do_not_block_other_subscribers():
     holdfast("topic", "subscribe", "bounded", "reads-bounded")
     for body in "abc":
         t.send(body)
-    assert (shown("reads-bounded")["ready"], shown("bounded:.held")["displaced"]) == (3, 1)
-    assert t.bodies(wait=20) == ["b", "c"]
-
-    alone = Topic("bounded-alone")  # these are the only copies
-    alone.send("a", "b")
-    alone.refused(TOO_MANY)
+    assert shown("reads-bounded")["ready"] == 3
+    messages = t.receive(wait=20)  # The group's queue has room for two at a time.
+    t.ack(*messages)
+    assert [m["body"].decode() for m in messages] + t.bodies(wait=20) == ["a", "b", "c"]
     holdfast("policy", "remove", "bounded*")
 
 
@@ -584,6 +589,7 @@ def a_restarted_gateway_waits_for_the_other_filters():
 @rule
 def taking_over_deletes_nothing():
     t = Topic("kept")
+    t.hold()
     t.send("a", "b", "c")
     holdfast("queue", "set", "kept:.held", "retention=0")
     limits = ["--set", "max_messages=1", "--set", "on_full=delete_oldest", "--set", "retention=1m"]
@@ -597,6 +603,7 @@ def taking_over_deletes_nothing():
 def a_message_group_keeps_its_order_when_the_first_group_comes():
     """The move of the backlog takes longer than the calls behind it; another gateway receives."""
     t, c = Topic("takeover"), Connection(os.environ["OTHER_GATEWAY"])
+    t.hold()
     t.send("1", "2", "3", group="g")
     lines = {"input": b"x\n" * 50000, "check": True, "capture_output": True}
     subprocess.run([tool, "send", "takeover:.held", "--lines", "--delay", "1h"], **lines)
@@ -624,6 +631,7 @@ def a_group_is_made_by_hand_after_the_first_send():
 @rule
 def what_cannot_move_comes_all_the_same():
     t = Topic("unmoved")
+    t.hold()
     t.send("x" * 2000)
     holdfast("queue", "create", "unmoved:readers", "--set", "max_message_bytes=1024")
     assert t.bodies(wait=20) == ["x" * 2000]
@@ -742,8 +750,6 @@ def unknown_groups_are_logged_or_rejected():
 def a_group_is_reset_to_a_point_in_time():
     t = Topic("reset")
     t.settings()
-    attributes = shown("reset:readers")["attributes"]
-    assert attributes["retain_acked"] == 3 * 86400000 and attributes["retain_acked_bytes"] == 1 << 30, attributes
     for body in ("before", "at", "after"):
         t.send(body)
     messages = t.receive()

@@ -87,13 +87,12 @@ def the_rights_of_the_page_are_enough(address, key_secret_file):
     times = {"invisible": {"seconds": 30}, "wait": {"seconds": 20}}
     got = call("mailer", "Receive", group=group, queue={"topic": topic}, max=1, **times)[1]["message"]
     assert got["body"] == b"first", got
-    assert got["body"].decode() in shell("holdfast peek orders:mail --state leased")  # it has moved
+    assert got["body"].decode() in shell("holdfast peek orders:mail --state leased")
     call("mailer", "Ack", group=group, topic=topic, entries=[{"receipt": got["properties"]["receipt"]}])
     # Now that the group is there, less will do.
     for user, right in (("shop", "send"), ("mailer", "receive")):
-        shell(f"holdfast user grant {user} orders {right}; holdfast user revoke {user} orders:.held")
+        shell(f"holdfast user grant {user} orders {right}")
     shell("holdfast user revoke mailer dlq:mail; holdfast user grant mailer orders:mail receive")
-    shell("holdfast user grant mailer orders:.held receive")
     subscription = {"group": group, "entries": [{"topic": topic}]}
     settings = encode("Command", {"settings": {"client": 3, "subscription": subscription}})
     [answer] = Call(address, "Telemetry", settings, "Command", signed(*keys["mailer"])).wait()

@@ -12,7 +12,7 @@ An agent reads lines that begin with an id, and answers `done ID ok`. jobs.py de
     topic TOPIC                                        consume NAME TOPIC GROUP MODE TAG RETRIES
     send|batch TOPIC TAG DUE_MS BODY...                poll NAME TOPIC GROUP subscribe|assign
     produce GROUP commit|unknown   (starts it again)   disconnect NAME
-    prepare GROUP TOPIC BODY                           stop NAME   (only Java)
+    prepare GROUP TOPIC BODY                           stop|suspend|resume NAME   (only Java)
 """
 
 import atexit
@@ -453,12 +453,17 @@ def compare(stack: contextlib.ExitStack, holdfast: str, agent: list[str]) -> boo
     return all(result.result() for result in results) and (bool(results) or is_selected("mqadmin"))
 
 
-def main() -> bool:
-    if "--short" not in sys.argv and "IN_NAMESPACE" not in os.environ:
+def enter_namespace() -> None:
+    if "IN_NAMESPACE" not in os.environ:
         script = 'ip link set lo up && IN_NAMESPACE=1 exec "$@"'
         os.execvp(
             "unshare", ["unshare", "--map-root-user", "--net", "sh", "-c", script, "sh", sys.executable, *sys.argv]
         )
+
+
+def main() -> bool:
+    if "--short" not in sys.argv:
+        enter_namespace()
     enter_temporary_folder()
     atexit.register(unittest.doModuleCleanups)
     agent = [*java("remoting-java4", "Agent.java"), "-Dcom.rocketmq.remoting.client.connect.timeout=120000", "Agent"]

@@ -408,9 +408,6 @@ class Rules(unittest.TestCase):
             self.assertEqual(bodies(consumer.take(30) + consumer.pull()), texts)
 
     def test_every_group_of_a_requested_topic_gets_its_messages(self) -> None:
-        self.send("old")
-        self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic}).code, 0)
-        self.assertNotIn("queue_infos", api("queue-show", queue=self.topic + ":.new"))
         self.topic += "-2"
         for text in "ab":  # Programs create their topics at each start.
             self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic}).code, 0)
@@ -419,52 +416,45 @@ class Rules(unittest.TestCase):
             consumer = self.consumer(group)
             self.assertEqual(bodies(consumer.take(2) + consumer.pull()), ["a", "b"])
         cli("group", "create", self.topic, "prepared")
-        self.assertEqual(count(self.topic + ":prepared", "ready"), 0)
-        [history] = api("queue-show", queue=self.topic + ":.new")["queue_infos"]
-        self.assertEqual(int(history["attributes"]["delete_unused_after"]), 3 * 86400_000)
+        self.assertEqual(bodies(self.consumer("prepared").take(2)), ["a", "b"])
 
-    def test_a_topic_is_created_although_a_policy_allows_no_more_queues(self) -> None:
-        for most in 1, 2:  # There is no room for T:.held, or only for that.
-            topic = f"limited{most}"
-            cli("policy", "set", topic + "*", "--max-queues", str(most))
-            api("queue-create", queue=topic + "-other")
-            self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": topic}).code, 0)
-            self.assertIn("topics", api("topic-show", topic=topic))
-            self.assertTrue(logged("only the first group", f"topic={topic}"))
+    def test_the_history_needs_no_room_among_the_queues_of_a_policy(self) -> None:
+        self.topic = "limited"
+        cli("policy", "set", "limited*", "--max-queues", "1")
+        self.assertEqual(self.producer.call(remoting.CREATE_TOPIC, {"topic": self.topic}).code, 0)
+        self.send("a")
+        self.assertEqual(bodies(self.consumer().take(1)), ["a"])
 
     def subscribers(self) -> list[str]:
         [topic] = api("topic-show", topic=self.topic, limit=0)["topics"]
         return [one["queue"] for one in topic.get("subscriptions", [])]
 
-    def test_groups_that_have_ended_keep_out_no_live_one_and_expire_on_a_crowded_topic(self) -> None:
-        def expiry(queue: str) -> tuple[float, str]:
-            attributes = api("queue-show", queue=queue)["queue_infos"][0]["attributes"]
-            return attributes["delete_unused_after"] / 86_400_000, attributes["delete_unused"]
-
+    def test_absent_groups_rest_and_miss_nothing(self) -> None:
         def start_and_end(group: str) -> None:
             with contextlib.closing(Connection(address())) as connection:
                 self.assertEqual(connection.heartbeat({group: {self.topic: "*"}}).code, 0)
 
-        start_and_end("monthly")
-        self.assertFalse(logged("is crowded", self.topic))
         with ThreadPoolExecutor(8) as pool:
-            list(pool.map(start_and_end, (f"ended-{number}" for number in range(260))))
-        self.assertTrue(logged("is crowded", self.topic))
-        billing = self.consumer("billing")
-        self.send(*"0123456789")
-        for consumer in billing, self.consumer("monthly"):
-            self.assertEqual(bodies(consumer.take(10)), list("0123456789"))
+            list(pool.map(start_and_end, ["nightly", "billing", *(f"ended-{number}" for number in range(260))]))
         self.assertEqual(len(self.subscribers()), 262)
         self.assertEqual(len(api("topic-show", topic=self.topic)["topics"][0]["subscriptions"]), 256)
-
-        self.assertEqual(expiry(f"{self.topic}:monthly"), (0, "if_empty"))
-        self.assertEqual(expiry(f"{self.topic}:billing"), (7, "with_messages"))
-        self.assertEqual(expiry("dlq:ended-259"), (7, "if_empty"))
         cli("group", "create", self.topic, "billing")
-        self.assertEqual(expiry(f"{self.topic}:billing"), (0, "if_empty"))
-        cli("policy", "set", f"{self.topic}:by-policy", "delete_unused_after=30d")
-        start_and_end("by-policy")
-        self.assertEqual(expiry(f"{self.topic}:by-policy"), (30, "if_empty"))
+        cli("topic", "keep-history", self.topic, "--absent-after", "1s")
+        until(lambda: self.subscribers() == [self.topic + ":billing"], "the other groups rest")
+        self.send(*"0123456789")
+        self.wait_for("lag", 9, self.topic + ":nightly")
+        self.assertIn("nightly: 10 ready", cli("group", "absent", self.topic, "--for", "0s"))
+        for group in "billing", "nightly", "new":
+            self.assertEqual(bodies(self.consumer(group).take(10)), list("0123456789"))
+
+    def test_a_waiting_receive_of_any_protocol_wakes_a_resting_group(self) -> None:
+        self.consumer()
+        cli("group", "create", self.topic, "other")
+        cli("topic", "keep-history", self.topic, "--absent-after", "1s")
+        until(lambda: self.queue not in self.subscribers(), "the group rests")
+        self.send("unwanted", TAGS="a")
+        self.send("wanted", TAGS="b")
+        until(lambda: api("receive", queues=[self.queue], filter="b", wait="1s").get("messages"), "the second message")
 
     def test_a_policy_deletes_groups_that_have_ended(self) -> None:
         cli("policy", "set", self.topic + ":worker-*", "delete_unused_after=1s", "delete_unused=with_messages")
@@ -487,11 +477,15 @@ class Rules(unittest.TestCase):
         listed = cli("group", "absent", self.topic, "--for", "0s", "--json").splitlines()
         self.assertEqual([json.loads(line)["group"] for line in listed], ["ended"])
 
-    def test_a_new_topic_keeps_16_mib_and_rejects_no_send_for_it(self) -> None:
-        self.topic += "-2"
-        self.assertEqual(self.producer.produce(self.topic, remoting.batch([(b"x", {})] * 2000), m="true").code, 0)
-        self.send(*(letter * 3_500_000 for letter in "abcde"))
-        until(lambda: count(self.topic + ":.new", "ready") == 4, "the small messages are displaced")
+    def test_groups_get_the_messages_that_were_kept_below_level_8(self) -> None:
+        for queue in self.topic + ":.held", self.topic + ":.new":
+            api("queue-create", queue=queue)
+            api("topic-subscribe", topic=self.topic, queue=queue)
+        cli("publish", self.topic, "before")
+        self.send("after")
+        for group in "ab":
+            consumer = self.consumer(group)
+            self.assertEqual(bodies(consumer.take(2) + consumer.pull()), ["before", "after"])
 
     def test_a_grpc_client_creates_its_topic_too(self) -> None:
         self.topic += "-2"
@@ -841,7 +835,7 @@ class Keys(unittest.TestCase):
         for line in MANUAL.read_text().splitlines():
             if line.startswith("holdfast user grant "):
                 cli(*line.split()[1:])
-        cli("user", "grant", "shop", "orders:*", "manage")
+        cli("user", "grant", "shop", "orders", "manage")
         with contextlib.closing(Connection(address(4), self.create_key("shop"))) as c:
             self.assertEqual(c.call(remoting.CREATE_TOPIC, {"topic": "orders"}).code, 0)
             cli("group", "create", "orders", "first")

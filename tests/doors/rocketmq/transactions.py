@@ -100,7 +100,7 @@ def a_commit_goes_to_the_groups_of_its_moment():
         p = message["properties"]
         assert (message["body"], message["user"]) == (b"kept", {"x": "y"}), message
         assert (p["message_id"], p["tag"], p["keys"], p["attempt"], p["sender"]) == ("01AB", "a", ["k"], 1, 0), p
-    assert t.bodies(group=third) == [] and t.undecided() == []
+    assert t.bodies(group=third) == ["kept"] and t.undecided() == []
 
 
 @rule
@@ -111,7 +111,7 @@ def a_commit_without_a_group_is_held():
     late = t.prepare("late")
     holdfast("queue", "delete", "commit-first:readers", "--force")
     assert t.end(late, COMMIT) == OK
-    assert t.bodies(group={"name": "next"}, wait=20) == ["late"]
+    assert t.bodies(group={"name": "next"}, wait=20) == ["early", "late"]
 
 
 @rule

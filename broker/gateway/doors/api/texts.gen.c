@@ -307,6 +307,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Give `due_from`, which may be 0, to get a `cursor` that leads past skipped messages. Without it, a request fails with\n"
         "InUse if it has skipped as many as it may visit.\n"
         "\n"
+        "A consumer group that keeps no acked messages gets them from its topic's history instead: see TOPIC_HISTORY. It gets\n"
+        "all that were routed since `from` and `due_from` and before `to`. A replay by `id` needs `retain_acked`.\n"
+        "\n"
         "Permission: `manage` on `queue`.\n",
     },
     [OP_PUBLISH] = {
@@ -365,6 +368,15 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "the message exceeds its limits, the publish succeeds without it. The queue never gets that message, and the\n"
         "subscription counts it in `skipped`. Subscribing again keeps the setting. Fails with NotFound if there is no such\n"
         "subscription.\n"
+        "\n"
+        "Permission: `manage` on `topic`.\n",
+    },
+    [OP_TOPIC_HISTORY] = {
+        "Topics",
+        "Let a topic keep a history, or change its settings",
+        "The [history](rocketmq.md#the-history-of-a-topic) has the messages\n"
+        "that the topic routes from now on. A queue named `TOPIC:GROUP` gets them when it subscribes, and again with REPLAY. A\n"
+        "setting that is absent stays as it is.\n"
         "\n"
         "Permission: `manage` on `topic`.\n",
     },

@@ -129,6 +129,11 @@ bool rocketmq_has_level_6(const struct rocketmq_call *c)
     return c->door->level >= 6;
 }
 
+bool rocketmq_has_history(const struct rocketmq_call *c)
+{
+    return c->door->level >= 8;
+}
+
 static void on_node_status(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
@@ -142,7 +147,7 @@ static void on_node_status(void *ctx, const struct op_reply *reply)
 void rocketmq_learn_level(struct rocketmq_call *c,
                           void (*done)(struct rocketmq_call *c))
 {
-    if (rocketmq_has_level_6(c)) {
+    if (rocketmq_has_history(c)) {
         done(c);
     } else {
         c->level_learnt = done;

@@ -52,6 +52,8 @@ Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *
 
 /* Whether the cluster is known to be at level 6. Older nodes ignore its fields without an error. */
 bool rocketmq_has_level_6(const struct rocketmq_call *c);
+/* The same for level 8, from which on a topic can have a history. */
+bool rocketmq_has_history(const struct rocketmq_call *c);
 /* Bring that knowledge up to date. Refuses the call if the cluster does not answer. */
 void rocketmq_learn_level(struct rocketmq_call *c,
                           void (*done)(struct rocketmq_call *c));

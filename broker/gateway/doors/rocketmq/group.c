@@ -15,7 +15,6 @@
 #include "broker/base/log.h"
 #include "broker/gateway/codec/pairs.h"
 #include "broker/gateway/doors/rocketmq/door.h"
-#include "broker/gateway/doors/rocketmq/expiry.h"
 #include "broker/gateway/doors/rocketmq/move.h"
 #include "broker/gateway/doors/rocketmq/topic.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
@@ -33,7 +32,8 @@ struct finding {
     unsigned rounds;
     enum group_part part; /* of the settings that its queue is created with */
     bool subscribed;
-    bool crowded; /* Its topic has EXPIRY_CROWDED subscribers. */
+    /* It is no broadcasting consumer that begins with the next message. */
+    bool wants_earlier;
     bool renewed; /* This call has told the cluster that the group is in use. */
     bool holds;   /* a queue holds for the first group, which may be this one */
     bool first;   /* its subscription has GROUP_LABEL_FIRST */
@@ -157,14 +157,6 @@ static bool was_created(const struct op_reply *reply)
     return reply->op == OP_QUEUE_CREATE && !reply->existed.existed;
 }
 
-/* An expiring group must be renewed with `ensure`, which old clusters lack. */
-static bool should_expire(const struct rocketmq_call *c, const struct op_reply *reply)
-{
-    const struct finding *f = c->group;
-
-    return f->crowded && was_created(reply) && rocketmq_has_level_6(c);
-}
-
 static void on_made(void *ctx, const struct op_error *error,
                     const struct op_reply *reply)
 {
@@ -179,11 +171,7 @@ static void on_made(void *ctx, const struct op_error *error,
                      (int)names->topic.len, (const char *)names->topic.data,
                      (int)names->group.len, (const char *)names->group.data);
         }
-        if (should_expire(c, reply)) {
-            rocketmq_expiry_begin(c, names, true, look);
-        } else {
-            look(c);
-        }
+        look(c);
     } else if (f->part == GROUP_KEEPING && (error->status == HF_E_UNSUPPORTED ||
                                             error->status == HF_E_INVALID_ARGUMENT)) {
         create_own_queue(c, GROUP_RETRYING); /* an older cluster */
@@ -212,24 +200,31 @@ static void create_own_queue(struct rocketmq_call *c, enum group_part part)
     rocketmq_group_create_queue(c, f->group.names.queue, &attributes, &labels, on_made);
 }
 
-static void create_keeping_queue(struct rocketmq_call *c)
+/* With a history, a group need not keep what it has consumed. */
+static enum group_part usual_part(const struct rocketmq_call *c)
 {
-    create_own_queue(c, GROUP_KEEPING);
+    return rocketmq_has_history(c) ? GROUP_RETRYING : GROUP_KEEPING;
 }
 
 static void on_dead_made(void *ctx, const struct op_error *error,
                          const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
-    const struct finding *f = c->group;
 
     if (reply == NULL) {
         call_refuse(&c->call, error);
-    } else if (should_expire(c, reply)) {
-        rocketmq_expiry_begin(c, &f->group.names, false, create_keeping_queue);
     } else {
-        create_keeping_queue(c);
+        create_own_queue(c, usual_part(c));
     }
+}
+
+/* A consumer that is connected keeps its group, also while it does not receive. */
+static bool needs_renewal(const struct rocketmq_call *c,
+                          const struct op_queue_info *queue)
+{
+    return rocketmq_has_level_6(c) &&
+           (queue->may_rest || queue->lag > 0 ||
+            pairs_find_number(queue->attributes, "delete_unused_after") != 0);
 }
 
 /* A renewal that fails must not stop the consumer. The next lookup tries again. */
@@ -256,7 +251,11 @@ static void renew(struct rocketmq_call *c)
 
     f->renewed = true;
     add_settings(&attributes, GROUP_ANY_QUEUE);
-    add_own_settings(&attributes, &f->group.names, GROUP_KEEPING);
+    if (f->group.names.broadcasts) {
+        add_settings(&attributes, GROUP_BROADCAST);
+    } else {
+        add_own_settings(&attributes, &f->group.names, usual_part(c));
+    }
     if (call_keep_pairs(&c->call, &attributes, &request.queue_create.attributes)) {
         call_try(&c->call, &request, on_renewed, c);
     }
@@ -296,7 +295,7 @@ static void on_subscribed(void *ctx, const struct op_error *error,
  * or comes twice, and only one group can be the first. */
 static void subscribe(struct rocketmq_call *c)
 {
-    const struct finding *f = c->group;
+    struct finding *f = c->group;
     const struct names *names = &f->group.names;
     struct op_topic_subscribe op = {.topic = names->topic, .queue = names->queue};
     struct pairs labels = {0};
@@ -307,7 +306,11 @@ static void subscribe(struct rocketmq_call *c)
         op.replaces = names->held;
     } else if (f->copies) {
         op.copy_from = rocketmq_names_new(c, names);
+    } else if (rocketmq_has_history(c) && f->wants_earlier) {
+        op.history = true;
+        op.from_first = names->from_first || names->broadcasts;
     }
+    f->renewed = true;
     if (call_keep_pairs(&c->call, &labels, &op.labels)) {
         call_try(&c->call,
                  &(struct op_request){.op = OP_TOPIC_SUBSCRIBE, .topic_subscribe = op},
@@ -500,12 +503,13 @@ static void on_queue(void *ctx, const struct op_reply *reply)
     } else if (reply == NULL) {
         rocketmq_group_create_queue(c, f->group.names.dead, &attributes, &labels,
                                     on_dead_made);
-    } else if (f->group.names.topic.data != NULL && !f->subscribed) {
+    } else if (f->group.names.topic.data != NULL && !f->subscribed &&
+               !reply->queue_list.queues[0]
+                    .may_rest) { /* Such a group subscribes by itself. */
         f->copies = f->copies && reply->queue_list.queues[0].sent == 0;
         subscribe(c);
-    } else if (f->subscribed && !f->renewed &&
-               pairs_has_text(reply->queue_list.queues[0].labels, GROUP_LABEL_EXPIRES,
-                              "yes")) {
+    } else if (f->group.names.topic.data != NULL && !f->renewed &&
+               needs_renewal(c, reply->queue_list.queues)) {
         renew(c);
     } else {
         const struct op_queue_info *queue = &reply->queue_list.queues[0];
@@ -567,14 +571,8 @@ static void read_subscriptions(const struct rocketmq_call *c,
     /* On a new topic, a producer may begin to hold at any moment. */
     f->claims =
         rocketmq_has_level_6(c) && may_be_first && (f->holds || (is_new && !has_group));
-    f->copies = is_new && names->since_ms <= topic->created_at;
-    f->crowded = topic->subscription_count >= EXPIRY_CROWDED;
-    if (!f->subscribed && f->crowded) {
-        rocketmq_warn(c->door,
-                      "a topic is crowded, so its new groups expire when unused",
-                      "find the groups that have ended with 'holdfast group absent'",
-                      names->topic, (struct slice){0});
-    }
+    f->wants_earlier = names->since_ms <= topic->created_at;
+    f->copies = is_new && f->wants_earlier;
 }
 
 static void on_topic(void *ctx, const struct op_reply *reply)

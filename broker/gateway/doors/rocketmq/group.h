@@ -1,7 +1,8 @@
 /* group.h: a group of consumers: the queue that subscribes to its topic, and what is known
  * of it.
  *
- * The first group of a topic takes over the messages that were held for it (hold.h, move.h).
+ * The cluster gives a new group the earlier messages from the topic's history. If messages were
+ * held below cluster level 8, the first group takes them over (hold.h, move.h).
  * Dead letters stay in one queue, so only one group may read them. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_GROUP_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_GROUP_H

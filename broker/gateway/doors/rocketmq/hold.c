@@ -87,7 +87,7 @@ void rocketmq_hold_note(const struct rocketmq_call *c, const struct names *names
 {
     struct subscribers found = subscribers_of(names, topic);
 
-    if (topic != NULL && (found.group || found.held)) {
+    if (topic != NULL && (rocketmq_has_history(c) || found.group || found.held)) {
         settle(c, names, false,
                pairs_has_text(topic->labels, HOLD_LABEL_ORDERED, "yes"));
     } else if (rocketmq_hold_is_settled(c, names)) {
@@ -190,7 +190,8 @@ static void on_topic(void *ctx, const struct op_reply *reply)
     /* Each commit looks at the topic, and must not repeat a rejected request. */
     h->denied = found.others && rocketmq_hold_is_settled(c, h->names) &&
                 slot_of(c, h->names)->denied;
-    if (!found.group && !found.held && !h->subscribed && !h->denied) {
+    if (!rocketmq_has_history(c) && !found.group && !found.held && !h->subscribed &&
+        !h->denied) {
         h->others = found.others;
         h->fallback = found.fallback;
         rocketmq_hold_create_queue(c, h->names, h->others, on_created);
@@ -222,6 +223,6 @@ void rocketmq_hold(struct rocketmq_call *c, const struct names *names,
                                      names)) { /* other sends need not look as well */
             slot_of(c, names)->seen_ms = clock_mono_ms();
         }
-        look(c);
+        rocketmq_learn_level(c, look);
     }
 }

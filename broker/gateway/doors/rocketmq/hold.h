@@ -1,9 +1,8 @@
-/* hold.h: keep a topic's messages until its first consumer group comes.
+/* hold.h: make sure that a topic exists, and keeps its messages until its first consumer group comes.
  *
- * A queue gets only the messages that are sent after it subscribed, but users start a
- * producer first and expect the consumer to get what it sent. So a topic without a group
- * gets a queue that holds its messages, whatever other queues subscribe to it. The first
- * group takes that queue over (group.h). */
+ * Users start a producer first, and expect the consumer to get what it sent. The topic's history
+ * does that, and each send asks for one. A cluster below level 8 has no histories. There, a topic
+ * without a group gets a queue that holds its messages, and the first group takes it over (group.h). */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_HOLD_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_HOLD_H
 
@@ -12,7 +11,7 @@
 /* A topic's label. "yes": the queue id of a remoting send is its message group. */
 #define HOLD_LABEL_ORDERED "rocketmq.ordered"
 
-/* Did the topic have a group, or a queue that holds, when it was last seen? */
+/* Did the topic need nothing when it was last seen? */
 bool rocketmq_hold_is_settled(const struct rocketmq_call *c, const struct names *names);
 /* The same, and that was within the last second. A timer needs this: its publish does not
  * tell whether any queue subscribes. */

@@ -6,7 +6,9 @@
  *     what was sent to T before  queue `T:.held`, for the first group that comes
  *     its first group
  *     first messages of a new T  queue `T:.new`, for the groups that come a little later
- *     a broadcasting consumer    queue `T:.b-HASH` */
+ *     a broadcasting consumer    queue `T:.b-HASH`
+ *
+ * `T:.held` and `T:.new` are created only below cluster level 8. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
 
@@ -22,7 +24,9 @@ struct names {
     struct slice group; /* as the client names it; no data: none was asked for */
     bool must_exist;    /* this use does not create the topic */
     bool broadcasts;    /* `queue` is that of one consumer */
-    int64_t since_ms;   /* it skips the earlier messages of a topic older than this */
+    /* a new group wants all of the history, however old the topic is */
+    bool from_first;
+    int64_t since_ms; /* it skips the earlier messages of a topic older than this */
 };
 
 /* `group` may be NULL. The names live until the answer. False: the call was refused, since

@@ -96,26 +96,31 @@ static void on_looked(void *ctx, const struct op_reply *reply)
     }
 }
 
+static void look(struct rocketmq_call *c)
+{
+    const struct names *names = &((const struct looking *)c->state)->names;
+    struct op_request request = {.op = OP_TOPIC_SHOW, .topic_show.topic = names->topic};
+
+    if (names->topic.data == NULL) {
+        request.op = OP_QUEUE_SHOW;
+        request.queue_show.queue = names->queue;
+    }
+    call_expect(&c->call, &request,
+                names->topic.data != NULL ? HF_E_NOT_FOUND : HF_E_QUEUE_NOT_FOUND,
+                on_looked);
+}
+
 void rocketmq_find_topic(struct rocketmq_call *c, const Rmq__Resource *topic,
                          call_reply_fn found)
 {
-    struct op_request request = {.op = OP_TOPIC_SHOW};
     struct looking *l = call_alloc(&c->call, sizeof *l);
-    struct names names;
 
-    if (l == NULL || !rocketmq_names_read(c, topic, NULL, &names)) {
-        return;
+    if (l != NULL && rocketmq_names_read(c, topic, NULL, &l->names)) {
+        l->found = found;
+        c->state = l;
+        /* A gateway that has only producers learns here that topics can have a history. */
+        rocketmq_learn_level(c, look);
     }
-    *l = (struct looking){found, names};
-    c->state = l;
-    request.topic_show.topic = names.topic;
-    if (names.topic.data == NULL) {
-        request.op = OP_QUEUE_SHOW;
-        request.queue_show.queue = names.queue;
-    }
-    call_expect(&c->call, &request,
-                names.topic.data != NULL ? HF_E_NOT_FOUND : HF_E_QUEUE_NOT_FOUND,
-                on_looked);
 }
 
 static void answer_route(void *ctx, const struct op_reply *reply)

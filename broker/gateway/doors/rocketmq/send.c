@@ -67,11 +67,14 @@ static void use_no_timers(struct op_send_entry *entries, uint32_t count)
     }
 }
 
-static struct op_request request_of(struct slice topic, struct op_send_entry *entries,
-                                    uint32_t count)
+static struct op_request request_of(const struct rocketmq_call *c,
+                                    struct op_send_entry *entries, uint32_t count)
 {
+    const struct sending *s = c->state;
+
     return (struct op_request){.op = OP_PUBLISH,
-                               .publish = {.topic = topic,
+                               .publish = {.topic = s->names.topic,
+                                           .history = rocketmq_has_history(c),
                                            .entries = entries,
                                            .count = count,
                                            .route_when_due = is_timer(entries)}};
@@ -215,7 +218,7 @@ static void publish(struct rocketmq_call *c)
            bytes + bytes_of(&next[s->run]) <= LIMIT_BATCH_BYTES) {
         bytes += bytes_of(&next[s->run++]);
     }
-    request = request_of(s->names.topic, next, s->run);
+    request = request_of(c, next, s->run);
     call_try(&c->call, &request, on_published, c);
 }
 
@@ -290,7 +293,7 @@ static void on_together(void *ctx, const struct op_error *error,
         for (uint32_t i = 0; i < t->count; i++) {
             use_no_timers(entry_of(t->calls[i]), 1);
         }
-        request = request_of(topic_of(t->calls[0]), t->entries, t->count);
+        request = request_of(t->calls[0], t->entries, t->count);
         call_try(&t->calls[0]->call, &request, on_together, t);
         return;
     }
@@ -325,7 +328,7 @@ void rocketmq_send_gathered(struct rocketmq *door)
         t->calls[i] = g->calls[i];
         entries[i] = *entry_of(t->calls[i]);
     }
-    request = request_of(topic_of(first), entries, count);
+    request = request_of(first, entries, count);
     first->call.visitor = NULL; /* end_together counts each send for its own client */
     call_try(&first->call, &request, on_together, t);
 }

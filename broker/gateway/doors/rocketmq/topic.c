@@ -1,5 +1,4 @@
-/* topic.c: see topic.h. The queues come first, because other clients use the topic as soon as it
- * exists. Every step can be repeated. */
+/* topic.c: see topic.h. Every step can be repeated. */
 #include "broker/gateway/doors/rocketmq/topic.h"
 
 #include "broker/base/log.h"
@@ -59,6 +58,20 @@ static void finish(void *ctx, const struct op_reply *reply)
     t->done(c);
 }
 
+static void log_creation(struct rocketmq_call *c, const struct op_reply *reply)
+{
+    const struct creation *t = c->group;
+
+    if (!reply->existed.existed) {
+        log_line(LOG_INFO, "rocketmq", "created a topic: topic=%s",
+                 rocketmq_text(c, t->names->topic));
+    }
+}
+
+/* ---- below cluster level 8 ----
+ *
+ * The queues come first, because other clients use the topic as soon as it exists. */
+
 static void on_topic(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
@@ -68,10 +81,7 @@ static void on_topic(void *ctx, const struct op_reply *reply)
         .topic_subscribe = {.topic = t->names->topic,
                             .queue = rocketmq_names_new(c, t->names)}};
 
-    if (!reply->existed.existed) {
-        log_line(LOG_INFO, "rocketmq", "created a topic: topic=%s",
-                 rocketmq_text(c, t->names->topic));
-    }
+    log_creation(c, reply);
     if (t->keeps) {
         call_send(&c->call, &request, finish);
     } else {
@@ -118,11 +128,30 @@ static void on_held_queue(void *ctx, const struct op_error *error,
     }
 }
 
+/* ---- creating ---- */
+
+static void begin_history(void *ctx, const struct op_reply *reply)
+{
+    struct rocketmq_call *c = ctx;
+    const struct creation *t = c->group;
+    const struct op_request request = {.op = OP_TOPIC_HISTORY,
+                                       .topic_history.topic = t->names->topic};
+
+    log_creation(c, reply);
+    /* If a budget has no room for it now, the first send asks again. */
+    call_expect(&c->call, &request, HF_E_INVALID_ARGUMENT, finish);
+}
+
 static void begin(struct rocketmq_call *c)
 {
     const struct creation *t = c->group;
 
-    if (rocketmq_has_level_6(c)) {
+    if (rocketmq_has_history(c)) {
+        call_send(&c->call,
+                  &(struct op_request){.op = OP_TOPIC_CREATE,
+                                       .topic_create.topic = t->names->topic},
+                  begin_history);
+    } else if (rocketmq_has_level_6(c)) {
         rocketmq_hold_create_queue(c, t->names, false, on_held_queue);
     } else {
         create_topic(c, NULL, NULL);

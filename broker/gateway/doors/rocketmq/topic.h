@@ -1,7 +1,7 @@
 /* topic.h: create a topic at its first use or on request, with the caller's permissions.
  *
- * The parts of an application start in any order. So such a topic gets a queue that keeps its
- * first messages for a while, and groups begin with copies of them (group.c). */
+ * The parts of an application start in any order. So such a topic gets a history. Below cluster
+ * level 8, it gets a queue that keeps its first messages for a while instead (group.c). */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_TOPIC_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_TOPIC_H
 

@@ -61,8 +61,9 @@ static void on_prepared(void *ctx, const struct op_error *error,
 
 static void prepare(struct rocketmq_call *c)
 {
-    const struct transaction *t = c->state;
+    struct transaction *t = c->state;
 
+    t->request.topic_prepare.history = rocketmq_has_history(c);
     call_try(&c->call, &t->request, on_prepared, c);
 }
 

@@ -142,6 +142,8 @@ public class Agent {
             case "consume" -> consume(w[2], w[3], w[4], w[5], w[6], Integer.parseInt(w[7]));
             case "poll" -> poll(w[2], w[3], w[4], w[5].equals("assign"));
             case "disconnect" -> disconnect(w[2]);
+            case "suspend" -> consumers.get(w[2]).suspend();
+            case "resume" -> consumers.get(w[2]).resume();
             case "stop" -> {
                 if (pollers.remove(w[2]) == null) consumers.remove(w[2]).shutdown();
             }

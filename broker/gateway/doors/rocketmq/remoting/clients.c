@@ -113,6 +113,7 @@ bool remoting_read_consumer(struct remoting_request *r,
     if (!remoting_read_names(r, topic, group)) {
         return false;
     }
+    r->names.from_first = s != NULL && s->from_first;
     r->names.since_ms = s != NULL && s->broadcasts ? s->since_ms : 0;
     return s == NULL || !s->broadcasts ||
            rocketmq_names_broadcast(&r->c, &r->names, s->instance);
@@ -223,6 +224,10 @@ static bool read_subscriptions(struct arena *arena, json_t *body, struct heartbe
         json_t *topics = member(consumer, "subscriptionDataSet");
         struct remoting_subscription s = {
             .group = text_of(arena, consumer, "groupName"),
+            /* A heartbeat does not have the timestamp, and too much is better than too little. */
+            .from_first =
+                has_text(consumer, "consumeFromWhere", "CONSUME_FROM_FIRST_OFFSET") ||
+                has_text(consumer, "consumeFromWhere", "CONSUME_FROM_TIMESTAMP"),
             .pulls = has_text(consumer, "consumeType", "CONSUME_ACTIVELY"),
             .broadcasts = has_text(consumer, "messageModel", "BROADCASTING")};
 

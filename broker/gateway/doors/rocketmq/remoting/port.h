@@ -54,6 +54,7 @@ struct remoting_subscription {
     Rmq__Filter filter;
     bool pulls; /* it is a pull consumer */
     bool broadcasts;
+    bool from_first;   /* as in struct names */
     int64_t since_ms;  /* as in struct names */
     uint64_t instance; /* names the queue of a consumer that broadcasts */
 };

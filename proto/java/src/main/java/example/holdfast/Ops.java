@@ -267,6 +267,15 @@ public final class Ops {
     }
 
     /**
+     * Let a topic keep a history, or change its settings. The history has the messages that the topic routes
+     * from now on. A queue named TOPIC:GROUP gets them when it subscribes, and again with REPLAY. A setting
+     * that is absent stays as it is.
+     */
+    public void topicHistory(Wire.TopicHistoryRequest request) {
+        caller.call(request);
+    }
+
+    /**
      * Add a node to the cluster as a learner. The node must have started with an empty data directory and
      * contacted the cluster.
      */

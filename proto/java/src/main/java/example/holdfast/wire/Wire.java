@@ -3407,6 +3407,11 @@ public final class Wire {
         public boolean overfill() { return overfill == null ? false : overfill; }
         public PublishRequest overfill(boolean value) { overfill = value; return this; }
 
+        Boolean history;
+        /** For gateways: begin the topic's history, as TOPIC_HISTORY does. */
+        public boolean history() { return history == null ? false : history; }
+        public PublishRequest history(boolean value) { history = value; return this; }
+
         @Override public int operation() { return 33; }
         @Override public PublishReply newReply() { return new PublishReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -3415,7 +3420,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, entries, session, epoch, sequence, routeWhenDue, reserve, overfill});
+            out.begin(new Object[] {topic, entries, session, epoch, sequence, routeWhenDue, reserve, overfill,
+                history});
             out.text(45, topic);
             out.records(2, entries);
             out.bytes(14, session);
@@ -3424,6 +3430,7 @@ public final class Wire {
             out.bool(450, routeWhenDue);
             out.bool(674, reserve);
             out.bool(675, overfill);
+            out.bool(353, history);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -3436,6 +3443,7 @@ public final class Wire {
                 case 450 -> routeWhenDue = in.bool();
                 case 674 -> reserve = in.bool();
                 case 675 -> overfill = in.bool();
+                case 353 -> history = in.bool();
                 default -> in.skip();
             }
         }
@@ -3706,6 +3714,47 @@ public final class Wire {
                 case 45 -> topic = in.text();
                 case 1 -> queue = in.text();
                 case 279 -> off = in.bool();
+                default -> in.skip();
+            }
+        }
+    }
+
+    /** The protocol's record topic_history. */
+    public static final class TopicHistoryRequest extends Request<Empty> {
+        String topic;
+        /** Name of the topic. */
+        public String topic() { return topic == null ? "" : topic; }
+        public TopicHistoryRequest topic(String value) { topic = value; return this; }
+
+        Duration keep;
+        /** How long a message is kept; 3 days at first. Null if absent. */
+        public Duration keep() { return keep; }
+        public TopicHistoryRequest keep(Duration value) { keep = value; return this; }
+
+        Duration absentAfter;
+        /** Time without a consumer after which a group rests; 5 minutes at first, 0 = never. Null if absent. */
+        public Duration absentAfter() { return absentAfter; }
+        public TopicHistoryRequest absentAfter(Duration value) { absentAfter = value; return this; }
+
+        @Override public int operation() { return 39; }
+        @Override public Empty newReply() { return new Empty(); }
+        @Override public boolean isReadOnly() { return false; }
+        @Override public boolean isRepeatable() {
+            return true;
+        }
+
+        @Override void write(Encoder out) throws IOException {
+            out.begin(new Object[] {topic, keep, absentAfter});
+            out.text(45, topic);
+            out.duration(950, keep);
+            out.duration(951, absentAfter);
+        }
+
+        @Override void read(int field, Decoder in) throws IOException {
+            switch (field) {
+                case 45 -> topic = in.text();
+                case 950 -> keep = in.duration();
+                case 951 -> absentAfter = in.duration();
                 default -> in.skip();
             }
         }
@@ -4160,6 +4209,20 @@ public final class Wire {
         public boolean reserve() { return reserve == null ? false : reserve; }
         public TopicSubscribeRequest reserve(boolean value) { reserve = value; return this; }
 
+        Boolean history;
+        /**
+         * For gateways: the queue is a consumer's own group. It subscribes when it has caught up with the topic's
+         * history, and may rest. This has no effect together with filters, labels, fallback, replaces or
+         * copy_from.
+         */
+        public boolean history() { return history == null ? false : history; }
+        public TopicSubscribeRequest history(boolean value) { history = value; return this; }
+
+        Boolean fromFirst;
+        /** With history: begin at its oldest message, however old the topic is. */
+        public boolean fromFirst() { return fromFirst == null ? false : fromFirst; }
+        public TopicSubscribeRequest fromFirst(boolean value) { fromFirst = value; return this; }
+
         @Override public int operation() { return 54; }
         @Override public ExistedReply newReply() { return new ExistedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -4169,7 +4232,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {topic, queue, filter, fallback, labels, where, uniqueLabel, replaces, copyFrom,
-                reserve});
+                reserve, history, fromFirst});
             out.text(45, topic);
             out.text(1, queue);
             out.text(22, filter);
@@ -4180,6 +4243,8 @@ public final class Wire {
             out.text(565, replaces);
             out.text(566, copyFrom);
             out.bool(674, reserve);
+            out.bool(353, history);
+            out.bool(952, fromFirst);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -4194,6 +4259,8 @@ public final class Wire {
                 case 565 -> replaces = in.text();
                 case 566 -> copyFrom = in.text();
                 case 674 -> reserve = in.bool();
+                case 353 -> history = in.bool();
+                case 952 -> fromFirst = in.bool();
                 default -> in.skip();
             }
         }
@@ -5582,6 +5649,11 @@ public final class Wire {
         public String checker() { return checker == null ? "" : checker; }
         public TopicPrepareRequest checker(String value) { checker = value; return this; }
 
+        Boolean history;
+        /** For gateways: begin the topic's history, as TOPIC_HISTORY does. */
+        public boolean history() { return history == null ? false : history; }
+        public TopicPrepareRequest history(boolean value) { history = value; return this; }
+
         @Override public int operation() { return 87; }
         @Override public TopicPrepareReply newReply() { return new TopicPrepareReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5590,7 +5662,7 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, send, checkAfter, session, epoch, sequence, checker});
+            out.begin(new Object[] {topic, send, checkAfter, session, epoch, sequence, checker, history});
             out.text(45, topic);
             out.record(123, send);
             out.duration(451, checkAfter);
@@ -5598,6 +5670,7 @@ public final class Wire {
             out.unsigned(15, epoch);
             out.unsigned(16, sequence);
             out.text(563, checker);
+            out.bool(353, history);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5609,6 +5682,7 @@ public final class Wire {
                 case 15 -> epoch = in.unsigned();
                 case 16 -> sequence = in.unsigned();
                 case 563 -> checker = in.text();
+                case 353 -> history = in.bool();
                 default -> in.skip();
             }
         }
@@ -8153,12 +8227,25 @@ public final class Wire {
         public long stuckBundles() { return stuckBundles == null ? 0 : stuckBundles; }
         public QueueInfo stuckBundles(long value) { stuckBundles = value; return this; }
 
+        Long lag;
+        /**
+         * At most this many messages wait for it in its topic's history; ready includes them, except after a reset
+         * or a partial purge.
+         */
+        public long lag() { return lag == null ? 0 : lag; }
+        public QueueInfo lag(long value) { lag = value; return this; }
+
+        Boolean mayRest;
+        /** It is a consumer group that leaves its topic's subscribers while it is absent. */
+        public boolean mayRest() { return mayRest == null ? false : mayRest; }
+        public QueueInfo mayRest(boolean value) { mayRest = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {attributes, name, ready, leased, scheduled, parked, acked, bytes, oldestReady,
                 overdue, sent, received, ackedTotal, failed, deadLettered, paused, pausedUntil, pauseReason,
                 expired, purged, ackedBytes, labels, createdAt, changedAt, firstDeletion, score, displaced,
                 rateLimitedUntil, rateLimitedMs, rateLimitedGroups, dead, deadHeld, retrying, frozenAt,
-                frozenReason, finished, historyBytes, activeBundles, stuckBundles});
+                frozenReason, finished, historyBytes, activeBundles, stuckBundles, lag, mayRest});
             out.values(4, attributes);
             out.text(70, name);
             out.unsigned(71, ready);
@@ -8198,6 +8285,8 @@ public final class Wire {
             out.unsigned(352, historyBytes);
             out.unsigned(372, activeBundles);
             out.unsigned(907, stuckBundles);
+            out.unsigned(954, lag);
+            out.bool(955, mayRest);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -8241,6 +8330,8 @@ public final class Wire {
                 case 352 -> historyBytes = in.unsigned();
                 case 372 -> activeBundles = in.unsigned();
                 case 907 -> stuckBundles = in.unsigned();
+                case 954 -> lag = in.unsigned();
+                case 955 -> mayRest = in.bool();
                 default -> in.skip();
             }
         }
@@ -9514,7 +9605,7 @@ public final class Wire {
         public PublishResult topicMessageId(String value) { topicMessageId = value; return this; }
 
         Long count;
-        /** Number of queues that got a copy. */
+        /** Number of queues that got a copy; 1 if only the topic's history did. */
         public long count() { return count == null ? 0 : count; }
         public PublishResult count(long value) { count = value; return this; }
 
@@ -9998,10 +10089,30 @@ public final class Wire {
         public String frozenReason() { return frozenReason == null ? "" : frozenReason; }
         public TopicInfo frozenReason(String value) { frozenReason = value; return this; }
 
+        Duration keep;
+        /** Ms that its history keeps a message; absent = it has no history. Null if absent. */
+        public Duration keep() { return keep; }
+        public TopicInfo keep(Duration value) { keep = value; return this; }
+
+        Duration absentAfter;
+        /** Ms until an absent group rests; absent = never. Null if absent. */
+        public Duration absentAfter() { return absentAfter; }
+        public TopicInfo absentAfter(Duration value) { absentAfter = value; return this; }
+
+        Long historyMessages;
+        /** Number of messages in its history. */
+        public long historyMessages() { return historyMessages == null ? 0 : historyMessages; }
+        public TopicInfo historyMessages(long value) { historyMessages = value; return this; }
+
+        Long historyBytes;
+        /** Size of their bodies and attributes. */
+        public long historyBytes() { return historyBytes == null ? 0 : historyBytes; }
+        public TopicInfo historyBytes(long value) { historyBytes = value; return this; }
+
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {name, createdAt, published, subscribers, subscriptions, labels, unrouted,
                 scheduled, undecided, parked, bytes, checkAfter, checkInterval, checkMax, maxHeld, access, frozenAt,
-                frozenReason});
+                frozenReason, keep, absentAfter, historyMessages, historyBytes});
             out.text(70, name);
             out.time(144, createdAt);
             out.unsigned(143, published);
@@ -10020,6 +10131,10 @@ public final class Wire {
             out.unsigned(559, access);
             out.time(645, frozenAt);
             out.text(646, frozenReason);
+            out.duration(950, keep);
+            out.duration(951, absentAfter);
+            out.unsigned(953, historyMessages);
+            out.unsigned(352, historyBytes);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -10042,6 +10157,10 @@ public final class Wire {
                 case 559 -> access = in.unsigned();
                 case 645 -> frozenAt = in.time();
                 case 646 -> frozenReason = in.text();
+                case 950 -> keep = in.duration();
+                case 951 -> absentAfter = in.duration();
+                case 953 -> historyMessages = in.unsigned();
+                case 352 -> historyBytes = in.unsigned();
                 default -> in.skip();
             }
         }

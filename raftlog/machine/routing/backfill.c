@@ -1,0 +1,618 @@
+/* backfill.c: see backfill.h. backfill_copy.c copies the messages. */
+#include "raftlog/machine/routing/backfill.h"
+
+#include "proto/check.h"
+#include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/oldest.h"
+#include "raftlog/machine/routing/backfill_copy.h"
+#include "raftlog/machine/routing/holding.h"
+#include "raftlog/machine/routing/topic_history.h"
+#include "raftlog/rules/refuse.h"
+
+#include <sys/param.h>
+
+/* A group that waits for room looks again after this time, or after a sign of life. */
+#define RETRY_MS 1000
+/* A resting group whose one message has expired gets the next no sooner than this. */
+#define REMINDER_MS 3600000
+/* This many subscribers are searched for one unit of a FIRE's budget. */
+#define SEARCHED_PER_UNIT 16U
+/* Below level 8, gateways keep the messages for a topic's first group in T:.held. */
+#define HELD_NAME ".held"
+
+#define SIGNS (BACKFILL_DELIVERED | BACKFILL_RENEWED)
+
+/* ---- names ---- */
+
+static struct slice name_of(const struct queue *q)
+{
+    return slice_of(q->name, q->name_len);
+}
+
+/* The part of the queue's name before its last colon. It is empty if there is none. */
+static struct slice topic_of(const struct queue *q)
+{
+    uint32_t len = q->name_len > 0 ? q->name_len - 1U : 0;
+
+    while (len > 0 && q->name[len] != ':') {
+        len--;
+    }
+    return slice_of(q->name, len);
+}
+
+/* NAME, if the queue is TOPIC:NAME. Otherwise it is empty. */
+static struct slice name_within(struct slice topic, const struct queue *q)
+{
+    return slice_equal(topic_of(q), topic)
+               ? slice_of(q->name + topic.len + 1, q->name_len - topic.len - 1)
+               : slice_text("");
+}
+
+/* Names that begin with a dot are those of the gateway's own queues. */
+static bool is_group(struct slice topic, const struct queue *q)
+{
+    const struct slice name = name_within(topic, q);
+
+    return name.len > 0 && name.data[0] != '.';
+}
+
+static bool follows(struct slice topic, const struct queue *q)
+{
+    return q->backfill.history != 0 && !queue_is_holding(q) &&
+           slice_equal(topic_of(q), topic);
+}
+
+static struct queue *history_of(const struct machine *m, const struct queue *q)
+{
+    struct queue *history = queue_find_number(&m->queues, q->backfill.history);
+
+    CHECK(history != NULL); /* I37 */
+    return history;
+}
+
+static void changed(struct machine *m, struct queue *q)
+{
+    topic_history_note_claim(m, history_of(m, q), q);
+    queue_changed(&m->queues, q);
+    queue_touch(&m->queues, q);
+}
+
+/* ---- resting ---- */
+
+/* With some settings, an operator asks for more than the history promises. */
+static bool may_rest(const struct queue *q, const struct queue *history)
+{
+    const int64_t retention_ms = q->config.value[QUEUE_retention];
+
+    return backfill_has(q, BACKFILL_MAY_REST) &&
+           history->config.value[QUEUE_delay] != 0 && retention_ms != 0 &&
+           retention_ms <=
+               MAX(TOPIC_HISTORY_GROUP_MS, history->config.value[QUEUE_retention]) &&
+           q->config.value[QUEUE_on_expire] == EXPIRE_DELETES &&
+           q->paused == PAUSE_NONE && q->push_version == 0 && !queue_is_frozen(q);
+}
+
+static int64_t absent_from_ms(const struct queue *q, const struct queue *history)
+{
+    return q->backfill.seen_ms + history->config.value[QUEUE_delay];
+}
+
+static void move_to_end(const struct machine *m, struct queue *q,
+                        const struct queue *history)
+{
+    q->backfill.next_ms = m->now_ms;
+    q->backfill.next_id = m->next_id;
+    q->backfill.number = history->sent;
+    q->backfill.flags &= ~BACKFILL_BY_TIME;
+}
+
+static void detach(struct machine *m, struct queue *q)
+{
+    topic_detach(m, topic_of(q), q);
+    move_to_end(m, q, history_of(m, q));
+    q->backfill.flags = BACKFILL_MAY_REST | BACKFILL_BEHIND | BACKFILL_DETACHED;
+    q->backfill.due_ms = m->now_ms;
+    changed(m, q);
+}
+
+/* Adds the subscribers that it has looked at to *searched. */
+static bool has_other_group(struct machine *m, const struct queue *q,
+                            uint32_t *searched)
+{
+    const struct slice topic = topic_of(q);
+    const struct queue *other = NULL;
+
+    do {
+        other = topic_next_subscriber(m, topic, other);
+        ++*searched;
+    } while (other != NULL && (other == q || !is_group(topic, other)));
+    return other != NULL;
+}
+
+/* The last group stays, so that a topic with a single group keeps that group's retention. */
+static void try_to_rest(struct machine *m, struct queue *q, uint32_t *budget)
+{
+    uint32_t searched = 0;
+
+    if (q->leased == 0 && has_other_group(m, q, &searched)) {
+        detach(m, q);
+    } else {
+        q->backfill.due_ms =
+            m->now_ms + MAX(history_of(m, q)->config.value[QUEUE_delay], RETRY_MS);
+    }
+    *budget -= MIN(*budget, 2 + searched / SEARCHED_PER_UNIT);
+}
+
+void backfill_note_life(struct machine *m, struct queue *q, uint32_t sign)
+{
+    if (q->backfill.history == 0) {
+        return;
+    }
+    q->backfill.seen_ms = m->now_ms;
+    queue_changed(&m->queues, q);
+    if (backfill_has(q, BACKFILL_BEHIND)) {
+        q->backfill.flags = (q->backfill.flags & ~BACKFILL_RESTS) | sign;
+        q->backfill.due_ms = m->now_ms;
+        queue_touch(&m->queues, q);
+    }
+}
+
+int64_t backfill_renew_from_ms(const struct machine *m, const struct queue *q)
+{
+    return backfill_has(q, BACKFILL_MAY_REST) && may_rest(q, history_of(m, q))
+               ? q->backfill.seen_ms + history_of(m, q)->config.value[QUEUE_delay] / 2
+               : 0;
+}
+
+/* ---- places among the subscribers ---- */
+
+static bool is_full(struct machine *m, struct slice name)
+{
+    struct topic topic;
+
+    return !topic_find(m, name, &topic) || topic.subscriptions >= STEP_MOST_SUBSCRIBERS;
+}
+
+/* The subscriber that may be detached and has been silent for longest, or NULL. */
+static struct queue *find_most_silent(struct machine *m, struct slice topic)
+{
+    const struct queue *history = topic_history_find(m, topic);
+    const struct queue *found = NULL;
+
+    for (const struct queue *q = NULL;
+         history != NULL && (q = topic_next_subscriber(m, topic, q)) != NULL;) {
+        if (follows(topic, q) && may_rest(q, history) &&
+            !backfill_has(q, BACKFILL_BEHIND) &&
+            (found == NULL || q->backfill.seen_ms < found->backfill.seen_ms)) {
+            found = q;
+        }
+    }
+    return found != NULL ? queue_find_number(&m->queues, found->number) : NULL;
+}
+
+static bool may_add_topic(struct machine *m, const struct queue *q)
+{
+    return topic_count_of_queue(m, q->number) < STEP(MOST_SUBSCRIPTIONS);
+}
+
+bool backfill_has_place(struct machine *m, struct slice topic, const struct queue *q)
+{
+    return may_add_topic(m, q) &&
+           (!is_full(m, topic) || find_most_silent(m, topic) != NULL);
+}
+
+void backfill_make_place(struct machine *m, struct slice topic)
+{
+    struct queue *q = is_full(m, topic) ? find_most_silent(m, topic) : NULL;
+
+    if (q != NULL) {
+        detach(m, q);
+    }
+}
+
+/* ---- steps ---- */
+
+/* Without a place, a group stays detached and goes on reading the history. */
+static bool try_to_attach(struct machine *m, struct queue *q, uint32_t *budget)
+{
+    const struct slice topic = topic_of(q);
+
+    if (backfill_has(q, BACKFILL_RESTS) || !may_add_topic(m, q)) {
+        return false;
+    }
+    if (backfill_has(q, SIGNS) && is_full(m, topic)) {
+        backfill_make_place(m, topic);
+        *budget -= MIN(*budget, STEP_MOST_SUBSCRIBERS / SEARCHED_PER_UNIT);
+    }
+    if (is_full(m, topic)) {
+        return false;
+    }
+    topic_attach(m, topic, q);
+    return true;
+}
+
+static void take_step(struct machine *m, struct queue *q, bool saves_space,
+                      uint32_t *budget)
+{
+    struct queue *history = history_of(m, q);
+    struct queue_backfill *b = &q->backfill;
+    const bool is_detached = backfill_has(q, BACKFILL_DETACHED);
+    const bool rests = is_detached && may_rest(q, history) && !backfill_has(q, SIGNS) &&
+                       absent_from_ms(q, history) <= m->now_ms;
+
+    b->flags = rests ? b->flags | BACKFILL_RESTS : b->flags & ~BACKFILL_RESTS;
+    if (!may_rest(q, history)) {
+        b->flags |= BACKFILL_DELIVERED; /* It must not wait for its consumers. */
+    }
+    const enum backfill_end end = backfill_copy(m, q, history, saves_space, budget);
+
+    b->due_ms = m->now_ms + (end == BACKFILL_GOES_ON ? 0 : RETRY_MS);
+    if (rests && q->ready > 0) {
+        b->due_ms = m->now_ms + REMINDER_MS;
+    }
+    if (end == BACKFILL_COMPLETE) {
+        move_to_end(m, q, history);
+        if (!is_detached || try_to_attach(m, q, budget)) {
+            b->flags &= ~(BACKFILL_BEHIND | BACKFILL_DETACHED);
+            topic_history_end_protection(m, history);
+        }
+    }
+    b->flags &= ~(SIGNS | BACKFILL_WITHHOLDS);
+    b->flags |= !is_detached && end == BACKFILL_GOES_ON ? BACKFILL_WITHHOLDS : 0;
+}
+
+int64_t backfill_due_ms(const struct machine *m, const struct queue *q)
+{
+    const struct queue_backfill *b = &q->backfill;
+    struct queue *history = history_of(m, q);
+
+    if (q == history) {
+        return b->due_ms;
+    }
+    if (queue_is_frozen(history)) {
+        return backfill_has(q, BACKFILL_WITHHOLDS) ? b->due_ms : INT64_MAX;
+    }
+    if (!backfill_has(q, BACKFILL_BEHIND)) {
+        return may_rest(q, history) ? MAX(absent_from_ms(q, history), b->due_ms)
+                                    : INT64_MAX;
+    }
+    if (backfill_has(q, BACKFILL_RESTS) && !may_rest(q, history)) {
+        return m->now_ms;
+    }
+    if (backfill_has(q, BACKFILL_RESTS) && q->ready > 0) {
+        return INT64_MAX;
+    }
+    if (backfill_has(q, BACKFILL_DETACHED) && !backfill_has(q, SIGNS) &&
+        b->number == history->sent) {
+        history->is_awaited = true;
+        return INT64_MAX;
+    }
+    /* A gap is filled only when no further message can enter it. */
+    return backfill_has(q, BACKFILL_DETACHED) ? b->due_ms : MAX(b->due_ms, b->until_ms);
+}
+
+void backfill_wake_all(struct machine *m, struct queue *history)
+{
+    history->is_awaited = false;
+    for (uint32_t i = 0; i < m->queues.count; i++) {
+        if (m->queues.all[i]->backfill.history == history->number) {
+            queue_touch(&m->queues, m->queues.all[i]);
+        }
+    }
+}
+
+void backfill_fire(struct machine *m, struct queue *q, bool saves_space,
+                   uint32_t *budget)
+{
+    if (q->backfill.history == 0 || *budget == 0 || backfill_due_ms(m, q) > m->now_ms) {
+        return;
+    }
+    if (queue_is_holding(q)) {
+        topic_history_review_claims(m, q, budget);
+        queue_changed(&m->queues, q);
+        return;
+    }
+    if (queue_is_frozen(history_of(m, q))) {
+        q->backfill.flags &=
+            ~BACKFILL_WITHHOLDS; /* Subscribers of a frozen topic keep working. */
+    } else if (backfill_has(q, BACKFILL_BEHIND)) {
+        take_step(m, q, saves_space, budget);
+    } else {
+        try_to_rest(m, q, budget);
+    }
+    changed(m, q);
+}
+
+uint64_t backfill_lag(const struct machine *m, const struct queue *q)
+{
+    if (!backfill_has(q, BACKFILL_BEHIND)) {
+        return 0;
+    }
+    const struct queue *history = history_of(m, q);
+    const uint64_t first = MAX(q->backfill.number, history->sent - history->acked);
+    const uint64_t end =
+        backfill_has(q, BACKFILL_DETACHED) ? history->sent : q->backfill.until_number;
+
+    return end - MIN(first, end);
+}
+
+/* ---- new groups ---- */
+
+/* RocketMQ starts a group at the end of a topic that has lost messages by age, unless its consumer
+ * asks for the first one. Here the only group of a topic always gets everything. */
+static bool starts_at_first(struct machine *m, const struct queue *q,
+                            const struct queue *history)
+{
+    struct topic topic;
+    uint32_t searched = 0;
+
+    return topic_find(m, name_of(history), &topic) &&
+           (topic.published == history->acked ||
+            m->now_ms - topic.created_ms < history->config.value[QUEUE_retention] ||
+            !has_other_group(m, q, &searched));
+}
+
+/* A queue that has had messages may have had these, under an earlier subscription. */
+static void begin(struct machine *m, struct queue *q, const struct queue *history,
+                  bool from_first)
+{
+    q->backfill = (struct queue_backfill){.history = history->number,
+                                          .flags = BACKFILL_BEHIND | BACKFILL_DETACHED,
+                                          .number = history->sent - history->acked,
+                                          .until_number = history->sent};
+    if (!topic_history_protects(history) &&
+        (q->sent > 0 || !(from_first || starts_at_first(m, q, history)))) {
+        move_to_end(m, q, history);
+    }
+    backfill_note_life(m, q, BACKFILL_RENEWED);
+}
+
+/* The queue subscribes from now on. Its gap includes the rest of this millisecond, because the
+ * messages of one position must get their ids in order. */
+static void close_gap(struct machine *m, struct queue *q, struct queue *history)
+{
+    struct queue_backfill *b = &q->backfill;
+
+    b->flags &=
+        ~(BACKFILL_BEHIND | BACKFILL_DETACHED | BACKFILL_RESTS | BACKFILL_WITHHOLDS);
+    b->until_ms = m->now_ms + 1;
+    b->until_number = history->sent;
+    b->seen_ms = b->due_ms = m->now_ms;
+    if (b->number < history->sent) {
+        b->flags |= BACKFILL_BEHIND | BACKFILL_WITHHOLDS;
+    } else {
+        topic_history_end_protection(m, history);
+    }
+    changed(m, q);
+}
+
+static void attach_with_gap(struct machine *m, struct queue *q)
+{
+    if (backfill_has(q, BACKFILL_DETACHED)) {
+        backfill_make_place(m, topic_of(q));
+        topic_attach(m, topic_of(q), q);
+    }
+    close_gap(m, q, history_of(m, q));
+}
+
+bool backfill_takes(struct machine *m, const struct op_topic_subscribe *op,
+                    const struct queue *q)
+{
+    const bool is_plain = op->filter.data == NULL && op->where.data == NULL &&
+                          !op->fallback && op->labels.data == NULL &&
+                          op->replaces.data == NULL && op->copy_from.data == NULL;
+
+    return op->history && is_plain && name_within(op->topic, q).len > 0 &&
+           holding_check(m, op->topic, QUEUE_ROUTED, &(struct op_error){0}) == HF_OK;
+}
+
+void backfill_join(struct machine *m, const struct apply *a, struct queue *q)
+{
+    const struct op_topic_subscribe *op = &a->request->topic_subscribe;
+    uint32_t budget = LIMIT_BATCH;
+
+    a->reply->existed.existed = follows(op->topic, q) ||
+                                topic_subscription_charge(m, q->number, op->topic) != 0;
+    if (!a->reply->existed.existed && topic_history_begin(m, a, op->topic)) {
+        begin(m, q, topic_history_find(m, op->topic), op->from_first);
+        q->backfill.flags |= BACKFILL_MAY_REST;
+        backfill_fire(m, q, true,
+                      &budget); /* Its first receive should not find it empty. */
+        q->backfill.due_ms = m->now_ms;
+    }
+}
+
+/* The first group is about to get the messages of T:.held, so its gap ends where they begin. */
+static void leave_out_held(struct machine *m, struct slice topic, struct queue *q)
+{
+    const struct queue *held = NULL;
+    int64_t oldest_ms;
+
+    do {
+        held = topic_next_subscriber(m, topic, held);
+    } while (held != NULL &&
+             !slice_equal(name_within(topic, held), slice_text(HELD_NAME)));
+    if (held != NULL && !queue_is_frozen(held) && oldest_ready(m, held, &oldest_ms)) {
+        q->backfill.until_ms = oldest_ms;
+    }
+}
+
+bool backfill_on_subscribe(struct machine *m, struct slice topic, struct queue *q,
+                           const struct queue *source)
+{
+    struct queue *history = topic_history_find(m, topic);
+
+    if (history == NULL || slice_equal(name_within(topic, q), slice_text(HELD_NAME))) {
+        return false;
+    }
+    /* Both have the latest messages of the topic, so the longer one has those of the other. */
+    if (!is_group(topic, q) || (source != NULL && source->ready > history->acked)) {
+        topic_history_end_protection(m, history);
+        return false;
+    }
+    begin(m, q, history, source != NULL);
+    close_gap(m, q, history);
+    leave_out_held(m, topic, q);
+    return true;
+}
+
+/* ---- changes by operators ---- */
+
+bool backfill_is_detached(struct slice topic, const struct queue *q)
+{
+    return follows(topic, q) && backfill_has(q, BACKFILL_DETACHED);
+}
+
+uint32_t backfill_count_detached(const struct machine *m, struct slice topic)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < m->queues.count; i++) {
+        count += backfill_is_detached(topic, m->queues.all[i]);
+    }
+    return count;
+}
+
+void backfill_make_lasting(struct machine *m, struct slice topic, struct queue *q)
+{
+    if (backfill_is_detached(topic, q)) {
+        attach_with_gap(m, q);
+    }
+    if (follows(topic, q)) {
+        q->backfill.flags &= ~BACKFILL_MAY_REST;
+        changed(m, q);
+    }
+}
+
+void backfill_forget(struct machine *m, struct slice topic, struct queue *q)
+{
+    if (follows(topic, q)) {
+        changed(m, q);
+        q->backfill = (struct queue_backfill){0};
+    }
+}
+
+void backfill_forget_queue(struct machine *m, struct queue *q)
+{
+    backfill_forget(m, topic_of(q), q);
+    q->backfill = (struct queue_backfill){0}; /* It may be a history. */
+}
+
+void backfill_forget_all(struct machine *m, struct slice topic)
+{
+    const uint32_t count = topic_history_find(m, topic) != NULL ? m->queues.count : 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        backfill_forget(m, topic, m->queues.all[i]);
+    }
+}
+
+static void move_to_time(struct queue *q, int64_t time_ms)
+{
+    q->backfill.next_ms = time_ms;
+    q->backfill.next_id = 0;
+    q->backfill.flags |= BACKFILL_BY_TIME;
+}
+
+void backfill_on_purge(struct machine *m, struct queue *q,
+                       const struct op_queue_purge *op)
+{
+    if (!backfill_has(q, BACKFILL_BEHIND) || op->history || op->cursor.data != NULL ||
+        (op->states != 0 && (op->states & 1U << MESSAGE_READY) == 0)) {
+        return;
+    }
+    if (!op->before.set || op->before.value > m->now_ms) {
+        move_to_end(m, q, history_of(m, q));
+    } else if (op->before.value > q->backfill.next_ms) {
+        move_to_time(q, op->before.value);
+    }
+    q->backfill.due_ms = m->now_ms;
+    changed(m, q);
+}
+
+/* The cursor of a REPLAY only says whether the reset has begun. The real one is in the queue. */
+static const uint8_t cursors[2][16] = {{0}, {1}};
+
+/* Clients continue a replay with its cursor, or else with `to`. */
+static bool has_begun(const struct queue *q, const struct op_replay *op)
+{
+    return op->cursor.len > 0 ? op->cursor.data[0] != 0
+                              : op->to.set && backfill_has(q, BACKFILL_REPLAYING);
+}
+
+bool backfill_can_replay(struct machine *m, const struct queue *q,
+                         const struct op_replay *op)
+{
+    const struct slice topic = topic_of(q);
+
+    return q->config.value[QUEUE_retain_acked] == 0 && q->acked == 0 && !op->has_id &&
+
+           topic_history_find(m, topic) != NULL &&
+           (follows(topic, q) || topic_subscription_charge(m, q->number, topic) != 0);
+}
+
+static int reset(struct machine *m, struct queue *q, const struct op_replay *op,
+                 struct op_error *error)
+{
+    const struct queue *history = topic_history_find(m, topic_of(q));
+    const int64_t from_ms = MAX(op->from.value, op->due_from.value);
+    const bool was_behind = backfill_has(q, BACKFILL_BEHIND);
+
+    if (queue_is_frozen(history)) {
+        return frozen_refuse_queue(m, history, &m->arena, error);
+    }
+    if (topic_check_place(m, topic_of(q), q, error) != HF_OK) {
+        return error->status;
+    }
+    if (was_behind && op->to.set && op->to.value <= q->backfill.next_ms) {
+        return refuse(&m->arena, error, HF_E_IN_USE, "to",
+                      "the group is behind its topic: replay without an end, or when a "
+                      "consumer has caught up");
+    }
+    if (!was_behind || from_ms <= q->backfill.next_ms) {
+        move_to_time(q, from_ms);
+        q->backfill.number = history->sent - history->acked;
+    }
+    q->backfill.history = history->number;
+    q->backfill.flags |= BACKFILL_REPLAYING;
+    q->backfill.copied = 0;
+    attach_with_gap(m, q);
+    if (!was_behind && op->to.set) {
+        q->backfill.until_ms = MIN(q->backfill.until_ms, op->to.value);
+    }
+    return HF_OK;
+}
+
+static bool is_filling(const struct machine *m, const struct queue *q)
+{
+    return backfill_has(q, BACKFILL_WITHHOLDS) && !frozen_stops_queue(m, q);
+}
+
+void backfill_replay(struct machine *m, const struct apply *a, struct queue *q)
+{
+    const struct op_replay *op = &a->request->replay;
+    struct op_count_reply *reply = &a->reply->count;
+
+    /* While another gap is half filled, the old copies are not in the order that a reset expects. */
+    if (!has_begun(q, op) && is_filling(m, q)) {
+        if (op->due_from.set) {
+            reply->more = true;
+            reply->cursor = slice_of(cursors[0], sizeof cursors[0]);
+        } else {
+            (void)refuse(&m->arena, &a->reply->error, HF_E_IN_USE, "queue",
+                         "the group is still copying its topic's history: try again");
+        }
+        return;
+    }
+    if (!has_begun(q, op) && reset(m, q, op, &a->reply->error) != HF_OK) {
+        return;
+    }
+    reply->count = q->backfill.copied;
+    reply->more = is_filling(m, q);
+    if (reply->more && op->due_from.set) {
+        reply->cursor = slice_of(cursors[1], sizeof cursors[1]);
+    }
+    q->backfill.copied = 0;
+    q->backfill.flags &= reply->more ? UINT32_MAX : ~BACKFILL_REPLAYING;
+    queue_changed(&m->queues, q);
+}

@@ -1,0 +1,108 @@
+/* backfill.h: a consumer group gets the messages that it lacks from its topic's history.
+ *
+ * A consumer group of the topic T is a queue named T:NAME. While it is *behind*, it has a cursor in
+ * the history (topic_history.h), and its FIREs copy a step of messages each. A copy gets the position
+ * that it would have had if the queue had subscribed all along. Order is kept in one of two ways:
+ *
+ *   - A group that a consumer has created is *detached* while it is behind: it has no subscription.
+ *     It subscribes in the step that reaches the end of the history. So it can deliver from the
+ *     first step on, and copying stops if its consumers leave.
+ *   - Any other group, and one that is reset, must not depend on a history that can give way. It
+ *     subscribes at once, and *withholds* its messages until the gap is filled. If the gap does not
+ *     fit, it delivers anyway to make room, and a new message can then overtake an old one.
+ *
+ * A group of the first kind detaches again when it has had no sign of life for the topic's
+ * `absent_after`, or when a full topic needs its place. It then *rests*, and publishes do nothing
+ * for it. It only keeps one message ready, which shows the age of its backlog, and lets a
+ * consumer of any protocol cause a delivery. A delivery and a repeated creation are signs of life.
+ * Gateways repeat the creation for connected consumers, and the leader for receives that find nothing.
+ *
+ * Messages that leave the history before a group has copied them count as expired in its queue.
+ *
+ * I37: `backfill.history` of a named queue is 0 or a history, and the queue subscribes to that topic
+ *      exactly if it is not detached. */
+#ifndef HF_RAFTLOG_BACKFILL_H
+#define HF_RAFTLOG_BACKFILL_H
+
+#include "raftlog/machine/routing/topic.h"
+
+/* The flags of struct queue_backfill. */
+#define BACKFILL_BEHIND    1U
+#define BACKFILL_DETACHED  2U
+#define BACKFILL_WITHHOLDS 4U
+/* A consumer has created it, and nobody has changed its subscription. */
+#define BACKFILL_MAY_REST 8U
+#define BACKFILL_RESTS    16U
+/* It has delivered a message since its last step. */
+#define BACKFILL_DELIVERED 32U
+/* It was created, or created again, since its last step. */
+#define BACKFILL_RENEWED 64U
+/* The cursor was set to a time, so `number` is a lower bound. */
+#define BACKFILL_BY_TIME 128U
+/* A REPLAY has not reported its end yet. */
+#define BACKFILL_REPLAYING 256U
+
+static inline bool backfill_has(const struct queue *q, uint32_t flags)
+{
+    return (q->backfill.flags & flags) != 0;
+}
+
+/* ---- subscriptions ---- */
+
+/* Whether this TOPIC_SUBSCRIBE is a consumer's, and the topic has a history or can begin one. */
+bool backfill_takes(struct machine *m, const struct op_topic_subscribe *op,
+                    const struct queue *q);
+/* Apply such a request. */
+void backfill_join(struct machine *m, const struct apply *a, struct queue *q);
+/* Call this when any other TOPIC_SUBSCRIBE gives the queue a new subscription. `source` is its
+ * `copy_from`, or NULL. Returns true if the history supplies the earlier messages instead. */
+bool backfill_on_subscribe(struct machine *m, struct slice topic, struct queue *q,
+                           const struct queue *source);
+/* Somebody changes the queue's subscription, so it must have one from now on. If the queue is
+ * detached, backfill_has_place must be true. */
+void backfill_make_lasting(struct machine *m, struct slice topic, struct queue *q);
+
+bool backfill_is_detached(struct slice topic, const struct queue *q);
+/* This visits every queue, in memory. */
+uint32_t backfill_count_detached(const struct machine *m, struct slice topic);
+/* Whether the topic has room for this subscriber, if necessary by detaching a group. */
+bool backfill_has_place(struct machine *m, struct slice topic, const struct queue *q);
+void backfill_make_place(struct machine *m, struct slice topic);
+
+/* The queue leaves this topic. */
+void backfill_forget(struct machine *m, struct slice topic, struct queue *q);
+/* The queue is about to be deleted. */
+void backfill_forget_queue(struct machine *m, struct queue *q);
+/* The topic is about to be deleted. */
+void backfill_forget_all(struct machine *m, struct slice topic);
+
+/* ---- commands on the queue ---- */
+
+/* `sign` is BACKFILL_DELIVERED or BACKFILL_RENEWED. */
+void backfill_note_life(struct machine *m, struct queue *q, uint32_t sign);
+/* The time from which it needs a sign of life, so that it does not rest; 0 = never. */
+int64_t backfill_renew_from_ms(const struct machine *m, const struct queue *q);
+/* A purge of ready messages also covers those that the queue has not copied yet. */
+void backfill_on_purge(struct machine *m, struct queue *q,
+                       const struct op_queue_purge *op);
+/* Whether a REPLAY resets a group to a time in the history, because it keeps no acked messages. */
+bool backfill_can_replay(struct machine *m, const struct queue *q,
+                         const struct op_replay *op);
+/* The first request begins the reset, and the later ones report how far the FIREs have got. */
+void backfill_replay(struct machine *m, const struct apply *a, struct queue *q);
+
+/* At most this many messages of the history are still to be copied. */
+uint64_t backfill_lag(const struct machine *m, const struct queue *q);
+
+/* ---- timers ---- */
+
+/* When the queue needs a FIRE; INT64_MAX = never. If it waits for a publish, this sets the history's
+ * `is_awaited`, so that the publish calls backfill_wake_all. */
+int64_t backfill_due_ms(const struct machine *m, const struct queue *q);
+/* Let the leader look at all groups of this history again. It changes nothing that is stored. */
+void backfill_wake_all(struct machine *m, struct queue *history);
+/* With `saves_space`, it copies only enough to keep the consumers busy. */
+void backfill_fire(struct machine *m, struct queue *q, bool saves_space,
+                   uint32_t *budget);
+
+#endif

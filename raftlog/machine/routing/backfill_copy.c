@@ -1,0 +1,274 @@
+/* backfill_copy.c: see backfill_copy.h. */
+#include "raftlog/machine/routing/backfill_copy.h"
+
+#include "proto/bytes.h"
+#include "raftlog/machine/acked.h"
+#include "raftlog/machine/admission/admit.h"
+#include "raftlog/machine/admission/charge.h"
+#include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/history/ending.h"
+#include "raftlog/machine/keys.h"
+#include "raftlog/machine/routing/match.h"
+#include "raftlog/machine/routing/notice.h"
+#include "raftlog/machine/routing/publish.h"
+#include "raftlog/machine/schedule/due.h"
+
+#include <sys/param.h>
+
+/* How far a queue that is short of room is kept ahead of its consumers, by the charge. */
+#define FEW_BYTES (128U << 10)
+/* A detached group with this many ready messages takes a step only after a sign of life. */
+#define AMPLE_MESSAGES 1024U
+/* A detached group copies freely if its budget has room for this many gaps of its size. */
+#define GAPS_PER_BUDGET 4U
+/* An old copy is searched among this many messages of its position. */
+#define NEIGHBOURS 4U
+
+struct step {
+    struct machine *m;
+    struct queue *q;
+    struct queue *history;
+    struct topic_subscription subscription; /* It is empty for a detached queue. */
+    uint32_t cost;
+};
+
+/* ---- how much ---- */
+
+static bool gap_fits(const struct step *s)
+{
+    if (!s->q->has_budget || s->history->acked == 0) {
+        return true;
+    }
+    if (!backfill_has(s->q, BACKFILL_DETACHED)) {
+        return !budget_is_nearly_used(s->m, s->q);
+    }
+    const uint64_t mean = queue_retained_bytes(s->history) / s->history->acked;
+
+    return budget_admits(s->m, NULL, s->q,
+                         GAPS_PER_BUDGET * mean * backfill_lag(s->m, s->q));
+}
+
+/* The charge that this step should add. The last message may exceed it. */
+static uint64_t wanted_bytes(const struct step *s, bool saves_space)
+{
+    const struct queue *q = s->q;
+    /* All ready messages may wait for others of their message groups. A filter may match none of
+     * them either, and then only the renewals of its consumers show that they want more. */
+    const bool starves = (queue_available(q) == 0 && q->leased == 0) ||
+                         backfill_has(q, BACKFILL_RENEWED);
+
+    if (backfill_has(q, BACKFILL_RESTS)) {
+        return q->ready == 0 ? 1 : 0;
+    }
+    if (saves_space || !gap_fits(s)) {
+        const uint64_t mean = queue_backlog_bytes(q) / MAX(queue_messages(q), 1);
+
+        return starves || mean * q->ready < FEW_BYTES ? FEW_BYTES : 0;
+    }
+    return starves || q->ready < AMPLE_MESSAGES ||
+                   backfill_has(q, BACKFILL_DELIVERED) ||
+                   !backfill_has(q, BACKFILL_DETACHED)
+               ? UINT64_MAX
+               : 0;
+}
+
+/* An empty queue takes any message, so that none can stop it for ever. */
+static bool has_room(const struct step *s, const struct slot *kept)
+{
+    return queue_messages(s->q) == 0 ||
+           (admit_stored(s->m, s->q, SOURCE_REPLAY, NULL, kept) == ADMIT_YES &&
+            !(s->q->has_budget && budget_is_overdrawn(s->m, s->q)));
+}
+
+/* ---- messages that the queue still has ----
+ *
+ * A reset meets messages that were never consumed. Such a copy is replaced, because messages with
+ * one position are delivered in the order of their ids. The old copies are met in that order too, so
+ * the one that is wanted is among the first of its position. */
+
+/* `from` is a key that ends with the id 0. Returns the id of the copy, or 0. */
+static uint64_t find_copy(struct machine *m, enum store_tree tree, struct slice from,
+                          uint64_t original)
+{
+    const uint32_t prefix = from.len - 8;
+    struct message message;
+    struct slice key;
+    struct slice value;
+    bool more = store_seek(m->store, tree, from, &key, &value);
+
+    for (uint32_t i = 0; i < NEIGHBOURS && more && key.len == from.len &&
+                         memcmp(key.data, from.data, prefix) == 0;
+         i++) {
+        const uint64_t id = bytes_get_u64(key.data + prefix);
+
+        if (message_peek(m->store, id, &message) && message.original == original) {
+            return id;
+        }
+        more = store_next(m->store, tree, &key, &value);
+    }
+    return 0;
+}
+
+/* Returns whether the queue had a copy that is ready, or not yet due. */
+static bool remove_old_copy(const struct step *s, const struct message *copy)
+{
+    struct machine *m = s->m;
+    struct queue *q = s->q;
+    const enum lane lane = copy->position_ms > m->now_ms ? LANE_SCHEDULED : LANE_CHORE;
+    uint8_t ready[READY_KEY_BYTES];
+    uint8_t due[DUE_KEY_BYTES];
+    struct place place;
+    struct slot slot;
+    uint64_t id =
+        find_copy(m, TREE_READY,
+                  ready_key(ready, q->number, copy->priority, copy->position_ms, 0),
+                  copy->original);
+
+    if (id == 0) { /* LANE_CHORE lists the ready messages that have a group. */
+        id = find_copy(m, TREE_DUE, due_key(due, q->number, lane, copy->position_ms, 0),
+                       copy->original);
+    }
+    if (id == 0 || !place_find(m, q, id, &slot, &place) ||
+        place.state == MESSAGE_LEASED) {
+        return false;
+    }
+    place_drop(m, q, place.state);
+    (void)ending_remove(m, q, id, &slot, &(struct ending){.kind = ENDING_PURGED});
+    q->purged++;
+    return true;
+}
+
+/* ---- one message ---- */
+
+static bool is_wanted(struct step *s, const struct op_send_entry *e)
+{
+    struct match match;
+    uint64_t work = 0;
+
+    match_init(&match, e);
+    const bool wanted =
+        s->subscription.queue == NULL || match_wants(&match, &s->subscription, &work);
+
+    s->cost += (uint32_t)(work / MATCH_WORK_PER_RECORD);
+    return wanted;
+}
+
+/* `copy` begins as the header of the history's copy. Returns false if the queue has no room. */
+static bool add_copy(struct step *s, struct message *copy, const struct slot *kept,
+                     const struct op_send_entry *e, int64_t routed_ms)
+{
+    struct queue *q = s->q;
+    struct slice keys[LIMIT_KEYS];
+
+    if (copy->priority == 0) {
+        copy->priority = (uint32_t)q->config.value[QUEUE_priority_default];
+    }
+    if (copy->position_ms == routed_ms) {
+        copy->position_ms +=
+            MIN(q->config.value[QUEUE_delay], q->config.value[QUEUE_max_delay]);
+    }
+    copy->notice = s->subscription.notice.len > 0 ? s->subscription.notice
+                                                  : notice_plain(e->attributes);
+    const bool replaces =
+        !backfill_has(q, BACKFILL_DETACHED) && remove_old_copy(s, copy);
+
+    if (!replaces && !has_room(s, kept)) {
+        return false;
+    }
+    send_late_copy(s->m, q, e, copy);
+    q->backfill.copied += !replaces;
+    s->cost += (replaces ? 2 : 1) * (1 + keys_distinct(e->keys, keys) / KEYS_PER_UNIT);
+    return true;
+}
+
+static int read_kept(const struct step *s, uint64_t id, struct arena *arena,
+                     struct message *header, struct op_send_entry *e)
+{
+    BLAME(s->m, s->history->number);
+    const int rc =
+        message_peek(s->m->store, id, header)
+            ? publish_read(s->m, header->original, arena, e, &header->sent_ms)
+            : HF_E_CORRUPT;
+
+    if (rc != HF_OK) {
+        store_fail(s->m->store, rc);
+    }
+    return rc;
+}
+
+/* Returns false if the step must end before this message. */
+static bool visit(struct step *s, uint64_t id, const struct slot *kept,
+                  int64_t routed_ms)
+{
+    struct op_send_entry e;
+    struct message header;
+    struct arena arena;
+
+    arena_init(&arena, STEP(MESSAGE_ARENA_BYTES));
+    const bool passed =
+        read_kept(s, id, &arena, &header, &e) == HF_OK &&
+        (!is_wanted(s, &e) || add_copy(s, &header, kept, &e, routed_ms));
+
+    arena_done(&arena);
+    s->cost += 1 + (kept->bytes + kept->side_bytes) / STORE_PAGE;
+    return passed;
+}
+
+/* ---- the step ---- */
+
+static void count_missed(struct queue *q, const struct queue *history)
+{
+    const uint64_t oldest = history->sent - history->acked;
+    const uint64_t end = backfill_has(q, BACKFILL_DETACHED)
+                             ? oldest
+                             : MIN(oldest, q->backfill.until_number);
+
+    if (q->backfill.number < end) {
+        q->expired += backfill_has(q, BACKFILL_BY_TIME) ? 0 : end - q->backfill.number;
+        q->backfill.number = end;
+    }
+}
+
+static enum backfill_end walk(struct step *s, uint64_t bytes, uint32_t budget)
+{
+    struct queue_backfill *b = &s->q->backfill;
+    const bool is_detached = backfill_has(s->q, BACKFILL_DETACHED);
+    struct slot kept;
+    int64_t routed_ms;
+    uint64_t id;
+
+    while (acked_oldest(s->m, s->history, b->next_ms, b->next_id, &routed_ms, &id,
+                        &kept) &&
+           (is_detached || routed_ms < b->until_ms)) {
+        if (bytes > 0 && s->cost >= budget) {
+            return BACKFILL_GOES_ON;
+        }
+        if (bytes == 0 || !visit(s, id, &kept, routed_ms)) {
+            return BACKFILL_WAITS;
+        }
+        bytes -= MIN(bytes, charge_of_message(&kept));
+        b->next_ms = routed_ms;
+        b->next_id = id + 1;
+        b->number++;
+    }
+    return BACKFILL_COMPLETE;
+}
+
+enum backfill_end backfill_copy(struct machine *m, struct queue *q,
+                                struct queue *history, bool saves_space,
+                                uint32_t *budget)
+{
+    const struct slice topic = slice_of(history->name, history->name_len);
+    struct step s = {.m = m, .q = q, .history = history};
+
+    if (!backfill_has(q, BACKFILL_DETACHED) &&
+        !topic_load_subscription(m, topic, q, &s.subscription)) {
+        return BACKFILL_WAITS;
+    }
+    count_missed(q, history);
+    const enum backfill_end end = walk(&s, wanted_bytes(&s, saves_space), *budget);
+
+    *budget -= MIN(*budget, 1 + s.cost + match_compile_records(&s.subscription));
+    m->chain = machine_mix(m->chain, q->backfill.next_id);
+    return end;
+}

@@ -1,0 +1,22 @@
+/* backfill_copy.h: one step of copying from a history, and how far it goes. See backfill.h.
+ *
+ * A copy shares its body, but a budget charges it in full, and the history gives way to it. So a
+ * group whose gap does not fit gets only a few messages ahead of its consumers. Those few may exceed
+ * the budget. Otherwise protected or claimed messages that have filled it could never be consumed. */
+#ifndef HF_RAFTLOG_BACKFILL_COPY_H
+#define HF_RAFTLOG_BACKFILL_COPY_H
+
+#include "raftlog/machine/routing/backfill.h"
+
+enum backfill_end {
+    BACKFILL_COMPLETE,
+    BACKFILL_GOES_ON, /* The budget of the command is spent. */
+    BACKFILL_WAITS    /* The queue has enough for now, or no room. */
+};
+
+/* Copy messages and advance the queue's cursor. The history must not be frozen. */
+enum backfill_end backfill_copy(struct machine *m, struct queue *q,
+                                struct queue *history, bool saves_space,
+                                uint32_t *budget);
+
+#endif

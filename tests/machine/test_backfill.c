@@ -1,0 +1,508 @@
+/* test_backfill.c: consumer groups and the history of their topic (routing/backfill.h).
+ *
+ * The model is RocketMQ's: the topic is a log, and a group has an offset for each key. The body of a
+ * message is its place in that log, and every delivery must be the next one of its key. */
+#include "proto/bytes.h"
+#include "raftlog/level.h"
+#include "raftlog/machine/admission/room.h"
+#include "tests/lib/rig.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define KEYS      3U
+#define GROUPS    5U
+#define LOG_MAX   65536U
+#define DAY_MS    86400000LL
+#define ABSENT_MS (LIMIT_ABSENT_AFTER_DEFAULT_MS + 1)
+#define TOPIC     slice_text("t")
+
+#define ASK(code, member, ...)                                                         \
+    rig_apply(&w.rig, &(struct op_request){.op = OP_##code, .member = {__VA_ARGS__}})
+#define MUST(...) succeeded(ASK(__VA_ARGS__))
+
+struct group {
+    char queue[16];
+    uint32_t number;
+    uint32_t next[KEYS];
+};
+
+static struct {
+    struct rig rig;
+    int64_t routed_ms[LOG_MAX];
+    uint32_t count;
+    uint32_t body_bytes;
+} w;
+
+static struct op_reply *succeeded(struct op_reply *reply)
+{
+    if (reply->error.status != HF_OK) {
+        fail_msg("%s: %.*s", op_name(reply->op), (int)reply->error.message.len,
+                 (const char *)reply->error.message.data);
+    }
+    return reply;
+}
+
+static int open_topic(void **state)
+{
+    (void)state;
+    memset(&w, 0, sizeof w);
+    w.body_bytes = 4;
+    rig_open(&w.rig);
+    rig_level(&w.rig, LEVEL_HIGHEST);
+    MUST(TOPIC_CREATE, topic_create, .topic = TOPIC);
+    return 0;
+}
+
+static int close_topic(void **state)
+{
+    (void)state;
+    rig_verify(&w.rig);
+    MUST(TOPIC_DELETE, topic_delete, .topic = TOPIC, .force = true);
+    (void)rig_fire_due(&w.rig);
+    rig_verify(&w.rig);
+    rig_done(&w.rig);
+    return 0;
+}
+
+static void pass(int64_t ms)
+{
+    w.rig.now_ms += ms;
+    MUST(NOOP, noop, .body = slice_text(""));
+    (void)rig_fire_due(&w.rig);
+}
+
+static struct op_topic_info *shown_topic(void)
+{
+    struct op_reply reply = {.op = OP_TOPIC_SHOW};
+
+    machine_topic_show(w.rig.machine, &(struct op_topic_show){.topic = TOPIC},
+                       &w.rig.arena, &reply);
+    return succeeded(&reply)->topic_list.topics;
+}
+
+/* ---- producers ---- */
+
+/* The messages of key 0 have no message group. */
+static struct op_send_entry next_entry(void)
+{
+    static const char *const names[KEYS] = {NULL, "one", "two"};
+    static uint8_t body[8192];
+    const char *name = names[w.count % KEYS];
+
+    assert_true(w.count < LOG_MAX);
+    bytes_put_u32(body, w.count);
+    w.routed_ms[w.count] = w.rig.now_ms;
+    return (struct op_send_entry){.body = slice_of(body, w.body_bytes),
+                                  .tag = slice_text(name != NULL ? name : "none"),
+                                  .keys = slice_text("\x91\xa1k"),
+                                  .group = name != NULL ? slice_text(name)
+                                                        : (struct slice){0}};
+}
+
+/* Returns how many were accepted. Room is made as the leader does. */
+static uint32_t publish(uint32_t count)
+{
+    struct shortage shortage;
+    struct expendable found;
+
+    for (uint32_t i = 0; i < count; i++, w.count++) {
+        struct op_send_entry e = next_entry();
+
+        rig_fresh(&w.rig);
+        if (MUST(PUBLISH, publish, .topic = TOPIC, .entries = &e, .count = 1,
+                 .history = true)
+                ->publish.results->error.status != HF_OK) {
+            return i;
+        }
+        if (room_find_shortage(w.rig.machine, 0, &shortage) &&
+            room_find_expendable(w.rig.machine, &shortage, w.rig.now_ms, &found)) {
+            assert_true(found.is_of_topic);
+            MUST(TOPIC_HISTORY, topic_history, .topic = TOPIC,
+                 .before = found.purge.before);
+        }
+    }
+    return count;
+}
+
+static void transact(bool commits)
+{
+    struct op_send_entry e = next_entry();
+    const struct message_id id =
+        MUST(TOPIC_PREPARE, topic_prepare, .topic = TOPIC, .send = &e, .history = true)
+            ->topic_prepare.id;
+
+    MUST(TOPIC_DECIDE, topic_decide, .topic = TOPIC, .has_id = true, .id = id,
+         .kind = commits ? DECISION_COMMIT : DECISION_ROLLBACK);
+    w.count += commits;
+}
+
+static void schedule(void)
+{
+    struct op_send_entry e = next_entry();
+
+    e.delay = (struct optional_ms){true, 5};
+    MUST(PUBLISH, publish, .topic = TOPIC, .entries = &e, .count = 1, .history = true,
+         .route_when_due = true);
+    pass(10);
+    w.routed_ms[w.count++] = w.rig.now_ms;
+}
+
+/* ---- groups ---- */
+
+static uint32_t first_of_key(uint32_t key, uint32_t from)
+{
+    return from + (key + KEYS - from % KEYS) % KEYS;
+}
+
+static void expect_from(struct group *g, uint32_t from)
+{
+    for (uint32_t key = 0; key < KEYS; key++) {
+        g->next[key] = first_of_key(key, from);
+    }
+}
+
+static struct group join_as(uint32_t name, struct op_topic_subscribe how)
+{
+    struct machine_queue found;
+    struct group g = {0};
+
+    (void)snprintf(g.queue, sizeof g.queue, "t:g%u", name);
+    assert_int_equal(rig_create_with(&w.rig, g.queue, "retention", 7 * DAY_MS, NULL),
+                     HF_OK);
+    how.topic = TOPIC;
+    how.reserve = true;
+    how.queue = slice_text(g.queue);
+    succeeded(rig_apply(&w.rig, &(struct op_request){.op = OP_TOPIC_SUBSCRIBE,
+                                                     .topic_subscribe = how}));
+    assert_int_equal(machine_find_queue(w.rig.machine, how.queue, &found), HF_OK);
+    g.number = found.number;
+    expect_from(&g, 0);
+    return g;
+}
+
+static struct group join(uint32_t name)
+{
+    return join_as(name, (struct op_topic_subscribe){.history = true});
+}
+
+static uint32_t consume(struct group *g, uint32_t most)
+{
+    rig_fresh(&w.rig);
+    const struct op_receive_reply *got = rig_receive(&w.rig, g->queue, most);
+
+    for (uint32_t i = 0; i < got->count; i++) {
+        const uint32_t place = bytes_get_u32(got->messages[i].body.data);
+
+        assert_int_equal(place, g->next[place % KEYS]);
+        g->next[place % KEYS] += KEYS;
+        assert_int_equal(
+            rig_settle(&w.rig, g->queue, SETTLE_ACK, got->messages[i].receipt, -1)
+                ->error.status,
+            HF_OK);
+    }
+    return got->count;
+}
+
+static void drain(struct group *g)
+{
+    do {
+        pass(1000);
+    } while (consume(g, LIMIT_BATCH) > 0);
+    for (uint32_t key = 0; key < KEYS; key++) {
+        assert_int_equal(g->next[key], first_of_key(key, w.count));
+    }
+    assert_int_equal(rig_stats(&w.rig, g->queue)->ready, 0);
+}
+
+static void reset(struct group *g, int64_t to_ms)
+{
+    uint32_t from = 0;
+
+    while (from < w.count && w.routed_ms[from] < to_ms) {
+        from++;
+    }
+    for (uint32_t key = 0; key < KEYS; key++) {
+        if (first_of_key(key, from) < g->next[key]) {
+            g->next[key] = first_of_key(key, from);
+        }
+    }
+    while (ASK(REPLAY, replay, .queue = slice_text(g->queue), .from = {true, to_ms})
+               ->error.status == HF_E_IN_USE) {
+        w.rig.now_ms++;
+        (void)rig_fire(&w.rig, g->number);
+    }
+}
+
+/* ---- random histories ---- */
+
+static uint32_t below(unsigned *seed, uint32_t end)
+{
+    return (uint32_t)rand_r(seed) % end;
+}
+
+static void disturb(unsigned *seed, const struct group *g)
+{
+    const bool of_topic = below(seed, 2) == 0;
+    const struct slice topic = of_topic ? TOPIC : (struct slice){0};
+    const struct slice queue = of_topic ? (struct slice){0} : slice_text(g->queue);
+
+    MUST(FREEZE, freeze, .topic = topic, .queue = queue);
+    pass(ABSENT_MS);
+    rig_checkpoint(&w.rig);
+    rig_reopen(&w.rig);
+    MUST(THAW, thaw, .topic = topic, .queue = queue);
+    pass(1);
+    rig_verify(&w.rig);
+}
+
+static void act(unsigned *seed, struct group *g)
+{
+    const uint32_t dice = below(seed, 100);
+
+    if (dice < 20) {
+        (void)publish(1 + below(seed, below(seed, 8) == 0 ? 700 : 10));
+    } else if (dice < 25) {
+        transact(below(seed, 3) != 0);
+    } else if (dice < 28) {
+        schedule();
+    } else if (dice < 60) {
+        (void)consume(g, 1 + below(seed, LIMIT_BATCH));
+    } else if (dice < 78) {
+        w.rig.now_ms += below(seed, 2);
+        (void)rig_fire(&w.rig, g->number);
+    } else if (dice < 84) {
+        w.rig.now_ms++;
+    } else if (dice < 90) {
+        pass(ABSENT_MS);
+    } else if (dice < 93) {
+        MUST(QUEUE_CREATE, queue_create, .queue = slice_text(g->queue), .ensure = true);
+    } else if (dice < 97) {
+        reset(g, w.routed_ms[below(seed, w.count)]);
+    } else if (dice < 98) {
+        MUST(TOPIC_SUBSCRIBE, topic_subscribe, .topic = TOPIC,
+             .queue = slice_text(g->queue));
+    } else {
+        disturb(seed, g);
+    }
+}
+
+/* HOLDFAST_SEED sets the first seed. */
+static void every_group_gets_the_log_once_and_in_order(void **state)
+{
+    const char *given = getenv("HOLDFAST_SEED");
+    const unsigned first = given != NULL ? (unsigned)strtoul(given, NULL, 10) : 1;
+
+    for (unsigned episode = first; episode < first + 8; episode++) {
+        struct group groups[GROUPS];
+        unsigned seed = episode;
+
+        printf("replay with HOLDFAST_SEED=%u\n", episode);
+        (void)open_topic(state);
+        (void)publish(1 + below(&seed, 1500));
+        for (uint32_t i = 0; i < GROUPS; i++) {
+            groups[i] = join_as(
+                i, (struct op_topic_subscribe){.history = below(&seed, 3) != 0});
+            for (uint32_t n = 0; n < 40; n++) {
+                act(&seed, &groups[below(&seed, i + 1)]);
+            }
+        }
+        for (uint32_t i = 0; i < GROUPS; i++) {
+            drain(&groups[i]);
+        }
+        (void)close_topic(state);
+    }
+}
+
+/* ---- single rules ---- */
+
+static void absent_groups_take_no_copies_and_no_places(void **state)
+{
+    struct group first = join(0);
+
+    (void)state;
+    for (uint32_t i = 1; i < LIMIT_SUBSCRIBERS + 50; i++) {
+        w.rig.now_ms++;
+        (void)join(i);
+    }
+    struct group lasting = join_as(9999, (struct op_topic_subscribe){0});
+
+    assert_int_equal(shown_topic()->subscribers, LIMIT_SUBSCRIBERS);
+    pass(ABSENT_MS);
+    assert_int_equal(shown_topic()->subscribers, 1);
+    (void)publish(100);
+    pass(1000);
+    assert_int_equal(rig_stats(&w.rig, first.queue)->sent, 1);
+    assert_int_equal(rig_stats(&w.rig, first.queue)->ready, 100);
+    drain(&first);
+    drain(&lasting);
+    assert_int_equal(shown_topic()->subscribers, 2);
+}
+
+static void
+age_takes_messages_from_a_resting_group_unless_its_retention_was_raised(void **state)
+{
+    struct group usual = join(0);
+    struct group raised = join(1);
+
+    (void)state;
+    (void)join_as(2, (struct op_topic_subscribe){0});
+    pass(ABSENT_MS);
+    (void)publish(3000);
+    pass(1000);
+    assert_int_equal(rig_set(&w.rig, raised.queue, "retention", 30 * DAY_MS), HF_OK);
+    pass(1000);
+    pass(3 * DAY_MS);
+    (void)publish(30);
+    drain(&raised);
+    assert_int_equal(consume(&usual, 10), 1);
+    expect_from(&usual, 3000);
+    drain(&usual);
+    assert_int_equal(rig_stats(&w.rig, usual.queue)->expired, 2999);
+}
+
+static void on_an_old_topic_a_group_starts_where_its_consumer_asks(void **state)
+{
+    (void)state;
+    (void)publish(10);
+    pass(6 * DAY_MS);
+    struct group first = join(0);
+
+    drain(&first);
+    (void)publish(10);
+    struct group from_last = join(1);
+    struct group from_first =
+        join_as(2, (struct op_topic_subscribe){.history = true, .from_first = true});
+
+    expect_from(&from_last, 20);
+    expect_from(&from_first, 10);
+    drain(&from_last);
+    drain(&from_first);
+}
+
+static void only_what_every_group_has_got_gives_way_to_a_budget(void **state)
+{
+    (void)state;
+    w.body_bytes = 8000;
+    MUST(POLICY_SET, policy_set, .pattern = slice_text("t*"),
+         .attributes = slice_text("\x80"), .max_total_bytes = 4 << 20);
+    assert_in_range(publish(1000), 450, 500);
+    struct group live = join(0);
+
+    drain(&live);
+    struct group nightly = join(1);
+
+    for (uint32_t i = 0; i < 30; i++) {
+        drain(&nightly);
+        drain(&live);
+        assert_int_equal(publish(50), 50);
+    }
+    drain(&nightly);
+    pass(ABSENT_MS / 2);
+    drain(&live);
+    pass(ABSENT_MS / 2);
+    assert_int_equal(shown_topic()->subscribers, 1);
+    const uint32_t before = w.count;
+
+    while (publish(50) > 0) {
+        drain(&live);
+    }
+    assert_in_range(w.count - before, 450, 500);
+    drain(&nightly);
+    assert_int_equal(publish(50), 50);
+}
+
+static void a_purge_and_an_unsubscribe_reach_a_resting_group(void **state)
+{
+    struct group purged = join(0);
+    const struct group left = join(1);
+
+    (void)state;
+    (void)join_as(2, (struct op_topic_subscribe){0});
+    pass(ABSENT_MS);
+    MUST(TOPIC_UNSUBSCRIBE, topic_unsubscribe, .topic = TOPIC,
+         .queue = slice_text(left.queue));
+    (void)publish(10);
+    pass(1000);
+    MUST(QUEUE_PURGE, queue_purge, .queue = slice_text(purged.queue));
+    (void)publish(10);
+    expect_from(&purged, 10);
+    drain(&purged);
+    assert_int_equal(rig_stats(&w.rig, left.queue)->ready, 0);
+}
+
+static void a_replay_can_end_before_the_present(void **state)
+{
+    struct group g = join(0);
+
+    (void)state;
+    for (uint32_t i = 0; i < 3; i++) {
+        (void)publish(10);
+        drain(&g);
+    }
+    MUST(REPLAY, replay, .queue = slice_text(g.queue), .from = {true, w.routed_ms[10]},
+         .to = {true, w.routed_ms[20]});
+    pass(1);
+    expect_from(&g, 10);
+    assert_int_equal(consume(&g, LIMIT_BATCH), 10);
+}
+
+static void the_filter_of_a_subscription_applies_to_the_history(void **state)
+{
+    (void)state;
+    (void)publish(30);
+    const struct group g =
+        join_as(0, (struct op_topic_subscribe){.filter = slice_text("one")});
+
+    pass(1);
+    assert_int_equal(rig_stats(&w.rig, g.queue)->ready, 10);
+}
+
+static void the_checks_of_an_absent_producer_group_block_no_others(void **state)
+{
+    struct op_send_entry e = {.body = slice_text("half")};
+
+    (void)state;
+    for (uint32_t i = 0; i < LIMIT_CONTENTS + 2; i++) {
+        const struct slice checker =
+            slice_text(i < LIMIT_CONTENTS ? "absent" : "present");
+
+        rig_fresh(&w.rig);
+        MUST(TOPIC_PREPARE, topic_prepare, .topic = TOPIC, .send = &e,
+             .check_after = {true, 0},
+             .checker = i <= LIMIT_CONTENTS ? checker : (struct slice){0});
+    }
+    for (int unassigned = 0; unassigned < 2; unassigned++) {
+        assert_int_equal(MUST(TOPIC_CHECK, topic_check, .topic = TOPIC, .max = 8,
+                              .checker = slice_text("present"),
+                              .unassigned = unassigned)
+                             ->receive.count,
+                         1);
+    }
+}
+
+#define RULE(name) cmocka_unit_test_setup_teardown(name, open_topic, close_topic)
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_group_gets_the_log_once_and_in_order),
+        RULE(absent_groups_take_no_copies_and_no_places),
+        RULE(age_takes_messages_from_a_resting_group_unless_its_retention_was_raised),
+        RULE(on_an_old_topic_a_group_starts_where_its_consumer_asks),
+        RULE(only_what_every_group_has_got_gives_way_to_a_budget),
+        RULE(a_purge_and_an_unsubscribe_reach_a_resting_group),
+        RULE(a_replay_can_end_before_the_present),
+        RULE(the_filter_of_a_subscription_applies_to_the_history),
+        RULE(the_checks_of_an_absent_producer_group_block_no_others),
+    };
+
+    if (argc > 1) {
+        cmocka_set_test_filter(argv[1]);
+    }
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
