@@ -105,7 +105,7 @@ func outcomeOf(err error) (o outcome, unexpected error) {
 // isOutage leaves out an ErrTimeout that is due to the handler's own deadline, because that job may just be too slow.
 func isOutage(err error) bool {
 	return errors.Is(err, ErrNoLeader) || errors.Is(err, ErrNotLeader) || errors.Is(err, ErrUnavailable) ||
-		errors.Is(err, ErrUnknownOutcome) || errors.Is(err, errClientTimeout)
+		errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrFrozen) || errors.Is(err, errClientTimeout)
 }
 
 // withCauses appends the errors that err wraps, unless text already contains them.

@@ -10,6 +10,7 @@ from .._spec import Field, Op
 from .._values import Fields
 from ..errors import (
     DiskLow,
+    Frozen,
     InvalidArgument,
     NoLeader,
     NotLeader,
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 
 LONG_POLLS = frozenset({Op.RECEIVE, Op.TOPIC_CHECK, Op.JOB_WAIT})
 NO_ROOM = QueueFull, DiskLow
-OUTAGE = NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
+OUTAGE = Frozen, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
 
 
 @dataclass(slots=True)

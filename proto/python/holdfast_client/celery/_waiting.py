@@ -14,11 +14,11 @@ from kombu.exceptions import OperationalError
 
 from .._core.call import OUTAGE
 from .._error import HoldfastError
-from ..errors import DiskLow, Frozen, MemoryLow, Paused, QueueFull, RateLimited
+from ..errors import DiskLow, MemoryLow, Paused, QueueFull, RateLimited
 
 T = TypeVar("T")
 
-AWAITED = *OUTAGE, DiskLow, Frozen, MemoryLow, Paused, QueueFull, RateLimited
+AWAITED = *OUTAGE, DiskLow, MemoryLow, Paused, QueueFull, RateLimited
 
 
 def running_task() -> Any:
