@@ -1,7 +1,7 @@
 /* files.h: what a loss of power leaves of real files: those of the state machine.
  *
  * files.c takes the place of fsync and fdatasync in this program and remembers what a
- * file held when it was synced last. WEAK: changes of directories count as durable;
+ * file held when it was synced last. Changes of directories count as durable;
  * that is what tests/power is for. */
 #ifndef HF_TESTS_WHOLE_FILES_H
 #define HF_TESTS_WHOLE_FILES_H

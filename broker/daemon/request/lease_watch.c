@@ -127,7 +127,7 @@ int lease_watch_add(struct lease_watch *w, struct slice receipts)
 /* False: the lease is over. A lease has one watch, the latest: the earlier one belongs to a
  * connection that its client has given up.
  *
- * WEAK: without memory for the table, a lease counts as over. Its client then gets one message
+ * Without memory for the table, a lease counts as over. Its client then gets one message
  * too many, which is better than a subscription that stalls. */
 static bool keep_if_leased(struct watched_lease *l, struct machine *m)
 {

@@ -495,7 +495,8 @@ bool logins_are_busy(const struct logins *l)
  * have claimed since, and closes. Every reply that it sent before is then read. Calls that
  * begin meanwhile get a new connection afterwards.
  *
- * WEAK: if the leader fails after the FIN, its last claims stay leased until they expire. */
+ * If the leader fails after the FIN, its last claims stay leased until they expire, as after a
+ * crash of the gateway. */
 static void end_long_polls(struct login_client *c, int64_t now_ms)
 {
     struct hf_client *client = c->client;

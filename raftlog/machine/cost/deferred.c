@@ -32,7 +32,7 @@ static const struct queue *frozen_owner(const struct machine *m, struct slice ke
 
 /* Find the first record of this kind or a later one that can be worked on.
  *
- * WEAK: it takes a seek for each frozen queue with such records, which no worst case declares. A queue
+ * It takes a seek for each frozen queue with such records, which no worst case declares. A queue
  * has them only if it was frozen within the few milliseconds that its deferred work takes. */
 static bool seek_unfrozen(struct machine *m, enum deferred_kind kind, struct slice *key,
                           struct slice *value)

@@ -2,7 +2,7 @@
  *
  * The rule is asked after each entry. The disk is measured each second, after each commit of the
  * store, and after every SPACE_LOOK_BYTES of entries, because a burst can use up the reserve within
- * a second. WEAK: statvfs and holes may wait for a disk that hangs; so would a commit. */
+ * a second. statvfs and holes may wait for a disk that hangs; so would a commit. */
 #include "raftlog/node/node.h"
 
 #include "raftlog/machine/lease/dead_letter.h"
