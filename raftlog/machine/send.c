@@ -261,11 +261,6 @@ static uint64_t added_charge(const struct op_send_entry *e, const struct once *o
         .bytes;
 }
 
-/* How far `counted_bytes` may be below the stored size. */
-#define UNCOUNTED_BYTES_MAX 4096u
-
-/* WEAK: a redrive or replay knows only the stored size. It reports a message that fitted
- * only by its counted size as too large, and leaves it in place. */
 static int check_size(struct machine *m, const struct queue *q,
                       const struct op_send_entry *e, struct op_error *error)
 {

@@ -222,6 +222,15 @@ bool model_is_too_large(const struct model *m, int queue, uint64_t bytes)
            (c->max_bytes != 0 && bytes > (uint64_t)c->max_bytes);
 }
 
+bool model_is_too_large_to_move(const struct model *m, int queue,
+                                const struct model_message *msg)
+{
+    const int64_t limit = m->queues[queue].config.max_message_bytes;
+
+    return m->level >= 8 ? msg->body_bytes > limit || msg->bytes > limit + 4096
+                         : msg->bytes > limit;
+}
+
 bool model_entry_is_too_large(const struct model *m, int queue,
                               const struct op_send_entry *e)
 {

@@ -189,7 +189,7 @@ static bool change_dead(struct model *m, int queue, struct model_message *msg,
         return model_unpark(m, msg);
     }
     if (model_paused(m, queue, PAUSE_SEND) || model_is_full(m, queue, msg->bytes) ||
-        (int64_t)msg->bytes > m->queues[queue].config.max_message_bytes) {
+        model_is_too_large_to_move(m, queue, msg)) {
         return false;
     }
     model_leave(m, msg);

@@ -75,6 +75,8 @@ bool model_policy_set(struct model *m, const struct op_policy_set *op, int64_t l
                       const struct op_reply *reply);
 /* So large that it never has room. */
 bool model_is_too_large(const struct model *m, int queue, uint64_t bytes);
+bool model_is_too_large_to_move(const struct model *m, int queue,
+                                const struct model_message *msg);
 bool model_entry_is_too_large(const struct model *m, int queue,
                               const struct op_send_entry *e);
 

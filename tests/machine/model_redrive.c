@@ -187,7 +187,7 @@ static void bring(struct model *m, struct model_redrive *r, struct model_message
 
     r->matched++;
     if (to < 0 || to == msg->queue || m->queues[to].frozen ||
-        (int64_t)msg->bytes > m->queues[to].config.max_message_bytes ||
+        model_is_too_large_to_move(m, to, msg) ||
         model_paused(m, to, PAUSE_SEND) || model_is_full(m, to, msg->bytes) ||
         (r->whole && is_too_old(m, msg, to)) || model_once_taken(m, to, msg)) {
         r->failed++;

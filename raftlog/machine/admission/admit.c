@@ -47,6 +47,21 @@ static bool is_full(const struct queue *q, const struct arrival *a)
     return !queue_has_room(q, a->messages, a->bytes);
 }
 
+/* A stored message does not tell which of its attributes its sender has counted. So it fits if
+ * it would fit with the least that a sender can count. */
+static bool is_too_large(struct machine *m, const struct queue *q,
+                         const struct arrival *a)
+{
+    const uint64_t limit = queue_size_limit(q);
+    struct message message;
+
+    if (a->bytes <= limit) {
+        return false;
+    }
+    return m->level < LEVEL_UNCOUNTED_MOVES || a->bytes > limit + UNCOUNTED_BYTES_MAX ||
+           !message_peek(m->store, a->id, &message) || message.body_bytes > limit;
+}
+
 static enum admission enter_full(struct machine *m, struct queue *q,
                                  const struct arrival *a)
 {
@@ -70,7 +85,7 @@ static bool applies(struct machine *m, const struct queue *q, const struct arriv
     case ADMIT_PAUSED:
         return q->paused != PAUSE_NONE && pause_holds(m, q, PAUSE_SEND);
     case ADMIT_TOO_LARGE:
-        return a->bytes > queue_size_limit(q);
+        return is_too_large(m, q, a);
     case ADMIT_FULL:
         return is_full(q, a);
     default:
@@ -90,9 +105,11 @@ enum admission admit(struct machine *m, struct queue *q, const struct arrival *a
 }
 
 enum admission admit_stored(struct machine *m, struct queue *q, enum source source,
-                            const struct queue *from, const struct slot *slot)
+                            const struct queue *from, uint64_t id,
+                            const struct slot *slot)
 {
     const struct arrival a = {.source = source,
+                              .id = id,
                               .messages = 1,
                               .bytes = slot->bytes,
                               .charge = charge_of_message(slot),

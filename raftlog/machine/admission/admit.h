@@ -12,6 +12,11 @@
 
 #include "raftlog/machine/state.h"
 
+/* How far the `counted_bytes` of a send may be below the stored size. */
+#define UNCOUNTED_BYTES_MAX 4096U
+/* From this level on, a retry or redrive allows for that too. */
+#define LEVEL_UNCOUNTED_MOVES 8U
+
 enum source {
     SOURCE_SEND,    /* Also a publish, a transaction's send and a recurring message. */
     SOURCE_PREVIEW, /* The leader looks at a send before it is logged. */
@@ -27,6 +32,7 @@ enum source {
 
 struct arrival {
     enum source source;
+    uint64_t id;             /* Only a stored message has one. */
     uint32_t messages;       /* How many it adds, which is 0 for a replacement. */
     uint64_t bytes;          /* Their bodies and attributes. */
     uint64_t replaced_bytes; /* Those of the message that it replaces. */
@@ -50,7 +56,8 @@ enum admission {
 enum admission admit(struct machine *m, struct queue *q, const struct arrival *a);
 /* The same for one message that is stored in `from`. */
 enum admission admit_stored(struct machine *m, struct queue *q, enum source source,
-                            const struct queue *from, const struct slot *slot);
+                            const struct queue *from, uint64_t id,
+                            const struct slot *slot);
 /* Returns HF_OK if the answer is no obstacle. Otherwise it fills `error` and returns its status. */
 int admit_status(struct machine *m, struct queue *q, const struct arrival *a,
                  enum admission answer, struct op_error *error);

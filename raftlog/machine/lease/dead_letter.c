@@ -353,7 +353,7 @@ bool dead_letter_move(struct machine *m, struct queue *q, uint64_t id,
     BLAME(m, to != NULL ? to->number : q->number);
 
     if (to == NULL || to == q ||
-        admit_stored(m, to, SOURCE_DEAD_LETTER, q, slot) != ADMIT_YES) {
+        admit_stored(m, to, SOURCE_DEAD_LETTER, q, id, slot) != ADMIT_YES) {
         if (m->level >= 4 && to == NULL && target.len != 0) {
             slot->flags |= SLOT_STRANDED;
         }

@@ -83,7 +83,7 @@ static const char *retry(struct machine *m, struct queue *q, struct failed *f)
         f->slot.position_ms = position_ms;
         return admin_unpark(m, q, f->id, &f->slot) != 0 ? NULL : "it has expired";
     }
-    answer = admit_stored(m, q, SOURCE_RETRY, f->holder, &f->slot);
+    answer = admit_stored(m, q, SOURCE_RETRY, f->holder, f->id, &f->slot);
     if (answer != ADMIT_YES) {
         return obstacles[answer];
     }

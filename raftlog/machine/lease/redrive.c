@@ -548,7 +548,7 @@ static uint32_t take(struct machine *m, struct redrive *r, struct queue *q,
     uint64_t id = next->id;
     struct queue *to = target_of(m, r, id);
     const enum admission answer =
-        to != NULL ? admit_stored(m, to, SOURCE_REDRIVE, q, slot) : ADMIT_YES;
+        to != NULL ? admit_stored(m, to, SOURCE_REDRIVE, q, id, slot) : ADMIT_YES;
 
     r->matched++;
     if (answer != ADMIT_YES) {

@@ -420,7 +420,7 @@ static bool adopt(struct settling *s, const struct receipt *receipt, struct hold
 
 /* Is there room to lease a dead letter in its old queue again? A group or a single active
  * consumer has moved on. */
-static bool can_return(const struct settling *s, const struct slot *slot,
+static bool can_return(const struct settling *s, uint64_t id, const struct slot *slot,
                        int64_t lease_ms)
 {
     const int64_t *value = s->q->config.value;
@@ -430,7 +430,7 @@ static bool can_return(const struct settling *s, const struct slot *slot,
            (value[QUEUE_max_inflight] == 0 ||
             s->q->leased < (uint64_t)value[QUEUE_max_inflight]) &&
            slot->position_ms + value[QUEUE_max_lease_total] >= s->m->now_ms + lease_ms &&
-           admit_stored(s->m, s->q, SOURCE_LATE_EXTEND, NULL, slot) == ADMIT_YES;
+           admit_stored(s->m, s->q, SOURCE_LATE_EXTEND, NULL, id, slot) == ADMIT_YES;
 }
 
 /* The worker of the last attempt was slow, but did not fail. False: nothing was done. */
@@ -447,7 +447,7 @@ static bool settle_dead_letter(struct settling *s, const struct receipt *receipt
 
     if (holder == NULL || !is_of_this_job(s->q, receipt, &h->slot, deliveries, true) ||
         (lease_ms > 0 &&
-         (!can_return(s, &h->slot, lease_ms) || once_is_taken(s->m, s->q, id)))) {
+         (!can_return(s, id, &h->slot, lease_ms) || once_is_taken(s->m, s->q, id)))) {
         return false;
     }
     r->late = true;

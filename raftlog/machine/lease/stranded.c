@@ -84,7 +84,7 @@ static void move_on(struct machine *m, struct queue *q, uint64_t id, struct slot
         return;
     }
     if (to != NULL && to != q &&
-        admit_stored(m, to, SOURCE_DEAD_LETTER, q, slot) == ADMIT_YES) {
+        admit_stored(m, to, SOURCE_DEAD_LETTER, q, id, slot) == ADMIT_YES) {
         place_drop(m, q, MESSAGE_PARKED);
         dead_letter_put(m, q, to, id, slot, reason);
     } else if (q->config.value[QUEUE_dead_letter] == 0 &&

@@ -76,7 +76,7 @@ static uint64_t wanted_bytes(const struct step *s, bool saves_space)
 static bool has_room(const struct step *s, const struct slot *kept)
 {
     return queue_messages(s->q) == 0 ||
-           (admit_stored(s->m, s->q, SOURCE_REPLAY, NULL, kept) == ADMIT_YES &&
+           (admit_stored(s->m, s->q, SOURCE_REPLAY, NULL, 0, kept) == ADMIT_YES &&
             !(s->q->has_budget && budget_is_overdrawn(s->m, s->q)));
 }
 

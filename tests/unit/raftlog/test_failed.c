@@ -90,6 +90,29 @@ static void the_largest_message_can_be_retried(void **state)
     assert_int_equal(rig_apply(r, &retry)->failed.count, 1);
 }
 
+static void a_message_that_fitted_by_its_counted_size_can_be_retried(void **state)
+{
+    static char body[1024];
+    struct rig *r = *state;
+    struct op_send_entry entry = {.body = slice_of(body, sizeof body),
+                                  .counted_bytes = sizeof body};
+    const struct op_request retry = {
+        .op = OP_FAILED_RETRY, .failed_retry = {.queue = slice_text("q"), .all = true}};
+
+    rig_level(r, 7);
+    create_queues(r);
+    assert_int_equal(rig_set(r, "q", "max_message_bytes", sizeof body), HF_OK);
+    entry.attributes = rig_attribute_text(r, "a", "uncounted");
+    (void)send_one(r, "q", entry);
+    reject(r, slice_text("it failed"));
+    assert_int_equal(rig_apply(r, &retry)->failed.count, 0);
+    rig_level(r, 8);
+    assert_int_equal(rig_apply(r, &retry)->failed.count, 1);
+    reject(r, slice_text("it failed again"));
+    assert_int_equal(rig_set(r, "q", "max_message_bytes", sizeof body - 1), HF_OK);
+    assert_int_equal(rig_apply(r, &retry)->failed.count, 0);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
 
 int main(void)
@@ -98,6 +121,7 @@ int main(void)
         T(errors_are_long_from_level_4_on),
         T(old_dead_letters_are_counted_after_a_restart),
         T(the_largest_message_can_be_retried),
+        T(a_message_that_fitted_by_its_counted_size_can_be_retried),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
