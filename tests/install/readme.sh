@@ -142,6 +142,7 @@ run_block()
         *) die "$page has a block in an unknown language: '$1'" ;;
     esac >out 2>&1
     cat out
+    [[ $text != ./deploy/quickstart* ]] || next_steps=$(sed -n '/things to try next/,$s/^     //p' out)
     entry=$(sed -n 's/^entry \([0-9]*\) .*/\1/p' out)
     receipt=$(sed -n 's/^ *receipt //p' out | tail -n 1 | grep . || echo "$receipt")
 }
@@ -164,13 +165,16 @@ follow()
     [ $count -ge "$2" ] || die "$page has only $count blocks"
 }
 
-receipt="" entry="" python_setup=""
+receipt="" entry="" python_setup="" next_steps=""
 path=$PATH
 follow README.md 5
 PATH=$path # each page must set its own variables
 unset HOLDFAST_CLUSTER
 deploy/local-cluster start --dir build/quickstart >/dev/null
 PATH=$PWD/build:$PATH HOLDFAST_CLUSTER=$(deploy/local-cluster addresses --dir build/quickstart) follow docs/recipes.md 8
+# The commands with which the quick start has ended work as they are printed.
+bash -ec "$(without_deadlines "$next_steps")" >out 2>&1
+grep -qw 'done' out || die "the quick start's next steps do not finish a job"
 follow docs/tutorial.md 20
 [ ! -e build/quickstart ] || die "build/quickstart is still there"
 rm out
