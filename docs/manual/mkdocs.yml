@@ -78,6 +78,7 @@ nav:
           - docs/operations.md
           - docs/operations/upgrade.md
           - Full disks and other problems: docs/operations/problems.md
+          - docs/operations/full.md
           - Undo a purge, back up, restore: docs/operations/disaster-recovery.md
           - A bug halts the cluster: docs/operations/bugs.md
           - Lost disks: docs/operations/recovery.md
@@ -91,7 +92,6 @@ nav:
           - docs/SECURITY.md
           - docs/operations/access.md
           - docs/operations/teams.md
-          - docs/operations/full.md
           - docs/operations/tls.md
   - Reference:
       - docs/semantics.md

@@ -13,7 +13,7 @@ const HOME = pathToFileURL(`${SITE}/index.html`).href;
 const TASKS = [
   ["run a delayed job", "Recipes", "--delay 30m"],
   ["job status", "Job status and results", "holdfast job status"],
-  ["cancel running job", "Recipes", "--revoke"],
+  ["cancel running job", "Recipes", "job cancel"],
   ["idempotency", "Recipes", "Make the handler idempotent"],
   ["move from Celery", "Celery", "Change the broker of the producers"],
   ["install on Kubernetes", "Kubernetes", "kubectl apply"],

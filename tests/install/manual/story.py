@@ -180,7 +180,7 @@ def stuck_message(one):
     reject = "holdfast worker mail --until-empty -- sh -c 'echo no paper >&2; exit 65'"
     one.run(reject)
     assert "no paper" in one.inline("failed list Q")
-    one.inline("failed retry Q ID", ID=held["id"])
+    one.inline("job retry Q ID", ID=held["id"])
     one.run("holdfast queue create dead && holdfast queue set mail dead_letter=dead && " + reject)
     assert "no paper" in one.inline("holdfast failed list QUEUE", QUEUE="mail")
     one.inline("holdfast failed retry QUEUE --all", QUEUE="mail")
