@@ -7,9 +7,9 @@
 #define NOTED_PAGES_MAX 65536U
 /* Each may take two system calls, and commands wait for the preload. */
 #define PAGES_PER_PRELOAD 64U
-/* These name 16,000 pages, which is more than a transaction usually takes. */
-#define OLDEST_BYTES   (128U << 10)
-#define OLDEST_RECORDS 256U
+/* LMDB goes far through the list when it looks for adjacent pages. These name 512 MiB. */
+#define OLDEST_BYTES   (1U << 20)
+#define OLDEST_RECORDS 1024U
 
 /* Pages that have become reusable may hold new records by now. */
 static void forget_reusable(struct store *s)

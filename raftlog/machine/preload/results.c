@@ -42,8 +42,15 @@ void results_of_sequence(struct reads *r, struct slice id, uint64_t sequence)
     struct walk w = walk_for(r, ahead == 0 ? 1 : 0);
     struct session session;
 
-    if ((ahead == 0 || ahead == SEQUENCES_AHEAD) && sequence > STEP(SESSION_WINDOW) &&
-        id.len == SESSION_ID_BYTES && session_load(r->m, id, &session)) {
+    if ((ahead != 0 && ahead != SEQUENCES_AHEAD) || id.len != SESSION_ID_BYTES ||
+        !session_load(r->m, id, &session)) {
+        return;
+    }
+    if (ahead != 0) {
+        /* Keep the leaf in memory to which the new results will be filed. */
+        load_sent(&w, session.number, sequence, sequence);
+    }
+    if (sequence > STEP(SESSION_WINDOW)) {
         const uint64_t last = sequence + ahead - STEP(SESSION_WINDOW);
 
         load_sent(&w, session.number, last - MIN(last, SESSION_TRIM_STEP),
