@@ -70,24 +70,55 @@ static size_t memory_bytes(const struct filter *f)
 
 /* ---- lists ---- */
 
-/* The index of the filter that covers an id, or the list's count. */
-static uint32_t list_find(const struct filter_list *list, struct slice id)
+static struct id_start start_of(struct slice id)
+{
+    uint8_t bytes[sizeof(struct id_start)] = {0};
+
+    memcpy(bytes, id.data, MIN(id.len, sizeof bytes));
+    return (struct id_start){bytes_get_u64(bytes), bytes_get_u64(bytes + 8)};
+}
+
+static bool ends_before(const struct filter_list *list, uint32_t index, struct slice id,
+                        struct id_start start)
+{
+    const struct id_start end = list->ends[index];
+
+    if (end.high != start.high) {
+        return end.high < start.high;
+    }
+    if (end.low != start.low) {
+        return end.low < start.low;
+    }
+    return list->items[index]->end.len > 0 &&
+           key_order(list->items[index]->end, id) <= 0;
+}
+
+/* The index of the first filter that ends behind an id, or the list's count. */
+static uint32_t list_search(const struct filter_list *list, struct slice id,
+                            struct id_start start)
 {
     uint32_t low = 0;
     uint32_t high = list->count;
 
     while (low < high) {
         const uint32_t middle = low + (high - low) / 2;
-        const struct slice end = list->items[middle]->end;
 
-        if (end.len > 0 && key_order(end, id) <= 0) {
+        if (ends_before(list, middle, id, start)) {
             low = middle + 1;
         } else {
             high = middle;
         }
     }
-    return low < list->count && key_order(list->items[low]->from, id) <= 0
-               ? low
+    return low;
+}
+
+/* The index of the filter that covers an id, or the list's count. */
+static uint32_t list_find(const struct filter_list *list, struct slice id)
+{
+    const uint32_t index = list_search(list, id, start_of(id));
+
+    return index < list->count && key_order(list->items[index]->from, id) <= 0
+               ? index
                : list->count;
 }
 
@@ -97,11 +128,13 @@ static bool list_make_room(struct filter_list *list)
         const uint32_t capacity = 2 * list->capacity + 4;
         struct filter **items =
             realloc(list->items, capacity * sizeof(struct filter *));
+        struct id_start *ends = realloc(list->ends, capacity * sizeof *ends);
 
-        if (items == NULL) {
+        list->items = items != NULL ? items : list->items;
+        list->ends = ends != NULL ? ends : list->ends;
+        if (items == NULL || ends == NULL) {
             return false;
         }
-        list->items = items;
         list->capacity = capacity;
     }
     return true;
@@ -123,6 +156,10 @@ static struct filter *list_insert(struct store *s, unsigned table, uint32_t inde
     f->from = slice_of(memcpy(f->bytes + end.len, from.data, from.len), from.len);
     f->lines = f->bytes + end.len + from.len;
     f->line_count = line_count;
+    memmove(&list->ends[index + 1], &list->ends[index],
+            (list->count - index) * sizeof *list->ends);
+    list->ends[index] =
+        end.len > 0 ? start_of(end) : (struct id_start){UINT64_MAX, UINT64_MAX};
     memmove(&list->items[index + 1], &list->items[index],
             (list->count++ - index) * sizeof(struct filter *));
     list->items[index] = f;
@@ -134,10 +171,40 @@ static struct filter *list_insert(struct store *s, unsigned table, uint32_t inde
 
 /* ---- lookups and writes ---- */
 
+/* Find the filter that covers an id in each of these tables, or NULL. Each step is taken for all tables
+ * before the next one, so that their cache misses overlap. */
+static void find_filters(const struct tree_filters *t, uint64_t tables, struct slice id,
+                         uint64_t hash, const struct filter *found[RUNS_MAX + 1])
+{
+    const struct id_start start = start_of(id);
+
+    for (uint64_t runs = tables; runs != 0; runs &= runs - 1) {
+        const struct filter_list *list = &t->of_run[first_run(runs)];
+        const uint32_t index = list_search(list, id, start);
+
+        found[first_run(runs)] = NULL;
+        if (index < list->count) {
+            found[first_run(runs)] = list->items[index];
+            __builtin_prefetch(list->items[index]);
+            __builtin_prefetch(list->items[index]->bytes + MIN(id.len, LINE_BYTES));
+        }
+    }
+    for (uint64_t runs = tables; runs != 0; runs &= runs - 1) {
+        const struct filter *f = found[first_run(runs)];
+
+        if (f != NULL && key_order(f->from, id) <= 0) {
+            __builtin_prefetch(line_of(f, hash));
+        } else {
+            found[first_run(runs)] = NULL;
+        }
+    }
+}
+
 uint64_t filters_pass(struct store *s, enum store_tree tree, struct slice id)
 {
     struct tree_filters *t = store_filters(s, tree);
     uint64_t passed = store_runs(s, tree)->used | run_bit(RUN_BASE);
+    const struct filter *found[RUNS_MAX + 1];
     uint64_t hash;
 
     if (id.len == 0 || t->filtered == 0) {
@@ -147,13 +214,13 @@ uint64_t filters_pass(struct store *s, enum store_tree tree, struct slice id)
         return t->answer & passed;
     }
     hash = filter_hash(id);
+    find_filters(t, passed, id, hash, found);
     for (uint64_t runs = passed; runs != 0; runs &= runs - 1) {
-        const struct filter_list *list = &t->of_run[first_run(runs)];
-        const uint32_t index = list_find(list, id);
+        const struct filter *f = found[first_run(runs)];
 
-        if (index == list->count) {
+        if (f == NULL) {
             s->filters.allowance += ALLOWED_PER_LOOKUP;
-        } else if (!filter_passes(list->items[index], hash)) {
+        } else if (!filter_passes(f, hash)) {
             passed &= ~run_bit(first_run(runs));
         }
     }
@@ -244,6 +311,8 @@ void filters_drop(struct store *s, unsigned table, uint32_t index)
     }
     memmove(&list->items[index], &list->items[index + 1],
             (--list->count - index) * sizeof(struct filter *));
+    memmove(&list->ends[index], &list->ends[index + 1],
+            (list->count - index) * sizeof *list->ends);
     list->gapless = MIN(list->gapless, index);
     list->lines -= f->line_count;
     s->filters.bytes -= memory_bytes(f);
@@ -326,6 +395,7 @@ void filters_done(struct filters *f)
                 free(list->items[--list->count]);
             }
             free(list->items);
+            free(list->ends);
         }
     }
 }

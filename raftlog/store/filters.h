@@ -34,9 +34,17 @@ struct filter {
     uint8_t bytes[]; /* The three above point here. */
 };
 
+/* The first 16 bytes of an id, padded with zeros. */
+struct id_start {
+    uint64_t high;
+    uint64_t low;
+};
+
 /* The filters of one table, in key order. Their ranges do not overlap. */
 struct filter_list {
     struct filter **items;
+    /* The start of each filter's `end`. A search of these stays in the processor's cache. */
+    struct id_start *ends;
     uint32_t count;
     uint32_t capacity;
     uint32_t
