@@ -216,6 +216,7 @@ static void fill_gap(void)
 
     (void)scene_apply(REQUEST(TOPIC_SUBSCRIBE, topic_subscribe, .topic = topic,
                               .queue = scene_queue(scene_name("t:g", 0), "")));
+    scene.rig.now_ms++; /* A gap is filled from the next millisecond on. */
     scene_add_fire("t:g", 1);
 }
 
