@@ -93,8 +93,9 @@ static struct arena_block *arena_grow(const struct arena *a,
     return block;
 }
 
-/* Go on to a block with room for `bytes`. False: no memory. */
-static bool arena_room(struct arena *a, size_t bytes)
+/* Go on to a block with room for `bytes`. False: no memory. It is rarely needed, and inlined it
+ * would slow down every allocation. */
+__attribute__((noinline)) static bool arena_room(struct arena *a, size_t bytes)
 {
     while (bytes > a->free_bytes) {
         struct arena_block **next = a->current != NULL ? &a->current->next : &a->first;
@@ -126,7 +127,8 @@ void *arena_reserve(struct arena *a, size_t bytes)
         return NULL; /* no machine has it, and the rounding below must not wrap */
     }
     bytes = rounded(bytes);
-    if (bytes > a->max_bytes - a->used_bytes || !arena_room(a, bytes)) {
+    if (bytes > a->max_bytes - a->used_bytes ||
+        (bytes > a->free_bytes && !arena_room(a, bytes))) {
         a->failed = true;
         return NULL;
     }

@@ -88,6 +88,8 @@ struct record {
     uint32_t bytes; /* sizeof the struct */
     /* Bit i is set if fields[i] is required or has a default, so that its absence needs handling. */
     uint64_t required_or_default;
+    /* Bit i of the result is set if fields[i] of this struct must be written. NULL if `count` is 0. */
+    uint64_t (*present)(const void *base);
 };
 
 /* The record of the request or of the reply's answer; NULL when `op` is no operation.

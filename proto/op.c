@@ -92,48 +92,6 @@ static void encode_text(struct op_buffer *out, const struct field *f, struct sli
     pack_text(out, text);
 }
 
-static bool field_is_there(const struct field *f, const uint8_t *base)
-{
-    const void *at = base + f->offset;
-    const void *more = base + f->offset_more;
-    const struct message_id *id = at;
-
-    if ((f->flags & FIELD_ALWAYS) != 0) {
-        return true;
-    }
-    switch ((enum field_kind)f->kind) {
-    case KIND_U32:
-        return *(const uint32_t *)at != (uint32_t)f->absent;
-    case KIND_U64:
-        return *(const uint64_t *)at != (uint64_t)f->absent;
-    case KIND_I64:
-        return *(const int64_t *)at != f->absent;
-    case KIND_BOOL:
-        return *(const bool *)at;
-    case KIND_STATUS:
-        return *(const int *)at != HF_OK;
-    case KIND_OPTIONAL_MS:
-        return ((const struct optional_ms *)at)->set;
-    case KIND_BOUND:
-    case KIND_OPTIONAL_ID:
-        return *(const bool *)more;
-    case KIND_TEXT:
-    case KIND_BYTES:
-        return ((const struct slice *)at)->data != NULL;
-    case KIND_ID:
-        return id->high != 0 || id->low != 0;
-    case KIND_MAP:
-    case KIND_TEXTS_RAW:
-        return ((const struct slice *)at)->len > 0;
-    case KIND_TEXTS:
-    case KIND_RECORDS:
-        return *(const uint32_t *)more > 0;
-    case KIND_RECORD:
-        return *(const void *const *)at != NULL;
-    }
-    return false;
-}
-
 static void encode_record(struct op_buffer *out, const struct record *record,
                           const uint8_t *base);
 
@@ -223,11 +181,8 @@ static void encode_field(struct op_buffer *out, const struct field *f,
 static void encode_map(struct op_buffer *out, const struct record *record,
                        const uint8_t *base, struct slice origin)
 {
-    uint64_t there = 0;
+    uint64_t there = record->count > 0 ? record->present(base) : 0;
 
-    for (uint32_t i = 0; i < record->count; i++) {
-        there |= (uint64_t)field_is_there(&record->fields[i], base) << i;
-    }
     pack_map(out, (uint32_t)__builtin_popcountll(there) + (origin.len > 0));
     if (origin.len > 0) {
         pack_uint(out, FIELD_ORIGIN);
@@ -947,11 +902,15 @@ static int decode_field(struct decode *d, const struct field *f, uint8_t *base)
 static const struct field *record_find(const struct record *record, uint64_t number,
                                        uint32_t *next)
 {
-    for (uint32_t tried = 0; tried < record->count; tried++) {
-        uint32_t i = *next;
-
-        *next = i + 1 < record->count ? i + 1 : 0;
+    for (uint32_t i = *next; i < record->count; i++) {
         if (record->fields[i].number == number) {
+            *next = i + 1;
+            return &record->fields[i];
+        }
+    }
+    for (uint32_t i = 0; i < *next; i++) {
+        if (record->fields[i].number == number) {
+            *next = i + 1;
             return &record->fields[i];
         }
     }

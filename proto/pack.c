@@ -436,7 +436,7 @@ FLAT int pack_read_number(struct pack_reader *r, struct pack_number *number)
     return HF_OK;
 }
 
-FLAT int pack_read_u64(struct pack_reader *r, uint64_t *value)
+__attribute__((noinline)) FLAT static int read_long_u64(struct pack_reader *r, uint64_t *value)
 {
     struct pack_reader ahead = *r;
     struct pack_number number;
@@ -452,6 +452,15 @@ FLAT int pack_read_u64(struct pack_reader *r, uint64_t *value)
     r->at = ahead.at;
     *value = number.value;
     return HF_OK;
+}
+
+int pack_read_u64(struct pack_reader *r, uint64_t *value)
+{
+    if (r->at != r->end && *r->at < 0x80) {
+        *value = *r->at++;
+        return HF_OK;
+    }
+    return read_long_u64(r, value);
 }
 
 int pack_read_i64(struct pack_reader *r, int64_t *value)

@@ -88,7 +88,7 @@ static const struct enumeration bundle_state_names = {"bundle_state",
 
 #define RECORD(s, mask) \
     {.name = #s, .fields = s##_fields, .count = sizeof s##_fields / sizeof s##_fields[0], \
-     .bytes = sizeof(struct s), .required_or_default = mask}
+     .bytes = sizeof(struct s), .required_or_default = mask, .present = s##_present}
 
 static const struct field op_error_fields[] = {
     {.number = FIELD_MESSAGE, .kind = KIND_TEXT,
@@ -134,6 +134,25 @@ static const struct field op_error_fields[] = {
      .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
+static uint64_t op_error_present(const void *base)
+{
+    const struct op_error *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->message.data != NULL) << 0 |
+           (uint64_t)(r->element.data != NULL) << 1 |
+           (uint64_t)(r->has_bounds) << 2 |
+           (uint64_t)(r->has_bounds) << 3 |
+           (uint64_t)(r->retry_after_ms != 0) << 4 |
+           (uint64_t)(r->leader.data != NULL) << 5 |
+           (uint64_t)(r->leader_id != 0) << 6 |
+           (uint64_t)(r->state != 0) << 7 |
+           (uint64_t)(r->gone != 0) << 8 |
+           (uint64_t)(r->moved_to.data != NULL) << 9 |
+           (uint64_t)(r->has_item) << 10 |
+           (uint64_t)(r->attempt_window_ms != 0) << 11;
+}
+
 static const struct record op_error_record = RECORD(op_error, 0x0U);
 
 static const struct field op_hello_fields[] = {
@@ -163,6 +182,21 @@ static const struct field op_hello_fields[] = {
      .meaning = "the client knows the status Frozen; otherwise it gets Paused with the same message, so that it tries again"},
 };
 
+static uint64_t op_hello_present(const void *base)
+{
+    const struct op_hello *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->version_low != 0) << 0 |
+           (uint64_t)(r->version_high != 0) << 1 |
+           (uint64_t)(r->actor.data != NULL) << 2 |
+           (uint64_t)(r->release_on_close) << 3 |
+           (uint64_t)(r->stale_reads) << 4 |
+           (uint64_t)(r->queue_wait) << 5 |
+           (uint64_t)(r->relay) << 6 |
+           (uint64_t)(r->knows_frozen) << 7;
+}
+
 static const struct field op_node_status_fields[] = {
     {.number = FIELD_WANT_DIGEST, .kind = KIND_BOOL,
      .offset = offsetof(struct op_node_status, digest), .high = 1,
@@ -182,6 +216,18 @@ static const struct field op_node_status_fields[] = {
      .meaning = "only tell whether the cluster serves, which needs no login. If this node leads and can store sends, the response has only the fields that HELLO has too. Otherwise it is NotLeader, NoLeader or Unavailable"},
 };
 
+static uint64_t op_node_status_present(const void *base)
+{
+    const struct op_node_status *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->digest) << 0 |
+           (uint64_t)(r->after_term != 0) << 1 |
+           (uint64_t)(r->process) << 2 |
+           (uint64_t)(r->range != 0) << 3 |
+           (uint64_t)(r->want_ready) << 4;
+}
+
 static const struct field op_auth_start_fields[] = {
     {.number = FIELD_MECHANISM, .kind = KIND_TEXT,
      .offset = offsetof(struct op_auth_start, mechanism), .low = 1,
@@ -191,17 +237,42 @@ static const struct field op_auth_start_fields[] = {
      .high = LIMIT_AUTH_PAYLOAD, .meaning = "the first message of the client"},
 };
 
+static uint64_t op_auth_start_present(const void *base)
+{
+    const struct op_auth_start *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->mechanism.data != NULL) << 0 |
+           (uint64_t)(r->payload.data != NULL) << 1;
+}
+
 static const struct field op_auth_continue_fields[] = {
     {.number = FIELD_PAYLOAD, .kind = KIND_BYTES, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_auth_continue, payload), .low = 1,
      .high = LIMIT_AUTH_PAYLOAD, .meaning = "the next message of the client"},
 };
 
+static uint64_t op_auth_continue_present(const void *base)
+{
+    const struct op_auth_continue *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->payload.data != NULL) << 0;
+}
+
 static const struct field op_auth_token_fields[] = {
     {.number = FIELD_TOKEN, .kind = KIND_BYTES, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_auth_token, token), .low = LIMIT_TOKEN_MIN,
      .high = LIMIT_TOKEN, .meaning = "the token itself"},
 };
+
+static uint64_t op_auth_token_present(const void *base)
+{
+    const struct op_auth_token *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->token.data != NULL) << 0;
+}
 
 static const struct field op_connection_list_fields[] = {
     {.number = FIELD_CONNECTION, .kind = KIND_U64,
@@ -213,11 +284,28 @@ static const struct field op_connection_list_fields[] = {
      .meaning = "maximum number of results"},
 };
 
+static uint64_t op_connection_list_present(const void *base)
+{
+    const struct op_connection_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->after != 0) << 0 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 1;
+}
+
 static const struct field op_connection_close_fields[] = {
     {.number = FIELD_CONNECTION, .kind = KIND_U64, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_connection_close, connection), .low = 1,
      .high = INT64_MAX, .meaning = "number of the connection on this node"},
 };
+
+static uint64_t op_connection_close_present(const void *base)
+{
+    const struct op_connection_close *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->connection != 0) << 0;
+}
 
 static const struct field op_queue_create_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -243,6 +331,19 @@ static const struct field op_queue_create_fields[] = {
      .offset = offsetof(struct op_queue_create, reserve), .high = 1,
      .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
 };
+
+static uint64_t op_queue_create_present(const void *base)
+{
+    const struct op_queue_create *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->attributes.len > 0) << 1 |
+           (uint64_t)(r->labels.len > 0) << 2 |
+           (uint64_t)(r->ensure) << 3 |
+           (uint64_t)(r->existed) << 4 |
+           (uint64_t)(r->reserve) << 5;
+}
 
 static const struct field op_queue_set_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -271,12 +372,33 @@ static const struct field op_queue_set_fields[] = {
      .meaning = "only in the log: for how many ms leaders have found the queue unused"},
 };
 
+static uint64_t op_queue_set_present(const void *base)
+{
+    const struct op_queue_set *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->attributes.len > 0) << 1 |
+           (uint64_t)(r->labels.len > 0) << 2 |
+           (uint64_t)(r->if_labels.len > 0) << 3 |
+           (uint64_t)(r->if_use != 0) << 4 |
+           (uint64_t)(r->unused_ms != 0) << 5;
+}
+
 static const struct field op_queue_show_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_queue_show, queue), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
 };
+
+static uint64_t op_queue_show_present(const void *base)
+{
+    const struct op_queue_show *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0;
+}
 
 static const struct field op_queue_list_fields[] = {
     {.number = FIELD_PREFIX, .kind = KIND_TEXT,
@@ -295,6 +417,17 @@ static const struct field op_queue_list_fields[] = {
      .meaning = "only the queue that holds this message; nodes before release 0.3.0 ignore it"},
 };
 
+static uint64_t op_queue_list_present(const void *base)
+{
+    const struct op_queue_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->prefix.data != NULL) << 0 |
+           (uint64_t)(r->after.data != NULL) << 1 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 2 |
+           (uint64_t)(r->has_id) << 3;
+}
+
 static const struct field op_queue_delete_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -308,6 +441,16 @@ static const struct field op_queue_delete_fields[] = {
      .offset = offsetof(struct op_queue_delete, if_use), .high = INT64_MAX,
      .meaning = "only in the log: the leader found the queue unused; rejected if it was used since"},
 };
+
+static uint64_t op_queue_delete_present(const void *base)
+{
+    const struct op_queue_delete *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->force) << 1 |
+           (uint64_t)(r->if_use != 0) << 2;
+}
 
 static const struct field op_queue_purge_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -329,6 +472,18 @@ static const struct field op_queue_purge_fields[] = {
      .meaning = "delete no messages, but the jobs and bundles that have ended, or that ended `before` that time. Not together with `states`"},
 };
 
+static uint64_t op_queue_purge_present(const void *base)
+{
+    const struct op_queue_purge *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->states != 0) << 1 |
+           (uint64_t)(r->before.set) << 2 |
+           (uint64_t)(r->cursor.data != NULL) << 3 |
+           (uint64_t)(r->history) << 4;
+}
+
 static const struct field op_pause_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -346,6 +501,16 @@ static const struct field op_pause_fields[] = {
      .meaning = "shown with the queue; a long string is truncated"},
 };
 
+static uint64_t op_pause_present(const void *base)
+{
+    const struct op_pause *r = base;
+
+    return 0x2U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->until.set) << 2 |
+           (uint64_t)(r->reason.data != NULL) << 3;
+}
+
 static const struct field op_queue_history_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_queue_history, queue), .low = 1,
@@ -356,6 +521,15 @@ static const struct field op_queue_history_fields[] = {
      .words = "hour|day", .enumeration = &history_range_names,
      .meaning = "1 or absent: the last hour. 2: the last day"},
 };
+
+static uint64_t op_queue_history_present(const void *base)
+{
+    const struct op_queue_history *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->range != 0) << 1;
+}
 
 static const struct field op_queue_search_fields[] = {
     {.number = FIELD_PREFIX, .kind = KIND_TEXT,
@@ -383,6 +557,20 @@ static const struct field op_queue_search_fields[] = {
      .meaning = "return only `name` and `score`"},
 };
 
+static uint64_t op_queue_search_present(const void *base)
+{
+    const struct op_queue_search *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->prefix.data != NULL) << 0 |
+           (uint64_t)(r->contains.data != NULL) << 1 |
+           (uint64_t)(r->after.data != NULL) << 2 |
+           (uint64_t)(r->order != 0) << 3 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 4 |
+           (uint64_t)(r->score != 0) << 5 |
+           (uint64_t)(r->names_only) << 6;
+}
+
 static const struct field op_queue_contents_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -398,6 +586,16 @@ static const struct field op_queue_contents_fields[] = {
      .high = LIMIT_CURSOR, .meaning = "from the previous response"},
 };
 
+static uint64_t op_queue_contents_present(const void *base)
+{
+    const struct op_queue_contents *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->state != 1) << 1 |
+           (uint64_t)(r->cursor.data != NULL) << 2;
+}
+
 static const struct field op_session_open_fields[] = {
     {.number = FIELD_SESSION, .kind = KIND_BYTES, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_session_open, session), .low = 16, .high = 16,
@@ -407,6 +605,15 @@ static const struct field op_session_open_fields[] = {
      .offset = offsetof(struct op_session_open, user), .low = 1, .high = LIMIT_USER,
      .meaning = "only in the log: the user whose share a new session takes"},
 };
+
+static uint64_t op_session_open_present(const void *base)
+{
+    const struct op_session_open *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->session.data != NULL) << 0 |
+           (uint64_t)(r->user.data != NULL) << 1;
+}
 
 static const struct field op_send_entry_fields[] = {
     {.number = FIELD_BODY, .kind = KIND_BYTES,
@@ -472,6 +679,29 @@ static const struct field op_send_entry_fields[] = {
      .meaning = "the queue of that bundle, on which the sender needs `send`; absent = the message's own queue"},
 };
 
+static uint64_t op_send_entry_present(const void *base)
+{
+    const struct op_send_entry *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->body.data != NULL) << 0 |
+           (uint64_t)(r->attributes.len > 0) << 1 |
+           (uint64_t)(r->tag.data != NULL) << 2 |
+           (uint64_t)(r->keys.len > 0) << 3 |
+           (uint64_t)(r->group.data != NULL) << 4 |
+           (uint64_t)(r->dedup_id.data != NULL) << 5 |
+           (uint64_t)(r->retry.len > 0) << 6 |
+           (uint64_t)(r->priority != 0) << 7 |
+           (uint64_t)(r->delay.set) << 8 |
+           (uint64_t)(r->deliver_at.set) << 9 |
+           (uint64_t)(r->ttl.set) << 10 |
+           (uint64_t)(r->has_rank) << 11 |
+           (uint64_t)(r->counted_bytes != 0) << 12 |
+           (uint64_t)(r->partition != 0) << 13 |
+           (uint64_t)(r->bundle.data != NULL) << 14 |
+           (uint64_t)(r->bundle_queue.data != NULL) << 15;
+}
+
 static const struct record op_send_entry_record = RECORD(op_send_entry, 0x1U);
 
 static const struct field op_send_fields[] = {
@@ -506,6 +736,21 @@ static const struct field op_send_fields[] = {
      .offset = offsetof(struct op_send, overfill), .high = 1,
      .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full queue"},
 };
+
+static uint64_t op_send_present(const void *base)
+{
+    const struct op_send *r = base;
+
+    return 0x2U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->session.data != NULL) << 2 |
+           (uint64_t)(r->epoch != 0) << 3 |
+           (uint64_t)(r->sequence != 0) << 4 |
+           (uint64_t)(r->in_order) << 5 |
+           (uint64_t)(r->park) << 6 |
+           (uint64_t)(r->reserve) << 7 |
+           (uint64_t)(r->overfill) << 8;
+}
 
 static const struct field op_receive_fields[] = {
     {.number = FIELD_QUEUES, .kind = KIND_TEXTS,
@@ -577,6 +822,31 @@ static const struct field op_receive_fields[] = {
      .meaning = "only in the log: take nothing unless a receive with this attempt took messages"},
 };
 
+static uint64_t op_receive_present(const void *base)
+{
+    const struct op_receive *r = base;
+
+    return 0x1U |
+           (uint64_t)(r->max != 1) << 1 |
+           (uint64_t)(r->wait_ms != -1) << 2 |
+           (uint64_t)(r->lease.set) << 3 |
+           (uint64_t)(r->attempt.data != NULL) << 4 |
+           (uint64_t)(r->filter.data != NULL) << 5 |
+           (uint64_t)(r->session.data != NULL) << 6 |
+           (uint64_t)(r->whole) << 7 |
+           (uint64_t)(r->consumer.data != NULL) << 8 |
+           (uint64_t)(r->independent) << 9 |
+           (uint64_t)(r->partial) << 10 |
+           (uint64_t)(r->push_version != 0) << 11 |
+           (uint64_t)(r->isolate) << 12 |
+           (uint64_t)(r->max_run != 0) << 13 |
+           (uint64_t)(r->unordered) << 14 |
+           (uint64_t)(r->partitioned) << 15 |
+           (uint64_t)(r->receipt.data != NULL) << 16 |
+           (uint64_t)(r->user.data != NULL) << 17 |
+           (uint64_t)(r->after_attempt.data != NULL) << 18;
+}
+
 static const struct field op_settle_entry_fields[] = {
     {.number = FIELD_RECEIPT, .kind = KIND_BYTES, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_settle_entry, receipt), .high = LIMIT_RECEIPT,
@@ -608,6 +878,21 @@ static const struct field op_settle_entry_fields[] = {
      .offset = offsetof(struct op_settle_entry, last_error), .high = LIMIT_ERROR,
      .meaning = "the job's error; a longer string loses its middle. Only for ack, and ignored without `means`"},
 };
+
+static uint64_t op_settle_entry_present(const void *base)
+{
+    const struct op_settle_entry *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->receipt.data != NULL) << 0 |
+           (uint64_t)(r->delay.set) << 1 |
+           (uint64_t)(r->reason.data != NULL) << 2 |
+           (uint64_t)(r->has_rank) << 3 |
+           (uint64_t)(r->result.data != NULL) << 4 |
+           (uint64_t)(r->progress.data != NULL) << 5 |
+           (uint64_t)(r->means != 0) << 6 |
+           (uint64_t)(r->last_error.data != NULL) << 7;
+}
 
 static const struct record op_settle_entry_record = RECORD(op_settle_entry, 0x1U);
 
@@ -654,6 +939,23 @@ static const struct field op_settle_fields[] = {
      .meaning = "credit for that subscription, which it may use only for deliveries that are logged after this request"},
 };
 
+static uint64_t op_settle_present(const void *base)
+{
+    const struct op_settle *r = base;
+
+    return 0x2U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->kind != 0) << 2 |
+           (uint64_t)(r->undelivered) << 3 |
+           (uint64_t)(r->closed) << 4 |
+           (uint64_t)(r->untouched) << 5 |
+           (uint64_t)(r->any_delivery) << 6 |
+           (uint64_t)(r->backoff) << 7 |
+           (uint64_t)(r->isolation != 0) << 8 |
+           (uint64_t)(r->stream.data != NULL) << 9 |
+           (uint64_t)(r->credit != 0) << 10;
+}
+
 static const struct field op_kick_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -667,6 +969,16 @@ static const struct field op_kick_fields[] = {
      .offset = offsetof(struct op_kick, count), .low = 1, .high = LIMIT_FIRE,
      .meaning = "how many of the oldest parked messages; default 1. Not together with `id`"},
 };
+
+static uint64_t op_kick_present(const void *base)
+{
+    const struct op_kick *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->has_id) << 1 |
+           (uint64_t)(r->count != 0) << 2;
+}
 
 static const struct field op_peek_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -695,6 +1007,20 @@ static const struct field op_peek_fields[] = {
      .meaning = "scheduled messages only: list only those that wait for a retry; needs cluster level 5"},
 };
 
+static uint64_t op_peek_present(const void *base)
+{
+    const struct op_peek *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->state != 1) << 1 |
+           (uint64_t)(r->cursor.data != NULL) << 2 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 3 |
+           (uint64_t)(r->from.set) << 4 |
+           (uint64_t)(r->to.set) << 5 |
+           (uint64_t)(r->retry) << 6;
+}
+
 static const struct field op_stats_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_stats, queue), .low = 1, .high = LIMIT_QUEUE_NAME,
@@ -706,6 +1032,16 @@ static const struct field op_stats_fields[] = {
      .offset = offsetof(struct op_stats, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
+
+static uint64_t op_stats_present(const void *base)
+{
+    const struct op_stats *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->after.data != NULL) << 1 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 2;
+}
 
 static const struct field op_modify_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -759,6 +1095,28 @@ static const struct field op_modify_fields[] = {
      .meaning = "cancel only: 16 unique bytes, best a big-endian time or counter and then 8 random bytes. For five minutes after a success, a repeat with the same value changes nothing and gets the same response. Ignored below cluster level 6"},
 };
 
+static uint64_t op_modify_present(const void *base)
+{
+    const struct op_modify *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->kind != 0) << 1 |
+           (uint64_t)(r->has_id) << 2 |
+           (uint64_t)(r->key.data != NULL) << 3 |
+           (uint64_t)(r->deliver_at.set) << 4 |
+           (uint64_t)(r->delay.set) << 5 |
+           (uint64_t)(r->priority != 0) << 6 |
+           (uint64_t)(r->include_ready) << 7 |
+           (uint64_t)(r->revoke) << 8 |
+           (uint64_t)(r->if_version != 0) << 9 |
+           (uint64_t)(r->cursor.data != NULL) << 10 |
+           (uint64_t)(r->lease.set) << 11 |
+           (uint64_t)(r->consumer.data != NULL) << 12 |
+           (uint64_t)(r->include_returned) << 13 |
+           (uint64_t)(r->attempt.data != NULL) << 14;
+}
+
 static const struct field op_get_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -782,6 +1140,19 @@ static const struct field op_get_fields[] = {
      .meaning = "with `id`: also find a message that `retain_acked` keeps"},
 };
 
+static uint64_t op_get_present(const void *base)
+{
+    const struct op_get *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->has_id) << 1 |
+           (uint64_t)(r->key.data != NULL) << 2 |
+           (uint64_t)(r->cursor.data != NULL) << 3 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 4 |
+           (uint64_t)(r->include_acked) << 5;
+}
+
 static const struct field op_schedule_count_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -798,6 +1169,17 @@ static const struct field op_schedule_count_fields[] = {
      .offset = offsetof(struct op_schedule_count, to), .high = LIMIT_TIME_MAX_MS,
      .meaning = "due before this time, in Unix ms; must be later than `from`; absent = no limit"},
 };
+
+static uint64_t op_schedule_count_present(const void *base)
+{
+    const struct op_schedule_count *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->bucket_ms != 0) << 1 |
+           (uint64_t)(r->from.set) << 2 |
+           (uint64_t)(r->to.set) << 3;
+}
 
 static const struct field op_cancel_fields[] = {
     {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID,
@@ -817,6 +1199,18 @@ static const struct field op_cancel_fields[] = {
      .offset = offsetof(struct op_cancel, if_version), .low = 1, .high = INT64_MAX,
      .meaning = "fail with VersionMismatch unless the message has this version"},
 };
+
+static uint64_t op_cancel_present(const void *base)
+{
+    const struct op_cancel *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->has_id) << 0 |
+           (uint64_t)(r->key.data != NULL) << 1 |
+           (uint64_t)(r->include_ready) << 2 |
+           (uint64_t)(r->revoke) << 3 |
+           (uint64_t)(r->if_version != 0) << 4;
+}
 
 static const struct record op_cancel_record = RECORD(op_cancel, 0x0U);
 
@@ -841,6 +1235,18 @@ static const struct field op_tx_item_fields[] = {
      .meaning = "kind 8: the messages to cancel"},
 };
 
+static uint64_t op_tx_item_present(const void *base)
+{
+    const struct op_tx_item *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->kind != 0) << 1 |
+           (uint64_t)(r->settle != NULL) << 2 |
+           (uint64_t)(r->send != NULL) << 3 |
+           (uint64_t)(r->cancel != NULL) << 4;
+}
+
 static const struct record op_tx_item_record = RECORD(op_tx_item, 0x3U);
 
 static const struct field op_tx_fields[] = {
@@ -859,6 +1265,16 @@ static const struct field op_tx_fields[] = {
      .meaning = "with `session`: number of this request, from 1, without gaps"},
 };
 
+static uint64_t op_tx_present(const void *base)
+{
+    const struct op_tx *r = base;
+
+    return 0x1U |
+           (uint64_t)(r->session.data != NULL) << 1 |
+           (uint64_t)(r->epoch != 0) << 2 |
+           (uint64_t)(r->sequence != 0) << 3;
+}
+
 static const struct field op_heartbeat_fields[] = {
     {.number = FIELD_SESSION, .kind = KIND_BYTES, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_heartbeat, session), .low = 16, .high = 16,
@@ -875,6 +1291,17 @@ static const struct field op_heartbeat_fields[] = {
      .offset = offsetof(struct op_heartbeat, attempt), .low = 16, .high = 16,
      .meaning = "16 random bytes, not all zero. Repeating the request with the same value reports the same losses; without it, each loss is reported only once"},
 };
+
+static uint64_t op_heartbeat_present(const void *base)
+{
+    const struct op_heartbeat *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->session.data != NULL) << 0 |
+           (uint64_t)(r->queue_count > 0) << 1 |
+           (uint64_t)(r->lease.set) << 2 |
+           (uint64_t)(r->attempt.data != NULL) << 3;
+}
 
 static const struct field op_replay_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -898,6 +1325,19 @@ static const struct field op_replay_fields[] = {
      .offset = offsetof(struct op_replay, cursor), .high = LIMIT_CURSOR,
      .meaning = "with `due_from`: from the previous response"},
 };
+
+static uint64_t op_replay_present(const void *base)
+{
+    const struct op_replay *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->from.set) << 1 |
+           (uint64_t)(r->to.set) << 2 |
+           (uint64_t)(r->has_id) << 3 |
+           (uint64_t)(r->due_from.set) << 4 |
+           (uint64_t)(r->cursor.data != NULL) << 5;
+}
 
 static const struct field op_publish_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
@@ -936,6 +1376,22 @@ static const struct field op_publish_fields[] = {
      .offset = offsetof(struct op_publish, history), .high = 1,
      .meaning = "for gateways: begin the topic's history, as TOPIC_HISTORY does"},
 };
+
+static uint64_t op_publish_present(const void *base)
+{
+    const struct op_publish *r = base;
+
+    return 0x2U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->session.data != NULL) << 2 |
+           (uint64_t)(r->epoch != 0) << 3 |
+           (uint64_t)(r->sequence != 0) << 4 |
+           (uint64_t)(r->route_when_due) << 5 |
+           (uint64_t)(r->user.data != NULL) << 6 |
+           (uint64_t)(r->reserve) << 7 |
+           (uint64_t)(r->overfill) << 8 |
+           (uint64_t)(r->history) << 9;
+}
 
 static const struct field op_subscribe_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -977,6 +1433,24 @@ static const struct field op_subscribe_fields[] = {
      .meaning = "report in `cancelled` when a message that is leased under this subscription's `consumer` name is cancelled"},
 };
 
+static uint64_t op_subscribe_present(const void *base)
+{
+    const struct op_subscribe *r = base;
+
+    return 0x2U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->lease.set) << 2 |
+           (uint64_t)(r->filter.data != NULL) << 3 |
+           (uint64_t)(r->session.data != NULL) << 4 |
+           (uint64_t)(r->attempt.data != NULL) << 5 |
+           (uint64_t)(r->consumer.data != NULL) << 6 |
+           (uint64_t)(r->watch.data != NULL) << 7 |
+           (uint64_t)(r->push_version != 0) << 8 |
+           (uint64_t)(r->isolate) << 9 |
+           (uint64_t)(r->max_run != 0) << 10 |
+           (uint64_t)(r->report_cancels) << 11;
+}
+
 static const struct field op_credit_fields[] = {
     {.number = FIELD_SUBSCRIPTION, .kind = KIND_U64,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_ANY,
@@ -987,12 +1461,27 @@ static const struct field op_credit_fields[] = {
      .meaning = "the number of further messages that the node may deliver"},
 };
 
+static uint64_t op_credit_present(const void *base)
+{
+    const struct op_credit *r = base;
+
+    return 0x1U |
+           (uint64_t)(r->credit != 0) << 1;
+}
+
 static const struct field op_unsubscribe_fields[] = {
     {.number = FIELD_SUBSCRIPTION, .kind = KIND_U64,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_ANY,
      .offset = offsetof(struct op_unsubscribe, subscription),
      .meaning = "request id of the SUBSCRIBE"},
 };
+
+static uint64_t op_unsubscribe_present(const void *base)
+{
+    (void)base;
+
+    return 0x1U;
+}
 
 static const struct field op_reclaim_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -1011,6 +1500,17 @@ static const struct field op_reclaim_fields[] = {
      .meaning = "with `consumer`: from the previous response; absent = from the start"},
 };
 
+static uint64_t op_reclaim_present(const void *base)
+{
+    const struct op_reclaim *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->has_id) << 1 |
+           (uint64_t)(r->consumer.data != NULL) << 2 |
+           (uint64_t)(r->cursor.data != NULL) << 3;
+}
+
 static const struct field op_topic_skip_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
@@ -1024,6 +1524,16 @@ static const struct field op_topic_skip_fields[] = {
      .offset = offsetof(struct op_topic_skip, off), .high = 1,
      .meaning = "let the queue fail publishes again, and forget the count"},
 };
+
+static uint64_t op_topic_skip_present(const void *base)
+{
+    const struct op_topic_skip *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->queue.data != NULL) << 1 |
+           (uint64_t)(r->off) << 2;
+}
 
 static const struct field op_topic_history_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
@@ -1044,11 +1554,30 @@ static const struct field op_topic_history_fields[] = {
      .meaning = "only in the log: remove a step of the messages from before this time, because room is short"},
 };
 
+static uint64_t op_topic_history_present(const void *base)
+{
+    const struct op_topic_history *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->keep_ms != 0) << 1 |
+           (uint64_t)(r->absent_after.set) << 2 |
+           (uint64_t)(r->before.set) << 3;
+}
+
 static const struct field op_member_add_fields[] = {
     {.number = FIELD_NODE, .kind = KIND_U64, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_member_add, node), .low = 1, .high = INT64_MAX,
      .meaning = "id of the node"},
 };
+
+static uint64_t op_member_add_present(const void *base)
+{
+    const struct op_member_add *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->node != 0) << 0;
+}
 
 static const struct field op_member_remove_fields[] = {
     {.number = FIELD_NODE, .kind = KIND_U64, .flags = FIELD_REQUIRED,
@@ -1056,11 +1585,27 @@ static const struct field op_member_remove_fields[] = {
      .meaning = "id of the node"},
 };
 
+static uint64_t op_member_remove_present(const void *base)
+{
+    const struct op_member_remove *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->node != 0) << 0;
+}
+
 static const struct field op_member_promote_fields[] = {
     {.number = FIELD_NODE, .kind = KIND_U64, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_member_promote, node), .low = 1, .high = INT64_MAX,
      .meaning = "id of the node"},
 };
+
+static uint64_t op_member_promote_present(const void *base)
+{
+    const struct op_member_promote *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->node != 0) << 0;
+}
 
 static const struct field op_transfer_fields[] = {
     {.number = FIELD_NODE, .kind = KIND_U64,
@@ -1068,17 +1613,41 @@ static const struct field op_transfer_fields[] = {
      .meaning = "id of the new leader; 0 or absent = the node with the longest log"},
 };
 
+static uint64_t op_transfer_present(const void *base)
+{
+    const struct op_transfer *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->node != 0) << 0;
+}
+
 static const struct field op_noop_fields[] = {
     {.number = FIELD_BODY, .kind = KIND_BYTES, .flags = FIELD_TOO_LARGE,
      .offset = offsetof(struct op_noop, body), .high = LIMIT_MESSAGE_BYTES,
      .meaning = "any bytes"},
 };
 
+static uint64_t op_noop_present(const void *base)
+{
+    const struct op_noop *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->body.data != NULL) << 0;
+}
+
 static const struct field op_backup_fields[] = {
     {.number = FIELD_AT_LEAST, .kind = KIND_U64,
      .offset = offsetof(struct op_backup, at_least), .high = INT64_MAX,
      .meaning = "log index that the node must have applied; 0 or absent = the node must be the leader"},
 };
+
+static uint64_t op_backup_present(const void *base)
+{
+    const struct op_backup *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->at_least != 0) << 0;
+}
 
 static const struct field op_backup_read_fields[] = {
     {.number = FIELD_BACKUP, .kind = KIND_U64,
@@ -1094,6 +1663,15 @@ static const struct field op_backup_read_fields[] = {
      .meaning = "maximum number of bytes"},
 };
 
+static uint64_t op_backup_read_present(const void *base)
+{
+    const struct op_backup_read *r = base;
+
+    return 0x1U |
+           (uint64_t)(r->offset != 0) << 1 |
+           (uint64_t)(r->max != LIMIT_BACKUP_PIECE) << 2;
+}
+
 static const struct field op_log_read_fields[] = {
     {.number = FIELD_LOG_INDEX, .kind = KIND_U64, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_log_read, log_index), .low = 1, .high = INT64_MAX,
@@ -1107,6 +1685,16 @@ static const struct field op_log_read_fields[] = {
      .meaning = "cluster time (Unix ms) up to which the caller's archive is complete; the node only reports it"},
 };
 
+static uint64_t op_log_read_present(const void *base)
+{
+    const struct op_log_read *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->log_index != 0) << 0 |
+           (uint64_t)(r->max != LIMIT_BACKUP_PIECE) << 1 |
+           (uint64_t)(r->archived_at.set) << 2;
+}
+
 static const struct field op_topic_create_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1117,6 +1705,15 @@ static const struct field op_topic_create_fields[] = {
      .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget"},
 };
 
+static uint64_t op_topic_create_present(const void *base)
+{
+    const struct op_topic_create *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->reserve) << 1;
+}
+
 static const struct field op_topic_delete_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1126,6 +1723,15 @@ static const struct field op_topic_delete_fields[] = {
      .offset = offsetof(struct op_topic_delete, force), .high = 1,
      .meaning = "delete it even if it has subscriptions or holds messages"},
 };
+
+static uint64_t op_topic_delete_present(const void *base)
+{
+    const struct op_topic_delete *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->force) << 1;
+}
 
 static const struct field op_topic_show_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
@@ -1138,6 +1744,15 @@ static const struct field op_topic_show_fields[] = {
      .meaning = "the most subscriptions to return; 0 = all. `subscribers` tells whether the topic has more"},
 };
 
+static uint64_t op_topic_show_present(const void *base)
+{
+    const struct op_topic_show *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->limit != LIMIT_SUBSCRIPTIONS) << 1;
+}
+
 static const struct field op_topic_list_fields[] = {
     {.number = FIELD_PREFIX, .kind = KIND_TEXT,
      .offset = offsetof(struct op_topic_list, prefix), .high = LIMIT_QUEUE_NAME,
@@ -1149,6 +1764,16 @@ static const struct field op_topic_list_fields[] = {
      .offset = offsetof(struct op_topic_list, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
+
+static uint64_t op_topic_list_present(const void *base)
+{
+    const struct op_topic_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->prefix.data != NULL) << 0 |
+           (uint64_t)(r->after.data != NULL) << 1 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 2;
+}
 
 static const struct field op_topic_subscribe_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
@@ -1199,6 +1824,25 @@ static const struct field op_topic_subscribe_fields[] = {
      .meaning = "with `history`: begin at its oldest message, however old the topic is"},
 };
 
+static uint64_t op_topic_subscribe_present(const void *base)
+{
+    const struct op_topic_subscribe *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->queue.data != NULL) << 1 |
+           (uint64_t)(r->filter.data != NULL) << 2 |
+           (uint64_t)(r->fallback) << 3 |
+           (uint64_t)(r->labels.len > 0) << 4 |
+           (uint64_t)(r->where.data != NULL) << 5 |
+           (uint64_t)(r->unique_label.data != NULL) << 6 |
+           (uint64_t)(r->replaces.data != NULL) << 7 |
+           (uint64_t)(r->copy_from.data != NULL) << 8 |
+           (uint64_t)(r->reserve) << 9 |
+           (uint64_t)(r->history) << 10 |
+           (uint64_t)(r->from_first) << 11;
+}
+
 static const struct field op_topic_unsubscribe_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1209,6 +1853,15 @@ static const struct field op_topic_unsubscribe_fields[] = {
      .offset = offsetof(struct op_topic_unsubscribe, queue), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
 };
+
+static uint64_t op_topic_unsubscribe_present(const void *base)
+{
+    const struct op_topic_unsubscribe *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->queue.data != NULL) << 1;
+}
 
 static const struct field op_redrive_start_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -1236,6 +1889,20 @@ static const struct field op_redrive_start_fields[] = {
      .meaning = "with `target`: also move scheduled messages and, without a filter, recurring rules. Each message keeps its due time, order, counters and ttl"},
 };
 
+static uint64_t op_redrive_start_present(const void *base)
+{
+    const struct op_redrive_start *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->target.data != NULL) << 1 |
+           (uint64_t)(r->filter.data != NULL) << 2 |
+           (uint64_t)(r->rate != 0) << 3 |
+           (uint64_t)(r->limit != 0) << 4 |
+           (uint64_t)(r->dry_run) << 5 |
+           (uint64_t)(r->whole) << 6;
+}
+
 static const struct field op_redrive_control_fields[] = {
     {.number = FIELD_REDRIVE, .kind = KIND_U64, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_redrive_control, redrive), .low = 1,
@@ -1246,6 +1913,15 @@ static const struct field op_redrive_control_fields[] = {
      .meaning = "1 pause, 2 resume, 3 cancel"},
 };
 
+static uint64_t op_redrive_control_present(const void *base)
+{
+    const struct op_redrive_control *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->redrive != 0) << 0 |
+           (uint64_t)(r->kind != 0) << 1;
+}
+
 static const struct field op_redrive_list_fields[] = {
     {.number = FIELD_REDRIVE, .kind = KIND_U64,
      .offset = offsetof(struct op_redrive_list, redrive), .low = 1, .high = INT64_MAX,
@@ -1254,6 +1930,15 @@ static const struct field op_redrive_list_fields[] = {
      .offset = offsetof(struct op_redrive_list, queue), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "only redrives with this source queue"},
 };
+
+static uint64_t op_redrive_list_present(const void *base)
+{
+    const struct op_redrive_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->redrive != 0) << 0 |
+           (uint64_t)(r->queue.data != NULL) << 1;
+}
 
 static const struct field op_topic_label_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
@@ -1270,6 +1955,16 @@ static const struct field op_topic_label_fields[] = {
      .types = 1u << PACK_NIL | 1u << PACK_TEXT | 1u << PACK_BYTES,
      .meaning = "labels to set; null removes one"},
 };
+
+static uint64_t op_topic_label_present(const void *base)
+{
+    const struct op_topic_label *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->queue.data != NULL) << 1 |
+           (uint64_t)(r->labels.len > 0) << 2;
+}
 
 static const struct field op_recur_set_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -1311,6 +2006,24 @@ static const struct field op_recur_set_fields[] = {
      .meaning = "maximum number of firings; absent = no limit"},
 };
 
+static uint64_t op_recur_set_present(const void *base)
+{
+    const struct op_recur_set *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->key.data != NULL) << 1 |
+           (uint64_t)(r->template != NULL) << 2 |
+           (uint64_t)(r->every_ms != 0) << 3 |
+           (uint64_t)(r->cron.data != NULL) << 4 |
+           (uint64_t)(r->zone.data != NULL) << 5 |
+           (uint64_t)(r->zone_data.data != NULL) << 6 |
+           (uint64_t)(r->catch_up != 1) << 7 |
+           (uint64_t)(r->overlap != 1) << 8 |
+           (uint64_t)(r->until.set) << 9 |
+           (uint64_t)(r->count != 0) << 10;
+}
+
 static const struct field op_recur_remove_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1320,6 +2033,15 @@ static const struct field op_recur_remove_fields[] = {
      .offset = offsetof(struct op_recur_remove, key), .low = 1, .high = LIMIT_KEY,
      .meaning = "name of the rule"},
 };
+
+static uint64_t op_recur_remove_present(const void *base)
+{
+    const struct op_recur_remove *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->key.data != NULL) << 1;
+}
 
 static const struct field op_recur_list_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -1333,6 +2055,16 @@ static const struct field op_recur_list_fields[] = {
      .offset = offsetof(struct op_recur_list, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
+
+static uint64_t op_recur_list_present(const void *base)
+{
+    const struct op_recur_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->after.data != NULL) << 1 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 2;
+}
 
 static const struct field op_policy_set_fields[] = {
     {.number = FIELD_PATTERN, .kind = KIND_TEXT, .flags = FIELD_REQUIRED,
@@ -1364,11 +2096,34 @@ static const struct field op_policy_set_fields[] = {
      .meaning = "the [budget](operations/teams.md#budgets) for all that matching queues and topics store; 0 = none. With it, `limit` also counts topics"},
 };
 
+static uint64_t op_policy_set_present(const void *base)
+{
+    const struct op_policy_set *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->pattern.data != NULL) << 0 |
+           (uint64_t)(r->attributes.len > 0) << 1 |
+           (uint64_t)(r->queues_max != 0) << 2 |
+           (uint64_t)(r->priority != 0) << 3 |
+           (uint64_t)(r->override) << 4 |
+           (uint64_t)(r->existing) << 5 |
+           (uint64_t)(r->after.data != NULL) << 6 |
+           (uint64_t)(r->max_total_bytes != 0) << 7;
+}
+
 static const struct field op_policy_list_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_policy_list, queue), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "only the policies that match this name"},
 };
+
+static uint64_t op_policy_list_present(const void *base)
+{
+    const struct op_policy_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0;
+}
 
 static const struct field op_session_close_fields[] = {
     {.number = FIELD_SESSION, .kind = KIND_BYTES,
@@ -1380,6 +2135,15 @@ static const struct field op_session_close_fields[] = {
      .meaning = "the epoch that SESSION_OPEN returned"},
 };
 
+static uint64_t op_session_close_present(const void *base)
+{
+    const struct op_session_close *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->session.data != NULL) << 0 |
+           (uint64_t)(r->epoch != 0) << 1;
+}
+
 static const struct field op_receive_cancel_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
@@ -1389,6 +2153,15 @@ static const struct field op_receive_cancel_fields[] = {
      .offset = offsetof(struct op_receive_cancel, attempt), .low = 16, .high = 16,
      .meaning = "the `attempt` of the receive"},
 };
+
+static uint64_t op_receive_cancel_present(const void *base)
+{
+    const struct op_receive_cancel *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->attempt.data != NULL) << 1;
+}
 
 static const struct field op_user_set_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
@@ -1412,12 +2185,33 @@ static const struct field op_user_set_fields[] = {
      .meaning = "the user cannot log in, and open connections are closed"},
 };
 
+static uint64_t op_user_set_present(const void *base)
+{
+    const struct op_user_set *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->salt.data != NULL) << 1 |
+           (uint64_t)(r->iterations != 0) << 2 |
+           (uint64_t)(r->stored_key.data != NULL) << 3 |
+           (uint64_t)(r->server_key.data != NULL) << 4 |
+           (uint64_t)(r->disabled) << 5;
+}
+
 static const struct field op_user_remove_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_user_remove, user), .low = 1, .high = LIMIT_USER,
      .meaning = "name of the user; the same characters as in a queue name"},
 };
+
+static uint64_t op_user_remove_present(const void *base)
+{
+    const struct op_user_remove *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->user.data != NULL) << 0;
+}
 
 static const struct field op_user_list_fields[] = {
     {.number = FIELD_AFTER, .kind = KIND_TEXT,
@@ -1427,6 +2221,15 @@ static const struct field op_user_list_fields[] = {
      .offset = offsetof(struct op_user_list, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
+
+static uint64_t op_user_list_present(const void *base)
+{
+    const struct op_user_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->after.data != NULL) << 0 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 1;
+}
 
 static const struct field op_token_create_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
@@ -1449,6 +2252,18 @@ static const struct field op_token_create_fields[] = {
      .meaning = "only in the log: SHA-256 of the user's token that asked. The new token is revoked with that one"},
 };
 
+static uint64_t op_token_create_present(const void *base)
+{
+    const struct op_token_create *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->name.data != NULL) << 1 |
+           (uint64_t)(r->hash.data != NULL) << 2 |
+           (uint64_t)(r->expires_at.set) << 3 |
+           (uint64_t)(r->parent.data != NULL) << 4;
+}
+
 static const struct field op_token_revoke_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1459,6 +2274,15 @@ static const struct field op_token_revoke_fields[] = {
      .offset = offsetof(struct op_token_revoke, name), .low = 1, .high = LIMIT_USER,
      .meaning = "name of the token"},
 };
+
+static uint64_t op_token_revoke_present(const void *base)
+{
+    const struct op_token_revoke *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->name.data != NULL) << 1;
+}
 
 static const struct field op_token_list_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
@@ -1472,6 +2296,16 @@ static const struct field op_token_list_fields[] = {
      .offset = offsetof(struct op_token_list, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
+
+static uint64_t op_token_list_present(const void *base)
+{
+    const struct op_token_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->after.data != NULL) << 1 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 2;
+}
 
 static const struct field op_grant_set_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
@@ -1488,6 +2322,15 @@ static const struct field op_grant_set_fields[] = {
      .meaning = "sum of the permissions; 0 removes the grant. `schedule` and `backup` need cluster level 5"},
 };
 
+static uint64_t op_grant_set_present(const void *base)
+{
+    const struct op_grant_set *r = base;
+
+    return 0x4U |
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->scope.data != NULL) << 1;
+}
+
 static const struct field op_grant_list_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1501,6 +2344,16 @@ static const struct field op_grant_list_fields[] = {
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
 
+static uint64_t op_grant_list_present(const void *base)
+{
+    const struct op_grant_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->after.data != NULL) << 1 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 2;
+}
+
 static const struct field op_user_limit_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1512,6 +2365,14 @@ static const struct field op_user_limit_fields[] = {
      .high = LIMIT_USER_CONNECTIONS,
      .meaning = "maximum connections to each node; 0 = the option `max-connections-per-user`"},
 };
+
+static uint64_t op_user_limit_present(const void *base)
+{
+    const struct op_user_limit *r = base;
+
+    return 0x2U |
+           (uint64_t)(r->user.data != NULL) << 0;
+}
 
 static const struct field op_grant_dependents_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
@@ -1525,6 +2386,15 @@ static const struct field op_grant_dependents_fields[] = {
      .meaning = "the scope of the grant that was revoked or reduced"},
 };
 
+static uint64_t op_grant_dependents_present(const void *base)
+{
+    const struct op_grant_dependents *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->scope.data != NULL) << 1;
+}
+
 static const struct field op_topic_recall_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1534,6 +2404,15 @@ static const struct field op_topic_recall_fields[] = {
      .offset = offsetof(struct op_topic_recall, key), .low = 1, .high = LIMIT_KEY,
      .meaning = "one of the keys that the message was published with"},
 };
+
+static uint64_t op_topic_recall_present(const void *base)
+{
+    const struct op_topic_recall *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->key.data != NULL) << 1;
+}
 
 static const struct field op_sign_in_set_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT,
@@ -1550,6 +2429,17 @@ static const struct field op_sign_in_set_fields[] = {
      .offset = offsetof(struct op_sign_in_set, ttl_ms), .high = LIMIT_SIGN_IN_MS,
      .meaning = "ms from now until it expires; 0 ends it"},
 };
+
+static uint64_t op_sign_in_set_present(const void *base)
+{
+    const struct op_sign_in_set *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->hash.data != NULL) << 1 |
+           (uint64_t)(r->credential.data != NULL) << 2 |
+           (uint64_t)(r->ttl_ms != 0) << 3;
+}
 
 static const struct field op_push_set_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -1568,12 +2458,31 @@ static const struct field op_push_set_fields[] = {
      .meaning = "only in the log: the user who asked, for GRANT_DEPENDENTS"},
 };
 
+static uint64_t op_push_set_present(const void *base)
+{
+    const struct op_push_set *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->attributes.len > 0) << 1 |
+           (uint64_t)(r->rotate) << 2 |
+           (uint64_t)(r->user.data != NULL) << 3;
+}
+
 static const struct field op_push_remove_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
      .offset = offsetof(struct op_push_remove, queue), .low = 1,
      .high = LIMIT_QUEUE_NAME, .meaning = "name of the queue"},
 };
+
+static uint64_t op_push_remove_present(const void *base)
+{
+    const struct op_push_remove *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0;
+}
 
 static const struct field op_push_control_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -1610,6 +2519,22 @@ static const struct field op_push_control_fields[] = {
      .meaning = "name of the gateway that saw the error"},
 };
 
+static uint64_t op_push_control_present(const void *base)
+{
+    const struct op_push_control *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->kind != 0) << 1 |
+           (uint64_t)(r->version != 0) << 2 |
+           (uint64_t)(r->has_id) << 3 |
+           (uint64_t)(r->http_status != 0) << 4 |
+           (uint64_t)(r->count != 1) << 5 |
+           (uint64_t)(r->retry_after_ms != 0) << 6 |
+           (uint64_t)(r->reason.data != NULL) << 7 |
+           (uint64_t)(r->gateway.data != NULL) << 8;
+}
+
 static const struct field op_push_list_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_QUEUE_NAME,
      .offset = offsetof(struct op_push_list, queue), .low = 1,
@@ -1628,6 +2553,18 @@ static const struct field op_push_list_fields[] = {
      .offset = offsetof(struct op_push_list, if_version),
      .meaning = "return no targets if `version` still has this value"},
 };
+
+static uint64_t op_push_list_present(const void *base)
+{
+    const struct op_push_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->prefix.data != NULL) << 1 |
+           (uint64_t)(r->after.data != NULL) << 2 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 3 |
+           (uint64_t)(r->if_version != 0) << 4;
+}
 
 static const struct field op_push_report_entry_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -1649,6 +2586,18 @@ static const struct field op_push_report_entry_fields[] = {
      .meaning = "with `reason`: the gateway may deliver the target, but cannot connect to its endpoint"},
 };
 
+static uint64_t op_push_report_entry_present(const void *base)
+{
+    const struct op_push_report_entry *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->version != 0) << 1 |
+           (uint64_t)(r->reason.data != NULL) << 2 |
+           (uint64_t)(r->secret.data != NULL) << 3 |
+           (uint64_t)(r->unreachable) << 4;
+}
+
 static const struct record op_push_report_entry_record = RECORD(op_push_report_entry, 0x3U);
 
 static const struct field op_push_report_fields[] = {
@@ -1663,6 +2612,16 @@ static const struct field op_push_report_fields[] = {
      .offset_more = offsetof(struct op_push_report, count), .high = LIMIT_BATCH,
      .record = &op_push_report_entry_record, .meaning = "new or changed entries"},
 };
+
+static uint64_t op_push_report_present(const void *base)
+{
+    const struct op_push_report *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->gateway.data != NULL) << 0 |
+           (uint64_t)(r->reason.data != NULL) << 1 |
+           (uint64_t)(r->count > 0) << 2;
+}
 
 static const struct field op_topic_prepare_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
@@ -1701,6 +2660,22 @@ static const struct field op_topic_prepare_fields[] = {
      .meaning = "for gateways: begin the topic's history, as TOPIC_HISTORY does"},
 };
 
+static uint64_t op_topic_prepare_present(const void *base)
+{
+    const struct op_topic_prepare *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->send != NULL) << 1 |
+           (uint64_t)(r->check_after.set) << 2 |
+           (uint64_t)(r->session.data != NULL) << 3 |
+           (uint64_t)(r->epoch != 0) << 4 |
+           (uint64_t)(r->sequence != 0) << 5 |
+           (uint64_t)(r->user.data != NULL) << 6 |
+           (uint64_t)(r->checker.data != NULL) << 7 |
+           (uint64_t)(r->history) << 8;
+}
+
 static const struct field op_topic_decide_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
@@ -1719,6 +2694,17 @@ static const struct field op_topic_decide_fields[] = {
      .offset = offsetof(struct op_topic_decide, user), .low = 1, .high = LIMIT_USER,
      .meaning = "only in the log: the caller, unless it manages the topic"},
 };
+
+static uint64_t op_topic_decide_present(const void *base)
+{
+    const struct op_topic_decide *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->has_id) << 1 |
+           (uint64_t)(r->kind != 0) << 2 |
+           (uint64_t)(r->user.data != NULL) << 3;
+}
 
 static const struct field op_topic_check_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
@@ -1748,6 +2734,20 @@ static const struct field op_topic_check_fields[] = {
      .meaning = "with `checker`: also take those that have none"},
 };
 
+static uint64_t op_topic_check_present(const void *base)
+{
+    const struct op_topic_check *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->max != 1) << 1 |
+           (uint64_t)(r->wait_ms != 0) << 2 |
+           (uint64_t)(r->filter.data != NULL) << 3 |
+           (uint64_t)(r->user.data != NULL) << 4 |
+           (uint64_t)(r->checker.data != NULL) << 5 |
+           (uint64_t)(r->unassigned) << 6;
+}
+
 static const struct field op_topic_peek_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1776,6 +2776,21 @@ static const struct field op_topic_peek_fields[] = {
      .offset = offsetof(struct op_topic_peek, to), .high = LIMIT_TIME_MAX_MS,
      .meaning = "a list of timers only: due before this time, in Unix ms; must be later than `from`"},
 };
+
+static uint64_t op_topic_peek_present(const void *base)
+{
+    const struct op_topic_peek *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->prepared) << 1 |
+           (uint64_t)(r->has_id) << 2 |
+           (uint64_t)(r->key.data != NULL) << 3 |
+           (uint64_t)(r->cursor.data != NULL) << 4 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 5 |
+           (uint64_t)(r->from.set) << 6 |
+           (uint64_t)(r->to.set) << 7;
+}
 
 static const struct field op_topic_modify_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
@@ -1816,6 +2831,23 @@ static const struct field op_topic_modify_fields[] = {
      .meaning = "cancel only: as in MODIFY"},
 };
 
+static uint64_t op_topic_modify_present(const void *base)
+{
+    const struct op_topic_modify *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->kind != 0) << 1 |
+           (uint64_t)(r->has_id) << 2 |
+           (uint64_t)(r->key.data != NULL) << 3 |
+           (uint64_t)(r->deliver_at.set) << 4 |
+           (uint64_t)(r->delay.set) << 5 |
+           (uint64_t)(r->if_version != 0) << 6 |
+           (uint64_t)(r->cursor.data != NULL) << 7 |
+           (uint64_t)(r->user.data != NULL) << 8 |
+           (uint64_t)(r->attempt.data != NULL) << 9;
+}
+
 static const struct field op_topic_set_fields[] = {
     {.number = FIELD_TOPIC, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
@@ -1841,6 +2873,19 @@ static const struct field op_topic_set_fields[] = {
      .meaning = "who may check, decide and cancel a message: every user with `send`, as at first, or only its publisher"},
 };
 
+static uint64_t op_topic_set_present(const void *base)
+{
+    const struct op_topic_set *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic.data != NULL) << 0 |
+           (uint64_t)(r->check_after.set) << 1 |
+           (uint64_t)(r->check_interval_ms != 0) << 2 |
+           (uint64_t)(r->check_max != 0) << 3 |
+           (uint64_t)(r->has_max_held) << 4 |
+           (uint64_t)(r->access != 0) << 5;
+}
+
 static const struct field op_explain_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -1854,6 +2899,16 @@ static const struct field op_explain_fields[] = {
      .offset = offsetof(struct op_explain, key), .low = 1, .high = LIMIT_KEY,
      .meaning = "the first message that was sent with this key, in the queue or else among its dead letters"},
 };
+
+static uint64_t op_explain_present(const void *base)
+{
+    const struct op_explain *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->has_id) << 1 |
+           (uint64_t)(r->key.data != NULL) << 2;
+}
 
 static const struct field op_failed_list_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -1881,12 +2936,34 @@ static const struct field op_failed_list_fields[] = {
      .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
 };
 
+static uint64_t op_failed_list_present(const void *base)
+{
+    const struct op_failed_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->by_error) << 1 |
+           (uint64_t)(r->error_id.data != NULL) << 2 |
+           (uint64_t)(r->last_error.data != NULL) << 3 |
+           (uint64_t)(r->cursor.data != NULL) << 4 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 5 |
+           (uint64_t)(r->partial) << 6;
+}
+
 static const struct field op_failed_entry_fields[] = {
     {.number = FIELD_ID, .kind = KIND_OPTIONAL_ID, .flags = FIELD_REQUIRED,
      .offset = offsetof(struct op_failed_entry, id),
      .offset_more = offsetof(struct op_failed_entry, has_id), .low = INT64_MIN,
      .high = INT64_MAX, .meaning = "id of the message"},
 };
+
+static uint64_t op_failed_entry_present(const void *base)
+{
+    const struct op_failed_entry *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->has_id) << 0;
+}
 
 static const struct record op_failed_entry_record = RECORD(op_failed_entry, 0x1U);
 
@@ -1918,6 +2995,20 @@ static const struct field op_failed_retry_fields[] = {
      .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
 };
 
+static uint64_t op_failed_retry_present(const void *base)
+{
+    const struct op_failed_retry *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->count > 0) << 1 |
+           (uint64_t)(r->error_id.data != NULL) << 2 |
+           (uint64_t)(r->last_error.data != NULL) << 3 |
+           (uint64_t)(r->all) << 4 |
+           (uint64_t)(r->cursor.data != NULL) << 5 |
+           (uint64_t)(r->partial) << 6;
+}
+
 static const struct field op_failed_delete_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(4),
@@ -1946,6 +3037,20 @@ static const struct field op_failed_delete_fields[] = {
      .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
 };
 
+static uint64_t op_failed_delete_present(const void *base)
+{
+    const struct op_failed_delete *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->count > 0) << 1 |
+           (uint64_t)(r->error_id.data != NULL) << 2 |
+           (uint64_t)(r->last_error.data != NULL) << 3 |
+           (uint64_t)(r->all) << 4 |
+           (uint64_t)(r->cursor.data != NULL) << 5 |
+           (uint64_t)(r->partial) << 6;
+}
+
 static const struct field op_freeze_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
@@ -1964,6 +3069,17 @@ static const struct field op_freeze_fields[] = {
      .meaning = "why; it is stored, and callers get it in their errors"},
 };
 
+static uint64_t op_freeze_present(const void *base)
+{
+    const struct op_freeze *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->topic.data != NULL) << 1 |
+           (uint64_t)(r->feature.data != NULL) << 2 |
+           (uint64_t)(r->reason.data != NULL) << 3;
+}
+
 static const struct field op_thaw_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
@@ -1978,6 +3094,16 @@ static const struct field op_thaw_fields[] = {
      .meaning = "as in FREEZE"},
 };
 
+static uint64_t op_thaw_present(const void *base)
+{
+    const struct op_thaw *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->topic.data != NULL) << 1 |
+           (uint64_t)(r->feature.data != NULL) << 2;
+}
+
 static const struct field op_cluster_recover_fields[] = {
     {.number = FIELD_FORCE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_cluster_recover, force), .high = 1,
@@ -1989,6 +3115,16 @@ static const struct field op_cluster_recover_fields[] = {
      .offset = offsetof(struct op_cluster_recover, all_queues), .high = 1,
      .meaning = "freeze the failing operation or timer, and not the queue or topic"},
 };
+
+static uint64_t op_cluster_recover_present(const void *base)
+{
+    const struct op_cluster_recover *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->force) << 0 |
+           (uint64_t)(r->accept_loss) << 1 |
+           (uint64_t)(r->all_queues) << 2;
+}
 
 static const struct field op_retrying_list_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -2015,6 +3151,20 @@ static const struct field op_retrying_list_fields[] = {
      .offset = offsetof(struct op_retrying_list, partial), .high = 1,
      .meaning = "with `last_error`: also those whose error contains it. Ignored below cluster level 7"},
 };
+
+static uint64_t op_retrying_list_present(const void *base)
+{
+    const struct op_retrying_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->by_error) << 1 |
+           (uint64_t)(r->error_id.data != NULL) << 2 |
+           (uint64_t)(r->last_error.data != NULL) << 3 |
+           (uint64_t)(r->cursor.data != NULL) << 4 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 5 |
+           (uint64_t)(r->partial) << 6;
+}
 
 static const struct field op_retrying_change_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -2048,6 +3198,21 @@ static const struct field op_retrying_change_fields[] = {
      .meaning = "with `last_error`: also those whose error contains it"},
 };
 
+static uint64_t op_retrying_change_present(const void *base)
+{
+    const struct op_retrying_change *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->kind != 0) << 1 |
+           (uint64_t)(r->count > 0) << 2 |
+           (uint64_t)(r->error_id.data != NULL) << 3 |
+           (uint64_t)(r->last_error.data != NULL) << 4 |
+           (uint64_t)(r->all) << 5 |
+           (uint64_t)(r->cursor.data != NULL) << 6 |
+           (uint64_t)(r->partial) << 7;
+}
+
 static const struct field op_recur_run_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
@@ -2058,6 +3223,15 @@ static const struct field op_recur_run_fields[] = {
      .meaning = "name of the rule"},
 };
 
+static uint64_t op_recur_run_present(const void *base)
+{
+    const struct op_recur_run *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->key.data != NULL) << 1;
+}
+
 static const struct field op_frozen_list_fields[] = {
     {.number = FIELD_CURSOR, .kind = KIND_BYTES,
      .offset = offsetof(struct op_frozen_list, cursor), .high = LIMIT_CURSOR,
@@ -2066,6 +3240,15 @@ static const struct field op_frozen_list_fields[] = {
      .offset = offsetof(struct op_frozen_list, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
+
+static uint64_t op_frozen_list_present(const void *base)
+{
+    const struct op_frozen_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->cursor.data != NULL) << 0 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 1;
+}
 
 static const struct field op_frozen_export_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_QUEUE_NAME,
@@ -2081,6 +3264,17 @@ static const struct field op_frozen_export_fields[] = {
      .offset = offsetof(struct op_frozen_export, limit), .low = 1, .high = LIMIT_LIST,
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
+
+static uint64_t op_frozen_export_present(const void *base)
+{
+    const struct op_frozen_export *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->topic.data != NULL) << 1 |
+           (uint64_t)(r->cursor.data != NULL) << 2 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 3;
+}
 
 static const struct field op_recover_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -2113,6 +3307,22 @@ static const struct field op_recover_fields[] = {
      .meaning = "mark the undo as finished if all its messages are stored"},
 };
 
+static uint64_t op_recover_present(const void *base)
+{
+    const struct op_recover *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->hash.data != NULL) << 1 |
+           (uint64_t)(r->epoch != 0) << 2 |
+           (uint64_t)(r->total != 0) << 3 |
+           (uint64_t)(r->offset != 0) << 4 |
+           (uint64_t)(r->count > 0) << 5 |
+           (uint64_t)(r->park) << 6 |
+           (uint64_t)(r->route_when_due) << 7 |
+           (uint64_t)(r->done) << 8;
+}
+
 static const struct field op_job_status_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -2126,6 +3336,16 @@ static const struct field op_job_status_fields[] = {
      .offset = offsetof(struct op_job_status, key), .low = 1, .high = LIMIT_KEY,
      .meaning = "a key that the message was sent with; give this or `id`"},
 };
+
+static uint64_t op_job_status_present(const void *base)
+{
+    const struct op_job_status *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->has_id) << 1 |
+           (uint64_t)(r->key.data != NULL) << 2;
+}
 
 static const struct field op_job_wait_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -2143,6 +3363,17 @@ static const struct field op_job_wait_fields[] = {
      .offset = offsetof(struct op_job_wait, wait_ms), .high = LIMIT_WAIT_MS,
      .absent = 20000, .meaning = "ms to wait for the end of the job; default 20000"},
 };
+
+static uint64_t op_job_wait_present(const void *base)
+{
+    const struct op_job_wait *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->has_id) << 1 |
+           (uint64_t)(r->key.data != NULL) << 2 |
+           (uint64_t)(r->wait_ms != 20000) << 3;
+}
 
 static const struct field op_job_list_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -2167,6 +3398,19 @@ static const struct field op_job_list_fields[] = {
      .absent = LIMIT_LIST_DEFAULT, .meaning = "maximum number of results"},
 };
 
+static uint64_t op_job_list_present(const void *base)
+{
+    const struct op_job_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->key.data != NULL) << 1 |
+           (uint64_t)(r->state != 0) << 2 |
+           (uint64_t)(r->before.set) << 3 |
+           (uint64_t)(r->cursor.data != NULL) << 4 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 5;
+}
+
 static const struct field op_bundle_open_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
@@ -2186,6 +3430,17 @@ static const struct field op_bundle_open_fields[] = {
      .meaning = "the bundle is abandoned unless it is closed within this many ms; default one day"},
 };
 
+static uint64_t op_bundle_open_present(const void *base)
+{
+    const struct op_bundle_open *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->bundle.data != NULL) << 1 |
+           (uint64_t)(r->on_dead != 1) << 2 |
+           (uint64_t)(r->close_within_ms != 86400000) << 3;
+}
+
 static const struct field op_bundle_close_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
@@ -2200,6 +3455,16 @@ static const struct field op_bundle_close_fields[] = {
      .meaning = "the message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have `delay`, `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle only finishes"},
 };
 
+static uint64_t op_bundle_close_present(const void *base)
+{
+    const struct op_bundle_close *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->bundle.data != NULL) << 1 |
+           (uint64_t)(r->final_job != NULL) << 2;
+}
+
 static const struct field op_bundle_cancel_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(7),
@@ -2209,6 +3474,15 @@ static const struct field op_bundle_cancel_fields[] = {
      .offset = offsetof(struct op_bundle_cancel, bundle), .low = 1, .high = LIMIT_KEY,
      .meaning = "name of the bundle"},
 };
+
+static uint64_t op_bundle_cancel_present(const void *base)
+{
+    const struct op_bundle_cancel *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->bundle.data != NULL) << 1;
+}
 
 static const struct field op_bundle_show_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -2228,6 +3502,17 @@ static const struct field op_bundle_show_fields[] = {
      .meaning = "list only the dead parts after this id; all zeros = from the first"},
 };
 
+static uint64_t op_bundle_show_present(const void *base)
+{
+    const struct op_bundle_show *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->bundle.data != NULL) << 1 |
+           (uint64_t)(r->limit != 10) << 2 |
+           (uint64_t)(r->has_dead_after) << 3;
+}
+
 static const struct field op_bundle_list_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME,
@@ -2244,6 +3529,17 @@ static const struct field op_bundle_list_fields[] = {
      .meaning = "list only the bundles that are `stuck`. It finds none below cluster level 8"},
 };
 
+static uint64_t op_bundle_list_present(const void *base)
+{
+    const struct op_bundle_list *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->after.data != NULL) << 1 |
+           (uint64_t)(r->limit != LIMIT_LIST_DEFAULT) << 2 |
+           (uint64_t)(r->stuck) << 3;
+}
+
 static const struct field op_bundle_release_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
      .flags = FIELD_REQUIRED | FIELD_QUEUE_NAME | FIELD_FROM_LEVEL(8),
@@ -2254,12 +3550,28 @@ static const struct field op_bundle_release_fields[] = {
      .meaning = "name of the bundle"},
 };
 
+static uint64_t op_bundle_release_present(const void *base)
+{
+    const struct op_bundle_release *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->bundle.data != NULL) << 1;
+}
+
 static const struct field op_receive_withdraw_fields[] = {
     {.number = FIELD_REQUEST_ID, .kind = KIND_U64,
      .flags = FIELD_REQUIRED | FIELD_ALWAYS | FIELD_ANY,
      .offset = offsetof(struct op_receive_withdraw, request_id),
      .meaning = "id of the request that waits"},
 };
+
+static uint64_t op_receive_withdraw_present(const void *base)
+{
+    (void)base;
+
+    return 0x1U;
+}
 
 static const struct field op_hello_reply_fields[] = {
     {.number = FIELD_VERSION, .kind = KIND_U32, .flags = FIELD_IN_JSON,
@@ -2290,6 +3602,22 @@ static const struct field op_hello_reply_fields[] = {
      .meaning = "as in NODE_STATUS"},
 };
 
+static uint64_t op_hello_reply_present(const void *base)
+{
+    const struct op_hello_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->version != 0) << 0 |
+           (uint64_t)(r->server.data != NULL) << 1 |
+           (uint64_t)(r->node != 0) << 2 |
+           (uint64_t)(r->leader.data != NULL) << 3 |
+           (uint64_t)(r->leader_id != 0) << 4 |
+           (uint64_t)(r->term != 0) << 5 |
+           (uint64_t)(r->frame_bytes_max != 0) << 6 |
+           (uint64_t)(r->auth.data != NULL) << 7 |
+           (uint64_t)(r->cluster_id != 0) << 8;
+}
+
 static const struct field op_member_fields[] = {
     {.number = FIELD_NODE, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_member, node), .meaning = "id of the member"},
@@ -2317,6 +3645,21 @@ static const struct field op_member_fields[] = {
      .offset = offsetof(struct op_member, security), .high = UINT32_MAX,
      .meaning = "of a running member from release 0.6.0 on, the sum of: 1 always; 2 it requires logins; 4 it requires TLS; 8 it requires client certificates; 16 it admits remote clients without a login or certificate; 32 a restart would leave it with a certificate that cannot be used"},
 };
+
+static uint64_t op_member_present(const void *base)
+{
+    const struct op_member *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->node != 0) << 0 |
+           (uint64_t)(r->role != 0) << 1 |
+           (uint64_t)(r->peer_address.data != NULL) << 2 |
+           (uint64_t)(r->client_address.data != NULL) << 3 |
+           (uint64_t)(r->match != 0) << 4 |
+           (uint64_t)(r->reachable) << 5 |
+           (uint64_t)(r->condition != 0) << 6 |
+           (uint64_t)(r->security != 0) << 7;
+}
 
 static const struct record op_member_record = RECORD(op_member, 0x0U);
 
@@ -2390,6 +3733,34 @@ static const struct field op_node_sample_fields[] = {
      .offset = offsetof(struct op_node_sample, memory_mapped),
      .meaning = "resident bytes of mapped files: the store and the program"},
 };
+
+static uint64_t op_node_sample_present(const void *base)
+{
+    const struct op_node_sample *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->cluster_ms != 0) << 0 |
+           (uint64_t)(r->memory_bytes != 0) << 1 |
+           (uint64_t)(r->disk_free != 0) << 2 |
+           (uint64_t)(r->connections != 0) << 3 |
+           (uint64_t)(r->opened != 0) << 4 |
+           (uint64_t)(r->bytes_in != 0) << 5 |
+           (uint64_t)(r->bytes_out != 0) << 6 |
+           (uint64_t)(r->disk_read != 0) << 7 |
+           (uint64_t)(r->disk_written != 0) << 8 |
+           (uint64_t)(r->syncs != 0) << 9 |
+           (uint64_t)(r->cpu_ms != 0) << 10 |
+           (uint64_t)(r->queues_made != 0) << 11 |
+           (uint64_t)(r->queues_deleted != 0) << 12 |
+           (uint64_t)(r->sync_us != 0) << 13 |
+           (uint64_t)(r->peer_in != 0) << 14 |
+           (uint64_t)(r->peer_out != 0) << 15 |
+           (uint64_t)(r->unrouted != 0) << 16 |
+           (uint64_t)(r->memory_log != 0) << 17 |
+           (uint64_t)(r->memory_queues != 0) << 18 |
+           (uint64_t)(r->memory_buffers != 0) << 19 |
+           (uint64_t)(r->memory_mapped != 0) << 20;
+}
 
 static const struct record op_node_sample_record = RECORD(op_node_sample, 0x0U);
 
@@ -2516,6 +3887,49 @@ static const struct field op_node_status_reply_fields[] = {
      .meaning = "what the operator should do about the failure"},
 };
 
+static uint64_t op_node_status_reply_present(const void *base)
+{
+    const struct op_node_status_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->node != 0) << 0 |
+           (uint64_t)(r->leader.data != NULL) << 1 |
+           (uint64_t)(r->leader_id != 0) << 2 |
+           (uint64_t)(r->term != 0) << 3 |
+           (uint64_t)(r->cluster.data != NULL) << 4 |
+           (uint64_t)(r->version.data != NULL) << 5 |
+           (uint64_t)(r->state.data != NULL) << 6 |
+           (uint64_t)(r->applied != 0) << 7 |
+           (uint64_t)(r->commit != 0) << 8 |
+           (uint64_t)(r->last_index != 0) << 9 |
+           (uint64_t)(r->first_index != 0) << 10 |
+           (uint64_t)(r->digest_index != 0) << 11 |
+           (uint64_t)(r->digest != 0) << 12 |
+           (uint64_t)(r->cluster_ms != 0) << 13 |
+           (uint64_t)(r->member_count > 0) << 14 |
+           (uint64_t)(r->cluster_id != 0) << 15 |
+           (uint64_t)(r->disk_free != 0) << 16 |
+           (uint64_t)(r->disk_low.data != NULL) << 17 |
+           (uint64_t)(r->refill_bytes != 0) << 18 |
+           (uint64_t)(r->refill_total != 0) << 19 |
+           (uint64_t)(r->refill_rate != 0) << 20 |
+           (uint64_t)(r->refill_seconds != 0) << 21 |
+           (uint64_t)(r->level != 0) << 22 |
+           (uint64_t)(r->level_highest != 0) << 23 |
+           (uint64_t)(r->started_at != 0) << 24 |
+           (uint64_t)(r->memory_bytes != 0) << 25 |
+           (uint64_t)(r->connections != 0) << 26 |
+           (uint64_t)(r->files != 0) << 27 |
+           (uint64_t)(r->files_max != 0) << 28 |
+           (uint64_t)(r->sample_count > 0) << 29 |
+           (uint64_t)(r->state_bytes != 0) << 30 |
+           (uint64_t)(r->archived_at != 0) << 31 |
+           (uint64_t)(r->failure.data != NULL) << 32 |
+           (uint64_t)(r->failed_entry != 0) << 33 |
+           (uint64_t)(r->failed_command != 0) << 34 |
+           (uint64_t)(r->advice.data != NULL) << 35;
+}
+
 static const struct field op_auth_reply_fields[] = {
     {.number = FIELD_PAYLOAD, .kind = KIND_BYTES,
      .offset = offsetof(struct op_auth_reply, payload), .high = LIMIT_AUTH_PAYLOAD,
@@ -2527,6 +3941,16 @@ static const struct field op_auth_reply_fields[] = {
      .offset = offsetof(struct op_auth_reply, user), .high = LIMIT_FRAME_BYTES,
      .meaning = "name of the user, with `done`"},
 };
+
+static uint64_t op_auth_reply_present(const void *base)
+{
+    const struct op_auth_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->payload.data != NULL) << 0 |
+           (uint64_t)(r->done) << 1 |
+           (uint64_t)(r->user.data != NULL) << 2;
+}
 
 static const struct field op_connection_use_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -2551,6 +3975,20 @@ static const struct field op_connection_use_fields[] = {
      .offset = offsetof(struct op_connection_use, active), .high = 1,
      .meaning = "the queue has `single_active_consumer`, and this connection was the last active consumer"},
 };
+
+static uint64_t op_connection_use_present(const void *base)
+{
+    const struct op_connection_use *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->topic.data != NULL) << 1 |
+           (uint64_t)(r->sent != 0) << 2 |
+           (uint64_t)(r->received != 0) << 3 |
+           (uint64_t)(r->held != 0) << 4 |
+           (uint64_t)(r->credit != 0) << 5 |
+           (uint64_t)(r->active) << 6;
+}
 
 static const struct record op_connection_use_record = RECORD(op_connection_use, 0x0U);
 
@@ -2592,6 +4030,24 @@ static const struct field op_connection_info_fields[] = {
      .meaning = "bytes written to it"},
 };
 
+static uint64_t op_connection_info_present(const void *base)
+{
+    const struct op_connection_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->connection != 0) << 0 |
+           (uint64_t)(r->actor.data != NULL) << 1 |
+           (uint64_t)(r->user.data != NULL) << 2 |
+           (uint64_t)(r->address.data != NULL) << 3 |
+           (uint64_t)(r->created_at != 0) << 4 |
+           (uint64_t)(r->used_at != 0) << 5 |
+           (uint64_t)(r->use_count > 0) << 6 |
+           (uint64_t)(r->tls.data != NULL) << 7 |
+           (uint64_t)(r->mechanism.data != NULL) << 8 |
+           (uint64_t)(r->bytes_in != 0) << 9 |
+           (uint64_t)(r->bytes_out != 0) << 10;
+}
+
 static const struct record op_connection_info_record = RECORD(op_connection_info, 0x0U);
 
 static const struct field op_connection_list_reply_fields[] = {
@@ -2605,11 +4061,28 @@ static const struct field op_connection_list_reply_fields[] = {
      .meaning = "there are more: repeat the request with `connection`"},
 };
 
+static uint64_t op_connection_list_reply_present(const void *base)
+{
+    const struct op_connection_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1;
+}
+
 static const struct field op_queue_create_reply_fields[] = {
     {.number = FIELD_EXISTED, .kind = KIND_BOOL,
      .offset = offsetof(struct op_queue_create_reply, existed), .high = 1,
      .meaning = "the queue already existed: with the same attributes, or with any if `ensure` was set"},
 };
+
+static uint64_t op_queue_create_reply_present(const void *base)
+{
+    const struct op_queue_create_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->existed) << 0;
+}
 
 static const struct field op_queue_info_fields[] = {
     {.number = FIELD_ATTRIBUTES, .kind = KIND_MAP,
@@ -2753,6 +4226,54 @@ static const struct field op_queue_info_fields[] = {
      .meaning = "it is a consumer group that leaves its topic's subscribers while it is [absent](rocketmq.md#absent-groups)"},
 };
 
+static uint64_t op_queue_info_present(const void *base)
+{
+    const struct op_queue_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->attributes.len > 0) << 0 |
+           (uint64_t)(r->name.data != NULL) << 1 |
+           (uint64_t)(r->ready != 0) << 2 |
+           (uint64_t)(r->leased != 0) << 3 |
+           (uint64_t)(r->scheduled != 0) << 4 |
+           (uint64_t)(r->parked != 0) << 5 |
+           (uint64_t)(r->acked != 0) << 6 |
+           (uint64_t)(r->bytes != 0) << 7 |
+           (uint64_t)(r->oldest_ready_ms != 0) << 8 |
+           (uint64_t)(r->overdue != 0) << 9 |
+           (uint64_t)(r->sent != 0) << 10 |
+           (uint64_t)(r->received != 0) << 11 |
+           (uint64_t)(r->acked_total != 0) << 12 |
+           (uint64_t)(r->failed != 0) << 13 |
+           (uint64_t)(r->dead_lettered != 0) << 14 |
+           (uint64_t)(r->paused != 0) << 15 |
+           (uint64_t)(r->paused_until != 0) << 16 |
+           (uint64_t)(r->pause_reason.data != NULL) << 17 |
+           (uint64_t)(r->expired != 0) << 18 |
+           (uint64_t)(r->purged != 0) << 19 |
+           (uint64_t)(r->acked_bytes != 0) << 20 |
+           (uint64_t)(r->labels.len > 0) << 21 |
+           (uint64_t)(r->created_at != 0) << 22 |
+           (uint64_t)(r->changed_at != 0) << 23 |
+           (uint64_t)(r->first_deletion_ms != 0) << 24 |
+           (uint64_t)(r->score != 0) << 25 |
+           (uint64_t)(r->displaced != 0) << 26 |
+           (uint64_t)(r->rate_limited_until != 0) << 27 |
+           (uint64_t)(r->rate_limited_ms != 0) << 28 |
+           (uint64_t)(r->rate_limited_groups != 0) << 29 |
+           (uint64_t)(r->dead != 0) << 30 |
+           (uint64_t)(r->dead_held != 0) << 31 |
+           (uint64_t)(r->retrying != 0) << 32 |
+           (uint64_t)(r->frozen_at != 0) << 33 |
+           (uint64_t)(r->frozen_reason.data != NULL) << 34 |
+           (uint64_t)(r->finished != 0) << 35 |
+           (uint64_t)(r->history_bytes != 0) << 36 |
+           (uint64_t)(r->active_bundles != 0) << 37 |
+           (uint64_t)(r->stuck_bundles != 0) << 38 |
+           (uint64_t)(r->lag != 0) << 39 |
+           (uint64_t)(r->may_rest) << 40;
+}
+
 static const struct record op_queue_info_record = RECORD(op_queue_info, 0x0U);
 
 static const struct field op_queue_list_reply_fields[] = {
@@ -2764,6 +4285,15 @@ static const struct field op_queue_list_reply_fields[] = {
      .offset = offsetof(struct op_queue_list_reply, more), .high = 1,
      .meaning = "there are more queues: repeat the request with `after`"},
 };
+
+static uint64_t op_queue_list_reply_present(const void *base)
+{
+    const struct op_queue_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1;
+}
 
 static const struct field op_count_reply_fields[] = {
     {.number = FIELD_COUNT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
@@ -2779,6 +4309,17 @@ static const struct field op_count_reply_fields[] = {
      .offset = offsetof(struct op_count_reply, skipped),
      .meaning = "KICK, REPLAY: messages that were left, because others hold their dedup ids"},
 };
+
+static uint64_t op_count_reply_present(const void *base)
+{
+    const struct op_count_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count != 0) << 0 |
+           (uint64_t)(r->more) << 1 |
+           (uint64_t)(r->cursor.data != NULL) << 2 |
+           (uint64_t)(r->skipped != 0) << 3;
+}
 
 static const struct field op_sample_fields[] = {
     {.number = FIELD_CLUSTER_MS, .kind = KIND_I64, .flags = FIELD_IN_JSON,
@@ -2829,6 +4370,30 @@ static const struct field op_sample_fields[] = {
      .meaning = "the sum of their run times, in ms from the delivery to its end"},
 };
 
+static uint64_t op_sample_present(const void *base)
+{
+    const struct op_sample *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->cluster_ms != 0) << 0 |
+           (uint64_t)(r->ready != 0) << 1 |
+           (uint64_t)(r->leased != 0) << 2 |
+           (uint64_t)(r->scheduled != 0) << 3 |
+           (uint64_t)(r->parked != 0) << 4 |
+           (uint64_t)(r->overdue != 0) << 5 |
+           (uint64_t)(r->oldest_ready_ms != 0) << 6 |
+           (uint64_t)(r->sent != 0) << 7 |
+           (uint64_t)(r->received != 0) << 8 |
+           (uint64_t)(r->acked_total != 0) << 9 |
+           (uint64_t)(r->failed != 0) << 10 |
+           (uint64_t)(r->dead_lettered != 0) << 11 |
+           (uint64_t)(r->redelivered != 0) << 12 |
+           (uint64_t)(r->displaced != 0) << 13 |
+           (uint64_t)(r->empty_receives != 0) << 14 |
+           (uint64_t)(r->runs != 0) << 15 |
+           (uint64_t)(r->run_ms != 0) << 16;
+}
+
 static const struct record op_sample_record = RECORD(op_sample, 0x0U);
 
 static const struct field op_queue_history_reply_fields[] = {
@@ -2840,6 +4405,15 @@ static const struct field op_queue_history_reply_fields[] = {
      .offset = offsetof(struct op_queue_history_reply, queues),
      .meaning = "number of queues that the samples cover"},
 };
+
+static uint64_t op_queue_history_reply_present(const void *base)
+{
+    const struct op_queue_history_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->queues != 0) << 1;
+}
 
 static const struct field op_priority_count_fields[] = {
     {.number = FIELD_PRIORITY, .kind = KIND_U32, .flags = FIELD_IN_JSON,
@@ -2856,6 +4430,17 @@ static const struct field op_priority_count_fields[] = {
      .meaning = "how many of them have been delivered before"},
 };
 
+static uint64_t op_priority_count_present(const void *base)
+{
+    const struct op_priority_count *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->priority != 0) << 0 |
+           (uint64_t)(r->count != 0) << 1 |
+           (uint64_t)(r->bytes != 0) << 2 |
+           (uint64_t)(r->received != 0) << 3;
+}
+
 static const struct record op_priority_count_record = RECORD(op_priority_count, 0x0U);
 
 static const struct field op_queue_contents_reply_fields[] = {
@@ -2869,6 +4454,15 @@ static const struct field op_queue_contents_reply_fields[] = {
      .meaning = "repeat the request with it, and add up the results; absent on the last page"},
 };
 
+static uint64_t op_queue_contents_reply_present(const void *base)
+{
+    const struct op_queue_contents_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->cursor.data != NULL) << 1;
+}
+
 static const struct field op_session_open_reply_fields[] = {
     {.number = FIELD_EPOCH, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_session_open_reply, epoch), .high = UINT32_MAX,
@@ -2878,6 +4472,15 @@ static const struct field op_session_open_reply_fields[] = {
      .offset = offsetof(struct op_session_open_reply, next_sequence),
      .meaning = "`sequence` of the next send, which is 1"},
 };
+
+static uint64_t op_session_open_reply_present(const void *base)
+{
+    const struct op_session_open_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->epoch != 0) << 0 |
+           (uint64_t)(r->next_sequence != 0) << 1;
+}
 
 static const struct field op_send_result_fields[] = {
     {.number = FIELD_ID, .kind = KIND_ID, .flags = FIELD_IN_JSON,
@@ -2945,6 +4548,31 @@ static const struct field op_send_result_fields[] = {
      .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
+static uint64_t op_send_result_present(const void *base)
+{
+    const struct op_send_result *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 0 |
+           (uint64_t)(r->state != 0) << 1 |
+           (uint64_t)(r->due_ms != 0) << 2 |
+           (uint64_t)(r->duplicate) << 3 |
+           (uint64_t)(r->replaced) << 4 |
+           (uint64_t)(r->error.status != 0) << 5 |
+           (uint64_t)(r->error.message.data != NULL) << 6 |
+           (uint64_t)(r->error.element.data != NULL) << 7 |
+           (uint64_t)(r->error.has_bounds) << 8 |
+           (uint64_t)(r->error.has_bounds) << 9 |
+           (uint64_t)(r->error.retry_after_ms != 0) << 10 |
+           (uint64_t)(r->error.leader.data != NULL) << 11 |
+           (uint64_t)(r->error.leader_id != 0) << 12 |
+           (uint64_t)(r->error.state != 0) << 13 |
+           (uint64_t)(r->error.gone != 0) << 14 |
+           (uint64_t)(r->error.moved_to.data != NULL) << 15 |
+           (uint64_t)(r->error.has_item) << 16 |
+           (uint64_t)(r->error.attempt_window_ms != 0) << 17;
+}
+
 static const struct record op_send_result_record = RECORD(op_send_result, 0x0U);
 
 static const struct field op_send_reply_fields[] = {
@@ -2954,6 +4582,14 @@ static const struct field op_send_reply_fields[] = {
      .record = &op_send_result_record,
      .meaning = "one for each entry, in the order of the request"},
 };
+
+static uint64_t op_send_reply_present(const void *base)
+{
+    const struct op_send_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0;
+}
 
 static const struct field op_dead_letter_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -2982,6 +4618,21 @@ static const struct field op_dead_letter_fields[] = {
      .high = INT64_MAX,
      .meaning = "Unix ms of its first delivery in that queue; 0 or absent = none, or unknown"},
 };
+
+static uint64_t op_dead_letter_present(const void *base)
+{
+    const struct op_dead_letter *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->reason.data != NULL) << 1 |
+           (uint64_t)(r->deliveries != 0) << 2 |
+           (uint64_t)(r->failures != 0) << 3 |
+           (uint64_t)(r->consumer.data != NULL) << 4 |
+           (uint64_t)(r->last_error.data != NULL) << 5 |
+           (uint64_t)(r->dead_lettered_at != 0) << 6 |
+           (uint64_t)(r->first_received_at != 0) << 7;
+}
 
 static const struct record op_dead_letter_record = RECORD(op_dead_letter, 0x0U);
 
@@ -3095,6 +4746,45 @@ static const struct field op_message_fields[] = {
      .meaning = "the queue of that bundle"},
 };
 
+static uint64_t op_message_present(const void *base)
+{
+    const struct op_message *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->body.data != NULL) << 1 |
+           (uint64_t)(r->attributes.len > 0) << 2 |
+           (uint64_t)(r->tag.data != NULL) << 3 |
+           (uint64_t)(r->keys.len > 0) << 4 |
+           (uint64_t)(r->group.data != NULL) << 5 |
+           (uint64_t)(r->priority != 0) << 6 |
+           (uint64_t)(r->receipt.data != NULL) << 7 |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 8 |
+           (uint64_t)(r->state != 0) << 9 |
+           (uint64_t)(r->deliveries != 0) << 10 |
+           (uint64_t)(r->failures != 0) << 11 |
+           (uint64_t)(r->retry) << 12 |
+           (uint64_t)(r->last_try) << 13 |
+           (uint64_t)(r->sent_at != 0) << 14 |
+           (uint64_t)(r->first_received_at != 0) << 15 |
+           (uint64_t)(r->next_visible_at != 0) << 16 |
+           (uint64_t)(r->leased_since != 0) << 17 |
+           (uint64_t)(r->consumer.data != NULL) << 18 |
+           (uint64_t)(r->last_error.data != NULL) << 19 |
+           (uint64_t)(r->version != 0) << 20 |
+           (uint64_t)(r->topic_message_id.high != 0 || r->topic_message_id.low != 0) << 21 |
+           (uint64_t)(r->expires_at != 0) << 22 |
+           (uint64_t)(r->acked_at != 0) << 23 |
+           (uint64_t)(r->follows) << 24 |
+           (uint64_t)(r->dead_letter_count > 0) << 25 |
+           (uint64_t)(r->has_rank) << 26 |
+           (uint64_t)(r->notice.len > 0) << 27 |
+           (uint64_t)(r->redriven_at != 0) << 28 |
+           (uint64_t)(r->suspect != 0) << 29 |
+           (uint64_t)(r->bundle.data != NULL) << 30 |
+           (uint64_t)(r->bundle_queue.data != NULL) << 31;
+}
+
 static const struct record op_message_record = RECORD(op_message, 0x0U);
 
 static const struct field op_receive_reply_fields[] = {
@@ -3109,6 +4799,16 @@ static const struct field op_receive_reply_fields[] = {
      .offset = offsetof(struct op_receive_reply, probe), .high = 1,
      .meaning = "with `push_version`: the message is a probe, whose result PUSH_CONTROL reports"},
 };
+
+static uint64_t op_receive_reply_present(const void *base)
+{
+    const struct op_receive_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->cursor.data != NULL) << 1 |
+           (uint64_t)(r->probe) << 2;
+}
 
 static const struct field op_settle_result_fields[] = {
     {.number = FIELD_STATE, .kind = KIND_U32, .flags = FIELD_IN_JSON,
@@ -3185,6 +4885,33 @@ static const struct field op_settle_result_fields[] = {
      .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
+static uint64_t op_settle_result_present(const void *base)
+{
+    const struct op_settle_result *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->state != 0) << 0 |
+           (uint64_t)(r->next_visible_at != 0) << 1 |
+           (uint64_t)(r->late) << 2 |
+           (uint64_t)(r->already) << 3 |
+           (uint64_t)(r->capped) << 4 |
+           (uint64_t)(r->given_back) << 5 |
+           (uint64_t)(r->result_dropped) << 6 |
+           (uint64_t)(r->error.status != 0) << 7 |
+           (uint64_t)(r->error.message.data != NULL) << 8 |
+           (uint64_t)(r->error.element.data != NULL) << 9 |
+           (uint64_t)(r->error.has_bounds) << 10 |
+           (uint64_t)(r->error.has_bounds) << 11 |
+           (uint64_t)(r->error.retry_after_ms != 0) << 12 |
+           (uint64_t)(r->error.leader.data != NULL) << 13 |
+           (uint64_t)(r->error.leader_id != 0) << 14 |
+           (uint64_t)(r->error.state != 0) << 15 |
+           (uint64_t)(r->error.gone != 0) << 16 |
+           (uint64_t)(r->error.moved_to.data != NULL) << 17 |
+           (uint64_t)(r->error.has_item) << 18 |
+           (uint64_t)(r->error.attempt_window_ms != 0) << 19;
+}
+
 static const struct record op_settle_result_record = RECORD(op_settle_result, 0x0U);
 
 static const struct field op_settle_reply_fields[] = {
@@ -3197,6 +4924,15 @@ static const struct field op_settle_reply_fields[] = {
      .offset = offsetof(struct op_settle_reply, credit), .high = UINT32_MAX,
      .meaning = "the credit that was added to the subscription; absent = none"},
 };
+
+static uint64_t op_settle_reply_present(const void *base)
+{
+    const struct op_settle_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->credit != 0) << 1;
+}
 
 static const struct field op_modify_reply_fields[] = {
     {.number = FIELD_STATE_BEFORE, .kind = KIND_U32,
@@ -3236,6 +4972,24 @@ static const struct field op_modify_reply_fields[] = {
      .meaning = "with `skipped`: why they were left; the wording may change"},
 };
 
+static uint64_t op_modify_reply_present(const void *base)
+{
+    const struct op_modify_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->state_before != 0) << 0 |
+           (uint64_t)(r->state != 0) << 1 |
+           (uint64_t)(r->due_ms != 0) << 2 |
+           (uint64_t)(r->version != 0) << 3 |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 4 |
+           (uint64_t)(r->count != 0) << 5 |
+           (uint64_t)(r->more) << 6 |
+           (uint64_t)(r->cursor.data != NULL) << 7 |
+           (uint64_t)(r->receipt.data != NULL) << 8 |
+           (uint64_t)(r->skipped != 0) << 9 |
+           (uint64_t)(r->explanation.data != NULL) << 10;
+}
+
 static const struct field op_bucket_fields[] = {
     {.number = FIELD_START, .kind = KIND_I64,
      .offset = offsetof(struct op_bucket, start_ms), .low = INT64_MIN,
@@ -3245,6 +4999,15 @@ static const struct field op_bucket_fields[] = {
      .offset = offsetof(struct op_bucket, count),
      .meaning = "messages due in the interval"},
 };
+
+static uint64_t op_bucket_present(const void *base)
+{
+    const struct op_bucket *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->start_ms != 0) << 0 |
+           (uint64_t)(r->count != 0) << 1;
+}
 
 static const struct record op_bucket_record = RECORD(op_bucket, 0x0U);
 
@@ -3264,6 +5027,17 @@ static const struct field op_schedule_count_reply_fields[] = {
      .offset = offsetof(struct op_schedule_count_reply, more), .high = 1,
      .meaning = "there are more intervals: repeat the request from the end of the last one"},
 };
+
+static uint64_t op_schedule_count_reply_present(const void *base)
+{
+    const struct op_schedule_count_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->total != 0) << 0 |
+           (uint64_t)(r->bucket_ms != 0) << 1 |
+           (uint64_t)(r->bucket_count > 0) << 2 |
+           (uint64_t)(r->more) << 3;
+}
 
 static const struct field op_tx_result_fields[] = {
     {.number = FIELD_ID, .kind = KIND_ID, .offset = offsetof(struct op_tx_result, id),
@@ -3306,6 +5080,25 @@ static const struct field op_tx_result_fields[] = {
      .meaning = "cancel by key: number of its messages that were left"},
 };
 
+static uint64_t op_tx_result_present(const void *base)
+{
+    const struct op_tx_result *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 0 |
+           (uint64_t)(r->state_before != 0) << 1 |
+           (uint64_t)(r->state != 0) << 2 |
+           (uint64_t)(r->due_ms != 0) << 3 |
+           (uint64_t)(r->next_visible_at != 0) << 4 |
+           (uint64_t)(r->duplicate) << 5 |
+           (uint64_t)(r->replaced) << 6 |
+           (uint64_t)(r->late) << 7 |
+           (uint64_t)(r->already) << 8 |
+           (uint64_t)(r->capped) << 9 |
+           (uint64_t)(r->count != 0) << 10 |
+           (uint64_t)(r->skipped != 0) << 11;
+}
+
 static const struct record op_tx_result_record = RECORD(op_tx_result, 0x0U);
 
 static const struct field op_tx_reply_fields[] = {
@@ -3315,6 +5108,14 @@ static const struct field op_tx_reply_fields[] = {
      .record = &op_tx_result_record,
      .meaning = "one for each item, in the order of the request"},
 };
+
+static uint64_t op_tx_reply_present(const void *base)
+{
+    const struct op_tx_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0;
+}
 
 static const struct field op_lost_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -3330,6 +5131,17 @@ static const struct field op_lost_fields[] = {
      .high = UINT32_MAX, .enumeration = &gone_reason_names,
      .meaning = "the [reason](#why-a-message-is-gone) if the message is gone, such as `cancelled`"},
 };
+
+static uint64_t op_lost_present(const void *base)
+{
+    const struct op_lost *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->receipt.data != NULL) << 1 |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 2 |
+           (uint64_t)(r->gone != 0) << 3;
+}
 
 static const struct record op_lost_record = RECORD(op_lost, 0x0U);
 
@@ -3350,6 +5162,17 @@ static const struct field op_heartbeat_reply_fields[] = {
      .offset = offsetof(struct op_heartbeat_reply, more), .high = 1,
      .meaning = "the session has more leases, which the next heartbeat extends"},
 };
+
+static uint64_t op_heartbeat_reply_present(const void *base)
+{
+    const struct op_heartbeat_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->extended != 0) << 0 |
+           (uint64_t)(r->next_visible_at != 0) << 1 |
+           (uint64_t)(r->lost_count > 0) << 2 |
+           (uint64_t)(r->more) << 3;
+}
 
 static const struct field op_publish_result_fields[] = {
     {.number = FIELD_TOPIC_MESSAGE_ID, .kind = KIND_ID, .flags = FIELD_IN_JSON,
@@ -3416,6 +5239,30 @@ static const struct field op_publish_result_fields[] = {
      .meaning = "a cancel with `attempt`: this request has not succeeded within this many ms"},
 };
 
+static uint64_t op_publish_result_present(const void *base)
+{
+    const struct op_publish_result *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->topic_message_id.high != 0 || r->topic_message_id.low != 0) << 0 |
+           (uint64_t)(r->queues != 0) << 1 |
+           (uint64_t)(r->duplicate) << 2 |
+           (uint64_t)(r->due_ms != 0) << 3 |
+           (uint64_t)(r->error.status != 0) << 4 |
+           (uint64_t)(r->error.message.data != NULL) << 5 |
+           (uint64_t)(r->error.element.data != NULL) << 6 |
+           (uint64_t)(r->error.has_bounds) << 7 |
+           (uint64_t)(r->error.has_bounds) << 8 |
+           (uint64_t)(r->error.retry_after_ms != 0) << 9 |
+           (uint64_t)(r->error.leader.data != NULL) << 10 |
+           (uint64_t)(r->error.leader_id != 0) << 11 |
+           (uint64_t)(r->error.state != 0) << 12 |
+           (uint64_t)(r->error.gone != 0) << 13 |
+           (uint64_t)(r->error.moved_to.data != NULL) << 14 |
+           (uint64_t)(r->error.has_item) << 15 |
+           (uint64_t)(r->error.attempt_window_ms != 0) << 16;
+}
+
 static const struct record op_publish_result_record = RECORD(op_publish_result, 0x0U);
 
 static const struct field op_publish_reply_fields[] = {
@@ -3426,11 +5273,27 @@ static const struct field op_publish_reply_fields[] = {
      .meaning = "one for each entry, in the order of the request"},
 };
 
+static uint64_t op_publish_reply_present(const void *base)
+{
+    const struct op_publish_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0;
+}
+
 static const struct field op_cancelled_job_fields[] = {
     {.number = FIELD_ID, .kind = KIND_ID,
      .offset = offsetof(struct op_cancelled_job, id),
      .meaning = "[id](#message-ids) of the message"},
 };
+
+static uint64_t op_cancelled_job_present(const void *base)
+{
+    const struct op_cancelled_job *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 0;
+}
 
 static const struct record op_cancelled_job_record = RECORD(op_cancelled_job, 0x0U);
 
@@ -3458,6 +5321,19 @@ static const struct field op_subscribe_reply_fields[] = {
      .meaning = "with `report_cancels`: leased messages that were cancelled"},
 };
 
+static uint64_t op_subscribe_reply_present(const void *base)
+{
+    const struct op_subscribe_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1 |
+           (uint64_t)(r->ended.data != NULL) << 2 |
+           (uint64_t)(r->probe) << 3 |
+           (uint64_t)(r->rate_limited) << 4 |
+           (uint64_t)(r->cancelled_count > 0) << 5;
+}
+
 static const struct field op_backup_reply_fields[] = {
     {.number = FIELD_BACKUP, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_backup_reply, backup),
@@ -3478,6 +5354,19 @@ static const struct field op_backup_reply_fields[] = {
      .high = INT64_MAX, .meaning = "cluster time"},
 };
 
+static uint64_t op_backup_reply_present(const void *base)
+{
+    const struct op_backup_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->backup != 0) << 0 |
+           (uint64_t)(r->node != 0) << 1 |
+           (uint64_t)(r->cluster_id != 0) << 2 |
+           (uint64_t)(r->index != 0) << 3 |
+           (uint64_t)(r->term != 0) << 4 |
+           (uint64_t)(r->cluster_ms != 0) << 5;
+}
+
 static const struct field op_backup_read_reply_fields[] = {
     {.number = FIELD_DONE, .kind = KIND_BOOL,
      .offset = offsetof(struct op_backup_read_reply, done), .high = 1,
@@ -3492,6 +5381,17 @@ static const struct field op_backup_read_reply_fields[] = {
      .offset = offsetof(struct op_backup_read_reply, data), .high = LIMIT_BACKUP_PIECE,
      .meaning = "the chunk"},
 };
+
+static uint64_t op_backup_read_reply_present(const void *base)
+{
+    const struct op_backup_read_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->done) << 0 |
+           (uint64_t)(r->bytes != 0) << 1 |
+           (uint64_t)(r->digest != 0) << 2 |
+           (uint64_t)(r->data.data != NULL) << 3;
+}
 
 static const struct field op_log_read_reply_fields[] = {
     {.number = FIELD_CLUSTER_ID, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
@@ -3511,11 +5411,31 @@ static const struct field op_log_read_reply_fields[] = {
      .meaning = "consecutive entries from `log_index` on. Each is its term (8 bytes), its length (4 bytes, both big-endian) and its bytes. An entry that does not change the state has the length 0"},
 };
 
+static uint64_t op_log_read_reply_present(const void *base)
+{
+    const struct op_log_read_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->cluster_id != 0) << 0 |
+           (uint64_t)(r->first_index != 0) << 1 |
+           (uint64_t)(r->commit != 0) << 2 |
+           (uint64_t)(r->term != 0) << 3 |
+           (uint64_t)(r->data.data != NULL) << 4;
+}
+
 static const struct field op_existed_reply_fields[] = {
     {.number = FIELD_EXISTED, .kind = KIND_BOOL,
      .offset = offsetof(struct op_existed_reply, existed), .high = 1,
      .meaning = "it already existed"},
 };
+
+static uint64_t op_existed_reply_present(const void *base)
+{
+    const struct op_existed_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->existed) << 0;
+}
 
 static const struct field op_subscription_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -3541,6 +5461,20 @@ static const struct field op_subscription_fields[] = {
      .offset = offsetof(struct op_subscription, skipped),
      .meaning = "the number of messages that it has missed for that reason"},
 };
+
+static uint64_t op_subscription_present(const void *base)
+{
+    const struct op_subscription *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->filter.data != NULL) << 1 |
+           (uint64_t)(r->labels.len > 0) << 2 |
+           (uint64_t)(r->fallback) << 3 |
+           (uint64_t)(r->where.data != NULL) << 4 |
+           (uint64_t)(r->skippable) << 5 |
+           (uint64_t)(r->skipped != 0) << 6;
+}
 
 static const struct record op_subscription_record = RECORD(op_subscription, 0x0U);
 
@@ -3620,6 +5554,35 @@ static const struct field op_topic_info_fields[] = {
      .meaning = "size of their bodies and attributes"},
 };
 
+static uint64_t op_topic_info_present(const void *base)
+{
+    const struct op_topic_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->name.data != NULL) << 0 |
+           (uint64_t)(r->created_at != 0) << 1 |
+           (uint64_t)(r->published != 0) << 2 |
+           (uint64_t)(r->subscribers != 0) << 3 |
+           (uint64_t)(r->subscription_count > 0) << 4 |
+           (uint64_t)(r->labels.len > 0) << 5 |
+           (uint64_t)(r->unrouted != 0) << 6 |
+           (uint64_t)(r->scheduled != 0) << 7 |
+           (uint64_t)(r->undecided != 0) << 8 |
+           (uint64_t)(r->parked != 0) << 9 |
+           (uint64_t)(r->bytes != 0) << 10 |
+           (uint64_t)(r->check_after_ms != 0) << 11 |
+           (uint64_t)(r->check_interval_ms != 0) << 12 |
+           (uint64_t)(r->check_max != 0) << 13 |
+           (uint64_t)(r->max_held != 0) << 14 |
+           (uint64_t)(r->access != 0) << 15 |
+           (uint64_t)(r->frozen_at != 0) << 16 |
+           (uint64_t)(r->frozen_reason.data != NULL) << 17 |
+           (uint64_t)(r->keep_ms != 0) << 18 |
+           (uint64_t)(r->absent_after_ms != 0) << 19 |
+           (uint64_t)(r->history_messages != 0) << 20 |
+           (uint64_t)(r->history_bytes != 0) << 21;
+}
+
 static const struct record op_topic_info_record = RECORD(op_topic_info, 0x0U);
 
 static const struct field op_topic_list_reply_fields[] = {
@@ -3631,6 +5594,15 @@ static const struct field op_topic_list_reply_fields[] = {
      .offset = offsetof(struct op_topic_list_reply, more), .high = 1,
      .meaning = "there are more topics: repeat the request with `after`"},
 };
+
+static uint64_t op_topic_list_reply_present(const void *base)
+{
+    const struct op_topic_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1;
+}
 
 static const struct field op_redrive_info_fields[] = {
     {.number = FIELD_REDRIVE, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
@@ -3680,6 +5652,28 @@ static const struct field op_redrive_info_fields[] = {
      .meaning = "why the last message was not moved, or why the redrive failed"},
 };
 
+static uint64_t op_redrive_info_present(const void *base)
+{
+    const struct op_redrive_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->redrive != 0) << 0 |
+           (uint64_t)(r->source.data != NULL) << 1 |
+           (uint64_t)(r->target.data != NULL) << 2 |
+           (uint64_t)(r->filter.data != NULL) << 3 |
+           (uint64_t)(r->state != 0) << 4 |
+           (uint64_t)(r->dry_run) << 5 |
+           (uint64_t)(r->whole) << 6 |
+           (uint64_t)(r->matched != 0) << 7 |
+           (uint64_t)(r->moved != 0) << 8 |
+           (uint64_t)(r->failed != 0) << 9 |
+           (uint64_t)(r->rate != 0) << 10 |
+           (uint64_t)(r->limit != 0) << 11 |
+           (uint64_t)(r->started_at != 0) << 12 |
+           (uint64_t)(r->ended_at != 0) << 13 |
+           (uint64_t)(r->last_error.data != NULL) << 14;
+}
+
 static const struct record op_redrive_info_record = RECORD(op_redrive_info, 0x0U);
 
 static const struct field op_redrive_list_reply_fields[] = {
@@ -3690,6 +5684,14 @@ static const struct field op_redrive_list_reply_fields[] = {
      .meaning = "ordered by number"},
 };
 
+static uint64_t op_redrive_list_reply_present(const void *base)
+{
+    const struct op_redrive_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0;
+}
+
 static const struct field op_recur_set_reply_fields[] = {
     {.number = FIELD_EXISTED, .kind = KIND_BOOL,
      .offset = offsetof(struct op_recur_set_reply, existed), .high = 1,
@@ -3699,6 +5701,15 @@ static const struct field op_recur_set_reply_fields[] = {
      .high = INT64_MAX,
      .meaning = "Unix ms of the first firing; 0 or absent = there is none before `until`"},
 };
+
+static uint64_t op_recur_set_reply_present(const void *base)
+{
+    const struct op_recur_set_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->existed) << 0 |
+           (uint64_t)(r->due_ms != 0) << 1;
+}
 
 static const struct field op_recur_info_fields[] = {
     {.number = FIELD_KEY, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -3743,6 +5754,26 @@ static const struct field op_recur_info_fields[] = {
      .meaning = "Unix ms of the next firing; 0 or absent = the rule has ended"},
 };
 
+static uint64_t op_recur_info_present(const void *base)
+{
+    const struct op_recur_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->key.data != NULL) << 0 |
+           (uint64_t)(r->template != NULL) << 1 |
+           (uint64_t)(r->every_ms != 0) << 2 |
+           (uint64_t)(r->cron.data != NULL) << 3 |
+           (uint64_t)(r->zone.data != NULL) << 4 |
+           (uint64_t)(r->catch_up != 0) << 5 |
+           (uint64_t)(r->overlap != 0) << 6 |
+           (uint64_t)(r->until_ms != 0) << 7 |
+           (uint64_t)(r->count != 0) << 8 |
+           (uint64_t)(r->fired != 0) << 9 |
+           (uint64_t)(r->skipped != 0) << 10 |
+           (uint64_t)(r->last_fired_at != 0) << 11 |
+           (uint64_t)(r->due_ms != 0) << 12;
+}
+
 static const struct record op_recur_info_record = RECORD(op_recur_info, 0x0U);
 
 static const struct field op_recur_list_reply_fields[] = {
@@ -3755,6 +5786,15 @@ static const struct field op_recur_list_reply_fields[] = {
      .meaning = "there are more rules: repeat the request with `after`"},
 };
 
+static uint64_t op_recur_list_reply_present(const void *base)
+{
+    const struct op_recur_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1;
+}
+
 static const struct field op_policy_set_reply_fields[] = {
     {.number = FIELD_COUNT, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_policy_set_reply, changed), .high = UINT32_MAX,
@@ -3766,6 +5806,16 @@ static const struct field op_policy_set_reply_fields[] = {
      .offset = offsetof(struct op_policy_set_reply, after), .high = LIMIT_FRAME_BYTES,
      .meaning = "present if more queues remain: repeat the request with this value"},
 };
+
+static uint64_t op_policy_set_reply_present(const void *base)
+{
+    const struct op_policy_set_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->changed != 0) << 0 |
+           (uint64_t)(r->skipped != 0) << 1 |
+           (uint64_t)(r->after.data != NULL) << 2;
+}
 
 static const struct field op_policy_info_fields[] = {
     {.number = FIELD_PATTERN, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -3801,6 +5851,23 @@ static const struct field op_policy_info_fields[] = {
      .meaning = "the part of `total_bytes` for messages that are not acked"},
 };
 
+static uint64_t op_policy_info_present(const void *base)
+{
+    const struct op_policy_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->pattern.data != NULL) << 0 |
+           (uint64_t)(r->attributes.len > 0) << 1 |
+           (uint64_t)(r->queues_max != 0) << 2 |
+           (uint64_t)(r->priority != 0) << 3 |
+           (uint64_t)(r->override) << 4 |
+           (uint64_t)(r->max_total_bytes != 0) << 5 |
+           (uint64_t)(r->total_bytes != 0) << 6 |
+           (uint64_t)(r->total_queues != 0) << 7 |
+           (uint64_t)(r->expendable_bytes != 0) << 8 |
+           (uint64_t)(r->backlog_bytes != 0) << 9;
+}
+
 static const struct record op_policy_info_record = RECORD(op_policy_info, 0x0U);
 
 static const struct field op_policy_list_reply_fields[] = {
@@ -3810,6 +5877,14 @@ static const struct field op_policy_list_reply_fields[] = {
      .high = LIMIT_POLICIES, .record = &op_policy_info_record,
      .meaning = "lowest precedence first"},
 };
+
+static uint64_t op_policy_list_reply_present(const void *base)
+{
+    const struct op_policy_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0;
+}
 
 static const struct field op_user_info_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -3829,6 +5904,18 @@ static const struct field op_user_info_fields[] = {
      .meaning = "the connection limit set by USER_LIMIT; 0 = the node's default"},
 };
 
+static uint64_t op_user_info_present(const void *base)
+{
+    const struct op_user_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->user.data != NULL) << 0 |
+           (uint64_t)(r->password) << 1 |
+           (uint64_t)(r->disabled) << 2 |
+           (uint64_t)(r->created_at != 0) << 3 |
+           (uint64_t)(r->connections_max != 0) << 4;
+}
+
 static const struct record op_user_info_record = RECORD(op_user_info, 0x0U);
 
 static const struct field op_user_list_reply_fields[] = {
@@ -3840,6 +5927,15 @@ static const struct field op_user_list_reply_fields[] = {
      .offset = offsetof(struct op_user_list_reply, more), .high = 1,
      .meaning = "there are more: repeat the request with `after`"},
 };
+
+static uint64_t op_user_list_reply_present(const void *base)
+{
+    const struct op_user_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1;
+}
 
 static const struct field op_token_info_fields[] = {
     {.number = FIELD_NAME, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -3854,6 +5950,16 @@ static const struct field op_token_info_fields[] = {
      .meaning = "Unix ms when the token expires; 0 or absent = never"},
 };
 
+static uint64_t op_token_info_present(const void *base)
+{
+    const struct op_token_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->name.data != NULL) << 0 |
+           (uint64_t)(r->created_at != 0) << 1 |
+           (uint64_t)(r->expires_at != 0) << 2;
+}
+
 static const struct record op_token_info_record = RECORD(op_token_info, 0x0U);
 
 static const struct field op_token_list_reply_fields[] = {
@@ -3866,6 +5972,15 @@ static const struct field op_token_list_reply_fields[] = {
      .meaning = "there are more: repeat the request with `after`"},
 };
 
+static uint64_t op_token_list_reply_present(const void *base)
+{
+    const struct op_token_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1;
+}
+
 static const struct field op_grant_info_fields[] = {
     {.number = FIELD_SCOPE, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_grant_info, scope), .high = LIMIT_FRAME_BYTES,
@@ -3875,6 +5990,15 @@ static const struct field op_grant_info_fields[] = {
      .words = "send|receive|manage|cluster|schedule|backup",
      .meaning = "sum of the permissions"},
 };
+
+static uint64_t op_grant_info_present(const void *base)
+{
+    const struct op_grant_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->scope.data != NULL) << 0 |
+           (uint64_t)(r->rights != 0) << 1;
+}
 
 static const struct record op_grant_info_record = RECORD(op_grant_info, 0x0U);
 
@@ -3887,6 +6011,15 @@ static const struct field op_grant_list_reply_fields[] = {
      .offset = offsetof(struct op_grant_list_reply, more), .high = 1,
      .meaning = "there are more: repeat the request with `after`"},
 };
+
+static uint64_t op_grant_list_reply_present(const void *base)
+{
+    const struct op_grant_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1;
+}
 
 static const struct field op_dependent_fields[] = {
     {.number = FIELD_KIND, .kind = KIND_U32, .flags = FIELD_IN_JSON,
@@ -3904,6 +6037,17 @@ static const struct field op_dependent_fields[] = {
      .meaning = "number of the redrive"},
 };
 
+static uint64_t op_dependent_present(const void *base)
+{
+    const struct op_dependent *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->kind != 0) << 0 |
+           (uint64_t)(r->source.data != NULL) << 1 |
+           (uint64_t)(r->target.data != NULL) << 2 |
+           (uint64_t)(r->redrive != 0) << 3;
+}
+
 static const struct record op_dependent_record = RECORD(op_dependent, 0x0U);
 
 static const struct field op_grant_dependents_reply_fields[] = {
@@ -3916,6 +6060,15 @@ static const struct field op_grant_dependents_reply_fields[] = {
      .offset = offsetof(struct op_grant_dependents_reply, more), .high = 1,
      .meaning = "there are further ones, which are listed once these are removed"},
 };
+
+static uint64_t op_grant_dependents_reply_present(const void *base)
+{
+    const struct op_grant_dependents_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1;
+}
 
 static const struct field op_push_set_reply_fields[] = {
     {.number = FIELD_VERSION, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
@@ -3932,6 +6085,17 @@ static const struct field op_push_set_reply_fields[] = {
      .meaning = "the salt from which the signing secret is derived"},
 };
 
+static uint64_t op_push_set_reply_present(const void *base)
+{
+    const struct op_push_set_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->version != 0) << 0 |
+           (uint64_t)(r->existed) << 1 |
+           (uint64_t)(r->changed) << 2 |
+           (uint64_t)(r->salt.data != NULL) << 3;
+}
+
 static const struct field op_push_control_reply_fields[] = {
     {.number = FIELD_STATE, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_push_control_reply, state), .high = UINT32_MAX,
@@ -3942,6 +6106,15 @@ static const struct field op_push_control_reply_fields[] = {
      .high = INT64_MAX,
      .meaning = "Unix ms when the hold ends; only if the target is held"},
 };
+
+static uint64_t op_push_control_reply_present(const void *base)
+{
+    const struct op_push_control_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->state != 0) << 0 |
+           (uint64_t)(r->until != 0) << 1;
+}
 
 static const struct field op_push_gateway_fields[] = {
     {.number = FIELD_NAME, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -3957,6 +6130,17 @@ static const struct field op_push_gateway_fields[] = {
      .offset = offsetof(struct op_push_gateway, secret), .high = LIMIT_FRAME_BYTES,
      .meaning = "the signing secret, if a development gateway reported it and the cluster has no authentication"},
 };
+
+static uint64_t op_push_gateway_present(const void *base)
+{
+    const struct op_push_gateway *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->name.data != NULL) << 0 |
+           (uint64_t)(r->active) << 1 |
+           (uint64_t)(r->reason.data != NULL) << 2 |
+           (uint64_t)(r->secret.data != NULL) << 3;
+}
 
 static const struct record op_push_gateway_record = RECORD(op_push_gateway, 0x0U);
 
@@ -4027,6 +6211,32 @@ static const struct field op_push_target_fields[] = {
      .meaning = "only if the request has `queue`: the gateways that report to the leader"},
 };
 
+static uint64_t op_push_target_present(const void *base)
+{
+    const struct op_push_target *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->version != 0) << 1 |
+           (uint64_t)(r->attributes.len > 0) << 2 |
+           (uint64_t)(r->salt.data != NULL) << 3 |
+           (uint64_t)(r->previous_salt.data != NULL) << 4 |
+           (uint64_t)(r->previous_until != 0) << 5 |
+           (uint64_t)(r->max_inflight != 0) << 6 |
+           (uint64_t)(r->state != 0) << 7 |
+           (uint64_t)(r->until != 0) << 8 |
+           (uint64_t)(r->since != 0) << 9 |
+           (uint64_t)(r->holds != 0) << 10 |
+           (uint64_t)(r->window != 0) << 11 |
+           (uint64_t)(r->last_error.data != NULL) << 12 |
+           (uint64_t)(r->last_error_at != 0) << 13 |
+           (uint64_t)(r->gateway.data != NULL) << 14 |
+           (uint64_t)(r->created_at != 0) << 15 |
+           (uint64_t)(r->changed_at != 0) << 16 |
+           (uint64_t)(r->served_by != 0) << 17 |
+           (uint64_t)(r->gateway_count > 0) << 18;
+}
+
 static const struct record op_push_target_record = RECORD(op_push_target, 0x0U);
 
 static const struct field op_push_list_reply_fields[] = {
@@ -4045,6 +6255,17 @@ static const struct field op_push_list_reply_fields[] = {
      .meaning = "`version` equals `if_version`"},
 };
 
+static uint64_t op_push_list_reply_present(const void *base)
+{
+    const struct op_push_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1 |
+           (uint64_t)(r->version != 0) << 2 |
+           (uint64_t)(r->unchanged) << 3;
+}
+
 static const struct field op_topic_prepare_reply_fields[] = {
     {.number = FIELD_ID, .kind = KIND_ID, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_topic_prepare_reply, id),
@@ -4054,6 +6275,15 @@ static const struct field op_topic_prepare_reply_fields[] = {
      .meaning = "an earlier request prepared the message; `id` is from that request"},
 };
 
+static uint64_t op_topic_prepare_reply_present(const void *base)
+{
+    const struct op_topic_prepare_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 0 |
+           (uint64_t)(r->duplicate) << 1;
+}
+
 static const struct field op_topic_decide_reply_fields[] = {
     {.number = FIELD_COUNT, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_topic_decide_reply, queues), .high = UINT32_MAX,
@@ -4062,6 +6292,15 @@ static const struct field op_topic_decide_reply_fields[] = {
      .offset = offsetof(struct op_topic_decide_reply, already), .high = 1,
      .meaning = "an earlier request made the same decision"},
 };
+
+static uint64_t op_topic_decide_reply_present(const void *base)
+{
+    const struct op_topic_decide_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queues != 0) << 0 |
+           (uint64_t)(r->already) << 1;
+}
 
 static const struct field op_explain_reply_fields[] = {
     {.number = FIELD_REASON, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -4115,6 +6354,27 @@ static const struct field op_explain_reply_fields[] = {
      .meaning = "with `id` or `key`: the [state](#states-of-a-job) of the job, as in JOB_STATUS"},
 };
 
+static uint64_t op_explain_reply_present(const void *base)
+{
+    const struct op_explain_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->reason.data != NULL) << 0 |
+           (uint64_t)(r->explanation.data != NULL) << 1 |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 2 |
+           (uint64_t)(r->until != 0) << 3 |
+           (uint64_t)(r->ahead != 0) << 4 |
+           (uint64_t)(r->behind.high != 0 || r->behind.low != 0) << 5 |
+           (uint64_t)(r->consumer.data != NULL) << 6 |
+           (uint64_t)(r->user.data != NULL) << 7 |
+           (uint64_t)(r->moved_to.data != NULL) << 8 |
+           (uint64_t)(r->last_error.data != NULL) << 9 |
+           (uint64_t)(r->run_time != 0) << 10 |
+           (uint64_t)(r->earlier_run_time != 0) << 11 |
+           (uint64_t)(r->backlog_time != 0) << 12 |
+           (uint64_t)(r->job_state != 0) << 13;
+}
+
 static const struct field op_error_count_fields[] = {
     {.number = FIELD_ERROR_ID, .kind = KIND_BYTES, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_error_count, error_id), .low = 8, .high = 8,
@@ -4134,6 +6394,18 @@ static const struct field op_error_count_fields[] = {
      .meaning = "Unix ms of the latest one; for a message that is parked or waits for a retry, the start of its last delivery"},
 };
 
+static uint64_t op_error_count_present(const void *base)
+{
+    const struct op_error_count *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->error_id.data != NULL) << 0 |
+           (uint64_t)(r->summary.data != NULL) << 1 |
+           (uint64_t)(r->last_error.data != NULL) << 2 |
+           (uint64_t)(r->count != 0) << 3 |
+           (uint64_t)(r->failed_at != 0) << 4;
+}
+
 static const struct record op_error_count_record = RECORD(op_error_count, 0x0U);
 
 static const struct field op_failed_list_reply_fields[] = {
@@ -4152,6 +6424,16 @@ static const struct field op_failed_list_reply_fields[] = {
      .meaning = "repeat the request with it; absent on the last page"},
 };
 
+static uint64_t op_failed_list_reply_present(const void *base)
+{
+    const struct op_failed_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->error_count > 0) << 1 |
+           (uint64_t)(r->cursor.data != NULL) << 2;
+}
+
 static const struct field op_failed_reply_fields[] = {
     {.number = FIELD_COUNT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_failed_reply, count),
@@ -4166,6 +6448,17 @@ static const struct field op_failed_reply_fields[] = {
      .offset = offsetof(struct op_failed_reply, cursor), .high = LIMIT_CURSOR,
      .meaning = "repeat the request with it; absent when done. Messages that fail meanwhile are left alone"},
 };
+
+static uint64_t op_failed_reply_present(const void *base)
+{
+    const struct op_failed_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count != 0) << 0 |
+           (uint64_t)(r->skipped != 0) << 1 |
+           (uint64_t)(r->explanation.data != NULL) << 2 |
+           (uint64_t)(r->cursor.data != NULL) << 3;
+}
 
 static const struct field op_cluster_recover_reply_fields[] = {
     {.number = FIELD_FAILURE, .kind = KIND_TEXT,
@@ -4183,11 +6476,30 @@ static const struct field op_cluster_recover_reply_fields[] = {
      .high = LIMIT_FRAME_BYTES, .meaning = "what was skipped and frozen"},
 };
 
+static uint64_t op_cluster_recover_reply_present(const void *base)
+{
+    const struct op_cluster_recover_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->failure.data != NULL) << 0 |
+           (uint64_t)(r->failed_entry != 0) << 1 |
+           (uint64_t)(r->failed_command != 0) << 2 |
+           (uint64_t)(r->advice.data != NULL) << 3;
+}
+
 static const struct field op_recur_run_reply_fields[] = {
     {.number = FIELD_ID, .kind = KIND_ID, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_recur_run_reply, id),
      .meaning = "[id](#message-ids) of the message"},
 };
+
+static uint64_t op_recur_run_reply_present(const void *base)
+{
+    const struct op_recur_run_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 0;
+}
 
 static const struct field op_frozen_info_fields[] = {
     {.number = FIELD_QUEUE, .kind = KIND_TEXT,
@@ -4210,6 +6522,19 @@ static const struct field op_frozen_info_fields[] = {
      .meaning = "of a feature: a sentence that says what does not happen while it is frozen"},
 };
 
+static uint64_t op_frozen_info_present(const void *base)
+{
+    const struct op_frozen_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->queue.data != NULL) << 0 |
+           (uint64_t)(r->topic.data != NULL) << 1 |
+           (uint64_t)(r->feature.data != NULL) << 2 |
+           (uint64_t)(r->frozen_at != 0) << 3 |
+           (uint64_t)(r->frozen_reason.data != NULL) << 4 |
+           (uint64_t)(r->explanation.data != NULL) << 5;
+}
+
 static const struct record op_frozen_info_record = RECORD(op_frozen_info, 0x0U);
 
 static const struct field op_frozen_list_reply_fields[] = {
@@ -4222,6 +6547,15 @@ static const struct field op_frozen_list_reply_fields[] = {
      .offset = offsetof(struct op_frozen_list_reply, cursor), .high = LIMIT_CURSOR,
      .meaning = "repeat the request with it; absent on the last page"},
 };
+
+static uint64_t op_frozen_list_reply_present(const void *base)
+{
+    const struct op_frozen_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->cursor.data != NULL) << 1;
+}
 
 static const struct field op_frozen_export_reply_fields[] = {
     {.number = FIELD_MESSAGES, .kind = KIND_RECORDS,
@@ -4236,6 +6570,16 @@ static const struct field op_frozen_export_reply_fields[] = {
      .offset = offsetof(struct op_frozen_export_reply, cursor), .high = LIMIT_CURSOR,
      .meaning = "repeat the request with it; absent on the last page"},
 };
+
+static uint64_t op_frozen_export_reply_present(const void *base)
+{
+    const struct op_frozen_export_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->skipped != 0) << 1 |
+           (uint64_t)(r->cursor.data != NULL) << 2;
+}
 
 static const struct field op_recover_reply_fields[] = {
     {.number = FIELD_EPOCH, .kind = KIND_U32, .flags = FIELD_IN_JSON,
@@ -4255,6 +6599,18 @@ static const struct field op_recover_reply_fields[] = {
      .record = &op_send_result_record, .meaning = "one for each entry that was tried"},
 };
 
+static uint64_t op_recover_reply_present(const void *base)
+{
+    const struct op_recover_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->epoch != 0) << 0 |
+           (uint64_t)(r->total != 0) << 1 |
+           (uint64_t)(r->offset != 0) << 2 |
+           (uint64_t)(r->done) << 3 |
+           (uint64_t)(r->count > 0) << 4;
+}
+
 static const struct field op_job_attempt_fields[] = {
     {.number = FIELD_OUTCOME, .kind = KIND_U32, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_job_attempt, outcome), .high = UINT32_MAX,
@@ -4273,6 +6629,18 @@ static const struct field op_job_attempt_fields[] = {
      .offset = offsetof(struct op_job_attempt, last_error), .high = LIMIT_FRAME_BYTES,
      .meaning = "the error that it reported, without its middle if it is longer than 512 bytes"},
 };
+
+static uint64_t op_job_attempt_present(const void *base)
+{
+    const struct op_job_attempt *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->outcome != 0) << 0 |
+           (uint64_t)(r->started_at != 0) << 1 |
+           (uint64_t)(r->ended_at != 0) << 2 |
+           (uint64_t)(r->consumer.data != NULL) << 3 |
+           (uint64_t)(r->last_error.data != NULL) << 4;
+}
 
 static const struct record op_job_attempt_record = RECORD(op_job_attempt, 0x0U);
 
@@ -4333,6 +6701,30 @@ static const struct field op_job_fields[] = {
      .meaning = "what the ack of a job that is done has carried; absent if there is none"},
 };
 
+static uint64_t op_job_present(const void *base)
+{
+    const struct op_job *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 0 |
+           (uint64_t)(r->state != 0) << 1 |
+           (uint64_t)(r->reason.data != NULL) << 2 |
+           (uint64_t)(r->moved_to.data != NULL) << 3 |
+           (uint64_t)(r->keys.len > 0) << 4 |
+           (uint64_t)(r->sent_at != 0) << 5 |
+           (uint64_t)(r->due != 0) << 6 |
+           (uint64_t)(r->started_at != 0) << 7 |
+           (uint64_t)(r->ended_at != 0) << 8 |
+           (uint64_t)(r->kept_until != 0) << 9 |
+           (uint64_t)(r->consumer.data != NULL) << 10 |
+           (uint64_t)(r->deliveries != 0) << 11 |
+           (uint64_t)(r->failures != 0) << 12 |
+           (uint64_t)(r->last_error.data != NULL) << 13 |
+           (uint64_t)(r->attempt_count > 0) << 14 |
+           (uint64_t)(r->progress.data != NULL) << 15 |
+           (uint64_t)(r->result.data != NULL) << 16;
+}
+
 static const struct record op_job_record = RECORD(op_job, 0x0U);
 
 static const struct field op_job_reply_fields[] = {
@@ -4340,6 +6732,14 @@ static const struct field op_job_reply_fields[] = {
      .offset = offsetof(struct op_job_reply, job), .record = &op_job_record,
      .meaning = "the job"},
 };
+
+static uint64_t op_job_reply_present(const void *base)
+{
+    const struct op_job_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->job != NULL) << 0;
+}
 
 static const struct field op_job_list_reply_fields[] = {
     {.number = FIELD_JOBS, .kind = KIND_RECORDS,
@@ -4350,6 +6750,15 @@ static const struct field op_job_list_reply_fields[] = {
      .offset = offsetof(struct op_job_list_reply, cursor), .high = LIMIT_CURSOR,
      .meaning = "repeat the request with it; absent on the last page"},
 };
+
+static uint64_t op_job_list_reply_present(const void *base)
+{
+    const struct op_job_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->cursor.data != NULL) << 1;
+}
 
 static const struct field op_bundle_info_fields[] = {
     {.number = FIELD_BUNDLE, .kind = KIND_TEXT, .flags = FIELD_IN_JSON,
@@ -4411,6 +6820,30 @@ static const struct field op_bundle_info_fields[] = {
      .meaning = "BUNDLE_SHOW and BUNDLE_LIST: the [state](#states-of-a-job) of its final job, as in JOB_STATUS"},
 };
 
+static uint64_t op_bundle_info_present(const void *base)
+{
+    const struct op_bundle_info *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->bundle.data != NULL) << 0 |
+           (uint64_t)(r->state != 0) << 1 |
+           (uint64_t)(r->on_dead != 0) << 2 |
+           (uint64_t)(r->total != 0) << 3 |
+           (uint64_t)(r->pending != 0) << 4 |
+           (uint64_t)(r->succeeded != 0) << 5 |
+           (uint64_t)(r->dead != 0) << 6 |
+           (uint64_t)(r->removed != 0) << 7 |
+           (uint64_t)(r->created_at != 0) << 8 |
+           (uint64_t)(r->expires_at != 0) << 9 |
+           (uint64_t)(r->closed_at != 0) << 10 |
+           (uint64_t)(r->ended_at != 0) << 11 |
+           (uint64_t)(r->final_id.high != 0 || r->final_id.low != 0) << 12 |
+           (uint64_t)(r->require_success) << 13 |
+           (uint64_t)(r->stuck) << 14 |
+           (uint64_t)(r->duplicates != 0) << 15 |
+           (uint64_t)(r->job_state != 0) << 16;
+}
+
 static const struct record op_bundle_info_record = RECORD(op_bundle_info, 0x0U);
 
 static const struct field op_bundle_part_fields[] = {
@@ -4428,6 +6861,17 @@ static const struct field op_bundle_part_fields[] = {
      .meaning = "the queue in which a dead part has failed, which FAILED_RETRY takes"},
 };
 
+static uint64_t op_bundle_part_present(const void *base)
+{
+    const struct op_bundle_part *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->id.high != 0 || r->id.low != 0) << 0 |
+           (uint64_t)(r->queue.data != NULL) << 1 |
+           (uint64_t)(r->is_dead) << 2 |
+           (uint64_t)(r->died_in.data != NULL) << 3;
+}
+
 static const struct record op_bundle_part_record = RECORD(op_bundle_part, 0x0U);
 
 static const struct field op_bundle_reply_fields[] = {
@@ -4444,6 +6888,16 @@ static const struct field op_bundle_reply_fields[] = {
      .meaning = "BUNDLE_SHOW: the dead and the pending parts, each in the order in which they were sent. The dead ones come first if they hold the final job back"},
 };
 
+static uint64_t op_bundle_reply_present(const void *base)
+{
+    const struct op_bundle_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->bundle_info != NULL) << 0 |
+           (uint64_t)(r->existed) << 1 |
+           (uint64_t)(r->count > 0) << 2;
+}
+
 static const struct field op_bundle_list_reply_fields[] = {
     {.number = FIELD_BUNDLES, .kind = KIND_RECORDS,
      .offset = offsetof(struct op_bundle_list_reply, bundles),
@@ -4453,6 +6907,15 @@ static const struct field op_bundle_list_reply_fields[] = {
      .offset = offsetof(struct op_bundle_list_reply, more), .high = 1,
      .meaning = "there are further bundles"},
 };
+
+static uint64_t op_bundle_list_reply_present(const void *base)
+{
+    const struct op_bundle_list_reply *r = base;
+
+    return 0x0U |
+           (uint64_t)(r->count > 0) << 0 |
+           (uint64_t)(r->more) << 1;
+}
 
 static const struct record requests[OP_NUMBERS] = {
     [OP_HELLO] = RECORD(op_hello, 0x3U),

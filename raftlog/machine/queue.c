@@ -537,10 +537,13 @@ static void unlink_name(struct queue_table *t, struct queue *q)
     q->next_by_name = NULL;
 }
 
+/* This many queues stay in the processor's cache, so a lookup need not prefetch. */
+#define CACHED_QUEUES 32u
+
 /* Inlined, or GCC takes it for a function without effect and drops the call. */
 __attribute__((always_inline)) static inline void prefetch_queue(const struct queue *q)
 {
-#pragma GCC unroll 16
+#pragma GCC unroll 32
     for (size_t at = 0; at < offsetof(struct queue, config.dead_letter); at += CACHE_LINE) {
         __builtin_prefetch((const uint8_t *)q + at);
     }
@@ -572,7 +575,7 @@ struct queue *queue_find_holding(const struct queue_table *t, struct slice name,
         return NULL;
     }
     q = *bucket_by_name(t, name);
-    if (q != NULL) {
+    if (q != NULL && t->count > CACHED_QUEUES) {
         prefetch_queue(q);
     }
     while (q != NULL && ((q->flags & QUEUE_HOLDING) != kind ||

@@ -17,10 +17,26 @@ FULL_RANGES = {
     "BYTES": ("0", "LIMIT_FRAME_BYTES"),
 }
 
+# When the encoder writes a field of each kind. A number is written if it differs from its default.
+IS_PRESENT = {
+    "BOOL": "{value}",
+    "OPTIONAL_MS": "{value}.set",
+    "BOUND": "{more}",
+    "OPTIONAL_ID": "{more}",
+    "TEXT": "{value}.data != NULL",
+    "BYTES": "{value}.data != NULL",
+    "ID": "{value}.high != 0 || {value}.low != 0",
+    "MAP": "{value}.len > 0",
+    "TEXTS_RAW": "{value}.len > 0",
+    "TEXTS": "{more} > 0",
+    "RECORDS": "{more} > 0",
+    "RECORD": "{value} != NULL",
+}
+
 RECORD_MACRO = """\
 #define RECORD(s, mask) \\
     {.name = #s, .fields = s##_fields, .count = sizeof s##_fields / sizeof s##_fields[0], \\
-     .bytes = sizeof(struct s), .required_or_default = mask}
+     .bytes = sizeof(struct s), .required_or_default = mask, .present = s##_present}
 """
 
 LOOKUPS = """\
@@ -82,6 +98,20 @@ def row(record: Record, member: Member) -> str:
     return fill("    {", (f".{key} = {value}" for key, value in values.items() if value and str(value) != "0"), "},")
 
 
+def presence(record: Record) -> str:
+    """Most fields are absent, and compiled tests pass over them much faster than a walk through the table."""
+    terms = [f"{sum(1 << i for i, member in enumerate(record.members) if member.always):#x}U"]
+    for i, member in enumerate(record.members):
+        if not member.always:
+            test = IS_PRESENT.get(kind(member), "{value} != {default}").format(
+                value=f"r->{member.c_member}", more=f"r->{flag(member) or count(member)}", default=member.default or 0
+            )
+            terms.append(f"(uint64_t)({test}) << {i}")
+    first = f"const struct op_{record.name} *r = base;" if len(terms) > 1 else "(void)base;"
+    mask = " |\n           ".join(terms)
+    return f"static uint64_t op_{record.name}_present(const void *base)\n{{\n    {first}\n\n    return {mask};\n}}\n"
+
+
 def names(enum: Enum) -> str:
     shown = {value.number: value.shown for value in enum.values}
     text = string("|".join(shown.get(number, "") for number in range(max(shown) + 1)))
@@ -112,6 +142,7 @@ def emit(spec: Spec) -> list[Output]:
     for record in spec.records:
         rows = "".join(row(record, member) for member in record.members)
         parts.append(f"static const struct field op_{record.name}_fields[] = {{\n{rows}}};\n")
+        parts.append(presence(record))
         if record.name in nested:
             parts.append(f"static const struct record op_{record.name}_record = {initializer(record)};\n")
     parts.append(table("requests", [(op.name, op.request, op.name.lower()) for op in spec.operations]))

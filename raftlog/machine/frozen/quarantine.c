@@ -55,12 +55,14 @@ static int reject(struct machine *m, const struct op_request *request,
     return status;
 }
 
-int quarantine_check(struct machine *m, const struct op_request *request,
-                     struct arena *arena, struct op_error *error)
+/* Every request passes quarantine_check, which stays small enough to be inlined. */
+__attribute__((cold, noinline)) static int
+check_failures(struct machine *m, const struct op_request *request, struct arena *arena,
+               struct op_error *error)
 {
     const struct quarantine *q = m->quarantine;
 
-    for (uint32_t i = 0; q != NULL && i < q->count; i++) {
+    for (uint32_t i = 0; i < q->count; i++) {
         const struct failure *f = &q->failures[i];
 
         if (strcmp(f->operation, op_name(request->op)) == 0 &&
@@ -69,6 +71,14 @@ int quarantine_check(struct machine *m, const struct op_request *request,
         }
     }
     return HF_OK;
+}
+
+int quarantine_check(struct machine *m, const struct op_request *request,
+                     struct arena *arena, struct op_error *error)
+{
+    return m->quarantine != NULL && m->quarantine->count > 0
+               ? check_failures(m, request, arena, error)
+               : HF_OK;
 }
 
 bool quarantine_stops(const struct machine *m, const char *side_work,
