@@ -162,7 +162,7 @@ final class Producer {
                 end++;
             }
             List<Part> neighbours = parts.subList(start, end);
-            record(neighbours, attempt(to, entriesOf(neighbours), deadline));
+            record(neighbours, gathered(to, entriesOf(neighbours), deadline));
         }
     }
 
@@ -189,7 +189,7 @@ final class Producer {
         while (results.size() < entries.size()) {
             int most = to.route == Route.QUEUE ? entries.size() : fanOut.most(to.name);
             int end = Math.min(results.size() + most, entries.size());
-            isolate(to, entries.subList(results.size(), end), deadline, results);
+            results.addAll(attempt(to, entries.subList(results.size(), end), deadline));
             SendResult last = results.get(end - 1);
             if (Errors.isRetriable(last.error())) { // The rest must not overtake its retry.
                 results.addAll(Collections.nCopies(entries.size() - end, last));
