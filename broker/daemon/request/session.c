@@ -10,12 +10,14 @@ void release_on_done(void *ctx, int status, const struct op_reply *outcome)
     (void)outcome;
 }
 
-/* Propose the release of leases of one queue whose consumer is gone. If this returns HF_OK,
- * `done` will be called. */
+/* Propose the release of leases of one queue whose consumer is gone. `closed` is its session, or
+ * NULL if the messages were never delivered. If this returns HF_OK, `done` will be called. */
 static int release_leases(struct dispatch *d, struct slice queue,
                           struct op_settle_entry *entries, uint32_t count,
-                          bool undelivered, raftlog_done_fn done, void *ctx)
+                          const struct dispatch_session *closed, raftlog_done_fn done,
+                          void *ctx)
 {
+    const bool undelivered = closed == NULL;
     struct op_request request;
     struct command command;
     struct slice fields;
@@ -33,6 +35,8 @@ static int release_leases(struct dispatch *d, struct slice queue,
     }
     command = command_of(d, NULL, OP_SETTLE, fields);
     command.records = count;
+    command.connection =
+        undelivered ? 0 : closed->number; /* It follows only its own writes. */
     return raftlog_propose(d->log, &command, done, ctx);
 }
 
@@ -57,7 +61,7 @@ int release_pushed(struct dispatch *d, const struct op_receive_reply *receive,
         entries[count++].receipt = m->receipt;
         if (last || count == LIMIT_BATCH ||
             !slice_equal(m->queue, receive->messages[i + 1].queue)) {
-            rc = release_leases(d, m->queue, entries, count, true, done, ctx);
+            rc = release_leases(d, m->queue, entries, count, NULL, done, ctx);
             count = 0;
         }
     }
@@ -117,7 +121,7 @@ static void session_release(struct dispatch *d, struct dispatch_session *s)
         }
         /* If the release fails, the leases expire by themselves. */
         (void)release_leases(d, slice_of(leases[0].queue, leases[0].queue_len), entries,
-                             count, false, release_on_done, d);
+                             count, s, release_on_done, d);
     }
     held_done(&s->held);
 }

@@ -36,11 +36,13 @@ static enum overtakes overtakes_of(const struct command *c)
     case OP_HEARTBEAT:
     case COMMAND_FIRE:
         return OVERTAKES_OWN_RECEIVES;
+    case OP_QUEUE_CREATE:
+    case OP_QUEUE_SET:
+        /* The leader proposes these routinely, to note that a queue is used or unused. */
+        return OVERTAKES_OTHER_CONNECTIONS;
     case OP_NOOP:
     case OP_SESSION_OPEN:
     case OP_SESSION_CLOSE:
-    case OP_QUEUE_CREATE:
-    case OP_QUEUE_SET:
     case OP_QUEUE_PURGE:
     case OP_PUSH_CONTROL:
     case OP_MODIFY:

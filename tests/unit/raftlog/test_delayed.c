@@ -106,6 +106,16 @@ static void the_release_for_a_closed_connection_follows_its_transaction(void **s
     assert_string_equal(f.log, "Ab");
 }
 
+static void the_leaders_note_on_a_queue_lets_cancels_wait(void **state)
+{
+    (void)state;
+    propose('A', OP_MODIFY, 1);
+    propose('b', OP_QUEUE_SET, 0);
+    propose('c', OP_SEND, 2);
+    finish_reads();
+    assert_string_equal(f.log, "cAb");
+}
+
 static void the_deletion_of_a_queue_overtakes_nothing(void **state)
 {
     (void)state;
@@ -154,6 +164,7 @@ int main(void)
         CASE(a_cancel_holds_up_only_its_own_connection),
         CASE(a_send_overtakes_its_connections_receive_but_a_purge_does_not),
         CASE(the_release_for_a_closed_connection_follows_its_transaction),
+        CASE(the_leaders_note_on_a_queue_lets_cancels_wait),
         CASE(the_deletion_of_a_queue_overtakes_nothing),
         CASE(a_flood_of_cancels_leaves_room_for_other_queues),
         CASE(a_command_that_the_log_has_rejected_fails_once),
