@@ -25,6 +25,7 @@ void definitions_init(struct definitions *d, definitions_ask_fn ask, void *ctx)
     d->counts = definitions_keep(d, json_object());
     d->held = definitions_keep(d, json_object());
     d->gateway_topics = definitions_keep(d, json_object());
+    d->may_rest = definitions_keep(d, json_object());
     d->problems = definitions_keep(d, json_array());
     d->warnings = definitions_keep(d, json_array());
     d->unlisted = definitions_keep(d, json_array());

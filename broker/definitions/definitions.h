@@ -96,6 +96,7 @@ struct definitions {
     json_t *counts;         /* by queue: its numbers of messages */
     json_t *held;           /* by topic: its timers and undecided messages */
     json_t *gateway_topics; /* those to which a queue of the gateway subscribes */
+    json_t *may_rest;       /* by topic, then by queue: consumer groups that may rest */
     json_t *referenced;     /* queues that other objects name; NULL until needed */
     bool policies_hidden;   /* the caller cannot read the policies of its queues */
     const struct policies *before; /* see settings.h */

@@ -53,6 +53,20 @@ static json_t *canonical(struct definitions *d, const char *name,
 
 /* ---- the cluster ---- */
 
+/* The queue of a consumer group is named TOPIC:GROUP. */
+static void note_may_rest(struct definitions *d, const char *queue)
+{
+    const char *colon = strrchr(queue, ':');
+    char topic[LIMIT_QUEUE_NAME + 1];
+
+    (void)snprintf(topic, sizeof topic, "%.*s",
+                   colon != NULL ? (int)(colon - queue) : 0, queue);
+    if (json_object_get(d->may_rest, topic) == NULL) {
+        json_object_set_new(d->may_rest, topic, json_object());
+    }
+    json_object_set(json_object_get(d->may_rest, topic), queue, json_true());
+}
+
 static bool add_queue(struct definitions *d, json_t *item, void *ctx)
 {
     const char *name = definitions_text(item, "name");
@@ -64,6 +78,9 @@ static bool add_queue(struct definitions *d, json_t *item, void *ctx)
     queue = canonical(d, name, &config);
     json_object_set_new(queue, "labels", labels_of_reply(item));
     definitions_have(d, KIND_QUEUE, NULL, queue);
+    if (json_is_true(json_object_get(item, "may_rest"))) {
+        note_may_rest(d, name);
+    }
     json_object_set_new(
         d->counts, name,
         json_pack("{s:I, s:I, s:I, s:I}", "all",

@@ -76,6 +76,20 @@ static json_t *canonical_subscription(json_t *given)
                      "skippable", is_skippable(given) ? json_true() : NULL);
 }
 
+/* TOPIC_SHOW omits a consumer group while it rests. Its subscription has no filter or label. */
+static void add_groups_that_may_rest(struct definitions *d, const char *topic)
+{
+    json_t *groups = json_object_get(d->may_rest, topic);
+    const char *queue;
+    json_t *value;
+
+    json_object_foreach(groups, queue, value)
+    {
+        definitions_have(d, KIND_SUBSCRIPTION, topic,
+                         json_pack("{s:s}", "queue", queue));
+    }
+}
+
 static bool add_topic(struct definitions *d, json_t *item, void *ctx)
 {
     const char *name = definitions_text(item, "name");
@@ -100,6 +114,7 @@ static bool add_topic(struct definitions *d, json_t *item, void *ctx)
     if (json_object_get(topic, "keep") != NULL) { /* It has a history. */
         json_object_set(d->gateway_topics, name, json_true());
     }
+    add_groups_that_may_rest(d, name);
     json_array_foreach(json_object_get(topic, "subscriptions"), i, one)
     {
         json_t *subscription = canonical_subscription(one);
@@ -299,8 +314,11 @@ static void finish_subscriptions(struct definitions *d)
     json_object_foreach(all, id, value)
     {
         struct object o = object_of(d, KIND_SUBSCRIPTION, id);
-        json_int_t of_topic = count_up(by_topic, o.parent);
-        json_int_t of_queue = count_up(by_queue, definitions_text(value, "queue"));
+        const char *queue = definitions_text(value, "queue");
+        bool needs_place =
+            json_object_get(json_object_get(d->may_rest, o.parent), queue) == NULL;
+        json_int_t of_topic = needs_place ? count_up(by_topic, o.parent) : 0;
+        json_int_t of_queue = count_up(by_queue, queue);
 
         if (of_topic == LIMIT_SUBSCRIBERS + 1 || of_queue == LIMIT_SUBSCRIPTIONS + 1) {
             object_problem(d, &o, NULL,

@@ -450,8 +450,10 @@ class Rules(unittest.TestCase):
     def test_a_waiting_receive_of_any_protocol_wakes_a_resting_group(self) -> None:
         self.consumer()
         cli("group", "create", self.topic, "other")
+        exported = cli("export", self.topic)
         cli("topic", "keep-history", self.topic, "--absent-after", "1s")
         until(lambda: self.queue not in self.subscribers(), "the group rests")
+        self.assertEqual(cli("export", self.topic), exported)
         self.send("unwanted", TAGS="a")
         self.send("wanted", TAGS="b")
         until(lambda: api("receive", queues=[self.queue], filter="b", wait="1s").get("messages"), "the second message")
