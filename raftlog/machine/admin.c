@@ -336,9 +336,9 @@ void apply_queue_purge(struct machine *m, const struct apply *a)
         return;
     }
     q = queue_find(&m->queues, op->queue);
-    backfill_on_purge(m, q, op);
     if (purge_is_whole(op)) {
-        a->reply->count.count = raise_floor(m, q, m->next_id);
+        a->reply->count.count = backfill_purge_all(m, q);
+        a->reply->count.count += raise_floor(m, q, m->next_id);
     } else {
         purge_some(m, q, op, &a->reply->count);
     }
@@ -357,18 +357,20 @@ int check_queue_delete(struct machine *m, const struct op_queue_delete *op,
     if (op->if_use != 0 && op->if_use != unused_mark(m, q)) {
         return refuse(&m->arena, error, HF_E_IN_USE, "queue", "the queue is in use");
     }
-    if (!op->force && queue_messages(q) == 0 && q->acked != 0) {
+    const uint64_t messages = backfill_messages_with_lag(m, q);
+
+    if (!op->force && messages == 0 && q->acked != 0) {
         return refuse(
             &m->arena, error, HF_E_QUEUE_NOT_EMPTY, "queue",
             "the queue keeps %llu acked messages: delete it with force, or purge them "
             "first",
             (unsigned long long)q->acked);
     }
-    if (!op->force && queue_messages(q) != 0) {
+    if (!op->force && messages != 0) {
         return refuse(
             &m->arena, error, HF_E_QUEUE_NOT_EMPTY, "queue",
             "the queue holds %llu messages: delete it with force, or empty it first",
-            (unsigned long long)queue_messages(q));
+            (unsigned long long)messages);
     }
     if (!op->force && q->bundles != 0) {
         return refuse(&m->arena, error, HF_E_QUEUE_NOT_EMPTY, "queue",
@@ -390,7 +392,7 @@ int check_queue_delete(struct machine *m, const struct op_queue_delete *op,
 
 uint64_t admin_delete(struct machine *m, struct queue *q)
 {
-    uint64_t count;
+    uint64_t count = backfill_ready(m, q);
 
     target_forget(m, q);
     if (q->dead_away + q->dead_held > 0) {
@@ -406,7 +408,7 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
     queue_unname(&m->queues, m->store, q);
     topic_forget_queue(m, q->number);
     pause_forget(m, q);
-    count = raise_floor(m, q, UINT64_MAX);
+    count += raise_floor(m, q, UINT64_MAX);
     m->chain = machine_mix(m->chain, count);
     if (queue_is_frozen(q)) {
         discard_begin(m, q);

@@ -20,7 +20,10 @@
 #include "raftlog/machine/undo/inventory.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/routing/backfill.h"
 #include "raftlog/rules/refuse.h"
+
+#include <sys/param.h>
 
 enum phase {
     PHASE_SCHEDULED,
@@ -75,6 +78,17 @@ static int64_t before_ready(const struct purge *p)
     return (p->states & 1u << MESSAGE_SCHEDULED) != 0 ? p->before_ms : before_of(p);
 }
 
+/* A consumer group can copy an earlier message from its topic's history between two steps. */
+static bool is_late_copy(const struct purge *p, enum message_state state, uint64_t id,
+                         const struct slot *slot)
+{
+    struct message message;
+
+    return p->q->backfill.history != 0 && (slot->flags & SLOT_COPY) != 0 && slot->arrival == 0 &&
+           (state == MESSAGE_SCHEDULED || slot->position_ms <= p->began_ms) &&
+           message_peek(p->m->store, id, &message) && message.original < p->floor_id;
+}
+
 /* The entry under the cursor of this state; the next one is behind it. False: the store
  * has failed. */
 static bool visit(struct purge *p, enum message_state state, int64_t time_ms,
@@ -93,7 +107,7 @@ static bool visit(struct purge *p, enum message_state state, int64_t time_ms,
         spend(p, 1 + place_sweep(p->m, p->q, id, &slot) / 16);
         return store_status(p->m->store) == HF_OK;
     }
-    if (place_came(id, &slot) >= p->floor_id) {
+    if (place_came(id, &slot) >= p->floor_id && !is_late_copy(p, state, id, &slot)) {
         spend(p, 1);
         return true;
     }
@@ -221,6 +235,22 @@ static void purge_history(struct purge *p)
     }
 }
 
+/* The messages that wait for a consumer group in its topic's history count as ready. */
+static bool covers_lag(const struct op_queue_purge *op)
+{
+    return !op->history && (op->states == 0 || (op->states & 1u << MESSAGE_READY) != 0);
+}
+
+static void purge_lag(struct purge *p)
+{
+    struct backfill_purge covered = {.floor_id = p->floor_id, .before_ms = p->before_ms};
+
+    if ((p->states & 1u << MESSAGE_SCHEDULED) == 0) {
+        covered.before_ms = MIN(p->before_ms, MIN(p->began_ms, p->m->now_ms) + 1);
+    }
+    p->removed += backfill_purge_some(p->m, p->q, &covered, &p->left);
+}
+
 /* ---- steps ---- */
 
 static struct slice encode_cursor(const struct purge *p, uint8_t at[PURGE_CURSOR_BYTES])
@@ -260,8 +290,16 @@ static struct slice next_cursor(struct purge *p)
 int purge_check(struct machine *m, const struct op_queue_purge *op,
                 struct op_error *error)
 {
+    const struct queue *q = queue_find(&m->queues, op->queue);
     struct slice cursor = op->cursor;
 
+    if (!purge_is_whole(op) && covers_lag(op) && backfill_lag(m, q) > 0) {
+        const struct queue *history = queue_find_number(&m->queues, q->backfill.history);
+
+        if (queue_is_frozen(history)) {
+            return frozen_refuse_queue(m, history, &m->arena, error);
+        }
+    }
     if (cursor.data == NULL ||
         (!purge_is_whole(op) && cursor.len == PURGE_CURSOR_BYTES && cursor.data[0] < PHASES &&
          bytes_get_i64(cursor.data + 9) >= 0 && bytes_get_i64(cursor.data + 25) >= 0)) {
@@ -302,6 +340,9 @@ void purge_some(struct machine *m, struct queue *q, const struct op_queue_purge 
                       .left = STEP(PURGE_RECORDS)};
 
     begin(&p, op->cursor);
+    if (covers_lag(op)) {
+        purge_lag(&p);
+    }
     if (op->history) {
         purge_history(&p);
     }

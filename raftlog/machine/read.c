@@ -326,7 +326,7 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->history_bytes = q->history.bytes;
     info->active_bundles = q->bundles;
     info->lag = backfill_lag(m, q);
-    info->ready += backfill_has(q, BACKFILL_BY_TIME) ? 0 : info->lag;
+    info->ready += backfill_ready(m, q);
     info->may_rest = backfill_has(q, BACKFILL_MAY_REST);
     info->paused = (enum pause_mode)(pause_holds(m, q, PAUSE_BOTH) ? q->paused : 0);
 }

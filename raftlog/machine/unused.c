@@ -50,7 +50,7 @@ static bool is_empty(struct machine *m, const struct queue *q)
     uint8_t rule[LIMIT_KEY];
     uint8_t len;
 
-    return queue_messages(q) == 0 && q->acked == 0 && q->bundles == 0 &&
+    return backfill_messages_with_lag(m, q) == 0 && q->acked == 0 && q->bundles == 0 &&
            !recur_after(m, q, slice_text(""), rule, &len);
 }
 

@@ -5,6 +5,8 @@
 #include "proto/bytes.h"
 #include "raftlog/level.h"
 #include "raftlog/machine/admission/room.h"
+#include "raftlog/machine/frozen/frozen.h"
+#include "raftlog/machine/history/explain.h"
 #include "tests/lib/rig.h"
 
 #include <setjmp.h>
@@ -485,6 +487,161 @@ static void the_checks_of_an_absent_producer_group_block_no_others(void **state)
     }
 }
 
+/* ---- commands on a group that has a lag ---- */
+
+static struct group rest_with(uint32_t backlog)
+{
+    const struct group g = join(0);
+
+    (void)join_as(1, (struct op_topic_subscribe){0});
+    pass(ABSENT_MS);
+    (void)publish(backlog);
+    pass(1000);
+    return g;
+}
+
+static void a_group_keeps_its_claim_when_it_must_subscribe(void **state)
+{
+    struct group g = rest_with(50);
+
+    (void)state;
+    assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 5), HF_OK);
+    MUST(TOPIC_SUBSCRIBE, topic_subscribe, .topic = TOPIC,
+         .queue = slice_text(g.queue));
+    pass(1000);
+    MUST(TOPIC_HISTORY, topic_history, .topic = TOPIC, .before = {true, w.rig.now_ms});
+    drain(&g);
+    pass(1000);
+    MUST(TOPIC_HISTORY, topic_history, .topic = TOPIC, .before = {true, w.rig.now_ms});
+    assert_int_equal(shown_topic()->history_messages, 0);
+}
+
+static void a_group_with_only_a_lag_is_not_empty(void **state)
+{
+    const struct group g = rest_with(0);
+    const struct op_explain op = {.queue = slice_text(g.queue)};
+    struct explanation explanation;
+    struct machine_use use;
+
+    (void)state;
+    assert_int_equal(rig_set(&w.rig, g.queue, "delete_unused_after", DAY_MS), HF_OK);
+    (void)publish(5);
+    assert_int_equal(rig_stats(&w.rig, g.queue)->lag, 5);
+    assert_int_equal(ASK(QUEUE_DELETE, queue_delete, .queue = op.queue)->error.status,
+                     HF_E_QUEUE_NOT_EMPTY);
+    assert_true(machine_queue_use(w.rig.machine, g.number, &use));
+    assert_int_equal(use.mark, 0);
+    assert_int_equal(machine_explain(w.rig.machine, &op, w.rig.now_ms, &w.rig.arena,
+                                     &explanation, &(struct op_error){0}),
+                     HF_OK);
+    assert_int_equal(explanation.reason, EXPLAIN_READY);
+    assert_int_equal(explanation.peers, 5);
+    assert_int_equal(
+        MUST(QUEUE_DELETE, queue_delete, .queue = op.queue, .force = true)->count.count,
+        5);
+}
+
+static void the_export_of_a_frozen_group_includes_its_lag(void **state)
+{
+    const struct group g = rest_with(50);
+    struct op_frozen_export op = {.queue = slice_text(g.queue), .limit = 7};
+    uint32_t count = 0;
+
+    (void)state;
+    MUST(FREEZE, freeze, .queue = op.queue);
+    do {
+        struct op_reply reply = {.op = OP_FROZEN_EXPORT};
+
+        frozen_export(w.rig.machine, &op, &w.rig.arena, &reply);
+        for (uint32_t i = 0; i < reply.frozen_export.count; i++, count++) {
+            assert_int_equal(bytes_get_u32(reply.frozen_export.messages[i].body.data),
+                             count);
+            assert_int_equal(reply.frozen_export.messages[i].state, MESSAGE_READY);
+        }
+        op.cursor = succeeded(&reply)->frozen_export.cursor;
+    } while (op.cursor.data != NULL);
+    assert_int_equal(count, 50);
+    MUST(THAW, thaw, .queue = op.queue);
+}
+
+static void
+a_purge_of_ready_messages_counts_the_lag_and_spares_delayed_ones(void **state)
+{
+    struct group g = rest_with(5000);
+    struct op_send_entry e = next_entry();
+    struct slice cursor = {0};
+    uint64_t purged = 0;
+
+    (void)state;
+    e.delay = (struct optional_ms){true, 500};
+    MUST(PUBLISH, publish, .topic = TOPIC, .entries = &e, .count = 1);
+    w.count++;
+    do {
+        const struct op_count_reply step =
+            MUST(QUEUE_PURGE, queue_purge, .queue = slice_text(g.queue),
+                 .states = 1U << MESSAGE_READY, .cursor = cursor)
+                ->count;
+
+        purged += step.count;
+        cursor = step.cursor;
+        /* The group copies some messages between the steps. */
+        MUST(QUEUE_CREATE, queue_create, .queue = slice_text(g.queue), .ensure = true);
+        (void)rig_fire(&w.rig, g.number);
+    } while (cursor.data != NULL);
+    assert_int_equal(purged, 5000);
+    expect_from(&g, 5000);
+    drain(&g);
+}
+
+static void the_lag_stays_exact_after_a_purge_by_time(void **state)
+{
+    struct group g = rest_with(5);
+
+    (void)state;
+    (void)publish(50);
+    MUST(QUEUE_PURGE, queue_purge, .queue = slice_text(g.queue),
+         .before = {true, w.routed_ms[5]});
+    assert_int_equal(rig_stats(&w.rig, g.queue)->ready, 50);
+    expect_from(&g, 5);
+    drain(&g);
+}
+
+static void a_move_takes_the_lag_or_fails(void **state)
+{
+    const struct group g = rest_with(1500);
+    struct group target = {.queue = "target"};
+
+    (void)state;
+    MUST(QUEUE_CREATE, queue_create, .queue = slice_text(target.queue));
+    assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 1000), HF_OK);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct op_reply reply = {.op = OP_REDRIVE_LIST};
+
+        MUST(REDRIVE_START, redrive_start, .queue = slice_text(g.queue),
+             .target = slice_text(target.queue), .whole = true);
+        pass(1);
+        pass(500);
+        machine_redrive_list(w.rig.machine, &(struct op_redrive_list){0}, &w.rig.arena,
+                             &reply);
+        assert_int_equal(reply.redrive_list.redrives[i].state,
+                         i == 0 ? REDRIVE_FAILED : REDRIVE_DONE);
+    }
+    expect_from(&target, 0);
+    drain(&target);
+}
+
+static void the_last_group_stops_resting(void **state)
+{
+    struct group g = rest_with(50);
+
+    (void)state;
+    MUST(QUEUE_DELETE, queue_delete, .queue = slice_text("t:g1"), .force = true);
+    pass(1000);
+    (void)publish(50);
+    pass(4 * DAY_MS);
+    drain(&g);
+}
+
 #define RULE(name) cmocka_unit_test_setup_teardown(name, open_topic, close_topic)
 
 int main(int argc, char **argv)
@@ -499,6 +656,13 @@ int main(int argc, char **argv)
         RULE(a_replay_can_end_before_the_present),
         RULE(the_filter_of_a_subscription_applies_to_the_history),
         RULE(the_checks_of_an_absent_producer_group_block_no_others),
+        RULE(a_group_keeps_its_claim_when_it_must_subscribe),
+        RULE(a_group_with_only_a_lag_is_not_empty),
+        RULE(the_export_of_a_frozen_group_includes_its_lag),
+        RULE(a_purge_of_ready_messages_counts_the_lag_and_spares_delayed_ones),
+        RULE(the_lag_stays_exact_after_a_purge_by_time),
+        RULE(a_move_takes_the_lag_or_fails),
+        RULE(the_last_group_stops_resting),
     };
 
     if (argc > 1) {

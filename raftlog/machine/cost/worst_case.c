@@ -244,6 +244,12 @@ static struct cost worst_queue_set(const struct op_queue_set *op)
     return cost;
 }
 
+/* A consumer group leaves, so the subscribers of its topic are searched for another one. */
+static struct cost group_search(void)
+{
+    return times(&one_read, 2 * (uint64_t)STEP_MOST_SUBSCRIBERS);
+}
+
 /* The queue subscribes to the most topics, which have labels. Its messages are swept later. */
 static struct cost worst_queue_delete(const struct op_queue_delete *op)
 {
@@ -251,14 +257,23 @@ static struct cost worst_queue_delete(const struct op_queue_delete *op)
 
     (void)op;
     add(&each, subscription_end);
-    return times(&each, STEP(MOST_SUBSCRIPTIONS) + 2);
+    struct cost cost = times(&each, STEP(MOST_SUBSCRIPTIONS) + 2);
+
+    add(&cost, group_search());
+    return cost;
 }
 
-/* A partial purge removes a step of messages. A whole purge only moves the queue's floor. */
+/* A partial purge removes a step of messages, and may copy delayed ones from a topic's history.
+ * A whole purge only moves the queue's floor. */
 static struct cost worst_queue_purge(const struct op_queue_purge *op)
 {
+    const uint64_t copied_bytes = (uint64_t)STEP(PURGE_RECORDS) * STORE_PAGE;
+    struct cost cost = times(&message_change, STEP(PURGE_RECORDS) + 1);
+
     (void)op;
-    return times(&message_change, STEP(PURGE_RECORDS) + 1);
+    add(&cost, subscription_load);
+    add(&cost, body_read(copied_bytes + LARGEST_MESSAGE_BYTES));
+    return cost;
 }
 
 /* The pattern begins with a wildcard, so a new limit counts every queue, and a new budget every
@@ -638,8 +653,11 @@ static struct cost worst_topic_subscribe(const struct op_topic_subscribe *op)
 
 static struct cost worst_topic_unsubscribe(const struct op_topic_unsubscribe *op)
 {
+    struct cost cost = topic_record;
+
     (void)op;
-    return topic_record;
+    add(&cost, group_search());
+    return cost;
 }
 
 static struct cost worst_topic_label(const struct op_topic_label *op)

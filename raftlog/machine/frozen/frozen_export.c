@@ -3,7 +3,9 @@
  * It goes through the records of all messages in the order of their ids, and picks those of the queue
  * (owner.h). An index entry only adds the state and the counts, if it is where the message's own
  * records say. A message whose checksum does not hold is skipped and counted. Nothing here fails the
- * store, so this file does not use the functions of place.h that find a message. */
+ * store, so this file does not use the functions of place.h that find a message.
+ *
+ * For a consumer group that is behind, a second pass picks its gap from its topic's history. */
 #include "raftlog/machine/frozen/frozen.h"
 
 #include "proto/bytes.h"
@@ -11,10 +13,13 @@
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/frozen/owner.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/routing/backfill.h"
 #include "raftlog/rules/refuse.h"
 
 /* What a message takes in a response beside its body and fields, at most. */
 #define DESCRIPTION_BYTES (LIMIT_ERROR + 1024U)
+/* This bit of a cursor marks the second pass. */
+#define CURSOR_IN_GAP (1ULL << 63)
 
 struct export_page {
     struct machine *m;
@@ -22,6 +27,7 @@ struct export_page {
     struct arena *arena;
     struct op_frozen_export_reply *reply;
     uint64_t bytes;
+    bool is_in_gap;
 };
 
 static bool find_slot(struct machine *m, enum store_tree tree, struct slice key,
@@ -123,6 +129,36 @@ static bool is_purged(struct machine *m, const struct queue *q, uint64_t id,
     return (has_slot || !may_have_moved) && place_is_purged(q, id, slot);
 }
 
+/* A message of the history whose time is damaged is judged by its id. */
+static bool is_in_gap(struct machine *m, const struct queue *q, uint64_t id)
+{
+    const struct queue_backfill *b = &q->backfill;
+    struct slice time;
+
+    if (!find_ack(m, queue_find_number(&m->queues, b->history), id, &time) ||
+        time.len != 8) {
+        return id >= b->next_id;
+    }
+    const int64_t routed_ms = bytes_get_i64(time.data);
+
+    return id >= b->next_id && routed_ms >= b->next_ms &&
+           (backfill_has(q, BACKFILL_DETACHED) || routed_ms < b->until_ms);
+}
+
+/* The place that the group's copy of this message of the history would have. */
+static struct place place_in_gap(const struct machine *m, const struct queue *q,
+                                 const struct message *message, struct slot *slot)
+{
+    slot->position_ms = message->position_ms;
+    slot->priority = message->priority != 0
+                         ? message->priority
+                         : (uint32_t)q->config.value[QUEUE_priority_default];
+    return message->position_ms > m->now_ms
+               ? (struct place){.state = MESSAGE_SCHEDULED,
+                                .due_ms = message->position_ms}
+               : (struct place){.state = MESSAGE_READY};
+}
+
 /* Returns HF_E_CONFLICT if the message belongs on the next page. */
 static int add_message(struct export_page *page, const struct queue *q, uint64_t id,
                        struct slice record)
@@ -138,7 +174,9 @@ static int add_message(struct export_page *page, const struct queue *q, uint64_t
     }
     slot_init(&slot);
     place = find_place(page->m, q, id, &message, &slot);
-    if (is_purged(page->m, q, id, &message, &slot, place)) {
+    if (page->is_in_gap) {
+        place = place_in_gap(page->m, q, &message, &slot);
+    } else if (is_purged(page->m, q, id, &message, &slot, place)) {
         return HF_OK;
     }
     page->bytes +=
@@ -157,6 +195,13 @@ static int visit(struct export_page *page, uint64_t id, struct slice record)
 {
     const uint32_t owner = owner_of_message(page->m->store, id, record);
 
+    if (page->is_in_gap) {
+        const struct queue *q = page->queues[0];
+
+        return owner == q->backfill.history && is_in_gap(page->m, q, id)
+                   ? add_message(page, q, id, record)
+                   : HF_OK;
+    }
     for (size_t i = 0; i < 3; i++) {
         if (page->queues[i] != NULL && page->queues[i]->number == owner) {
             return add_message(page, page->queues[i], id, record);
@@ -165,15 +210,30 @@ static int visit(struct export_page *page, uint64_t id, struct slice record)
     return HF_OK;
 }
 
+static int set_cursor(struct export_page *page, uint64_t cursor)
+{
+    uint8_t at[8];
+
+    bytes_put_u64(at, cursor);
+    page->reply->cursor = slice_of(arena_copy(page->arena, at, sizeof at), sizeof at);
+    return page->reply->cursor.data != NULL ? HF_OK : HF_E_MEMORY_LOW;
+}
+
 /* The cursor is the id of the next message to visit. */
 static int fill_page(struct export_page *page, const struct op_frozen_export *op)
 {
+    const bool has_gap =
+        op->queue.data != NULL && backfill_has(page->queues[0], BACKFILL_BEHIND);
+    const uint64_t cursor =
+        op->cursor.data != NULL ? bytes_get_u64(op->cursor.data) : 0;
+    const uint64_t pass = has_gap ? cursor & CURSOR_IN_GAP : 0;
     uint8_t from[8] = {[7] = 1};
     struct slice key;
     struct slice value;
 
-    if (op->cursor.data != NULL && bytes_get_u64(op->cursor.data) != 0) {
-        memcpy(from, op->cursor.data, sizeof from);
+    page->is_in_gap = pass != 0;
+    if (cursor != pass) {
+        bytes_put_u64(from, cursor - pass);
     }
     for (uint32_t seen = 0;
          store_seek(page->m->store, TREE_MSG, slice_of(from, sizeof from), &key,
@@ -187,10 +247,7 @@ static int fill_page(struct export_page *page, const struct op_frozen_export *op
         const int rc = is_full ? HF_E_CONFLICT : visit(page, id, value);
 
         if (rc == HF_E_CONFLICT) {
-            bytes_put_u64(from, id);
-            page->reply->cursor =
-                slice_of(arena_copy(page->arena, from, sizeof from), sizeof from);
-            return page->reply->cursor.data != NULL ? HF_OK : HF_E_MEMORY_LOW;
+            return set_cursor(page, pass | id);
         }
         if (rc == HF_E_MEMORY_LOW) {
             return rc;
@@ -198,7 +255,9 @@ static int fill_page(struct export_page *page, const struct op_frozen_export *op
         page->reply->skipped += rc != HF_OK;
         bytes_put_u64(from, id + 1);
     }
-    return HF_OK;
+    return has_gap && !page->is_in_gap
+               ? set_cursor(page, CURSOR_IN_GAP | page->queues[0]->backfill.next_id)
+               : HF_OK;
 }
 
 void frozen_export(struct machine *m, const struct op_frozen_export *op,

@@ -15,6 +15,7 @@
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/routing/backfill.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
 
@@ -457,11 +458,12 @@ static void explain_queue(struct explaining *x)
 {
     const struct queue *q = x->q;
     struct explanation *out = x->out;
-    enum message_state state = q->ready > 0       ? MESSAGE_READY
+    const uint64_t ready = q->ready + backfill_ready(x->m, q);
+    enum message_state state = ready > 0          ? MESSAGE_READY
                                : q->leased > 0    ? MESSAGE_LEASED
                                : q->scheduled > 0 ? MESSAGE_SCHEDULED
                                                   : MESSAGE_PARKED;
-    const uint64_t counts[] = {[MESSAGE_READY] = q->ready,
+    const uint64_t counts[] = {[MESSAGE_READY] = ready,
                                [MESSAGE_LEASED] = q->leased,
                                [MESSAGE_SCHEDULED] = q->scheduled,
                                [MESSAGE_PARKED] = q->parked};
@@ -473,6 +475,10 @@ static void explain_queue(struct explaining *x)
     }
     if (out->peers == 0) {
         out->reason = EXPLAIN_EMPTY;
+        return;
+    }
+    if (state == MESSAGE_READY && q->ready == 0) { /* All are in its topic's history. */
+        out->reason = EXPLAIN_READY;
         return;
     }
     id = state == MESSAGE_READY ? first_ready(x) : first_in(x, state, 0);

@@ -13,6 +13,7 @@
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/place.h"
+#include "raftlog/machine/routing/backfill.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/recur.h"
 
@@ -24,6 +25,8 @@
 #define FLAG_DRY    1u
 #define FLAG_TARGET 2u
 #define FLAG_WHOLE  4u
+#define FLAG_WAITS  8u
+#define FLAG_SHORT  16u
 #define MESSAGE     1000u /* in the credit */
 /* A step takes at most what a rate allows in this time, so that after a pause or an
  * outage there is no burst. */
@@ -41,6 +44,8 @@ struct redrive {
     bool dry_run;
     bool has_target;
     bool whole;
+    bool waits;    /* The source is a consumer group that must first copy its lag. */
+    bool is_short; /* That group could not copy all of it. */
     uint32_t source;
     uint32_t target;
     uint32_t rate;
@@ -85,6 +90,8 @@ static bool redrive_decode(struct slice key, struct slice value, struct redrive 
     r->dry_run = (at[2] & FLAG_DRY) != 0;
     r->has_target = (at[2] & FLAG_TARGET) != 0;
     r->whole = (at[2] & FLAG_WHOLE) != 0;
+    r->waits = (at[2] & FLAG_WAITS) != 0;
+    r->is_short = (at[2] & FLAG_SHORT) != 0;
     r->source = bytes_get_u32(at + 4);
     r->target = bytes_get_u32(at + 8);
     r->rate = bytes_get_u32(at + 12);
@@ -134,7 +141,8 @@ static void redrive_store(struct machine *m, const struct redrive *r)
     uint8_t key[8];
 
     at[2] = (uint8_t)((r->dry_run ? FLAG_DRY : 0) | (r->has_target ? FLAG_TARGET : 0) |
-                      (r->whole ? FLAG_WHOLE : 0));
+                      (r->whole ? FLAG_WHOLE : 0) | (r->waits ? FLAG_WAITS : 0) |
+                      (r->is_short ? FLAG_SHORT : 0));
     bytes_put_u32(at + 4, r->source);
     bytes_put_u32(at + 8, r->target);
     bytes_put_u32(at + 12, r->rate);
@@ -359,6 +367,7 @@ static void answer(struct machine *m, const struct redrive *r, struct op_reply *
 void apply_redrive_start(struct machine *m, const struct apply *a)
 {
     const struct op_redrive_start *op = &a->request->redrive_start;
+    struct queue *source = queue_find(&m->queues, op->queue);
     const struct queue *target;
     struct redrive r = {.state = REDRIVE_RUNNING};
     uint64_t ended;
@@ -372,7 +381,11 @@ void apply_redrive_start(struct machine *m, const struct apply *a)
     }
     r.number = take_number(m);
     r.dry_run = op->dry_run;
-    r.source = queue_find(&m->queues, op->queue)->number;
+    r.waits = backfill_lag(m, source) > 0;
+    if (r.waits) {
+        backfill_catch_up(m, source);
+    }
+    r.source = source->number;
     r.source_len = (uint8_t)op->queue.len;
     memcpy(r.source_name, op->queue.data, op->queue.len);
     if (op->target.data != NULL) {
@@ -771,6 +784,17 @@ static bool step(struct machine *m, struct redrive *r, struct queue *q, uint32_t
     return true;
 }
 
+/* The copies of a consumer group's lag get new ids, so the redrive begins after them. */
+static bool wait_for_lag(struct machine *m, struct redrive *r, const struct queue *q)
+{
+    if (r->waits) {
+        r->is_short = backfill_is_catching_up(m, q);
+        r->waits = r->is_short && !backfill_is_held_up(m, q);
+        r->before = m->next_id;
+    }
+    return r->waits;
+}
+
 /* Returns what was spent. */
 static uint32_t walk(struct machine *m, struct redrive *r, uint32_t budget)
 {
@@ -798,12 +822,21 @@ static uint32_t walk(struct machine *m, struct redrive *r, uint32_t budget)
         r->state = REDRIVE_PAUSED;
         return spent;
     }
+    if (wait_for_lag(m, r, q)) {
+        r->due_ms = m->now_ms + REDRIVE_STEP_MS;
+        return spent;
+    }
     earn(m, r);
     while (spent < budget && step(m, r, q, &cost, &end)) {
         spent += cost;
     }
     r->due_ms = m->now_ms;
-    if (end) {
+    if (end && r->is_short && !at_limit(r)) {
+        set_error(r, "%s has more messages in its topic's history: repeat this when the "
+                     "queue has room and the topic is not frozen",
+                  slice_of(q->name, q->name_len));
+        finish(m, r, REDRIVE_FAILED);
+    } else if (end) {
         finish(m, r, REDRIVE_DONE);
     } else if (is_paced(r) && r->credit < MESSAGE) {
         int64_t wait = (int64_t)((MESSAGE - r->credit + r->rate - 1) / r->rate);

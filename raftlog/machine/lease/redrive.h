@@ -12,7 +12,8 @@
  *
  * `redrive`, key number u64:
  *     0  u8  version = 1    1  u8 state (enum redrive_state)    2  u8 flags: 1 = dry
- *        run, 2 = has a target, 4 = a whole queue    3  u8 what it walks through: 0
+ *        run, 2 = has a target, 4 = a whole queue, 8 = waits for the lag of its source,
+ *        16 = a part of that lag was not copied    3  u8 what it walks through: 0
  *        messages, 1 those with groups, 2 rules, 3 what is scheduled
  *     4  u32 number of the source    8  u32 number of the target, 0 = each origin
  *    12  u32 rate (0 = no limit)    16  u64 limit (0 = none)

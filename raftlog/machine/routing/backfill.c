@@ -85,6 +85,7 @@ static bool may_rest(const struct queue *q, const struct queue *history)
     const int64_t retention_ms = q->config.value[QUEUE_retention];
 
     return backfill_has(q, BACKFILL_MAY_REST) &&
+           !backfill_has(q, BACKFILL_CATCHES_UP) &&
            history->config.value[QUEUE_delay] != 0 && retention_ms != 0 &&
            retention_ms <=
                MAX(TOPIC_HISTORY_GROUP_MS, history->config.value[QUEUE_retention]) &&
@@ -162,6 +163,48 @@ int64_t backfill_renew_from_ms(const struct machine *m, const struct queue *q)
     return backfill_has(q, BACKFILL_MAY_REST) && may_rest(q, history_of(m, q))
                ? q->backfill.seen_ms + history_of(m, q)->config.value[QUEUE_delay] / 2
                : 0;
+}
+
+void backfill_catch_up(struct machine *m, struct queue *q)
+{
+    q->backfill.flags |= BACKFILL_CATCHES_UP;
+    q->backfill.due_ms = m->now_ms;
+    changed(m, q);
+}
+
+bool backfill_is_catching_up(const struct machine *m, const struct queue *q)
+{
+    return backfill_has(q, BACKFILL_CATCHES_UP) && backfill_lag(m, q) > 0;
+}
+
+bool backfill_is_held_up(const struct machine *m, const struct queue *q)
+{
+    return q->backfill.due_ms > m->now_ms || queue_is_frozen(history_of(m, q));
+}
+
+/* If the last group among the subscribers leaves, the one that was seen last takes its place. */
+static void wake_successor(struct machine *m, struct slice topic, const struct queue *q)
+{
+    const struct queue *history =
+        is_group(topic, q) ? topic_history_find(m, topic) : NULL;
+    struct queue *found = NULL;
+    uint32_t searched = 0;
+
+    if (history == NULL ||
+        (!queue_is_frozen(history) && has_other_group(m, q, &searched))) {
+        return;
+    }
+    for (uint32_t i = 0; i < m->queues.count; i++) {
+        struct queue *other = m->queues.all[i];
+
+        if (backfill_is_detached(topic, other) && is_group(topic, other) &&
+            (found == NULL || other->backfill.seen_ms > found->backfill.seen_ms)) {
+            found = other;
+        }
+    }
+    if (found != NULL) {
+        backfill_catch_up(m, found);
+    }
 }
 
 /* ---- places among the subscribers ---- */
@@ -252,6 +295,7 @@ static void take_step(struct machine *m, struct queue *q, bool saves_space,
     }
     if (end == BACKFILL_COMPLETE) {
         move_to_end(m, q, history);
+        b->flags &= ~(BACKFILL_CLAIMS | BACKFILL_CATCHES_UP);
         if (!is_detached || try_to_attach(m, q, budget)) {
             b->flags &= ~(BACKFILL_BEHIND | BACKFILL_DETACHED);
             topic_history_end_protection(m, history);
@@ -336,6 +380,11 @@ uint64_t backfill_lag(const struct machine *m, const struct queue *q)
     return end - MIN(first, end);
 }
 
+uint64_t backfill_ready(const struct machine *m, const struct queue *q)
+{
+    return backfill_has(q, BACKFILL_BY_TIME) ? 0 : backfill_lag(m, q);
+}
+
 /* ---- new groups ---- */
 
 /* RocketMQ starts a group at the end of a topic that has lost messages by age, unless its consumer
@@ -381,6 +430,7 @@ static void close_gap(struct machine *m, struct queue *q, struct queue *history)
     if (b->number < history->sent) {
         b->flags |= BACKFILL_BEHIND | BACKFILL_WITHHOLDS;
     } else {
+        b->flags &= ~(BACKFILL_CLAIMS | BACKFILL_CATCHES_UP);
         topic_history_end_protection(m, history);
     }
     changed(m, q);
@@ -391,6 +441,7 @@ static void attach_with_gap(struct machine *m, struct queue *q)
     if (backfill_has(q, BACKFILL_DETACHED)) {
         backfill_make_place(m, topic_of(q));
         topic_attach(m, topic_of(q), q);
+        q->backfill.flags |= BACKFILL_CLAIMS;
     }
     close_gap(m, q, history_of(m, q));
 }
@@ -484,12 +535,18 @@ void backfill_make_lasting(struct machine *m, struct slice topic, struct queue *
     }
 }
 
-void backfill_forget(struct machine *m, struct slice topic, struct queue *q)
+static void forget(struct machine *m, struct slice topic, struct queue *q)
 {
     if (follows(topic, q)) {
         changed(m, q);
         q->backfill = (struct queue_backfill){0};
     }
+}
+
+void backfill_forget(struct machine *m, struct slice topic, struct queue *q)
+{
+    forget(m, topic, q);
+    wake_successor(m, topic, q);
 }
 
 void backfill_forget_queue(struct machine *m, struct queue *q)
@@ -503,7 +560,7 @@ void backfill_forget_all(struct machine *m, struct slice topic)
     const uint32_t count = topic_history_find(m, topic) != NULL ? m->queues.count : 0;
 
     for (uint32_t i = 0; i < count; i++) {
-        backfill_forget(m, topic, m->queues.all[i]);
+        forget(m, topic, m->queues.all[i]);
     }
 }
 
@@ -514,20 +571,32 @@ static void move_to_time(struct queue *q, int64_t time_ms)
     q->backfill.flags |= BACKFILL_BY_TIME;
 }
 
-void backfill_on_purge(struct machine *m, struct queue *q,
-                       const struct op_queue_purge *op)
+uint64_t backfill_purge_all(struct machine *m, struct queue *q)
 {
-    if (!backfill_has(q, BACKFILL_BEHIND) || op->history || op->cursor.data != NULL ||
-        (op->states != 0 && (op->states & 1U << MESSAGE_READY) == 0)) {
-        return;
-    }
-    if (!op->before.set || op->before.value > m->now_ms) {
+    const uint64_t count = backfill_ready(m, q);
+
+    if (backfill_has(q, BACKFILL_BEHIND)) {
         move_to_end(m, q, history_of(m, q));
-    } else if (op->before.value > q->backfill.next_ms) {
-        move_to_time(q, op->before.value);
+        q->purged += count;
+        q->backfill.due_ms = m->now_ms;
+        changed(m, q);
     }
+    return count;
+}
+
+uint64_t backfill_purge_some(struct machine *m, struct queue *q,
+                             const struct backfill_purge *purge, uint32_t *budget)
+{
+    if (backfill_lag(m, q) == 0) {
+        return 0;
+    }
+    const uint64_t count =
+        backfill_copy_unpurged(m, q, history_of(m, q), purge, budget);
+
+    q->purged += count;
     q->backfill.due_ms = m->now_ms;
     changed(m, q);
+    return count;
 }
 
 /* The cursor of a REPLAY only says whether the reset has begun. The real one is in the queue. */

@@ -41,6 +41,10 @@
 #define BACKFILL_BY_TIME 128U
 /* A REPLAY has not reported its end yet. */
 #define BACKFILL_REPLAYING 256U
+/* It was detached when its gap arose, so it keeps its claim until the gap is filled. */
+#define BACKFILL_CLAIMS 512U
+/* It copies its gap even without consumers, and does not rest before that is done. */
+#define BACKFILL_CATCHES_UP 1024U
 
 static inline bool backfill_has(const struct queue *q, uint32_t flags)
 {
@@ -82,9 +86,25 @@ void backfill_forget_all(struct machine *m, struct slice topic);
 void backfill_note_life(struct machine *m, struct queue *q, uint32_t sign);
 /* The time from which it needs a sign of life, so that it does not rest; 0 = never. */
 int64_t backfill_renew_from_ms(const struct machine *m, const struct queue *q);
-/* A purge of ready messages also covers those that the queue has not copied yet. */
-void backfill_on_purge(struct machine *m, struct queue *q,
-                       const struct op_queue_purge *op);
+/* The whole queue is purged. Returns how many messages waited for it in the history. */
+uint64_t backfill_purge_all(struct machine *m, struct queue *q);
+
+/* What a purge of ready messages covers. */
+struct backfill_purge {
+    uint64_t floor_id; /* Messages that were routed from this id on stay. */
+    int64_t before_ms; /* So do those that are due from this time on. */
+};
+
+/* Take a step through the gap, and return how many messages were purged. The purge has passed the
+ * gap if some budget is left. If the queue has a lag, its history must not be frozen. */
+uint64_t backfill_purge_some(struct machine *m, struct queue *q,
+                             const struct backfill_purge *purge, uint32_t *budget);
+/* Make a group that is behind copy its gap, as far as it has room. */
+void backfill_catch_up(struct machine *m, struct queue *q);
+/* Whether it still lacks messages that backfill_catch_up has asked for. */
+bool backfill_is_catching_up(const struct machine *m, const struct queue *q);
+/* Whether its copying waits for room, or for the thaw of its topic. */
+bool backfill_is_held_up(const struct machine *m, const struct queue *q);
 /* Whether a REPLAY resets a group to a time in the history, because it keeps no acked messages. */
 bool backfill_can_replay(struct machine *m, const struct queue *q,
                          const struct op_replay *op);
@@ -93,6 +113,15 @@ void backfill_replay(struct machine *m, const struct apply *a, struct queue *q);
 
 /* At most this many messages of the history are still to be copied. */
 uint64_t backfill_lag(const struct machine *m, const struct queue *q);
+/* The lag, if it counts as ready messages. After a reset it is too rough for that. */
+uint64_t backfill_ready(const struct machine *m, const struct queue *q);
+
+/* Use this instead of queue_messages to decide whether a queue is empty. */
+static inline uint64_t backfill_messages_with_lag(const struct machine *m,
+                                                  const struct queue *q)
+{
+    return queue_messages(q) + backfill_lag(m, q);
+}
 
 /* ---- timers ---- */
 

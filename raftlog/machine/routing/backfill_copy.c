@@ -23,6 +23,8 @@
 #define GAPS_PER_BUDGET 4U
 /* An old copy is searched among this many messages of its position. */
 #define NEIGHBOURS 4U
+/* A purge has space for removals only, so a copy counts as this many of them. */
+#define REMOVALS_PER_COPY 8U
 
 struct step {
     struct machine *m;
@@ -30,6 +32,7 @@ struct step {
     struct queue *history;
     struct topic_subscription subscription; /* It is empty for a detached queue. */
     uint32_t cost;
+    bool ignores_room;
 };
 
 /* ---- how much ---- */
@@ -75,7 +78,7 @@ static uint64_t wanted_bytes(const struct step *s, bool saves_space)
 /* An empty queue takes any message, so that none can stop it for ever. */
 static bool has_room(const struct step *s, const struct slot *kept)
 {
-    return queue_messages(s->q) == 0 ||
+    return s->ignores_room || queue_messages(s->q) == 0 ||
            (admit_stored(s->m, s->q, SOURCE_REPLAY, NULL, 0, kept) == ADMIT_YES &&
             !(s->q->has_budget && budget_is_overdrawn(s->m, s->q)));
 }
@@ -153,6 +156,15 @@ static bool is_wanted(struct step *s, const struct op_send_entry *e)
     return wanted;
 }
 
+/* A message without a delay of its own gets that of the queue. */
+static int64_t position_in(const struct queue *q, int64_t position_ms,
+                           int64_t routed_ms)
+{
+    return position_ms != routed_ms ? position_ms
+                                    : routed_ms + MIN(q->config.value[QUEUE_delay],
+                                                      q->config.value[QUEUE_max_delay]);
+}
+
 /* `copy` begins as the header of the history's copy. Returns false if the queue has no room. */
 static bool add_copy(struct step *s, struct message *copy, const struct slot *kept,
                      const struct op_send_entry *e, int64_t routed_ms)
@@ -163,10 +175,7 @@ static bool add_copy(struct step *s, struct message *copy, const struct slot *ke
     if (copy->priority == 0) {
         copy->priority = (uint32_t)q->config.value[QUEUE_priority_default];
     }
-    if (copy->position_ms == routed_ms) {
-        copy->position_ms +=
-            MIN(q->config.value[QUEUE_delay], q->config.value[QUEUE_max_delay]);
-    }
+    copy->position_ms = position_in(q, copy->position_ms, routed_ms);
     copy->notice = s->subscription.notice.len > 0 ? s->subscription.notice
                                                   : notice_plain(e->attributes);
     const bool replaces =
@@ -229,17 +238,40 @@ static void count_missed(struct queue *q, const struct queue *history)
     }
 }
 
+/* Returns false if the store has failed. */
+static bool begin_step(struct step *s)
+{
+    const struct slice topic = slice_of(s->history->name, s->history->name_len);
+
+    count_missed(s->q, s->history);
+    return backfill_has(s->q, BACKFILL_DETACHED) ||
+           topic_load_subscription(s->m, topic, s->q, &s->subscription);
+}
+
+static bool find_next(const struct step *s, int64_t *routed_ms, uint64_t *id,
+                      struct slot *kept)
+{
+    const struct queue_backfill *b = &s->q->backfill;
+
+    return acked_oldest(s->m, s->history, b->next_ms, b->next_id, routed_ms, id,
+                        kept) &&
+           (backfill_has(s->q, BACKFILL_DETACHED) || *routed_ms < b->until_ms);
+}
+
+static void advance(struct queue *q, int64_t routed_ms, uint64_t id)
+{
+    q->backfill.next_ms = routed_ms;
+    q->backfill.next_id = id + 1;
+    q->backfill.number++;
+}
+
 static enum backfill_end walk(struct step *s, uint64_t bytes, uint32_t budget)
 {
-    struct queue_backfill *b = &s->q->backfill;
-    const bool is_detached = backfill_has(s->q, BACKFILL_DETACHED);
     struct slot kept;
     int64_t routed_ms;
     uint64_t id;
 
-    while (acked_oldest(s->m, s->history, b->next_ms, b->next_id, &routed_ms, &id,
-                        &kept) &&
-           (is_detached || routed_ms < b->until_ms)) {
+    while (find_next(s, &routed_ms, &id, &kept)) {
         if (bytes > 0 && s->cost >= budget) {
             return BACKFILL_GOES_ON;
         }
@@ -247,9 +279,7 @@ static enum backfill_end walk(struct step *s, uint64_t bytes, uint32_t budget)
             return BACKFILL_WAITS;
         }
         bytes -= MIN(bytes, charge_of_message(&kept));
-        b->next_ms = routed_ms;
-        b->next_id = id + 1;
-        b->number++;
+        advance(s->q, routed_ms, id);
     }
     return BACKFILL_COMPLETE;
 }
@@ -258,17 +288,41 @@ enum backfill_end backfill_copy(struct machine *m, struct queue *q,
                                 struct queue *history, bool saves_space,
                                 uint32_t *budget)
 {
-    const struct slice topic = slice_of(history->name, history->name_len);
     struct step s = {.m = m, .q = q, .history = history};
 
-    if (!backfill_has(q, BACKFILL_DETACHED) &&
-        !topic_load_subscription(m, topic, q, &s.subscription)) {
+    if (!begin_step(&s)) {
         return BACKFILL_WAITS;
     }
-    count_missed(q, history);
     const enum backfill_end end = walk(&s, wanted_bytes(&s, saves_space), *budget);
 
     *budget -= MIN(*budget, 1 + s.cost + match_compile_records(&s.subscription));
     m->chain = machine_mix(m->chain, q->backfill.next_id);
     return end;
+}
+
+uint64_t backfill_copy_unpurged(struct machine *m, struct queue *q,
+                                struct queue *history,
+                                const struct backfill_purge *purge, uint32_t *budget)
+{
+    struct step s = {.m = m, .q = q, .history = history, .ignores_room = true};
+    uint64_t purged = 0;
+    struct slot kept;
+    int64_t routed_ms;
+    uint64_t id;
+
+    if (!begin_step(&s)) {
+        return 0;
+    }
+    while (*budget > 0 && find_next(&s, &routed_ms, &id, &kept) &&
+           id < purge->floor_id && routed_ms < purge->before_ms) {
+        s.cost = 0;
+        if (position_in(q, kept.position_ms, routed_ms) < purge->before_ms) {
+            purged++;
+        } else if (!visit(&s, id, &kept, routed_ms)) {
+            break;
+        }
+        advance(q, routed_ms, id);
+        *budget -= MIN(*budget, 1 + s.cost * REMOVALS_PER_COPY);
+    }
+    return purged;
 }

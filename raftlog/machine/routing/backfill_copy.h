@@ -18,5 +18,10 @@ enum backfill_end {
 enum backfill_end backfill_copy(struct machine *m, struct queue *q,
                                 struct queue *history, bool saves_space,
                                 uint32_t *budget);
+/* Advance the cursor past the messages that a purge covers, and return their number. Delayed messages
+ * among them that must stay are copied even without room, because the cursor cannot return to them. */
+uint64_t backfill_copy_unpurged(struct machine *m, struct queue *q,
+                                struct queue *history,
+                                const struct backfill_purge *purge, uint32_t *budget);
 
 #endif

@@ -91,10 +91,13 @@ static void add_claim(const struct machine *m, struct queue *history,
     struct queue_backfill *claims = &history->backfill;
     const int64_t end_ms = q->backfill.seen_ms + history->config.value[QUEUE_retention];
 
-    if (q->backfill.history == history->number && backfill_has(q, BACKFILL_DETACHED) &&
+    if (q->backfill.history == history->number &&
+        backfill_has(q, BACKFILL_DETACHED | BACKFILL_CLAIMS) &&
         q->config.value[QUEUE_on_full] != FULL_DELETES && end_ms > m->now_ms) {
-        claims->number =
-            MIN(claims->number, MAX(q->backfill.number, q->backfill.until_number));
+        const uint64_t first =
+            backfill_has(q, BACKFILL_DETACHED) ? q->backfill.until_number : 0;
+
+        claims->number = MIN(claims->number, MAX(q->backfill.number, first));
         claims->due_ms = MIN(claims->due_ms, end_ms);
     }
 }

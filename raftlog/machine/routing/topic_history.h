@@ -12,7 +12,7 @@
  * A group that is detached from the topic (backfill.h) has a *claim* on the messages that it would have
  * got as a subscriber. Those do not give way either, until it has been absent for as long as the
  * history keeps messages. The history's own `backfill` has the first claimed number, and the time at
- * which a FIRE computes that again.
+ * which a FIRE computes that again. If such a group must subscribe early, it claims its whole gap.
  *
  * The settings are attributes of the queue: `keep` is `retention`, and `absent_after` is `delay`.
  * Its counter `sent` numbers the messages. A copy has the priority 0 if its sender gave none. */
