@@ -82,6 +82,16 @@ static bool copy_member(json_t *to, const char *name, json_t *value)
     return is_empty || json_object_set(to, name, value) == 0;
 }
 
+/* A retry holds back the rest of its group, and a delayed copy would not. */
+static bool keeps_its_time(const json_t *message)
+{
+    const bool has_group = json_is_string(json_object_get(message, "group")) ||
+                           json_is_string(json_object_get(message, "group_base64"));
+
+    return has_state(message, "scheduled") &&
+           !(has_group && json_is_true(json_object_get(message, "retry")));
+}
+
 /* The message as an entry of the HTTP API's send, or NULL if memory is short. */
 static json_t *to_entry(const json_t *message)
 {
@@ -93,7 +103,7 @@ static json_t *to_entry(const json_t *message)
         {"tag_base64", ""},   {"group", ""},        {"group_base64", ""},
         {"rank", ""},         {"priority", "rank"}, {"attributes", EXPORT_ATTRIBUTES},
         {"keys", EXPORT_KEYS}};
-    json_t *entry = has_state(message, "scheduled")
+    json_t *entry = keeps_its_time(message)
                         ? json_pack("{s:O*}", "deliver_at",
                                     json_object_get(message, "next_visible_at"))
                         : json_pack("{s:i}", "delay", 0);

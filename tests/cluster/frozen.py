@@ -113,6 +113,16 @@ class Frozen(unittest.TestCase):
             for name in {*original, *imported} - {"id", "queue", "sent_at"}:
                 self.assertEqual(imported.get(name), original.get(name), name)
 
+    def test_an_import_keeps_a_group_behind_a_retry_in_order(self) -> None:
+        q, copy = self.name, f"{self.name}2"
+        api("send", queue=q, entries=[{"body": body, "group": "g"} for body in "12"])
+        tool(f"fail {q} {rows(f'receive {q}')[0]['receipt']} --delay 1h")
+        tool(f"queue freeze {q}")
+        Path("export").write_text(tool(f"queue export {q}").stdout)
+        tool(f"queue create {copy}")
+        tool(f"queue import {copy} export")
+        self.assertEqual(rows(f"receive {copy}")[0]["body"], "1")
+
     def test_an_error_that_is_too_long_for_the_client_keeps_its_advice(self) -> None:
         tool(f"queue freeze {self.name} --reason {'é' * 120}")
         error = tool(f"send {self.name} x", code=1, timeout_s=5).stderr
