@@ -4,6 +4,7 @@
  *     a read             read.c
  *     what waits         receive.c, subscription.c, backup.c */
 #include "broker/daemon/request/dispatch_inside.h"
+#include "broker/daemon/request/access.h"
 #include "proto/check.h"
 #include "raftlog/machine/frozen/activity.h"
 #include "raftlog/machine/frozen/quarantine.h"
@@ -588,6 +589,17 @@ static void route(struct dispatch *d, struct dispatch_session *s,
     }
 }
 
+/* Gateways renew each consumer group every minute with an `ensure`, which changes nothing. One that
+ * was denied has been logged by now. */
+static void spare_audit_of_renewal(struct dispatch *d, const struct op_request *request)
+{
+    if (d->audit != NULL && dispatch_leads(d) &&
+        access_only_ensures(raftlog_machine(d->log), request)) {
+        free(d->audit);
+        d->audit = NULL;
+    }
+}
+
 static int pass_and_route(struct dispatch *d, struct dispatch_session *s,
                           struct op_request *request, struct slice fields, uint64_t start_ns)
 {
@@ -595,6 +607,7 @@ static int pass_and_route(struct dispatch *d, struct dispatch_session *s,
     const int rc = gate_pass(d, s, request, start_ns, &answered);
 
     if (!answered) {
+        spare_audit_of_renewal(d, request);
         route(d, s, request, fields, start_ns);
     }
     return rc;

@@ -40,26 +40,12 @@ static struct audit_event client_of(const struct dispatch *d,
     return (struct audit_event){.from = peer, .claimed = request->origin};
 }
 
-/* Gateways renew each consumer group every minute with an `ensure`, which changes nothing. One that
- * will be denied is still logged. */
-static bool is_renewal(struct dispatch *d, const struct dispatch_session *s,
-                       const struct op_request *request)
-{
-    struct machine *m = raftlog_machine(d->log);
-    struct auth auth = s->auth;
-
-    return m != NULL && access_only_ensures(m, request) &&
-           (!d->rules.config.required ||
-            (auth.known && auth_holds(&auth, m, raftlog_now_ms(d->log)) &&
-             access_check(&auth, m, request, &d->arena, &(struct op_error){0}) == HF_OK));
-}
-
 void gate_audit(struct dispatch *d, const struct dispatch_session *s,
                 const struct op_request *request)
 {
     struct audit_event who;
 
-    if (!audit_covers(request) || is_renewal(d, s, request)) {
+    if (!audit_covers(request)) {
         return;
     }
     who = client_of(d, s, request);
