@@ -642,6 +642,24 @@ static void the_last_group_stops_resting(void **state)
     drain(&g);
 }
 
+static void an_unsubscribed_group_keeps_its_lag_and_gets_nothing_later(void **state)
+{
+    const struct group g = rest_with(50);
+
+    (void)state;
+    assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 5), HF_OK);
+    MUST(TOPIC_UNSUBSCRIBE, topic_unsubscribe, .topic = TOPIC,
+         .queue = slice_text(g.queue));
+    pass(1000);
+    (void)publish(10);
+    assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 0), HF_OK);
+    pass(2000);
+    (void)publish(10);
+    pass(2000);
+    assert_int_equal(rig_stats(&w.rig, g.queue)->ready, 50);
+    assert_int_equal(rig_stats(&w.rig, g.queue)->lag, 0);
+}
+
 #define RULE(name) cmocka_unit_test_setup_teardown(name, open_topic, close_topic)
 
 int main(int argc, char **argv)
@@ -663,6 +681,7 @@ int main(int argc, char **argv)
         RULE(the_lag_stays_exact_after_a_purge_by_time),
         RULE(a_move_takes_the_lag_or_fails),
         RULE(the_last_group_stops_resting),
+        RULE(an_unsubscribed_group_keeps_its_lag_and_gets_nothing_later),
     };
 
     if (argc > 1) {

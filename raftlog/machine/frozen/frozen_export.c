@@ -142,7 +142,7 @@ static bool is_in_gap(struct machine *m, const struct queue *q, uint64_t id)
     const int64_t routed_ms = bytes_get_i64(time.data);
 
     return id >= b->next_id && routed_ms >= b->next_ms &&
-           (backfill_has(q, BACKFILL_DETACHED) || routed_ms < b->until_ms);
+           backfill_reaches(q, routed_ms);
 }
 
 /* The place that the group's copy of this message of the history would have. */

@@ -293,7 +293,9 @@ static void take_step(struct machine *m, struct queue *q, bool saves_space,
     if (rests && q->ready > 0) {
         b->due_ms = m->now_ms + REMINDER_MS;
     }
-    if (end == BACKFILL_COMPLETE) {
+    if (end == BACKFILL_COMPLETE && backfill_has(q, BACKFILL_LEAVES)) {
+        b->flags = BACKFILL_LEAVES;
+    } else if (end == BACKFILL_COMPLETE) {
         move_to_end(m, q, history);
         b->flags &= ~(BACKFILL_CLAIMS | BACKFILL_CATCHES_UP);
         if (!is_detached || try_to_attach(m, q, budget)) {
@@ -365,6 +367,10 @@ void backfill_fire(struct machine *m, struct queue *q, bool saves_space,
         try_to_rest(m, q, budget);
     }
     changed(m, q);
+    if (backfill_has(q, BACKFILL_LEAVES) && !backfill_has(q, BACKFILL_BEHIND)) {
+        backfill_forget(m, topic_of(q), q);
+        *budget = 0; /* That may have searched all subscribers. */
+    }
 }
 
 uint64_t backfill_lag(const struct machine *m, const struct queue *q)
@@ -422,8 +428,8 @@ static void close_gap(struct machine *m, struct queue *q, struct queue *history)
 {
     struct queue_backfill *b = &q->backfill;
 
-    b->flags &=
-        ~(BACKFILL_BEHIND | BACKFILL_DETACHED | BACKFILL_RESTS | BACKFILL_WITHHOLDS);
+    b->flags &= ~(BACKFILL_BEHIND | BACKFILL_DETACHED | BACKFILL_RESTS |
+                  BACKFILL_WITHHOLDS | BACKFILL_LEAVES);
     b->until_ms = m->now_ms + 1;
     b->until_number = history->sent;
     b->seen_ms = b->due_ms = m->now_ms;
@@ -462,6 +468,10 @@ void backfill_join(struct machine *m, const struct apply *a, struct queue *q)
     const struct op_topic_subscribe *op = &a->request->topic_subscribe;
     uint32_t budget = LIMIT_BATCH;
 
+    if (follows(op->topic, q) && backfill_has(q, BACKFILL_LEAVES)) {
+        q->backfill.flags = (q->backfill.flags & ~BACKFILL_LEAVES) | BACKFILL_MAY_REST;
+        changed(m, q);
+    }
     a->reply->existed.existed = follows(op->topic, q) ||
                                 topic_subscription_charge(m, q->number, op->topic) != 0;
     if (!a->reply->existed.existed && topic_history_begin(m, a, op->topic)) {
@@ -549,6 +559,17 @@ void backfill_forget(struct machine *m, struct slice topic, struct queue *q)
     wake_successor(m, topic, q);
 }
 
+void backfill_unsubscribe(struct machine *m, struct slice topic, struct queue *q)
+{
+    if (!backfill_is_detached(topic, q) || backfill_lag(m, q) == 0) {
+        backfill_forget(m, topic, q);
+    } else if (!backfill_has(q, BACKFILL_LEAVES)) {
+        q->backfill.flags = (q->backfill.flags & ~BACKFILL_MAY_REST) | BACKFILL_LEAVES;
+        q->backfill.until_ms = m->now_ms + 1;
+        backfill_catch_up(m, q);
+    }
+}
+
 void backfill_forget_queue(struct machine *m, struct queue *q)
 {
     backfill_forget(m, topic_of(q), q);
@@ -615,6 +636,7 @@ bool backfill_can_replay(struct machine *m, const struct queue *q,
     const struct slice topic = topic_of(q);
 
     return q->config.value[QUEUE_retain_acked] == 0 && q->acked == 0 && !op->has_id &&
+           !backfill_has(q, BACKFILL_LEAVES) &&
 
            topic_history_find(m, topic) != NULL &&
            (follows(topic, q) || topic_subscription_charge(m, q->number, topic) != 0);

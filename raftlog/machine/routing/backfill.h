@@ -45,10 +45,19 @@
 #define BACKFILL_CLAIMS 512U
 /* It copies its gap even without consumers, and does not rest before that is done. */
 #define BACKFILL_CATCHES_UP 1024U
+/* It was unsubscribed while it was detached. It copies what was routed until then, and leaves. */
+#define BACKFILL_LEAVES 2048U
 
 static inline bool backfill_has(const struct queue *q, uint32_t flags)
 {
     return (q->backfill.flags & flags) != 0;
+}
+
+/* Whether the gap of a queue that is behind reaches as far as a message of this time. */
+static inline bool backfill_reaches(const struct queue *q, int64_t routed_ms)
+{
+    return (backfill_has(q, BACKFILL_DETACHED) && !backfill_has(q, BACKFILL_LEAVES)) ||
+           routed_ms < q->backfill.until_ms;
 }
 
 /* ---- subscriptions ---- */
@@ -75,6 +84,8 @@ void backfill_make_place(struct machine *m, struct slice topic);
 
 /* The queue leaves this topic. */
 void backfill_forget(struct machine *m, struct slice topic, struct queue *q);
+/* The same, but a detached group still gets the messages that a subscriber would have by now. */
+void backfill_unsubscribe(struct machine *m, struct slice topic, struct queue *q);
 /* The queue is about to be deleted. */
 void backfill_forget_queue(struct machine *m, struct queue *q);
 /* The topic is about to be deleted. */

@@ -255,7 +255,7 @@ static bool find_next(const struct step *s, int64_t *routed_ms, uint64_t *id,
 
     return acked_oldest(s->m, s->history, b->next_ms, b->next_id, routed_ms, id,
                         kept) &&
-           (backfill_has(s->q, BACKFILL_DETACHED) || *routed_ms < b->until_ms);
+           backfill_reaches(s->q, *routed_ms);
 }
 
 static void advance(struct queue *q, int64_t routed_ms, uint64_t id)

@@ -805,7 +805,7 @@ void apply_topic_unsubscribe(struct machine *m, const struct apply *a)
         return;
     }
     q = queue_find(&m->queues, op->queue);
-    backfill_forget(m, op->topic, q);
+    backfill_unsubscribe(m, op->topic, q);
     unsubscribe(m, op->topic, &topic, q);
     topic_store(m, op->topic, &topic);
 }
