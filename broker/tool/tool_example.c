@@ -20,7 +20,7 @@ static const char *const examples[] = {
     "holdfast queue freeze mail --reason 'incident 42'",
     "holdfast queue thaw mail",
     "holdfast queue export mail > mail.jsonl",
-    "holdfast queue import mail-2 mail.jsonl",
+    "holdfast queue import mail-v2 mail.jsonl",
     "holdfast send mail 'hello' --delay 10m --key order-17",
     "seq 1000 | holdfast send mail --lines",
     "holdfast receive mail --max 10 --wait 1s",
