@@ -1113,8 +1113,8 @@ struct op_topic_history {
     /* time without a consumer after which a group rests; 5 minutes at first, 0 =
      * never; 0..LIMIT_RETENTION_MAX_MS */
     struct optional_ms absent_after;
-    /* only in the log: remove a step of the messages from before this time, because
-     * room is short; 0..LIMIT_TIME_MAX_MS */
+    /* only in the log: remove a step of the messages from before this time, in Unix
+     * ms, because room is short; 0..LIMIT_TIME_MAX_MS */
     struct optional_ms before;
 };
 
@@ -2121,7 +2121,7 @@ struct op_queue_info {
      * succeed */
     uint64_t stuck_bundles;
     /* at most this many messages wait for it in its topic's history; `ready`
-     * includes them, except after a reset or a partial purge */
+     * includes them, except after a reset */
     uint64_t lag;
     /* it is a consumer group that leaves its topic's subscribers while it is absent */
     bool may_rest;

@@ -1551,7 +1551,7 @@ static const struct field op_topic_history_fields[] = {
     {.number = FIELD_BEFORE, .kind = KIND_OPTIONAL_MS,
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON,
      .offset = offsetof(struct op_topic_history, before), .high = LIMIT_TIME_MAX_MS,
-     .meaning = "only in the log: remove a step of the messages from before this time, because room is short"},
+     .meaning = "only in the log: remove a step of the messages from before this time, in Unix ms, because room is short"},
 };
 
 static uint64_t op_topic_history_present(const void *base)
@@ -4220,7 +4220,7 @@ static const struct field op_queue_info_fields[] = {
      .meaning = "number of its bundles that are abandoned, or held up by parts that did not succeed"},
     {.number = FIELD_LAG, .kind = KIND_U64, .flags = FIELD_ANY,
      .offset = offsetof(struct op_queue_info, lag),
-     .meaning = "at most this many messages wait for it in its [topic's history](rocketmq.md#the-history-of-a-topic); `ready` includes them, except after a reset or a partial purge"},
+     .meaning = "at most this many messages wait for it in its [topic's history](rocketmq.md#the-history-of-a-topic); `ready` includes them, except after a reset"},
     {.number = FIELD_MAY_REST, .kind = KIND_BOOL,
      .offset = offsetof(struct op_queue_info, may_rest), .high = 1,
      .meaning = "it is a consumer group that leaves its topic's subscribers while it is [absent](rocketmq.md#absent-groups)"},

@@ -6922,8 +6922,7 @@ type QueueInfo struct {
 	ActiveBundles uint64
 	// StuckBundles: number of its bundles that are abandoned, or held up by parts that did not succeed.
 	StuckBundles uint64
-	// Lag: at most this many messages wait for it in its topic's history; ready includes them, except after a reset
-	// or a partial purge.
+	// Lag: at most this many messages wait for it in its topic's history; ready includes them, except after a reset.
 	Lag uint64
 	// MayRest: it is a consumer group that leaves its topic's subscribers while it is absent.
 	MayRest bool

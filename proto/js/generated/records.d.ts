@@ -1782,10 +1782,7 @@ export interface QueueInfo {
   activeBundles: number;
   /** number of its bundles that are abandoned, or held up by parts that did not succeed */
   stuckBundles: number;
-  /**
-   * at most this many messages wait for it in its topic's history; `ready` includes them, except after a reset or
-   * a partial purge
-   */
+  /** at most this many messages wait for it in its topic's history; `ready` includes them, except after a reset */
   lag: number;
   /** it is a consumer group that leaves its topic's subscribers while it is absent */
   mayRest: boolean;

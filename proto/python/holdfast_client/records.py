@@ -1161,8 +1161,7 @@ class QueueInfo:
     stuck_bundles: int
     """number of its bundles that are abandoned, or held up by parts that did not succeed"""
     lag: int
-    """at most this many messages wait for it in its topic's history; `ready` includes them, except after a reset or a
-    partial purge"""
+    """at most this many messages wait for it in its topic's history; `ready` includes them, except after a reset"""
     may_rest: bool
     """it is a consumer group that leaves its topic's subscribers while it is absent"""
 

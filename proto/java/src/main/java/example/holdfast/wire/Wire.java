@@ -8229,8 +8229,8 @@ public final class Wire {
 
         Long lag;
         /**
-         * At most this many messages wait for it in its topic's history; ready includes them, except after a reset
-         * or a partial purge.
+         * At most this many messages wait for it in its topic's history; ready includes them, except after a
+         * reset.
          */
         public long lag() { return lag == null ? 0 : lag; }
         public QueueInfo lag(long value) { lag = value; return this; }
