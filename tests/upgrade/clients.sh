@@ -37,4 +37,6 @@ for example in "$then"/docs/examples/*.c; do
         -L "$build" -lholdfast -Wl,-rpath,"$build" -o "$work/source/$name"
     "$cc" -std=gnu11 -I "$then/proto" "$example" -L "$released" -lholdfast -o "$work/binary/$name"
 done
-LEVEL=$HOLDFAST_RELEASE_LEVEL "$build/upgrade_clients" "$work"
+# The test compares all queues and ids of two versions. A RocketMQ topic has a history in place of the gateway's own
+# queues from level 8 on, so it cannot be part of that.
+WITHOUT_ROCKETMQ=1 LEVEL=$HOLDFAST_RELEASE_LEVEL "$build/upgrade_clients" "$work"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What users do with the tool, on a cluster of three: everything there is, once.
 #
-# usage: [LEVEL=N] tests/upgrade/scenario.sh DAEMON TOOL SOURCE DIRECTORY
+# usage: [LEVEL=N] [WITHOUT_ROCKETMQ=1] tests/upgrade/scenario.sh DAEMON TOOL SOURCE DIRECTORY
 #
 # DAEMON and TOOL are a holdfastd and a holdfast of any two versions; libholdfast.so
 # stands beside TOOL, and SOURCE is the source tree of both. What came with a level of the
@@ -433,10 +433,16 @@ if [ "$level" -ge 2 ]; then
         hf queue create short max_messages=2000 max_bytes=2000 on_full=delete_oldest
         printf 'x\n%.0s' {1..2000} | hf send short --lines >/dev/null
         hf send short "$(printf %01999d 0)"
+    fi
+    if [ "$level" -ge 6 ] && [ -z "${WITHOUT_ROCKETMQ:-}" ]; then
         # Partitions, the first messages of a new topic, and checks for a producer group.
         "$here/partitions.py" "$(address 4 2)"
         hf topic set shop --check-interval 12h
-        hf queue set shop:.new delete_unused_after=300d
+        if [ "$level" -ge 8 ]; then
+            hf topic keep-history shop --keep 300d
+        else
+            hf queue set shop:.new delete_unused_after=300d
+        fi
     fi
     if [ "$level" -ge 7 ]; then
         # A frozen queue with a message, a frozen topic and a frozen feature.

@@ -135,6 +135,8 @@ static json_t *without_times(json_t *value)
         without_times(part);
     }
     json_object_del(value, "consumer");
+    json_object_del(value,
+                    "history_bytes"); /* It counts the digits of that process's id. */
     json_object_foreach(value, key, part)
     {
         without_times(part);
