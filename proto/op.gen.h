@@ -478,8 +478,8 @@ struct op_node_status {
      * last hour (1) or day (2). Needs the permission `cluster`; 1..2 */
     enum history_range range;
     /* only tell whether the cluster serves, which needs no login. If this node leads
-     * and can store sends, the response has only the fields that HELLO has too.
-     * Otherwise it is NotLeader, NoLeader or Unavailable */
+     * and can store sends, the response names only the node, its cluster and its
+     * term. Otherwise it is NotLeader, NoLeader or Unavailable */
     bool want_ready;
 };
 

@@ -213,7 +213,7 @@ static const struct field op_node_status_fields[] = {
      .meaning = "with `want_process`: also return `files`, `limit`, and the `samples` of the last hour (1) or day (2). Needs the permission `cluster`"},
     {.number = FIELD_WANT_READY, .kind = KIND_BOOL,
      .offset = offsetof(struct op_node_status, want_ready), .high = 1,
-     .meaning = "only tell whether the cluster serves, which needs no login. If this node leads and can store sends, the response has only the fields that HELLO has too. Otherwise it is NotLeader, NoLeader or Unavailable"},
+     .meaning = "only tell whether the cluster serves, which needs no login. If this node leads and can store sends, the response names only the node, its cluster and its term. Otherwise it is NotLeader, NoLeader or Unavailable"},
 };
 
 static uint64_t op_node_status_present(const void *base)

@@ -213,7 +213,8 @@ type NodeStatusRequest struct {
 	// permission cluster.
 	Range HistoryRange
 	// WantReady: only tell whether the cluster serves, which needs no login. If this node leads and can store sends,
-	// the response has only the fields that HELLO has too. Otherwise it is NotLeader, NoLeader or Unavailable.
+	// the response names only the node, its cluster and its term. Otherwise it is NotLeader, NoLeader or
+	// Unavailable.
 	WantReady bool
 }
 

@@ -115,7 +115,7 @@ export interface NodeStatusInput {
   range?: number | bigint;
   /**
    * only tell whether the cluster serves, which needs no login. If this node leads and can store sends, the
-   * response has only the fields that HELLO has too. Otherwise it is NotLeader, NoLeader or Unavailable
+   * response names only the node, its cluster and its term. Otherwise it is NotLeader, NoLeader or Unavailable
    */
   wantReady?: boolean;
 }

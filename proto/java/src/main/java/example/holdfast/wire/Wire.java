@@ -1459,7 +1459,8 @@ public final class Wire {
         Boolean wantReady;
         /**
          * Only tell whether the cluster serves, which needs no login. If this node leads and can store sends, the
-         * response has only the fields that HELLO has too. Otherwise it is NotLeader, NoLeader or Unavailable.
+         * response names only the node, its cluster and its term. Otherwise it is NotLeader, NoLeader or
+         * Unavailable.
          */
         public boolean wantReady() { return wantReady == null ? false : wantReady; }
         public NodeStatusRequest wantReady(boolean value) { wantReady = value; return this; }
