@@ -297,8 +297,8 @@ static void a_restored_state_founds_a_cluster(void **state)
 
     assert_int_equal(nodes_start(n, 2), HF_OK);
     assert_int_equal(ready_now(n, 2), ready);
-    assert_true(nodes_noted(n, 2, "as its only member, from the restored state"));
     assert_int_equal(nodes_leader(n), 2);
+    assert_true(nodes_noted(n, 2, "as its only member, from the restored state"));
     nodes_wait(n, nodes_applied(n, 2) > about.index);
     raftlog_status(n->node[2].r, &status);
     assert_true(status.cluster_id != 0 && status.cluster_id != about.cluster_id);
