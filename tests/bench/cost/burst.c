@@ -75,7 +75,9 @@ static void decode_requests(void)
             CHECK(op_decode_fields(command.body, command.type, &scene.arena, request,
                                    &error) == HF_OK);
             request->op = command.type;
-            burst.count++;
+            /* Only the leader may shorten a history, and does so on these disks. */
+            burst.count +=
+                request->op != OP_TOPIC_HISTORY || !request->topic_history.before.set;
         }
     }
 }
