@@ -652,6 +652,15 @@ static void an_unsubscribed_group_keeps_its_lag_and_gets_nothing_later(void **st
          .queue = slice_text(g.queue));
     pass(1000);
     (void)publish(10);
+    assert_int_equal(rig_stats(&w.rig, g.queue)->ready, 50);
+    assert_int_equal(
+        rig_apply(&w.rig,
+                  &(struct op_request){
+                      .op = OP_TOPIC_SKIP,
+                      .topic_skip = {.topic = TOPIC, .queue = slice_text(g.queue)}})
+            ->error.status,
+        HF_E_NOT_FOUND);
+    MUST(TOPIC_HISTORY, topic_history, .topic = TOPIC, .before = {true, w.rig.now_ms});
     assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 0), HF_OK);
     pass(2000);
     (void)publish(10);

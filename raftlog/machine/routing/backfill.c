@@ -197,7 +197,8 @@ static void wake_successor(struct machine *m, struct slice topic, const struct q
     for (uint32_t i = 0; i < m->queues.count; i++) {
         struct queue *other = m->queues.all[i];
 
-        if (backfill_is_detached(topic, other) && is_group(topic, other) &&
+        if (follows(topic, other) && backfill_gap_is_open(other) &&
+            is_group(topic, other) &&
             (found == NULL || other->backfill.seen_ms > found->backfill.seen_ms)) {
             found = other;
         }
@@ -328,7 +329,7 @@ int64_t backfill_due_ms(const struct machine *m, const struct queue *q)
     if (backfill_has(q, BACKFILL_RESTS) && q->ready > 0) {
         return INT64_MAX;
     }
-    if (backfill_has(q, BACKFILL_DETACHED) && !backfill_has(q, SIGNS) &&
+    if (backfill_gap_is_open(q) && !backfill_has(q, SIGNS) &&
         b->number == history->sent) {
         history->is_awaited = true;
         return INT64_MAX;
@@ -381,7 +382,7 @@ uint64_t backfill_lag(const struct machine *m, const struct queue *q)
     const struct queue *history = history_of(m, q);
     const uint64_t first = MAX(q->backfill.number, history->sent - history->acked);
     const uint64_t end =
-        backfill_has(q, BACKFILL_DETACHED) ? history->sent : q->backfill.until_number;
+        backfill_gap_is_open(q) ? history->sent : q->backfill.until_number;
 
     return end - MIN(first, end);
 }
@@ -470,6 +471,7 @@ void backfill_join(struct machine *m, const struct apply *a, struct queue *q)
 
     if (follows(op->topic, q) && backfill_has(q, BACKFILL_LEAVES)) {
         q->backfill.flags = (q->backfill.flags & ~BACKFILL_LEAVES) | BACKFILL_MAY_REST;
+        q->backfill.until_number = 0; /* It keeps the claim on its whole gap. */
         changed(m, q);
     }
     a->reply->existed.existed = follows(op->topic, q) ||
@@ -563,9 +565,10 @@ void backfill_unsubscribe(struct machine *m, struct slice topic, struct queue *q
 {
     if (!backfill_is_detached(topic, q) || backfill_lag(m, q) == 0) {
         backfill_forget(m, topic, q);
-    } else if (!backfill_has(q, BACKFILL_LEAVES)) {
+    } else {
         q->backfill.flags = (q->backfill.flags & ~BACKFILL_MAY_REST) | BACKFILL_LEAVES;
         q->backfill.until_ms = m->now_ms + 1;
+        q->backfill.until_number = history_of(m, q)->sent;
         backfill_catch_up(m, q);
     }
 }

@@ -53,11 +53,16 @@ static inline bool backfill_has(const struct queue *q, uint32_t flags)
     return (q->backfill.flags & flags) != 0;
 }
 
+/* Whether each new message of the history joins the queue's gap. */
+static inline bool backfill_gap_is_open(const struct queue *q)
+{
+    return backfill_has(q, BACKFILL_DETACHED) && !backfill_has(q, BACKFILL_LEAVES);
+}
+
 /* Whether the gap of a queue that is behind reaches as far as a message of this time. */
 static inline bool backfill_reaches(const struct queue *q, int64_t routed_ms)
 {
-    return (backfill_has(q, BACKFILL_DETACHED) && !backfill_has(q, BACKFILL_LEAVES)) ||
-           routed_ms < q->backfill.until_ms;
+    return backfill_gap_is_open(q) || routed_ms < q->backfill.until_ms;
 }
 
 /* ---- subscriptions ---- */

@@ -228,9 +228,8 @@ static bool visit(struct step *s, uint64_t id, const struct slot *kept,
 static void count_missed(struct queue *q, const struct queue *history)
 {
     const uint64_t oldest = history->sent - history->acked;
-    const uint64_t end = backfill_has(q, BACKFILL_DETACHED)
-                             ? oldest
-                             : MIN(oldest, q->backfill.until_number);
+    const uint64_t end =
+        backfill_gap_is_open(q) ? oldest : MIN(oldest, q->backfill.until_number);
 
     if (q->backfill.number < end) {
         q->expired += backfill_has(q, BACKFILL_BY_TIME) ? 0 : end - q->backfill.number;

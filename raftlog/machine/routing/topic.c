@@ -600,7 +600,7 @@ int check_topic_unsubscribe(struct machine *m, const struct op_topic_unsubscribe
     if (q == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
     }
-    if (!backfill_is_detached(op->topic, q) &&
+    if (!(backfill_is_detached(op->topic, q) && backfill_gap_is_open(q)) &&
         !store_get(m->store, TREE_TOPICSUB, topic_sub_key(key, op->topic, q->number),
                    &value)) {
         refuse_printable(op->queue, shown);

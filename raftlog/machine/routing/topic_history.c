@@ -94,8 +94,7 @@ static void add_claim(const struct machine *m, struct queue *history,
     if (q->backfill.history == history->number &&
         backfill_has(q, BACKFILL_DETACHED | BACKFILL_CLAIMS) &&
         q->config.value[QUEUE_on_full] != FULL_DELETES && end_ms > m->now_ms) {
-        const uint64_t first =
-            backfill_has(q, BACKFILL_DETACHED) ? q->backfill.until_number : 0;
+        const uint64_t first = backfill_gap_is_open(q) ? q->backfill.until_number : 0;
 
         claims->number = MIN(claims->number, MAX(q->backfill.number, first));
         claims->due_ms = MIN(claims->due_ms, end_ms);
