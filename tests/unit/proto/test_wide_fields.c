@@ -18,10 +18,18 @@ static const struct field wide_fields[] = {
     BYTES_FIELD(259, salt),
     BYTES_FIELD(65535, stored_key),
 };
+
+static uint64_t all_three(const void *base)
+{
+    (void)base;
+    return 0x7;
+}
+
 static const struct record wide = {.name = "wide",
                                    .fields = wide_fields,
                                    .count = 3,
-                                   .bytes = sizeof(struct op_user_set)};
+                                   .bytes = sizeof(struct op_user_set),
+                                   .present = all_three};
 
 const struct record *record_of_request(unsigned op)
 {
