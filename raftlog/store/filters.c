@@ -32,12 +32,12 @@ uint64_t filter_hash(struct slice id)
 }
 
 /* The highest 16 bits of a hash choose the line. The others choose one bit in each eighth of it. */
-static uint8_t *line_of(const struct filter *f, uint64_t hash)
+static uint8_t *line_of(const struct filter_bits *f, uint64_t hash)
 {
     return f->lines + ((hash >> 48) * f->line_count >> 16) * LINE_BYTES;
 }
 
-static void filter_set(struct filter *f, uint64_t hash)
+static void filter_set(struct filter_bits *f, uint64_t hash)
 {
     uint8_t *line = line_of(f, hash);
 
@@ -46,26 +46,28 @@ static void filter_set(struct filter *f, uint64_t hash)
     }
 }
 
-static bool filter_passes(const struct filter *f, uint64_t hash)
+/* This has no early exit, because the processor could not predict it. */
+static bool filter_passes(const struct filter_bits *f, uint64_t hash)
 {
     const uint8_t *line = line_of(f, hash);
+    unsigned all = 1;
 
     for (uint32_t at = 0; at < LINE_BYTES; at += 8, hash >>= 6) {
-        if ((line[at + (hash >> 3 & 7)] & 1U << (hash & 7)) == 0) {
-            return false;
-        }
+        all &= (unsigned)line[at + (hash >> 3 & 7)] >> (hash & 7);
     }
-    return true;
+    return all != 0;
 }
 
-static size_t lines_bytes(const struct filter *f)
+static size_t lines_bytes(const struct filter_bits *f)
 {
     return (size_t)f->line_count * LINE_BYTES;
 }
 
-static size_t memory_bytes(const struct filter *f)
+/* One line more leaves room for the alignment. */
+static size_t memory_bytes(struct slice from, struct slice end, uint32_t line_count)
 {
-    return sizeof *f + f->from.len + f->end.len + lines_bytes(f);
+    return sizeof(struct filter) + from.len + end.len +
+           ((size_t)line_count + 1) * LINE_BYTES;
 }
 
 /* ---- lists ---- */
@@ -78,10 +80,10 @@ static struct id_start start_of(struct slice id)
     return (struct id_start){bytes_get_u64(bytes), bytes_get_u64(bytes + 8)};
 }
 
-static bool ends_before(const struct filter_list *list, uint32_t index, struct slice id,
-                        struct id_start start)
+static uint32_t ends_before(const struct filter_list *list, uint32_t index,
+                            struct slice id, struct id_start start)
 {
-    const struct id_start end = list->ends[index];
+    const struct id_start end = list->heads[index].end;
 
     if (end.high != start.high) {
         return end.high < start.high;
@@ -93,31 +95,18 @@ static bool ends_before(const struct filter_list *list, uint32_t index, struct s
            key_order(list->items[index]->end, id) <= 0;
 }
 
-/* The index of the first filter that ends behind an id, or the list's count. */
-static uint32_t list_search(const struct filter_list *list, struct slice id,
-                            struct id_start start)
+/* The index of the filter that covers an id, or the list's count. The search halves by arithmetic, so
+ * that the processor can work on those of several tables at once. */
+static uint32_t list_find(const struct filter_list *list, struct slice id,
+                          struct id_start start)
 {
-    uint32_t low = 0;
-    uint32_t high = list->count;
+    uint32_t index = 0;
 
-    while (low < high) {
-        const uint32_t middle = low + (high - low) / 2;
-
-        if (ends_before(list, middle, id, start)) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
+    for (uint32_t count = list->count + 1; count > 1; count -= count / 2) {
+        index += count / 2 & -ends_before(list, index + count / 2 - 1, id, start);
     }
-    return low;
-}
-
-/* The index of the filter that covers an id, or the list's count. */
-static uint32_t list_find(const struct filter_list *list, struct slice id)
-{
-    const uint32_t index = list_search(list, id, start_of(id));
-
-    return index < list->count && key_order(list->items[index]->from, id) <= 0
+    return index < list->gapless ||
+                   (index < list->count && key_order(list->items[index]->from, id) <= 0)
                ? index
                : list->count;
 }
@@ -128,11 +117,11 @@ static bool list_make_room(struct filter_list *list)
         const uint32_t capacity = 2 * list->capacity + 4;
         struct filter **items =
             realloc(list->items, capacity * sizeof(struct filter *));
-        struct id_start *ends = realloc(list->ends, capacity * sizeof *ends);
+        struct filter_head *heads = realloc(list->heads, capacity * sizeof *heads);
 
         list->items = items != NULL ? items : list->items;
-        list->ends = ends != NULL ? ends : list->ends;
-        if (items == NULL || ends == NULL) {
+        list->heads = heads != NULL ? heads : list->heads;
+        if (items == NULL || heads == NULL) {
             return false;
         }
         list->capacity = capacity;
@@ -141,61 +130,53 @@ static bool list_make_room(struct filter_list *list)
 }
 
 /* Add a filter without any bits to the list. Returns NULL if memory is short. */
-static struct filter *list_insert(struct store *s, unsigned table, uint32_t index,
-                                  struct slice from, struct slice end,
-                                  uint32_t line_count)
+static struct filter_bits *list_insert(struct store *s, unsigned table, uint32_t index,
+                                       struct slice from, struct slice end,
+                                       uint32_t line_count)
 {
-    const struct filter sizes = {.from = from, .end = end, .line_count = line_count};
+    const size_t bytes = memory_bytes(from, end, line_count);
     struct filter_list *list = store_filter_list(s, table);
-    struct filter *f = list_make_room(list) ? calloc(1, memory_bytes(&sizes)) : NULL;
+    struct filter *f = list_make_room(list) ? calloc(1, bytes) : NULL;
+    uint8_t *lines;
 
     if (f == NULL) {
         return NULL;
     }
     f->end = slice_of(memcpy(f->bytes, end.data, end.len), end.len);
     f->from = slice_of(memcpy(f->bytes + end.len, from.data, from.len), from.len);
-    f->lines = f->bytes + end.len + from.len;
-    f->line_count = line_count;
-    memmove(&list->ends[index + 1], &list->ends[index],
-            (list->count - index) * sizeof *list->ends);
-    list->ends[index] =
+    lines = f->bytes + end.len + from.len;
+    lines += -(uintptr_t)lines % LINE_BYTES;
+    memmove(&list->heads[index + 1], &list->heads[index],
+            (list->count - index) * sizeof *list->heads);
+    list->heads[index].bits = (struct filter_bits){lines, line_count};
+    list->heads[index].end =
         end.len > 0 ? start_of(end) : (struct id_start){UINT64_MAX, UINT64_MAX};
     memmove(&list->items[index + 1], &list->items[index],
             (list->count++ - index) * sizeof(struct filter *));
     list->items[index] = f;
     list->lines += line_count;
-    s->filters.bytes += memory_bytes(f);
+    s->filters.bytes += bytes;
     store_filters(s, table_tree(table))->filtered |= run_bit(table_run(table));
-    return f;
+    return &list->heads[index].bits;
 }
 
 /* ---- lookups and writes ---- */
 
-/* Find the filter that covers an id in each of these tables, or NULL. Each step is taken for all tables
- * before the next one, so that their cache misses overlap. */
+/* Find the filter that covers an id in each of these tables, or NULL. All lines are requested before
+ * the first is read, so that their cache misses overlap. */
 static void find_filters(const struct tree_filters *t, uint64_t tables, struct slice id,
-                         uint64_t hash, const struct filter *found[RUNS_MAX + 1])
+                         uint64_t hash, const struct filter_bits *found[RUNS_MAX + 1])
 {
     const struct id_start start = start_of(id);
 
     for (uint64_t runs = tables; runs != 0; runs &= runs - 1) {
         const struct filter_list *list = &t->of_run[first_run(runs)];
-        const uint32_t index = list_search(list, id, start);
+        const uint32_t index = list_find(list, id, start);
 
         found[first_run(runs)] = NULL;
         if (index < list->count) {
-            found[first_run(runs)] = list->items[index];
-            __builtin_prefetch(list->items[index]);
-            __builtin_prefetch(list->items[index]->bytes + MIN(id.len, LINE_BYTES));
-        }
-    }
-    for (uint64_t runs = tables; runs != 0; runs &= runs - 1) {
-        const struct filter *f = found[first_run(runs)];
-
-        if (f != NULL && key_order(f->from, id) <= 0) {
-            __builtin_prefetch(line_of(f, hash));
-        } else {
-            found[first_run(runs)] = NULL;
+            found[first_run(runs)] = &list->heads[index].bits;
+            __builtin_prefetch(line_of(&list->heads[index].bits, hash));
         }
     }
 }
@@ -204,7 +185,7 @@ uint64_t filters_pass(struct store *s, enum store_tree tree, struct slice id)
 {
     struct tree_filters *t = store_filters(s, tree);
     uint64_t passed = store_runs(s, tree)->used | run_bit(RUN_BASE);
-    const struct filter *found[RUNS_MAX + 1];
+    const struct filter_bits *found[RUNS_MAX + 1];
     uint64_t hash;
 
     if (id.len == 0 || t->filtered == 0) {
@@ -216,7 +197,7 @@ uint64_t filters_pass(struct store *s, enum store_tree tree, struct slice id)
     hash = filter_hash(id);
     find_filters(t, passed, id, hash, found);
     for (uint64_t runs = passed; runs != 0; runs &= runs - 1) {
-        const struct filter *f = found[first_run(runs)];
+        const struct filter_bits *f = found[first_run(runs)];
 
         if (f == NULL) {
             s->filters.allowance += ALLOWED_PER_LOOKUP;
@@ -240,8 +221,9 @@ void filters_before_put(struct store *s, unsigned table, struct slice key)
     }
     s->filters.allowance += ALLOWED_PER_PUT;
     store_filters(s, table_tree(table))->asked_id.len = 0;
-    index = list_find(list, id);
-    if (index < list->count && !filter_passes(list->items[index], filter_hash(id))) {
+    index = list_find(list, id, start_of(id));
+    if (index < list->count &&
+        !filter_passes(&list->heads[index].bits, filter_hash(id))) {
         filters_drop(s, table, index);
     }
 }
@@ -249,14 +231,14 @@ void filters_before_put(struct store *s, unsigned table, struct slice key)
 /* ---- their records ---- */
 
 static struct slice record_key(uint8_t key[KEY_HEAD_BYTES + STORE_KEY_MAX],
-                               unsigned table, const struct filter *f)
+                               unsigned table, struct slice from)
 {
-    CHECK(f->from.len <= STORE_KEY_MAX);
+    CHECK(from.len <= STORE_KEY_MAX);
     key[0] = (uint8_t)(table_tree(table) == TREE_TOMBSTONE ? TOMBSTONE_NUMBER
                                                            : table_tree(table));
     key[1] = (uint8_t)table_run(table);
-    memcpy(key + KEY_HEAD_BYTES, f->from.data, f->from.len);
-    return slice_of(key, KEY_HEAD_BYTES + f->from.len);
+    memcpy(key + KEY_HEAD_BYTES, from.data, from.len);
+    return slice_of(key, KEY_HEAD_BYTES + from.len);
 }
 
 static uint32_t record_checksum(struct slice key, struct slice value)
@@ -267,8 +249,8 @@ static uint32_t record_checksum(struct slice key, struct slice value)
 bool filters_add(struct store *s, unsigned table, uint32_t index, struct slice from,
                  struct slice end, const uint64_t *hashes, uint32_t count)
 {
-    struct filter *f = list_insert(s, table, index, from, end,
-                                   MAX(1, howmany(count, FILTER_IDS_PER_LINE)));
+    struct filter_bits *f = list_insert(s, table, index, from, end,
+                                        MAX(1, howmany(count, FILTER_IDS_PER_LINE)));
     uint8_t room[KEY_HEAD_BYTES + STORE_KEY_MAX];
     struct slice key;
     uint8_t *value;
@@ -280,14 +262,14 @@ bool filters_add(struct store *s, unsigned table, uint32_t index, struct slice f
     for (uint32_t i = 0; i < count; i++) {
         filter_set(f, hashes[i]);
     }
-    key = record_key(room, table, f);
-    len = VALUE_HEAD_BYTES + f->end.len + lines_bytes(f);
+    key = record_key(room, table, from);
+    len = VALUE_HEAD_BYTES + end.len + lines_bytes(f);
     records_note_change(s, TREE_FILTER, key, len);
     value = filed_put(s, TREE_FILTER, key, len, false);
     if (value != NULL) {
-        value[4] = (uint8_t)f->end.len;
-        memcpy(value + VALUE_HEAD_BYTES, f->end.data, f->end.len);
-        memcpy(value + VALUE_HEAD_BYTES + f->end.len, f->lines, lines_bytes(f));
+        value[4] = (uint8_t)end.len;
+        memcpy(value + VALUE_HEAD_BYTES, end.data, end.len);
+        memcpy(value + VALUE_HEAD_BYTES + end.len, f->lines, lines_bytes(f));
         bytes_put_u32(value, record_checksum(key, slice_of(value, len)));
     }
     return value != NULL;
@@ -299,7 +281,8 @@ void filters_drop(struct store *s, unsigned table, uint32_t index)
     struct filter_list *list = store_filter_list(s, table);
     struct filter *f = list->items[index];
     uint8_t room[KEY_HEAD_BYTES + STORE_KEY_MAX];
-    const struct slice key = record_key(room, table, f);
+    const uint32_t line_count = list->heads[index].bits.line_count;
+    const struct slice key = record_key(room, table, f->from);
     struct slice found;
     struct slice value;
 
@@ -311,11 +294,11 @@ void filters_drop(struct store *s, unsigned table, uint32_t index)
     }
     memmove(&list->items[index], &list->items[index + 1],
             (--list->count - index) * sizeof(struct filter *));
-    memmove(&list->ends[index], &list->ends[index + 1],
-            (list->count - index) * sizeof *list->ends);
+    memmove(&list->heads[index], &list->heads[index + 1],
+            (list->count - index) * sizeof *list->heads);
     list->gapless = MIN(list->gapless, index);
-    list->lines -= f->line_count;
-    s->filters.bytes -= memory_bytes(f);
+    list->lines -= line_count;
+    s->filters.bytes -= memory_bytes(f->from, f->end, line_count);
     t->covered &= ~run_bit(table_run(table));
     if (list->count == 0) {
         t->filtered &= ~run_bit(table_run(table));
@@ -330,7 +313,7 @@ void filters_look_ahead(struct lookahead *l, unsigned table, uint32_t index,
     uint8_t room[KEY_HEAD_BYTES + STORE_KEY_MAX];
 
     for (; count > 0 && index < list->count; count--, index++) {
-        lookahead_add_record(l, record_key(room, table, list->items[index]));
+        lookahead_add_record(l, record_key(room, table, list->items[index]->from));
     }
 }
 
@@ -339,7 +322,7 @@ static int load_record(void *ctx, struct slice key, struct slice value)
 {
     struct store *s = ctx;
     enum store_tree tree;
-    struct filter *f;
+    struct filter_bits *f;
     uint32_t lines_at;
     unsigned table;
 
@@ -395,7 +378,7 @@ void filters_done(struct filters *f)
                 free(list->items[--list->count]);
             }
             free(list->items);
-            free(list->ends);
+            free(list->heads);
         }
     }
 }

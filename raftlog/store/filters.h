@@ -26,12 +26,16 @@
 #define FILTER_IDS_MAX      1920U /* Their filter fits in one page. */
 #define FILTER_IDS_PER_LINE 32U
 
+/* The lines are aligned, so that a lookup reads only one line of the processor's cache. */
+struct filter_bits {
+    uint8_t *lines;
+    uint32_t line_count;
+};
+
 struct filter {
     struct slice from;
     struct slice end;
-    uint8_t *lines;
-    uint32_t line_count;
-    uint8_t bytes[]; /* The three above point here. */
+    uint8_t bytes[]; /* The two above point here, and the filter's lines follow them. */
 };
 
 /* The first 16 bytes of an id, padded with zeros. */
@@ -40,11 +44,16 @@ struct id_start {
     uint64_t low;
 };
 
+/* All that most lookups need to find their line. An array of these stays in the processor's cache. */
+struct filter_head {
+    struct id_start end;
+    struct filter_bits bits;
+};
+
 /* The filters of one table, in key order. Their ranges do not overlap. */
 struct filter_list {
     struct filter **items;
-    /* The start of each filter's `end`. A search of these stays in the processor's cache. */
-    struct id_start *ends;
+    struct filter_head *heads; /* One for each item. */
     uint32_t count;
     uint32_t capacity;
     uint32_t

@@ -98,10 +98,7 @@ static uint64_t tables_of(struct store *s, const struct preload_range *range)
     uint64_t tables = run_bit(RUN_BASE);
     bool young = false;
 
-    if (is_one_key(range) && !tree_has_counts(range->tree)) {
-        (void)young_seek(&t->young, range->from, &young);
-    }
-    if (young || skips_search(s, range)) {
+    if (skips_search(s, range)) {
         return 0;
     }
     if (store_run_count(s, range->tree) > 0 &&
@@ -113,7 +110,10 @@ static uint64_t tables_of(struct store *s, const struct preload_range *range)
         prefixes_get(&t->prefixes, bytes_get_u32(range->from.data)) == PREFIX_VACANT) {
         tables &= ~run_bit(RUN_BASE);
     }
-    return tables;
+    if (tables != 0 && is_one_key(range) && !tree_has_counts(range->tree)) {
+        (void)young_seek(&t->young, range->from, &young);
+    }
+    return young ? 0 : tables;
 }
 
 /* The place where the range's first tombstone would be. Returns false if it can have none. */

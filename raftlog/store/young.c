@@ -9,14 +9,21 @@
 #include "raftlog/store/key_order.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
-#define LEAF_RECORDS 63u
-#define LOOK_AHEAD   3u /* records that are fetched into the cache before their turn */
+#define LEAF_RECORDS     63u
+#define LOOK_AHEAD       3u /* records that are fetched into the cache before their turn */
+#define COLD_RECORDS     4096u /* A table of this size is searched by search_cold_leaf. */
+#define COLD_STRIDE      8u
+#define CACHE_LINE_BYTES 64u
 #if defined(__SANITIZE_ADDRESS__) /* it shall see each use of a removed record */
 #define UNUSED_BYTES_MAX 0u
 #else
 #define UNUSED_BYTES_MAX 512u
 #endif
+
+_Static_assert(LEAF_RECORDS < COLD_STRIDE * COLD_STRIDE,
+               "two steps must search a leaf");
 
 /* The first bytes of a key, filled up with zeros. Keys whose starts differ are in their order. */
 struct key_start {
@@ -24,10 +31,15 @@ struct key_start {
 };
 
 struct young_leaf {
-    struct key_start last; /* of its last key, unless it is the last leaf */
     uint32_t count;
     struct young_record **records; /* in `room`: the first goes without a move */
     struct young_record *room[LEAF_RECORDS];
+};
+
+/* A search reads only the array of these to find its leaf, and that stays in the processor's cache. */
+struct young_branch {
+    struct key_start last; /* of the leaf's last key, unless it is the last leaf */
+    struct young_leaf *leaf;
 };
 
 /* The records of a tree mostly have one size, and come and go in batches that are too large
@@ -79,10 +91,10 @@ void young_done(struct young *y)
         free(unused);
     }
     for (uint32_t i = 0; i < y->leaf_count; i++) {
-        for (uint32_t slot = 0; slot < y->leaves[i]->count; slot++) {
-            free(y->leaves[i]->records[slot]);
+        for (uint32_t slot = 0; slot < y->leaves[i].leaf->count; slot++) {
+            free(y->leaves[i].leaf->records[slot]);
         }
-        free(y->leaves[i]);
+        free(y->leaves[i].leaf);
     }
     free(y->leaves);
     *y = (struct young){0};
@@ -93,12 +105,12 @@ void young_done(struct young *y)
 /* After each move. The end of a leaf is the beginning of the next leaf. */
 static inline void arrive(struct young *y)
 {
-    const struct young_leaf *leaf = y->leaves[y->leaf];
+    const struct young_leaf *leaf = y->leaves[y->leaf].leaf;
 
     if (y->slot + LOOK_AHEAD < leaf->count) {
         __builtin_prefetch(leaf->records[y->slot + LOOK_AHEAD]);
     } else if (y->slot == leaf->count && y->leaf + 1 < y->leaf_count) {
-        leaf = y->leaves[++y->leaf];
+        leaf = y->leaves[++y->leaf].leaf;
         y->slot = 0;
     }
     y->here = y->slot < leaf->count ? leaf->records[y->slot] : NULL;
@@ -122,9 +134,9 @@ static void jump(struct young *y, uint32_t leaf, uint32_t slot)
     y->leaf = leaf;
     y->slot = slot;
     if (slot == 0 && leaf > 0) {
-        slot = y->leaves[--leaf]->count;
+        slot = y->leaves[--leaf].leaf->count;
     }
-    y->before = slot > 0 ? y->leaves[leaf]->records[slot - 1] : NULL;
+    y->before = slot > 0 ? y->leaves[leaf].leaf->records[slot - 1] : NULL;
     arrive(y);
 }
 
@@ -165,15 +177,41 @@ static inline uint32_t is_below(const struct young_record *r, struct slice from,
 
 /* Is the whole leaf below `from`? In a large table, reading its last record would miss the
  * processor's cache twice more. */
-static inline uint32_t leaf_is_below(const struct young_leaf *leaf, struct slice from,
-                                     const struct key_start *start)
+static inline uint32_t leaf_is_below(const struct young_branch *branch,
+                                     struct slice from, const struct key_start *start)
 {
     for (size_t i = 0; i < sizeof start->words / sizeof *start->words; i++) {
-        if (leaf->last.words[i] != start->words[i]) {
-            return leaf->last.words[i] < start->words[i];
+        if (branch->last.words[i] != start->words[i]) {
+            return branch->last.words[i] < start->words[i];
         }
     }
-    return key_order(young_key(last_record(leaf)), from) < 0;
+    return key_order(young_key(last_record(branch->leaf)), from) < 0;
+}
+
+/* The records of a large table are not in the processor's cache. Ask for every eighth at once, and then
+ * for those between two of them, so that a search waits for memory twice and not at each step. */
+static uint32_t search_cold_leaf(const struct young_leaf *leaf, struct slice from,
+                                 uint64_t head)
+{
+    uint32_t slot = 0;
+
+    for (size_t at = 0; at < sizeof *leaf; at += CACHE_LINE_BYTES) {
+        __builtin_prefetch((const char *)leaf + at);
+    }
+    for (uint32_t stride = COLD_STRIDE; stride > 0; stride /= COLD_STRIDE) {
+        const uint32_t first = slot + stride - 1;
+        const uint32_t end = MIN(slot + stride * COLD_STRIDE - 1, leaf->count);
+
+        for (uint32_t at = first; at < end; at += stride) {
+            __builtin_prefetch(leaf->records[at]);
+            __builtin_prefetch(leaf->records[at]->bytes + 2 * sizeof head - 1);
+        }
+        for (uint32_t at = first; at < end && is_below(leaf->records[at], from, head);
+             at += stride) {
+            slot += stride;
+        }
+    }
+    return slot;
 }
 
 /* With many queues in use, keys come in no order. The searches halve by arithmetic, because the
@@ -181,7 +219,7 @@ static inline uint32_t leaf_is_below(const struct young_leaf *leaf, struct slice
 static void search(struct young *y, struct slice from)
 {
     const uint64_t head = from.len >= 8 ? bytes_get_u64(from.data) : 0;
-    const struct young_leaf *leaf = y->leaves[y->leaf_count - 1];
+    const struct young_leaf *leaf = y->leaves[y->leaf_count - 1].leaf;
     struct key_start start;
     uint32_t at = 0;
     uint32_t slot = 0;
@@ -192,15 +230,14 @@ static void search(struct young *y, struct slice from)
     }
     start = start_of(from);
     for (uint32_t count = y->leaf_count; count > 1; count -= count / 2) {
-        at += count / 2 & -leaf_is_below(y->leaves[at + count / 2 - 1], from, &start);
+        at += count / 2 & -leaf_is_below(&y->leaves[at + count / 2 - 1], from, &start);
     }
-    leaf = y->leaves[at];
+    leaf = y->leaves[at].leaf;
+    if (y->count >= COLD_RECORDS) {
+        jump(y, at, search_cold_leaf(leaf, from, head));
+        return;
+    }
     for (uint32_t count = leaf->count; count > 1; count -= count / 2) {
-        const uint32_t next = count > 2 ? (count - count / 2) / 2 - 1 : 0;
-
-        __builtin_prefetch(
-            leaf->records[slot + next]); /* one of these is compared next */
-        __builtin_prefetch(leaf->records[slot + count / 2 + next]);
         slot += count / 2 & -is_below(leaf->records[slot + count / 2 - 1], from, head);
     }
     jump(y, at, slot);
@@ -224,7 +261,7 @@ static inline bool is_near(struct young *y, struct slice from, int *order)
 static void jump_back(struct young *y, uint32_t from_leaf, uint32_t from_slot)
 {
     uint32_t leaf = y->former_leaf < y->leaf_count ? y->former_leaf : y->leaf_count - 1;
-    uint32_t count = y->leaves[leaf]->count;
+    uint32_t count = y->leaves[leaf].leaf->count;
 
     jump(y, leaf, y->former_slot < count ? y->former_slot : count - 1);
     y->former_leaf = from_leaf;
@@ -298,7 +335,7 @@ static struct young_leaf *add_leaf(struct young *y, uint32_t at)
 
     if (y->leaf_count == y->leaf_capacity) {
         uint32_t capacity = 2 * y->leaf_capacity + 4;
-        struct young_leaf **leaves = realloc(y->leaves, capacity * sizeof(void *));
+        struct young_branch *leaves = realloc(y->leaves, capacity * sizeof *leaves);
 
         if (leaves == NULL) {
             return NULL;
@@ -310,11 +347,11 @@ static struct young_leaf *add_leaf(struct young *y, uint32_t at)
     if (leaf == NULL) {
         return NULL;
     }
-    leaf->last = (struct key_start){{0}};
     leaf->count = 0;
     leaf->records = leaf->room;
-    memmove(y->leaves + at + 1, y->leaves + at, (y->leaf_count - at) * sizeof(void *));
-    y->leaves[at] = leaf;
+    memmove(y->leaves + at + 1, y->leaves + at,
+            (y->leaf_count - at) * sizeof *y->leaves);
+    y->leaves[at] = (struct young_branch){.leaf = leaf};
     y->leaf_count++;
     return leaf;
 }
@@ -322,7 +359,7 @@ static struct young_leaf *add_leaf(struct young *y, uint32_t at)
 /* Split the full leaf at the position. Rising keys leave full leaves behind. */
 static bool split(struct young *y)
 {
-    struct young_leaf *left = y->leaves[y->leaf];
+    struct young_leaf *left = y->leaves[y->leaf].leaf;
     struct young_leaf *right = add_leaf(y, y->leaf + 1);
 
     if (right == NULL) {
@@ -331,8 +368,8 @@ static bool split(struct young *y)
     right->count = y->slot == LEAF_RECORDS ? 0 : LEAF_RECORDS / 2;
     left->count -= right->count;
     memcpy(right->records, left->records + left->count, right->count * sizeof(void *));
-    right->last = left->last;
-    left->last = start_of(young_key(last_record(left)));
+    y->leaves[y->leaf + 1].last = y->leaves[y->leaf].last;
+    y->leaves[y->leaf].last = start_of(young_key(last_record(left)));
     if (y->slot >= left->count) {
         y->slot -= left->count;
         y->leaf++;
@@ -347,10 +384,10 @@ bool young_insert(struct young *y, struct young_record *r)
     if (y->leaf_count == 0 && add_leaf(y, 0) == NULL) {
         return false;
     }
-    if (y->leaves[y->leaf]->count == LEAF_RECORDS && !split(y)) {
+    if (y->leaves[y->leaf].leaf->count == LEAF_RECORDS && !split(y)) {
         return false;
     }
-    leaf = y->leaves[y->leaf];
+    leaf = y->leaves[y->leaf].leaf;
     if (leaf->records + leaf->count == leaf->room + LEAF_RECORDS) {
         leaf->records =
             memmove(leaf->room, leaf->records, leaf->count * sizeof(void *));
@@ -372,7 +409,7 @@ void young_replace(struct young *y, struct young_record *r)
 
     CHECK(former != NULL);
     y->bytes = y->bytes - room_of(y, former) + room_of(y, r);
-    y->leaves[y->leaf]->records[y->slot] = y->here = r;
+    y->leaves[y->leaf].leaf->records[y->slot] = y->here = r;
     give_memory(y, former);
 }
 
@@ -385,7 +422,7 @@ void young_remove(struct young *y)
     y->count--;
     y->bytes -= room_of(y, r);
     give_memory(y, r);
-    leaf = y->leaves[y->leaf];
+    leaf = y->leaves[y->leaf].leaf;
     leaf->count--;
     if (y->slot == 0) {
         leaf->records++;
@@ -393,7 +430,7 @@ void young_remove(struct young *y)
         memmove(leaf->records + y->slot, leaf->records + y->slot + 1,
                 (leaf->count - y->slot) * sizeof(void *));
         if (y->slot == leaf->count && y->leaf + 1 < y->leaf_count) {
-            leaf->last = start_of(young_key(last_record(leaf)));
+            y->leaves[y->leaf].last = start_of(young_key(last_record(leaf)));
         }
     }
     if (leaf->count > 0 || y->leaf_count == 1) {
@@ -402,10 +439,10 @@ void young_remove(struct young *y)
     }
     y->leaf_count--;
     memmove(y->leaves + y->leaf, y->leaves + y->leaf + 1,
-            (y->leaf_count - y->leaf) * sizeof(void *));
+            (y->leaf_count - y->leaf) * sizeof *y->leaves);
     if (y->leaf == y->leaf_count) {
         y->leaf--;
-        y->slot = y->leaves[y->leaf]->count;
+        y->slot = y->leaves[y->leaf].leaf->count;
     }
     arrive(y);
     free(leaf);

@@ -23,7 +23,7 @@ struct young_record {
 
 struct young {
     /* The leaves in key order. A leaf may be empty only if it is the only one. */
-    struct young_leaf **leaves;
+    struct young_branch *leaves;
     uint32_t leaf_count;
     uint32_t leaf_capacity;
     /* `leaf` and `slot` are the position: a record, or the end of the last leaf. */
