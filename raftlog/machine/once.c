@@ -216,9 +216,17 @@ void once_find(struct machine *m, struct queue *q, const struct op_send_entry *e
 
 /* ---- when to look at it ---- */
 
-static int64_t round_up(int64_t at_ms)
+int64_t once_due_ms(int64_t look_ms)
 {
-    return (at_ms / LOOK_STEP_MS + 1) * LOOK_STEP_MS;
+    if (look_ms > INT64_MAX - LOOK_STEP_MS) {
+        return INT64_MAX; /* The record is damaged. */
+    }
+    return (look_ms + (LOOK_STEP_MS - 1)) / LOOK_STEP_MS * LOOK_STEP_MS;
+}
+
+static int64_t look_after(const struct machine *m, int64_t at_ms)
+{
+    return m->level >= LEVEL_LONG_LOOKS ? at_ms + 1 : once_due_ms(at_ms + 1);
 }
 
 /* Of a message that counts as sent before as of now. */
@@ -230,9 +238,9 @@ static int64_t next_look(const struct machine *m, const struct queue *q,
     int64_t wait = window > LOOK_AGAIN_MS ? window : LOOK_AGAIN_MS;
 
     if (q->config.value[QUEUE_dedup_mode] == DEDUP_WINDOW) {
-        return round_up(once->sent_ms + window);
+        return look_after(m, once->sent_ms + window);
     }
-    return round_up(m->now_ms + (age > wait ? age : wait));
+    return look_after(m, m->now_ms + (age > wait ? age : wait));
 }
 
 static void look_drop(struct machine *m, const struct once *once)
@@ -256,7 +264,7 @@ static void look_put(struct machine *m, struct queue *q, const struct once *once
     bytes_put_u16(value + 16, (uint16_t)once->charged_bytes);
     store_put(m->store, TREE_ONCE_LOOK, once_look_key(key, once->key, once->look_ms),
               m->level >= LEVEL_LONG_LOOKS ? slice_of(value, sizeof value) : slice_of(nothing, 1));
-    queue_expect(&m->queues, q, LANE_CHORE, once->look_ms);
+    queue_expect(&m->queues, q, LANE_CHORE, once_due_ms(once->look_ms));
 }
 
 void once_put(struct machine *m, struct queue *q, const struct op_send_entry *e,
@@ -460,7 +468,7 @@ void once_expect(struct machine *m, struct queue *q)
     struct once once;
 
     if (first_look(m, q, &once)) {
-        queue_expect(&m->queues, q, LANE_CHORE, once.look_ms);
+        queue_expect(&m->queues, q, LANE_CHORE, once_due_ms(once.look_ms));
     }
 }
 
@@ -469,7 +477,7 @@ void once_sweep(struct machine *m, struct queue *q, uint32_t *budget)
     struct once once = {.known = true};
 
     while (*budget > 0 && store_status(m->store) == HF_OK && first_look(m, q, &once) &&
-           once.look_ms <= m->now_ms) {
+           once_due_ms(once.look_ms) <= m->now_ms) {
         look_at(m, q, &once);
         *budget -= LOOK_COST;
     }
@@ -546,7 +554,7 @@ static int see_look(void *ctx, struct slice key, struct slice value)
         return wrong(c, "an expiry timer refers to a dedup id that does not exist");
     }
     return (q->flags & QUEUE_DELETED) != 0 ||
-                   q->earliest_ms[LANE_CHORE] <= bytes_get_i64(key.data + 4)
+                   q->earliest_ms[LANE_CHORE] <= once_due_ms(bytes_get_i64(key.data + 4))
                ? HF_OK
                : wrong(c, "the expiry timer of a dedup id is too late");
 }

@@ -23,9 +23,10 @@
  * it repeats u64 message id, i64 sent and u16 charged bytes, so that an id is forgotten without reading
  * its record, which lies on a random page.
  *
- * The earliest look is in the bound of LANE_CHORE. Looks fall on whole LOOK_STEP_MS, so
- * that a chore finds many at a time. A message of until_done or replace that is still
- * there is looked at again when it is twice as old.
+ * The earliest look is in the bound of LANE_CHORE. Looks are due at whole LOOK_STEP_MS, so that a
+ * chore finds many at a time. From level 8 on, the stored time is not rounded, so that new looks are
+ * appended instead of being scattered by their hashes. A message of until_done or replace that is
+ * still there is looked at again when it is twice as old.
  *
  * I12: each `once` record has one `once_look` record, and the other way round. */
 #ifndef HF_RAFTLOG_ONCE_H
@@ -102,6 +103,8 @@ struct slice once_first_key(uint8_t key[ONCE_KEY_BYTES], const struct queue *q,
                             const struct op_send_entry *e);
 struct slice once_look_key(uint8_t key[ONCE_LOOK_KEY_BYTES], const uint8_t once[ONCE_KEY_BYTES],
                            int64_t look_ms);
+/* When a look with this stored time is due. */
+int64_t once_due_ms(int64_t look_ms);
 /* As once_find, but it only reads the record, and decides nothing. */
 void once_peek(struct machine *m, const struct queue *q, const struct op_send_entry *e,
                struct once *once);

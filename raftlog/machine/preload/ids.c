@@ -41,11 +41,12 @@ static void load_dedup_id(struct walk *w, const struct op_send_entry *e)
     uint8_t key[ONCE_LOOK_KEY_BYTES];
     struct once once;
 
-    if (!load_id(w, TREE_ONCE, once_first_key(key, w->queue, e), ONCE_ID_BYTES, 1)) {
+    if (!load_id(w, TREE_ONCE, once_first_key(key, w->queue, e), ONCE_ID_BYTES, 1) ||
+        keeps_ids_by_time(w->queue)) {
         return;
     }
     once_peek(w->reads->m, w->queue, e, &once);
-    if (once.known && !keeps_ids_by_time(w->queue)) {
+    if (once.known) {
         (void)walk_key(w, TREE_ONCE_LOOK, once_look_key(key, once.key, once.look_ms),
                        PRELOAD_KEYS);
         walk_id(w, once.id);
@@ -345,7 +346,7 @@ static bool visit_look(struct walk *w, struct slice key, struct slice value)
         return false;
     }
     once_decode_look(key, value, &once);
-    if (once.look_ms > w->reads->now_ms && !is_deleted) {
+    if (once_due_ms(once.look_ms) > w->reads->now_ms && !is_deleted) {
         return false;
     }
     is_enough = is_deleted || (once.known && keeps_ids_by_time(w->queue));
