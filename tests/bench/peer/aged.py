@@ -13,7 +13,16 @@ from collections.abc import Callable
 from pathlib import Path
 
 from .host import HOST, Failure, cpu_seconds, group_pids, need_free, output
-from .memory import MIB, MemoryLimit, ReadLimit, empty_page_cache, major_faults, read_bytes, written_bytes
+from .memory import (
+    MIB,
+    MemoryLimit,
+    ReadLimit,
+    disk_written_bytes,
+    empty_page_cache,
+    major_faults,
+    read_bytes,
+    written_bytes,
+)
 from .systems import ROOT
 
 Row = dict[str, float]
@@ -108,6 +117,7 @@ class Cluster(Server):
         pids = self.pids()
         counters: dict[str, Callable[[], float]] = {
             "written": lambda: written_bytes(pids),
+            "to_disk": lambda: disk_written_bytes(self.folder),
             "read": lambda: read_bytes(pids),
             "cpu_us": lambda: cpu_seconds(pids) * 1e6,
             "faults": lambda: 100 * sum(major_faults(pid, main_thread_only=True) for pid in pids),

@@ -99,3 +99,14 @@ def read_bytes(pids: Iterable[int]) -> int:
 def written_bytes(pids: Iterable[int]) -> int:
     """What these processes have caused to be written to disk."""
     return io_counter(pids, "write_bytes")
+
+
+def disk_written_bytes(data: Path) -> int:
+    """What the disk that holds `data` has taken from all processes, or 0 if it has no counter.
+
+    written_bytes can be far higher. Linux charges a process for a whole folio of the page cache, which may have 64
+    pages, although it writes only the changed ones.
+    """
+    device = data.stat().st_dev
+    counters = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    return 512 * int(counters.read_text().split()[6]) if counters.exists() else 0
