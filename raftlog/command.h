@@ -132,6 +132,7 @@ int entry_next(struct entry_reader *r, struct command *c);
 
 /* FIRE and GRACE bodies. The packers return the length written. A limit is 1..LIMIT_FIRE. */
 #define FIRE_SAVES_SPACE 0x80000000u
+#define LEVEL_FIRE_SAVES_SPACE 6u
 #define COMMAND_FIRE_BYTES(queues) (4u + 4u * (size_t)(queues))
 size_t command_pack_fire(uint32_t limit, const uint32_t *queues, uint32_t count, uint8_t *out, size_t capacity);
 int command_unpack_fire(struct slice body, uint32_t *limit, uint32_t *queues, uint32_t capacity, uint32_t *count);

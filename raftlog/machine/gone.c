@@ -103,6 +103,7 @@ static void put_one(struct machine *m, uint64_t id, enum gone_reason reason,
     bytes_put_u32(value + 1, word);
     store_put(m->store, TREE_GONE, gone_key(key, bucket, KIND_ONE, id),
               slice_of(value, 5));
+    m->chore_deadlines++;
     expect(m, bucket);
 }
 
@@ -323,6 +324,7 @@ void gone_put_cancel(struct machine *m, const uint8_t name[GONE_CANCEL_NAME_BYTE
     uint8_t key[GONE_CANCEL_KEY_BYTES];
 
     store_put(m->store, TREE_GONE, cancel_key(key, bucket_of(m->now_ms), name), value);
+    m->chore_deadlines++;
     expect(m, bucket_of(m->now_ms));
 }
 

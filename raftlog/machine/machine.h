@@ -125,6 +125,9 @@ struct machine_queue {
     uint64_t received, acked; /* since the queue was created */
     /* A lower bound of the earliest deadline of any kind; INT64_MAX = none. */
     int64_t next_due_ms;
+    /* The work that commands have left for its later FIREs since the state was loaded, in the unit
+     * of a FIRE's limit. Leases do not count, because nearly all of them end by an ack. */
+    uint64_t deadlines;
     bool deleted; /* nothing to wait for; fire it while it has a deadline, then it is gone */
     bool frozen; /* nothing to wait for until it is thawed: see frozen.h */
     bool purged; /* it is empty, and the records of purged messages are still being removed */
@@ -132,6 +135,7 @@ struct machine_queue {
     /* Ready messages wait for the end of a lease, because of their group or `max_inflight`. */
     bool awaits_acks;
     bool routes; /* it holds a topic's timers, so firing it takes space */
+    bool backfills; /* it is copying from a topic's history, which takes space too */
     bool ends_unused; /* it may be deleted when unused: see machine_queue_use */
     /* With single_active_consumer: who may receive while messages are leased (`held`), and
      * did so last. */

@@ -667,6 +667,7 @@ void queue_touch_number(struct queue_table *t, uint32_t number)
 void queue_expect(struct queue_table *t, struct queue *q, enum lane lane,
                   int64_t due_ms)
 {
+    q->deadlines += lane != LANE_LEASE && due_ms != INT64_MAX;
     if (due_ms < q->earliest_ms[lane]) {
         q->earliest_ms[lane] = due_ms;
         queue_changed(t, q);

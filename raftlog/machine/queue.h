@@ -165,6 +165,7 @@ struct queue {
     bool is_awaited; /* routing/backfill.h; no command may decide by it */
     struct queue_front front; /* nor by this */
     uint64_t redelivered; /* of `received`, since the state was loaded */
+    uint64_t deadlines; /* see machine_queue; no command may decide by it */
     uint64_t dead_away; /* its messages in its dead-letter queue: lease/dead_count.h */
     uint64_t dead_held; /* such messages of other queues in this one */
     struct queue *next_by_number;

@@ -55,6 +55,8 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->routes = (q->flags & (QUEUE_TIMERS | QUEUE_DELETED)) == QUEUE_TIMERS;
     out->ends_unused = unused_is_watched(q);
     out->next_due_ms = due_next_ms(m, q);
+    out->deadlines = q->deadlines;
+    out->backfills = backfill_has(q, BACKFILL_BEHIND);
     out->deleted = (q->flags & QUEUE_DELETED) != 0;
     out->frozen = queue_is_frozen(q) && !out->deleted;
     out->purged = (q->flags & QUEUE_SWEEPING) != 0 && queue_messages(q) == 0;
@@ -75,7 +77,8 @@ static void describe_queue(const struct machine *m, const struct queue *q,
 
 static void describe_chores(const struct machine *m, struct machine_queue *out)
 {
-    *out = (struct machine_queue){.number = 0, .next_due_ms = due_next_chore_ms(m)};
+    *out = (struct machine_queue){
+        .number = 0, .next_due_ms = due_next_chore_ms(m), .deadlines = m->chore_deadlines};
 }
 
 size_t machine_take_touched(struct machine *m, struct machine_queue *out,

@@ -140,6 +140,7 @@ struct machine {
     void *owner;
     struct cost cost_total; /* memory only */
     uint64_t step_size;     /* memory only: see machine_config */
+    uint64_t chore_deadlines; /* machine_queue.deadlines of queue 0 */
     bool chores_touched; /* the leader should look at queue 0 */
     size_t flush_pass; /* memory only: queues in the last pass of machine_prepare_commit */
     bool dirty;

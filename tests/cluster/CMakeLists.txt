@@ -4,7 +4,7 @@
 set(ALSO_LONG bad_disks dedup delays failover gateway partition redrives restart
     retries schedules snapshots space topics words)
 # These measure memory, page faults or other costs that sanitizers change, or repeat a few requests very often.
-set(UNSANITIZED bad_disks delays hot large_costs rescue restart schedules space words write_once)
+set(UNSANITIZED bad_disks delays expiry hot large_costs rescue restart schedules space words write_once)
 
 # A node whose calls of LMDB can fail: test_store.
 add_executable(holdfastd_failing ${CMAKE_SOURCE_DIR}/broker/daemon/main.c failing_store.c)

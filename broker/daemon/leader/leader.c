@@ -255,7 +255,10 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     q->next_due_ms = seen->next_due_ms;
     q->rate = seen->rate;
     q->bucket = seen->bucket;
+    q->deadlines = seen->deadlines;
+    q->fired_deadlines = q->fired_ms != 0 ? q->fired_deadlines : q->deadlines;
     q->routes = seen->routes;
+    q->backfills = seen->backfills;
     q->single = seen->single;
     q->held = seen->held;
     q->stalled = seen->stalled;

@@ -11,16 +11,26 @@
  *
  * If a queue has been overdue for more than a second while other queues are in use, its FIREs are
  * halved. It then takes about a quarter longer, and the other clients wait a third less
- * meanwhile. */
+ * meanwhile.
+ *
+ * Busy clients can add more dedup ids, finished jobs and other deadlines in one round trip than a
+ * FIRE removes. So a queue that is this far behind gets further FIREs, in proportion to what its
+ * clients have added since its last one. They then slow down to a rate that can last. */
 #include "broker/daemon/leader/leader_inside.h"
 #include "broker/base/log.h"
 #include "proto/check.h"
+
+#include <sys/param.h>
 
 /* A FIRE may move this many messages for each millisecond since its queue's previous FIRE. */
 #define LEADER_FIRE_PER_MS 50
 /* The least limit of a FIRE. The greatest is LIMIT_FIRE. */
 #define LEADER_FIRE_MIN 256
 #define LEADER_LONG_MS  1000
+/* A queue that is behind may handle this many old deadlines for each new one, up to the second
+ * number in one round trip. */
+#define LEADER_CATCH_UP     2u
+#define LEADER_CATCH_UP_MAX (64u * LIMIT_FIRE)
 
 struct leader_fire *leader_idle_fire(struct leader *l)
 {
@@ -90,6 +100,52 @@ static int leader_propose_fire(struct leader *l, struct leader_fire *fire)
         fire->in_flight = false;
     }
     return rc;
+}
+
+static void leader_extra_fire_done(void *ctx, int status, const struct op_reply *reply)
+{
+    struct leader *l = ctx;
+
+    (void)reply;
+    l->metrics->fires += status == HF_OK;
+}
+
+static int leader_propose_extra_fire(struct leader *l, uint32_t queue, uint32_t limit)
+{
+    uint8_t body[COMMAND_FIRE_BYTES(1)];
+    const struct command command = {
+        .type = COMMAND_FIRE,
+        .random = random_next(&l->random),
+        .actor = slice_of("", 0),
+        .body = slice_of(body, command_pack_fire(limit, &queue, 1, body, sizeof body)),
+        .records = limit};
+
+    return raftlog_propose(l->log, &command, leader_extra_fire_done, l);
+}
+
+/* Follow a FIRE with those that its queue number `i` needs to keep up. The space is not checked
+ * between them, so they must not copy messages. */
+static void leader_catch_up(struct leader *l, const struct leader_fire *fire,
+                            uint32_t i)
+{
+    struct leader_queue *q = leader_fired_queue(fire, i);
+
+    CHECK(q != NULL);
+    const uint64_t added = q->deadlines - MIN(q->fired_deadlines, q->deadlines);
+    const uint32_t needed = (uint32_t)MIN(added * LEADER_CATCH_UP, LEADER_CATCH_UP_MAX);
+    const uint32_t queue = q->number == 0 ? FIRE_SAVES_SPACE : fire->queues[i];
+
+    q->fired_deadlines = q->deadlines;
+    if (q->fired_ms - fire->due_ms[i] <= LEADER_LONG_MS || q->routes || q->backfills ||
+        machine_level(raftlog_machine(l->log)) < LEVEL_FIRE_SAVES_SPACE) {
+        return;
+    }
+    for (uint32_t done = fire->limit / fire->count; done < needed; done += LIMIT_FIRE) {
+        if (leader_propose_extra_fire(l, queue, MIN(needed - done, LIMIT_FIRE)) !=
+            HF_OK) {
+            return; /* The log is full, which holds the clients back too. */
+        }
+    }
 }
 
 static uint32_t leader_fire_limit(int64_t since_ms)
@@ -186,6 +242,9 @@ void leader_fire_due(struct leader *l, int64_t now_ms)
                 wheel_arm(&l->due, &q->due, now_ms + LEADER_BUSY_MS);
             }
             return;
+        }
+        for (uint32_t i = 0; i < fire->count; i++) {
+            leader_catch_up(l, fire, i);
         }
     }
 }

@@ -32,6 +32,7 @@ struct leader_queue {
     /* The queue is in the leader's list `pending`. */
     bool pending;
     bool routes;
+    bool backfills;
     bool single;
     bool held;
     bool stalled;
@@ -55,8 +56,10 @@ struct leader_queue {
     /* How many messages are reserved for receives that have been proposed but not applied. */
     uint64_t claimed;
     int64_t next_due_ms;
-    /* When a FIRE last named this queue. */
+    uint64_t deadlines;
+    /* When a FIRE last named this queue, and its `deadlines` at that time. */
     int64_t fired_ms;
+    uint64_t fired_deadlines;
     /* The receives and subscriptions that wait for messages. */
     struct waiter_line line;
     /* The subscriptions without credit, which must still be told when the queue or the term ends. */

@@ -14,7 +14,7 @@
 
 /* ---- recording ---- */
 
-static void put_indexes(struct machine *m, const struct queue *q,
+static void put_indexes(struct machine *m, struct queue *q,
                         const struct history_job *job, uint64_t number)
 {
     static const uint8_t nothing[1];
@@ -30,6 +30,7 @@ static void put_indexes(struct machine *m, const struct queue *q,
         key = history_key_by_key(at, q->number, keys[i], number);
         store_insert(m->store, TREE_HISTORY, key, slice_of(nothing, sizeof nothing));
     }
+    q->deadlines += count / KEYS_PER_UNIT;
 }
 
 uint64_t history_charge(const struct history_job *job)

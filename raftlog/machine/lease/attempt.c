@@ -345,6 +345,7 @@ void attempt_put(struct machine *m, uint32_t queue, struct slice attempt,
         bytes_put_i64(at + 16, claims[i].first_deadline_ms);
         at += ENTRY_BYTES;
     }
+    m->chore_deadlines++;
     machine_expect_chore(m, &m->attempt_due_ms, forget_ms(m, bucket));
 }
 

@@ -286,7 +286,9 @@ static void examine_fire(struct examination *x, const struct command *c)
         const struct queue *q =
             queue_reach_number(&x->reads.m->queues, queues[i] & ~FIRE_SAVES_SPACE);
 
-        if (queues[i] == 0) {
+        if (queues[i] == FIRE_SAVES_SPACE) {
+            results_of_fire(&x->reads, limit);
+        } else if (queues[i] == 0) {
             results_of_fire(&x->reads, limit);
             reads_of_redrives(&x->reads, limit);
         } else if (q != NULL &&

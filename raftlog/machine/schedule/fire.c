@@ -195,6 +195,7 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
     BLAME(m, q->number);
     /* A FIRE that is to end leases does not tell whether space is short: see raftlog_fire_scope. */
     const bool ends_leases = due_ends_leases(m, q, m->now_ms);
+    const uint64_t deadlines = q->deadlines;
     uint32_t unspent = 0;
 
     m->activity.timer = NULL;
@@ -241,6 +242,7 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
         backfill_fire(m, q, saves_space, budget);
     }
     spend(budget, unspent);
+    q->deadlines = deadlines; /* Otherwise each FIRE would earn the queue further ones. */
     /* Also when there was nothing to do, as in a grace: the leader, which thought that
      * there was, is told when there will be. */
     queue_touch(&m->queues, q);
@@ -279,7 +281,8 @@ uint64_t apply_fire(struct machine *m, uint32_t limit, const uint32_t *queues,
     uint32_t deferred = 0;
 
     for (uint32_t i = 0; i < count; i++) {
-        const uint32_t number = m->level >= 6 ? queues[i] & ~FIRE_SAVES_SPACE : queues[i];
+        const uint32_t number =
+            m->level >= LEVEL_FIRE_SAVES_SPACE ? queues[i] & ~FIRE_SAVES_SPACE : queues[i];
         const bool saves_space = number != queues[i];
         struct queue *q;
 
