@@ -155,6 +155,17 @@ def test_retries_and_crashes_in_child_processes(project, queue):
 
 
 @pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
+def test_changed_retries_apply_unless_an_operator_has_set_the_limit(project, programs, queue, client):
+    project.shell("flaky.enqueue()")
+    project.configure(retries=1)
+    worker = project.worker()
+    await_stats(queue, parked=1, received=2)
+    programs.stop(worker)
+    client.ops.queue_set(queue=queue.name, attributes={"max_failures": 7})
+    programs.await_log(project.worker(), "has max_failures=7")
+
+
+@pytest.mark.parametrize("project", ["django_tasks"], indirect=True)
 def test_wrong_settings_are_named(project, programs):
     assert "do not include mail" in programs.run("manage.py", "holdfast_worker", "--queue", "mail", code=1)
     project.configure(prefix="my shop/", retries="3", clutser="x", on_commit="other")

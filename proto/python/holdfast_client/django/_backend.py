@@ -51,6 +51,7 @@ import_module(f"{_PACKAGE}.checks")  # the backport registers them only if it is
 
 log = logging.getLogger("holdfast")
 
+LIMIT_LABEL = "django.max_failures"  # The value that a backend has last given to the queue.
 OWN_OPTIONS = {"cluster", "prefix", "retries", "on_commit", "result_ttl"}
 TIMES = ("enqueued_at", "started_at", "last_attempted_at", "finished_at")
 KEPT_ERRORS = 20  # of earlier attempts
@@ -149,12 +150,34 @@ class Backend(BaseTaskBackend):
     def _full_name(self, name: str) -> str:
         return f"{self.options.get('prefix', '')}{name}"
 
+    def _max_failures(self) -> int:
+        """Without `retries`, only crashes count towards it."""
+        retries: int = self.options.get("retries") or 0
+        return retries + 1 if retries else 20
+
     def ensure_queue(self, name: str) -> Queue:
-        """Without `retries`, only crashes count towards `max_failures`."""
-        queue, retries = self.client.queue(self._full_name(name)), self.options.get("retries")
-        attributes: QueueAttributes = {**LARGEST_LIMITS, "max_failures": retries + 1 if retries else 20}
-        queue.ensure(**attributes)
+        queue, limit = self.client.queue(self._full_name(name)), self._max_failures()
+        attributes: QueueAttributes = {**LARGEST_LIMITS, "max_failures": limit}
+        if queue.ensure(**attributes):
+            self.apply_retries(queue)
         return queue
+
+    def apply_retries(self, queue: Queue) -> None:
+        """Let the queue's `max_failures` follow `retries`, unless somebody else has set it."""
+        wanted = actual = self._max_failures()
+        with suppress(HoldfastError):  # Tasks must also run without the permission or the room for this.
+            [shown] = self.client.ops.queue_show(queue=queue.name).queue_infos
+            actual, ours = shown.attributes["max_failures"], shown.labels.get(LIMIT_LABEL)
+            if ours != str(wanted) and str(actual) in (ours, str(wanted)):
+                self.client.ops.queue_set(
+                    queue=queue.name, attributes={"max_failures": wanted}, labels={LIMIT_LABEL: str(wanted)}
+                )
+                return
+        if actual != wanted and self.options.get("retries"):
+            _warn_once(
+                f"retries has no effect on {queue.name}, which has max_failures={actual}. "
+                f"To apply it, run: holdfast queue set {queue.name} max_failures={wanted}"
+            )
 
     def enqueue(self, task: Any, args: Sequence[object], kwargs: Mapping[str, object]) -> Any:
         self.validate_task(task)

@@ -40,6 +40,8 @@ class Command(BaseCommand):
                 connection.close_pool()
         try:
             queues = [backend.ensure_queue(name) for name in names]
+            for queue in queues:
+                backend.apply_retries(queue)
             consumers = [queue.consumer(backend.handle, **options) for queue in queues]
             for consumer in consumers:
                 consumer._policy.interruptible = False  # a task that returns has done its work
