@@ -313,6 +313,8 @@ void queue_history_note(struct queue_history *h, const struct op_queue_info *que
         [RUNS] = queue->runs,
         [RUN_MS] = queue->run_ms,
     };
+    /* The age of dead letters would hide the waits of all other queues. */
+    const bool is_backlog = since != 0 && queue->dead_held == 0;
     struct track *t = advance(h, queue);
 
     if (t == NULL) {
@@ -321,7 +323,7 @@ void queue_history_note(struct queue_history *h, const struct op_queue_info *que
     for (unsigned i = 0; i < FIGURES; i++) {
         if (i != WAITS_SINCE) {
             h->sums[i] += i < SENT ? figures[i] : figures[i] - t->figures[i];
-        } else if (since != 0 && (h->sums[i] == 0 || since < h->sums[i])) {
+        } else if (is_backlog && (h->sums[i] == 0 || since < h->sums[i])) {
             h->sums[i] = since;
         }
     }

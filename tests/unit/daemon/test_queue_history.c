@@ -269,6 +269,21 @@ static void the_pace_follows_the_latest_runs(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static void dead_letters_do_not_hide_the_wait_of_other_queues(void **state)
+{
+    const struct op_queue_info queues[] = {
+        {.name = slice_text("dead"),
+         .ready = 1,
+         .dead_held = 1,
+         .oldest_ready_ms = 900000},
+        {.name = slice_text("mail"), .ready = 1, .oldest_ready_ms = 40}};
+
+    (void)state;
+    round_of(queues, 2);
+    assert_int_equal(samples_of(NULL).samples->oldest_ready_ms, 40);
+    assert_int_equal(samples_of(&queues[0]).samples->oldest_ready_ms, 900000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -277,6 +292,7 @@ int main(void)
         TEST(at_the_bound_histories_are_shorter_and_true),
         TEST(a_queue_that_is_made_again_has_no_past),
         TEST(summed_counters_do_not_fall_when_a_queue_goes),
+        TEST(dead_letters_do_not_hide_the_wait_of_other_queues),
         TEST(a_search_filters_and_orders),
         TEST(ranked_pages_bring_each_queue_once),
         TEST(a_node_keeps_its_last_hour_and_day),

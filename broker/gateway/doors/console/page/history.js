@@ -104,7 +104,7 @@ export function paceOf({ points = [] }, createdAt) {
   return { now: mean(counted.toReversed()), earlier: mean(counted) };
 }
 
-/** The samples count dead letters as ready. With `withDeadLetters`, the wait would only show their age. */
+/** The samples count dead letters as ready, but the wait of all queues together leaves their queues out. */
 export function plots({ points, rates, old, total }, withDeadLetters, withResults) {
   if (rates.length === 0) {
     return section(
@@ -135,8 +135,7 @@ export function plots({ points, rates, old, total }, withDeadLetters, withResult
         ...(withResults && { scheduled: "scheduled or stored results" }),
       }),
       plot("Messages per second", rates, COUNTERS),
-      !withDeadLetters &&
-        plot("Wait time", points, { oldest_ready: "oldest ready message" }, { text: span, units: DURATION_UNITS }),
+      plot("Wait time", points, { oldest_ready: "oldest ready message" }, { text: span, units: DURATION_UNITS }),
       runTimes(rates).length > 0 &&
         plot(
           "Run time",
