@@ -5,6 +5,7 @@ usage: python3 tests/doors/rocketmq/behaviour.py HOST:PORT HOLDFAST [NAME...]
     OTHER_GATEWAY is the gRPC port of a second gateway that rejects unknown groups; GATEWAY_LOG is the first one's log
 """
 
+import hmac
 import json
 import os
 import re
@@ -1053,6 +1054,21 @@ def a_push_that_may_be_lost_is_not_kept():
 
 
 @rule
+def a_lost_push_ends_no_session_of_another_client():
+    def slot(client):  # in the gateway's table of sessions
+        return int.from_bytes(hmac.digest(client.encode(), b"readers", "sha256")[:2], "big") % 4096
+
+    neighbour = next(name for n in range(100000) if slot(name := f"neighbour-{n}") == slot("unlucky"))
+    lost, working = Pushed("unlucky"), Pushed(neighbour)
+    for p in lost, working:
+        while p.connection.read() != DATA:
+            pass
+    lost.close()
+    assert not lost.is_kept()
+    assert working.is_kept()
+
+
+@rule
 def what_fails_too_often_is_a_dead_letter():
     t = Topic("dead", group="undertakers")
     t.settings(PUSH)
@@ -1097,6 +1113,19 @@ def one_group_reads_the_dead_letters():
     holdfast("queue", "set", "dlq:writers", "label.rocketmq.reader=archive")
     assert t.bodies(topic=letters, group=archive) == ["untagged"]
     t.refused_receive(GROUP, topic=letters, group=alert)
+
+
+@rule
+def of_two_groups_that_start_together_one_reads_the_dead_letters():
+    connections = Connection(address), Connection(os.environ["OTHER_GATEWAY"])
+    for n in range(20):
+        t = Topic("rivals", group=f"rivals-{n}")
+        t.settings()
+        letters = {"name": f"%DLQ%rivals-{n}"}
+        polls = [framed("ReceiveRequest", t.request(topic=letters, group={"name": name})) for name in "ab"]
+        streams = [c.begin("ReceiveMessage", poll) for c, poll in zip(connections, polls)]
+        codes = [c.answer(stream, "ReceiveAnswer")[0]["status"]["code"] for c, stream in zip(connections, streams)]
+        assert codes.count(GROUP) == 1, codes
 
 
 # ---- order ----

@@ -8,9 +8,10 @@
 #include "proto/limits.h"
 #include "raftlog/rules/where_cache.h"
 
-#define DOOR_SLOTS    1024u /* Size of each table that is indexed by the hash of a name. */
-#define DOOR_SALTS    4096u
-#define DOOR_WARNINGS 256u
+#define DOOR_SLOTS            1024u /* Size of each table that is indexed by the hash of a name. */
+#define DOOR_WARNINGS         256u
+#define DOOR_SESSION_SETS     4096u
+#define DOOR_SESSIONS_PER_SET 16u
 
 struct known_group {
     char queue[LIMIT_QUEUE_NAME + 1];
@@ -45,6 +46,11 @@ struct consumers {
     int64_t awaited_until_ms;
 };
 
+struct known_session {
+    uint64_t client; /* The hash of its id and its group. */
+    uint64_t salt;   /* 0: it has no session. */
+};
+
 struct gathered_sends {
     struct rocketmq_call *calls[LIMIT_BATCH];
     uint32_t count;
@@ -59,15 +65,16 @@ struct logged_warning {
 struct rocketmq {
     struct rocketmq_config config;
     struct grpc *grpc;
-    uint32_t level;                                /* call.c */
-    struct known_group groups[DOOR_SLOTS];         /* group.c */
-    struct settled_topic settled[DOOR_SLOTS];      /* hold.c */
-    struct producers producers;                    /* producers.c */
-    struct consumers consumers;                    /* consumers.c */
-    struct where_cache filters;                    /* filter.c */
-    struct gathered_sends gathered;                /* send.c */
-    uint64_t salts[DOOR_SALTS];                    /* session.c */
-    struct logged_warning warnings[DOOR_WARNINGS]; /* warning.c */
+    uint32_t level;                           /* call.c */
+    struct known_group groups[DOOR_SLOTS];    /* group.c */
+    struct settled_topic settled[DOOR_SLOTS]; /* hold.c */
+    struct producers producers;               /* producers.c */
+    struct consumers consumers;               /* consumers.c */
+    struct where_cache filters;               /* filter.c */
+    struct gathered_sends gathered;           /* send.c */
+    struct known_session sessions[DOOR_SESSION_SETS]
+                                 [DOOR_SESSIONS_PER_SET]; /* session.c */
+    struct logged_warning warnings[DOOR_WARNINGS];        /* warning.c */
 };
 
 #endif

@@ -428,10 +428,9 @@ static void take_over(struct rocketmq_call *c)
     rocketmq_set_labels(c, f->group.names.queue, &labels, on_noted, c);
 }
 
-/* ---- the reader of dead letters ----
- *
- * WEAK: two groups that start at the same moment may both find their own name in the label.
- * The one that wrote first is rejected a minute later, when it is looked at again. */
+/* ---- the reader of dead letters ---- */
+
+#define LEVEL_IF_LABELS 5U
 
 static void refuse_second_reader(struct rocketmq_call *c)
 {
@@ -452,7 +451,7 @@ static void on_reader_noted(void *ctx, const struct op_error *error,
     const struct finding *f = c->group;
     const struct known_group *k = place_of(c, &f->group.names);
 
-    if (reply != NULL) {
+    if (reply != NULL || error->status == HF_E_VERSION_MISMATCH) {
         look(c);
     } else if (error->status != HF_E_ACCESS_DENIED &&
                error->status != HF_E_UNSUPPORTED) {
@@ -466,15 +465,35 @@ static void on_reader_noted(void *ctx, const struct op_error *error,
     }
 }
 
+/* Of two groups that start at the same moment, only one can write the label. */
+static void note_reader(struct rocketmq_call *c)
+{
+    const struct finding *f = c->group;
+    struct op_request request = {
+        .op = OP_QUEUE_SET,
+        .queue_set = {.queue = f->group.names.queue, .attributes = PAIRS_NONE}};
+    struct pairs labels = {0};
+    struct pairs absent = {0};
+
+    if (c->door->level >= LEVEL_IF_LABELS) {
+        pairs_nil(&absent, GROUP_LABEL_READER);
+        if (!call_keep_pairs(&c->call, &absent, &request.queue_set.if_labels)) {
+            return;
+        }
+    }
+    pairs_text(&labels, GROUP_LABEL_READER, f->group.names.group);
+    if (call_keep_pairs(&c->call, &labels, &request.queue_set.labels)) {
+        call_try(&c->call, &request, on_reader_noted, c);
+    }
+}
+
 static void check_reader(struct rocketmq_call *c, struct slice queue_labels)
 {
     const struct finding *f = c->group;
-    struct pairs labels = {0};
     struct pack_scalar reader;
 
     if (!pairs_find(queue_labels, GROUP_LABEL_READER, &reader)) {
-        pairs_text(&labels, GROUP_LABEL_READER, f->group.names.group);
-        rocketmq_set_labels(c, f->group.names.queue, &labels, on_reader_noted, c);
+        note_reader(c);
     } else if (slice_equal(reader.bytes, f->group.names.group)) {
         finish(c);
     } else {

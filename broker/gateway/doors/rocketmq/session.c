@@ -11,51 +11,70 @@
 
 #define SESSION_BYTES GRPC_NOTE_BYTES /* 8 of the client's hash, and its salt */
 
-/* The first two bytes of a session choose its salt; 0: none is drawn. WEAK: clients that
- * share a salt lose their sessions together, so long work of theirs may be done twice. */
-static uint64_t *salt_of(struct rocketmq *door, const uint8_t *session)
+/* The first two bytes of a client's hash choose a set, which is kept in the order of last use. So a
+ * new client replaces the one that has been silent for longest. Returns NULL for an unknown client,
+ * unless `adds` is set. */
+static struct known_session *use_entry(struct rocketmq *door, const uint8_t *hash,
+                                       bool adds)
 {
-    return &door->salts[bytes_get_u16(session) % DOOR_SALTS];
+    struct known_session *set = door->sessions[bytes_get_u16(hash) % DOOR_SESSION_SETS];
+    struct known_session entry = {.client = bytes_get_u64(hash)};
+    size_t at = 0;
+
+    while (at < DOOR_SESSIONS_PER_SET - 1 && set[at].client != entry.client) {
+        at++;
+    }
+    if (set[at].client == entry.client) {
+        entry = set[at];
+    } else if (!adds) {
+        return NULL;
+    }
+    memmove(set + 1, set, at * sizeof *set);
+    set[0] = entry;
+    return set;
 }
 
-/* The salt of this client, and its hash. NULL: it does not say who it is. */
-static uint64_t *find_salt(const struct rocketmq_call *c, const Rmq__Resource *group,
-                           uint8_t hash[SECRET_HASH_BYTES])
+/* The same for the client of this call. Returns NULL also if it does not say who it is. */
+static struct known_session *entry_of(const struct rocketmq_call *c,
+                                      const Rmq__Resource *group, bool adds)
 {
     const char *client = c->grpc->headers[GRPC_CLIENT_ID];
+    uint8_t hash[SECRET_HASH_BYTES];
 
     if (client == NULL || client[0] == '\0' || group == NULL ||
         group->name[0] == '\0') {
         return NULL;
     }
     secret_hmac(slice_text(client), slice_text(group->name), hash);
-    return salt_of(c->door, hash);
+    return use_entry(c->door, hash, adds);
 }
 
 struct slice rocketmq_session_of(struct rocketmq_call *c, const Rmq__Resource *group)
 {
-    uint8_t hash[SECRET_HASH_BYTES];
-    uint64_t *salt = find_salt(c, group, hash);
+    struct known_session *entry = entry_of(c, group, true);
+    uint8_t *session = entry != NULL ? arena_get(c->call.arena, SESSION_BYTES) : NULL;
     uint64_t number[2];
-    const void *copy;
 
-    if (salt == NULL) {
+    if (session == NULL) {
         return (struct slice){0};
     }
-    if (*salt == 0) {
+    if (entry->salt == 0) {
         unique_number(number);
-        *salt = number[0] ^ number[1];
+        entry->salt = number[0] ^ number[1];
     }
-    bytes_put_u64(hash + 8, *salt);
-    copy = arena_copy(c->call.arena, hash, SESSION_BYTES);
-    return slice_of(copy, copy != NULL ? SESSION_BYTES : 0);
+    bytes_put_u64(session, entry->client);
+    bytes_put_u64(session + 8, entry->salt);
+    return slice_of(session, SESSION_BYTES);
 }
 
 void rocketmq_session_abandon(void *door, struct slice session)
 {
-    if (session.data != NULL && session.len == SESSION_BYTES &&
-        *salt_of(door, session.data) == bytes_get_u64(session.data + 8)) {
-        *salt_of(door, session.data) = 0;
+    struct known_session *entry = session.data != NULL && session.len == SESSION_BYTES
+                                      ? use_entry(door, session.data, false)
+                                      : NULL;
+
+    if (entry != NULL && entry->salt == bytes_get_u64(session.data + 8)) {
+        entry->salt = 0;
     }
 }
 
@@ -79,18 +98,17 @@ static void on_extended(void *ctx, const struct op_reply *reply)
 }
 
 /* What a client says that it is does not count: the push consumer for Go calls itself a simple
- * one. A client that never asked for a push has no salt, unless it shares one. */
+ * one. A client that never asked for a push has no entry. */
 void rocketmq_heartbeat(struct rocketmq_call *c)
 {
     const Rmq__HeartbeatRequest *in = (const Rmq__HeartbeatRequest *)c->input;
-    uint8_t hash[SECRET_HASH_BYTES];
-    const uint64_t *salt = find_salt(c, in->group, hash);
+    const struct known_session *entry = entry_of(c, in->group, false);
     struct op_request *request;
 
     if (in->group != NULL) {
         rocketmq_consumers_heard(c, slice_text(in->group->name));
     }
-    if (salt == NULL || *salt == 0) {
+    if (entry == NULL || entry->salt == 0) {
         answer_ok(c);
         return;
     }
