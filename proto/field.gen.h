@@ -412,6 +412,7 @@
     X(FROM_FIRST, 952, "from_first", "bool") \
     X(HISTORY_MESSAGES, 953, "history_messages", "uint") \
     X(LAG, 954, "lag", "uint") \
-    X(MAY_REST, 955, "may_rest", "bool")
+    X(MAY_REST, 955, "may_rest", "bool") \
+    X(RECALLED, 956, "recalled", "bytes")
 
 #endif

@@ -1116,6 +1116,9 @@ struct op_topic_history {
     /* only in the log: remove a step of the messages from before this time, in Unix
      * ms, because room is short; 0..LIMIT_TIME_MAX_MS */
     struct optional_ms before;
+    /* only in the log: the delayed messages of the history that a TOPIC_RECALL takes
+     * back, as ids of 8 bytes; 8..2048 bytes */
+    struct slice recalled;
 };
 
 struct op_member_add {
@@ -2157,7 +2160,9 @@ struct op_sample {
     uint64_t scheduled; /* scheduled messages */
     uint64_t parked; /* parked messages */
     uint64_t overdue; /* scheduled messages that were already due */
-    int64_t oldest_ready_ms; /* age in ms of the oldest ready message */
+    /* age in ms of the oldest ready message; for all queues together, of those that
+     * hold no dead letters */
+    int64_t oldest_ready_ms;
     uint64_t sent; /* total messages sent */
     uint64_t received; /* total deliveries */
     uint64_t acked_total; /* total acks */

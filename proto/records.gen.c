@@ -1552,6 +1552,10 @@ static const struct field op_topic_history_fields[] = {
      .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON,
      .offset = offsetof(struct op_topic_history, before), .high = LIMIT_TIME_MAX_MS,
      .meaning = "only in the log: remove a step of the messages from before this time, in Unix ms, because room is short"},
+    {.number = FIELD_RECALLED, .kind = KIND_BYTES,
+     .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON,
+     .offset = offsetof(struct op_topic_history, recalled), .low = 8, .high = 2048,
+     .meaning = "only in the log: the delayed messages of the history that a TOPIC_RECALL takes back, as ids of 8 bytes"},
 };
 
 static uint64_t op_topic_history_present(const void *base)
@@ -1562,7 +1566,8 @@ static uint64_t op_topic_history_present(const void *base)
            (uint64_t)(r->topic.data != NULL) << 0 |
            (uint64_t)(r->keep_ms != 0) << 1 |
            (uint64_t)(r->absent_after.set) << 2 |
-           (uint64_t)(r->before.set) << 3;
+           (uint64_t)(r->before.set) << 3 |
+           (uint64_t)(r->recalled.data != NULL) << 4;
 }
 
 static const struct field op_member_add_fields[] = {
@@ -4338,7 +4343,8 @@ static const struct field op_sample_fields[] = {
      .meaning = "scheduled messages that were already due"},
     {.number = FIELD_OLDEST_READY, .kind = KIND_I64, .flags = FIELD_IN_JSON,
      .offset = offsetof(struct op_sample, oldest_ready_ms), .low = INT64_MIN,
-     .high = INT64_MAX, .meaning = "age in ms of the oldest ready message"},
+     .high = INT64_MAX,
+     .meaning = "age in ms of the oldest ready message; for all queues together, of those that hold no dead letters"},
     {.number = FIELD_SENT, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_sample, sent), .meaning = "total messages sent"},
     {.number = FIELD_RECEIVED, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,

@@ -3,6 +3,7 @@
  * messages. */
 #include "proto/pack.h"
 #include "proto/bytes.h"
+#include "raftlog/machine/acked.h"
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/admission/session_share.h"
 #include "raftlog/machine/age.h"
@@ -567,7 +568,7 @@ static int see_acked(void *ctx, struct slice key, struct slice value)
     }
     v->acked++;
     seen->slot_flags = slot.flags;
-    seen->keys = 0;
+    seen->keys = acked_keeps_keys(q, &slot) ? seen->keys : 0;
     seen->away = slot.arrival != 0;
     seen->queue = q->number;
     seen->position_ms = slot.position_ms;

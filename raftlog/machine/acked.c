@@ -54,7 +54,7 @@ static void leave_live(struct machine *m, struct queue *q, uint64_t id, struct s
         store_drop(m->store, TREE_DUE);
     }
     slot->expires_ms = 0;
-    if ((slot->flags & SLOT_KEYED) != 0) {
+    if ((slot->flags & SLOT_KEYED) != 0 && !acked_keeps_keys(q, slot)) {
         keys_forget(m, q->number, id);
     }
     if (slot->arrival == 0) {
@@ -167,6 +167,15 @@ static bool leave(struct machine *m, struct queue *q, uint64_t id,
     return !purged;
 }
 
+/* Remove the records of a message that has left both trees. Returns their number. */
+static uint32_t discard(struct machine *m, struct queue *q, uint64_t id, struct slot *slot)
+{
+    if (!acked_keeps_keys(q, slot)) {
+        slot->flags &= (uint16_t)~SLOT_KEYED; /* its keys are gone already */
+    }
+    return place_sweep_acked(m, q, id, slot);
+}
+
 bool acked_drop_oldest(struct machine *m, struct queue *q, int64_t before_ms)
 {
     int64_t acked_ms;
@@ -177,8 +186,7 @@ bool acked_drop_oldest(struct machine *m, struct queue *q, int64_t before_ms)
         return false;
     }
     (void)leave(m, q, id, &slot);
-    slot.flags &= (uint16_t)~SLOT_KEYED; /* its keys are gone already */
-    (void)place_sweep_acked(m, q, id, &slot);
+    (void)discard(m, q, id, &slot);
     return true;
 }
 
@@ -214,8 +222,7 @@ uint32_t acked_remove_purged(struct machine *m, struct queue *q, struct slice va
         return 0;
     }
     (void)leave(m, q, id, &slot);
-    slot.flags &= (uint16_t)~SLOT_KEYED;
-    return place_sweep_acked(m, q, id, &slot) / 16;
+    return discard(m, q, id, &slot) / 16;
 }
 
 /* ---- replay ---- */
@@ -411,8 +418,7 @@ void apply_replay(struct machine *m, const struct apply *a)
             come_back(m, q, id, &slot);
             count++;
         } else {
-            slot.flags &= (uint16_t)~SLOT_KEYED;
-            (void)place_sweep_acked(m, q, id, &slot);
+            (void)discard(m, q, id, &slot);
         }
     }
     if (!op->due_from.set && a->reply->count.skipped == STEP(REPLAY_RECORDS)) {

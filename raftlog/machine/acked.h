@@ -21,6 +21,12 @@ struct slice acked_key(uint8_t key[ACKED_KEY_BYTES], uint32_t queue, int64_t ack
 /* Where a replay will look. */
 void acked_replay_ranges(const struct queue *q, const struct op_replay *op, struct place_ranges *out);
 
+/* Only the history of a topic leaves the keys of its messages in their index, for recalls. */
+static inline bool acked_keeps_keys(const struct queue *q, const struct slot *slot)
+{
+    return (q->flags & QUEUE_ROUTED) != 0 && (slot->flags & SLOT_KEYED) != 0;
+}
+
 /* A message that was acked, whose entry was dropped: keep it, or forget it. */
 void acked_keep(struct machine *m, struct queue *q, uint64_t id, struct slot *slot);
 /* It is kept: no live message. */

@@ -294,7 +294,7 @@ void machine_redrive_list(struct machine *m, const struct op_redrive_list *op,
                           struct arena *arena, struct op_reply *reply);
 
 /* Ask `allows` about the queues to which a redrive without a target would return messages.
- * False as soon as it returns false. */
+ * False as soon as it returns false. machine_count_dead_letters must have ended. */
 bool machine_redrive_origins(struct machine *m, struct slice source, struct slice filter,
                              bool (*allows)(const void *ctx, struct slice queue),
                              const void *ctx);
@@ -305,6 +305,10 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
  * returns the status and fills `error`. */
 int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op, struct slice user,
                            struct arena *arena, struct op_tx *tx, struct op_error *error);
+/* The same for the topic's history: the `recalled` of a TOPIC_HISTORY, which may be empty. Call it
+ * only after machine_recall_cancels has succeeded. */
+int machine_recall_kept(struct machine *m, const struct op_topic_recall *op, struct slice user,
+                        struct arena *arena, struct slice *ids, struct op_error *error);
 void machine_topic_peek(struct machine *m, const struct op_topic_peek *op,
                         struct arena *arena, struct op_reply *reply);
 void machine_topic_list(struct machine *m, const struct op_topic_list *op,

@@ -3,7 +3,6 @@
 
 #include "proto/bytes.h"
 #include "raftlog/rules/refuse.h"
-#include "raftlog/machine/routing/backfill.h"
 
 #define HEAD_BYTES 12u
 
@@ -16,11 +15,6 @@ static struct slice key_of(uint8_t key[4], const struct queue *q)
 bool pause_holds(const struct machine *m, const struct queue *q, enum pause_mode what)
 {
     return (q->paused & what) != 0 && (q->paused_until == 0 || q->paused_until > m->now_ms);
-}
-
-bool pause_stops_deliveries(const struct machine *m, const struct queue *q)
-{
-    return pause_holds(m, q, PAUSE_RECEIVE) || backfill_has(q, BACKFILL_WITHHOLDS);
 }
 
 int pause_check_send(struct machine *m, const struct queue *q, struct op_error *error)

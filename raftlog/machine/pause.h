@@ -10,8 +10,6 @@
 
 #include "raftlog/machine/apply.h"
 
-/* Whether deliveries are paused, or wait for earlier messages (routing/backfill.h). */
-bool pause_stops_deliveries(const struct machine *m, const struct queue *q);
 /* Is this direction (PAUSE_RECEIVE or PAUSE_SEND) paused at the time of the command? */
 bool pause_holds(const struct machine *m, const struct queue *q, enum pause_mode what);
 /* HF_E_PAUSED with `error` filled, or HF_OK. */

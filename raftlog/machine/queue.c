@@ -135,6 +135,9 @@ static void backfill_encode(const struct queue_backfill *b, uint8_t at[QUEUE_HOT
     bytes_put_i64(at + 488, b->seen_ms);
     bytes_put_i64(at + 496, b->due_ms);
     bytes_put_u64(at + 504, b->copied);
+    bytes_put_u64(at + 512, b->whole_from_id);
+    bytes_put_i64(at + 520, b->due_from_ms);
+    bytes_put_i64(at + 528, b->longest_delay_ms);
 }
 
 static void backfill_decode(struct queue_backfill *b, const uint8_t at[QUEUE_HOT_BYTES_MAX])
@@ -149,6 +152,9 @@ static void backfill_decode(struct queue_backfill *b, const uint8_t at[QUEUE_HOT
     b->seen_ms = bytes_get_i64(at + 488);
     b->due_ms = bytes_get_i64(at + 496);
     b->copied = bytes_get_u64(at + 504);
+    b->whole_from_id = bytes_get_u64(at + 512);
+    b->due_from_ms = bytes_get_i64(at + 520);
+    b->longest_delay_ms = bytes_get_i64(at + 528);
 }
 
 /* Write the members after the rate. Returns the length of the shortest form that has all of those

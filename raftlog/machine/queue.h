@@ -6,7 +6,7 @@
  * once per commit.
  *
  * Hot record, 256 bytes, or 312 once the queue has used a rate limit (level 4), or 320 while
- * messages wait for a retry (level 5), or 392 (level 7) or 440 or 512 (level 8) while a later member
+ * messages wait for a retry (level 5), or 392 (level 7) or 440 or 536 (level 8) while a later member
  * is not 0:
  *     0  u64 ready   8 leased   16 scheduled   24 parked   32 acked   40 bytes
  *    48  u64 sent   56 received   64 acked_total   72 failed   80 dead_lettered
@@ -83,7 +83,7 @@ enum lane {
 #define QUEUE_HOT_RETRY_BYTES 320u
 #define QUEUE_HOT_CHARGE_BYTES 392u
 #define QUEUE_HOT_USE_BYTES  440u
-#define QUEUE_HOT_BYTES_MAX  512u
+#define QUEUE_HOT_BYTES_MAX  536u
 
 static inline bool queue_is_hot_length(size_t len)
 {
@@ -122,6 +122,10 @@ struct queue_backfill {
     int64_t seen_ms; /* Its last sign of life. */
     int64_t due_ms;  /* Its next step is not before this time. */
     uint64_t copied; /* The copies that no REPLAY has reported yet. */
+    /* Before this id, the gap has only the messages that are due from this time on. */
+    uint64_t whole_from_id;
+    int64_t due_from_ms;
+    int64_t longest_delay_ms; /* Only in a history: the longest that any of its messages has had. */
 };
 
 /* The first of the READY messages without a group, while they all have one priority: oldest.h. */
@@ -168,6 +172,8 @@ struct queue {
     uint64_t deadlines; /* see machine_queue; no command may decide by it */
     uint64_t dead_away; /* its messages in its dead-letter queue: lease/dead_count.h */
     uint64_t dead_held; /* such messages of other queues in this one */
+    uint64_t strays_held;  /* Messages from queues whose dead-letter queue this is not. */
+    uint32_t stray_holder; /* The queue that has got such messages from this one; 0 = none. */
     struct queue *next_by_number;
     struct queue *next_by_name;
 

@@ -22,6 +22,7 @@
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/lease/tenant.h"
+#include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/routing/publisher.h"
 
 int check_receive(struct machine *m, const struct op_receive *op,
@@ -85,11 +86,13 @@ struct taking {
     bool cut_short;   /* The entry's allowance does not cover a further removal. */
     bool full;        /* the bytes of one answer, or `assigned`, are reached */
     struct group_room assigned; /* with `partitioned`: from partition_assign */
+    int64_t barrier_ms; /* From backfill_barrier_ms, for the present queue. */
+    bool is_barred;     /* The first message of the line is behind that barrier. */
 };
 
 static bool may_go_on(const struct taking *t)
 {
-    return t->count < t->capacity && !t->full && !t->cut_short &&
+    return t->count < t->capacity && !t->full && !t->cut_short && !t->is_barred &&
            t->removed < STEP(RECEIVE_REMOVED) && store_status(t->m->store) == HF_OK;
 }
 
@@ -142,7 +145,8 @@ static bool take_here(struct taking *t, struct queue *q, struct slice key,
         count_removed(t, place_expire(t->m, q, claim->id, &claim->slot), claim->slot.flags);
         return true;
     }
-    if (!passes(t, q, claim)) {
+    t->is_barred = claim->slot.position_ms >= t->barrier_ms;
+    if (t->is_barred || !passes(t, q, claim)) {
         return false;
     }
     if (STEP_HIT(RECEIVE_BYTES,
@@ -258,6 +262,7 @@ static void take_of_group(struct taking *t, struct queue *q, const struct group 
         }
     }
     if (t->count != begin) {
+        t->is_barred = false; /* Other groups may still have earlier messages. */
         group_served(t->m, q, name);
     }
 }
@@ -286,7 +291,7 @@ static void take_run(struct taking *t, struct queue *q, struct line *line,
                       limit);
     }
     t->full = t->full || (t->a->request->receive.partitioned && t->count > 0);
-    if (t->count == begin && t->removed == before && !t->full) {
+    if (t->count == begin && t->removed == before && !t->full && !t->is_barred) {
         /* No FIRE has applied the queue's new attributes to this group yet. Closing it needs no
          * level: releases up to 0.4.0 stop here, so they have no other result. */
         if (should_close) {
@@ -399,9 +404,10 @@ static void take(struct taking *t, struct queue *q)
 
         limit = room < limit ? room : limit;
     }
-    if (pause_stops_deliveries(t->m, q) || (!continues && !active_admits(q, t->consumer))) {
+    if (pause_holds(t->m, q, PAUSE_RECEIVE) || (!continues && !active_admits(q, t->consumer))) {
         limit = 0;
     }
+    t->barrier_ms = backfill_barrier_ms(t->m, q);
     if (op->partitioned && limit > 0) {
         take_partition(t, q, limit);
     } else if (probes && limit > 0) {
@@ -411,6 +417,10 @@ static void take(struct taking *t, struct queue *q)
         take_plain(t, q, limit);
     } else {
         take_ordered(t, q, limit);
+    }
+    if (t->is_barred) {
+        backfill_note_barred(t->m, q);
+        t->is_barred = false;
     }
     /* The leader offers an untouched queue only once to a receive that got nothing. */
     if (STEP_REACHED(RECEIVE_REMOVED, t->removed) || t->cut_short || rate == 0) {
@@ -541,7 +551,8 @@ void receive_checks(struct machine *m, const struct apply *a, struct queue *q, s
     struct publisher_search search = {.user = publisher, .check = &a->request->topic_check};
     const bool searches = publisher.data != NULL || search.check->checker.data != NULL;
     const struct apply receive = {.command = a->command, .request = &plain};
-    struct taking t = {.m = m, .a = &receive, .capacity = max};
+    struct taking t = {.m = m, .a = &receive, .capacity = max,
+                       .barrier_ms = INT64_MAX};
 
     t.claims = apply_array(m, max, sizeof *t.claims);
     if (t.claims == NULL) {
@@ -590,7 +601,7 @@ bool machine_may_continue(struct machine *m, const struct op_receive *op)
         struct group g;
 
         if (q != NULL && q->ready > 0 && free_leases(q) > 0 &&
-            !pause_stops_deliveries(m, q) &&
+            !pause_holds(m, q, PAUSE_RECEIVE) &&
             partition_find_run(m, q, op->receipt, &g) && (g.ready > 0 || q->ready > q->grouped)) {
             return true;
         }

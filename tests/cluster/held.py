@@ -5,6 +5,7 @@ usage: HOLDFAST_BUILD=build tests/cluster/held.py [TEST...]
 """
 
 import concurrent.futures
+import functools
 import json
 import os
 import re
@@ -93,6 +94,31 @@ class Held(unittest.TestCase):
         self.assertGreater(api("publish", topic=t, entries=entries, route_when_due=True)["results"][0]["due"], 0)
         answers = [api("topic-recall", topic=t, key="k") for _ in range(3)]
         self.assertEqual([(a["count"], a.get("more", False)) for a in answers], [(1, True), (1, False), (0, False)])
+
+    def test_one_recall_reaches_the_history(self):
+        t = self.name
+        tool(f"topic keep-history {t}")
+        for group, left in ("first", 1), ("second", 2):
+            api("publish", topic=t, entries=[{"body": "x", "delay": 3600000, "keys": [k]} for k in ("k", "other")])
+            self.assertEqual(api("topic-recall", topic=t, key="k")["count"], 1)
+            tool(f"group create {t} {group}")
+            show = functools.partial(api, "queue-show", queue=f"{t}:{group}")
+            until(lambda show=show: not show()["queue_infos"][0].get("lag"))
+            self.assertEqual(show()["queue_infos"][0]["scheduled"], left)
+        last = api("topic-recall", topic=t, key="k")
+        self.assertEqual((last["count"], last.get("more", False)), (0, False))
+
+    def test_a_waiting_consumer_gets_a_reset_without_room_in_order(self):
+        t, group, bodies = self.name, f"{self.name}:g", [f"{n:02}" * 20000 for n in range(12)]
+        tool(f"topic keep-history {t}")
+        tool(f"group create {t} g max_messages=2")
+        for n, body in enumerate(bodies):
+            api("publish", topic=t, entries=[{"body": body, "group": "one"}])
+            if n < 10:
+                api("queue-purge", queue=group)
+        tool(f"group reset {t} g --to 2020-01-01T00:00:00Z")
+        got = [rows(f"receive {group} --ack --wait {PATIENCE}s")[0]["body"][:2] for _ in bodies]
+        self.assertEqual(got, [body[:2] for body in bodies])
 
     def test_decisions_outlive_the_leader(self):
         t = self.name

@@ -108,6 +108,9 @@ static bool change_history(struct model *m, const struct op_topic_history *op,
 {
     struct model_topic *t = topic_of(m, op->topic);
 
+    if (t->exists && op->recalled.data != NULL) {
+        return model_same_status(m, reply->error.status, HF_E_MESSAGE_NOT_FOUND);
+    }
     if (t->exists && !op->before.set) {
         model_begin_history(m, t);
     } else if (!t->is_protected) {

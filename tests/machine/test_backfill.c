@@ -131,6 +131,14 @@ static uint32_t publish(uint32_t count)
     return count;
 }
 
+static void publish_slowly(uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i += 10) {
+        assert_int_equal(publish(10), 10);
+        w.rig.now_ms++;
+    }
+}
+
 static void transact(bool commits)
 {
     struct op_send_entry e = next_entry();
@@ -152,6 +160,40 @@ static void schedule(void)
          .route_when_due = true);
     pass(10);
     w.routed_ms[w.count++] = w.rig.now_ms;
+}
+
+static void publish_delayed(int64_t delay_ms)
+{
+    struct op_send_entry e = next_entry();
+
+    e.delay = (struct optional_ms){true, delay_ms};
+    assert_int_equal(MUST(PUBLISH, publish, .topic = TOPIC, .entries = &e, .count = 1,
+                          .history = true)
+                         ->publish.results->error.status,
+                     HF_OK);
+    w.routed_ms[w.count++] += delay_ms;
+}
+
+/* Take back the last publish, as the leader does. */
+static void recall(void)
+{
+    const struct op_topic_recall op = {.topic = TOPIC, .key = slice_text("k")};
+    struct op_request tx = {.op = OP_TX};
+    struct op_error error = {0};
+    struct slice ids;
+
+    assert_int_equal(machine_recall_cancels(w.rig.machine, &op, (struct slice){0},
+                                            &w.rig.arena, &tx.tx, &error),
+                     HF_OK);
+    assert_int_equal(machine_recall_kept(w.rig.machine, &op, (struct slice){0},
+                                         &w.rig.arena, &ids, &error),
+                     HF_OK);
+    assert_int_equal(ids.len, 8);
+    if (tx.tx.count > 0) {
+        succeeded(rig_apply(&w.rig, &tx));
+    }
+    MUST(TOPIC_HISTORY, topic_history, .topic = TOPIC, .recalled = ids);
+    w.count--;
 }
 
 /* ---- groups ---- */
@@ -262,6 +304,20 @@ static void disturb(unsigned *seed, const struct group *g)
     rig_verify(&w.rig);
 }
 
+/* The group has no room during its reset, and while it consumes the first messages. */
+static void reset_when_full(unsigned *seed, struct group *g)
+{
+    assert_int_equal(rig_set(&w.rig, g->queue, "max_messages", 1), HF_OK);
+    for (uint32_t i = 0; i < 8; i++) {
+        if (i % 4 == 0) {
+            reset(g, w.routed_ms[below(seed, w.count)]);
+        }
+        pass(1);
+        (void)consume(g, 1 + below(seed, LIMIT_BATCH));
+    }
+    assert_int_equal(rig_set(&w.rig, g->queue, "max_messages", 0), HF_OK);
+}
+
 static void act(unsigned *seed, struct group *g)
 {
     const uint32_t dice = below(seed, 100);
@@ -272,6 +328,15 @@ static void act(unsigned *seed, struct group *g)
         transact(below(seed, 3) != 0);
     } else if (dice < 28) {
         schedule();
+    } else if (dice < 31) {
+        publish_delayed(5);
+        pass(5 + below(seed, 2));
+    } else if (dice < 34) {
+        publish_delayed(2 * ABSENT_MS);
+        pass(below(seed, 2) * ABSENT_MS);
+        recall();
+    } else if (dice < 36) {
+        reset_when_full(seed, g);
     } else if (dice < 60) {
         (void)consume(g, 1 + below(seed, LIMIT_BATCH));
     } else if (dice < 78) {
@@ -502,9 +567,10 @@ static struct group rest_with(uint32_t backlog)
 
 static void a_group_keeps_its_claim_when_it_must_subscribe(void **state)
 {
-    struct group g = rest_with(50);
+    struct group g = rest_with(0);
 
     (void)state;
+    publish_slowly(50);
     assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 5), HF_OK);
     MUST(TOPIC_SUBSCRIBE, topic_subscribe, .topic = TOPIC,
          .queue = slice_text(g.queue));
@@ -548,6 +614,8 @@ static void the_export_of_a_frozen_group_includes_its_lag(void **state)
     uint32_t count = 0;
 
     (void)state;
+    publish_delayed(5000);
+    recall();
     MUST(FREEZE, freeze, .queue = op.queue);
     do {
         struct op_reply reply = {.op = OP_FROZEN_EXPORT};
@@ -669,6 +737,112 @@ static void an_unsubscribed_group_keeps_its_lag_and_gets_nothing_later(void **st
     assert_int_equal(rig_stats(&w.rig, g.queue)->lag, 0);
 }
 
+/* ---- resets without room ---- */
+
+/* Its queue is full of messages that are newer than the 300 that it has consumed. */
+static struct group fill_after_consuming(void)
+{
+    struct group g = join(0);
+
+    w.body_bytes = 8000;
+    publish_slowly(300);
+    drain(&g);
+    publish_slowly(20);
+    assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 20), HF_OK);
+    return g;
+}
+
+static void a_full_group_is_reset_in_order_and_in_small_steps(void **state)
+{
+    struct group g = fill_after_consuming();
+
+    (void)state;
+    for (uint32_t i = 0; i < 40; i++) {
+        if (i % 20 == 0) {
+            reset(&g, 0);
+        }
+        pass(1000);
+        assert_in_range(rig_stats(&w.rig, g.queue)->ready, 21, 60);
+        assert_int_not_equal(consume(&g, 7), 0);
+    }
+    drain(&g);
+}
+
+static void a_reset_keeps_the_order_in_a_full_budget(void **state)
+{
+    struct group g = fill_after_consuming();
+
+    (void)state;
+    assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 0), HF_OK);
+    MUST(POLICY_SET, policy_set, .pattern = slice_text("t:*"),
+         .attributes = slice_text("\x80"), .max_total_bytes = 1 << 20);
+    assert_in_range(publish(200), 50, 150);
+    reset(&g, 0);
+    drain(&g);
+}
+
+static void an_urgent_new_message_does_not_stop_a_reset(void **state)
+{
+    struct group g = fill_after_consuming();
+
+    (void)state;
+    assert_int_equal(rig_set(&w.rig, g.queue, "max_messages", 21), HF_OK);
+    MUST(SEND, send, .queue = slice_text(g.queue), .count = 1,
+         .entries =
+             &(struct op_send_entry){.body = slice_text("urgent"), .priority = 1});
+    reset(&g, 0);
+    pass(1);
+    assert_int_equal(consume(&g, 1), 0);
+    pass(1);
+    assert_int_equal(rig_receive(&w.rig, g.queue, 1)->messages->body.len, 6);
+    drain(&g);
+}
+
+/* ---- publishes with a delay ---- */
+
+static void a_reset_selects_delayed_messages_by_their_due_time(void **state)
+{
+    struct group g = join(0);
+
+    (void)state;
+    (void)join_as(1, (struct op_topic_subscribe){0});
+    (void)publish(2000);
+    for (int64_t i = 0; i < 20; i++) {
+        publish_delayed(i < 10 ? 100 : 500);
+    }
+    drain(&g);
+    reset(&g, w.routed_ms[2010]);
+    rig_checkpoint(&w.rig);
+    rig_reopen(&w.rig);
+    drain(&g);
+    pass(ABSENT_MS);
+    (void)publish(10);
+    reset(&g, w.rig.now_ms + 1); /* It still gets what it has missed while it rested. */
+    drain(&g);
+}
+
+static void a_recalled_message_reaches_no_resting_late_or_reset_group(void **state)
+{
+    struct group resting = rest_with(0);
+
+    (void)state;
+    publish_delayed(5000);
+    pass(1000);
+    assert_int_equal(rig_stats(&w.rig, resting.queue)->scheduled, 1);
+    recall();
+    pass(5000);
+    struct group late = join(2);
+
+    drain(&late);
+    drain(&resting);
+    reset(&resting, 0);
+    drain(&resting);
+    pass(4 * DAY_MS);
+    publish_delayed(
+        5000); /* Its keys must also go when the topic is deleted while frozen. */
+    MUST(FREEZE, freeze, .topic = TOPIC);
+}
+
 #define RULE(name) cmocka_unit_test_setup_teardown(name, open_topic, close_topic)
 
 int main(int argc, char **argv)
@@ -690,6 +864,11 @@ int main(int argc, char **argv)
         RULE(the_lag_stays_exact_after_a_purge_by_time),
         RULE(a_move_takes_the_lag_or_fails),
         RULE(the_last_group_stops_resting),
+        RULE(a_recalled_message_reaches_no_resting_late_or_reset_group),
+        RULE(a_full_group_is_reset_in_order_and_in_small_steps),
+        RULE(a_reset_keeps_the_order_in_a_full_budget),
+        RULE(an_urgent_new_message_does_not_stop_a_reset),
+        RULE(a_reset_selects_delayed_messages_by_their_due_time),
         RULE(an_unsubscribed_group_keeps_its_lag_and_gets_nothing_later),
     };
 

@@ -1,62 +1,60 @@
 /* recall.c: TOPIC_RECALL. The leader finds the copies and logs a transaction that cancels
  * them, so the operation needs no command and no level of its own. For timers that the topic
- * holds it logs a TOPIC_MODIFY. */
+ * holds it logs a TOPIC_MODIFY.
+ *
+ * Messages in the topic's history get a TOPIC_HISTORY beside that command. The response then says
+ * `more`, because a group may copy one of them before that is applied. */
 #include "broker/daemon/request/dispatch_inside.h"
+
+static void answer(struct request *r, int status, const struct op_reply *outcome,
+                   bool more)
+{
+    struct op_reply reply;
+
+    request_settle(r, status);
+    if (status != HF_OK) {
+        request_refuse(r, status);
+        return;
+    }
+    reply = outcome_reply(r, outcome);
+    reply.count = (struct op_count_reply){.more = more};
+    if (outcome->op == OP_TOPIC_MODIFY) {
+        reply.count.count = outcome->modify.count;
+        reply.count.more |= outcome->modify.more;
+    } else if (reply.error.status == HF_OK) {
+        reply.count.count = outcome->op == OP_TX ? outcome->tx.count : 1;
+        reply.count.more |= reply.count.count == LIMIT_BATCH;
+    }
+    /* The topic's messages became due in the meantime, which is not an error. */
+    if (outcome->op != OP_TX && reply.error.status == HF_E_MESSAGE_NOT_FOUND) {
+        reply.error = (struct op_error){0};
+    }
+    (void)request_answer(r, &reply);
+}
 
 static void on_cancelled(void *ctx, int status, const struct op_reply *outcome)
 {
-    struct request *r = ctx;
-    struct op_reply reply;
-
-    request_settle(r, status);
-    if (status != HF_OK) {
-        request_refuse(r, status);
-        return;
-    }
-    reply = outcome_reply(r, outcome);
-    if (reply.error.status == HF_OK) {
-        reply.count = (struct op_count_reply){.count = outcome->tx.count,
-                                              .more = outcome->tx.count == LIMIT_BATCH};
-    }
-    (void)request_answer(r, &reply);
+    answer(ctx, status, outcome, false);
 }
 
-static void answer_timers(struct request *r, int status, const struct op_reply *outcome,
-                          bool more)
+/* The response says `more`, so the client's next request cancels the rest. */
+static void on_partly_cancelled(void *ctx, int status, const struct op_reply *outcome)
 {
-    struct op_reply reply;
-
-    request_settle(r, status);
-    if (status != HF_OK) {
-        request_refuse(r, status);
-        return;
-    }
-    reply = outcome_reply(r, outcome);
-    /* The timers were routed in the meantime, which is not an error. */
-    if (reply.error.status == HF_E_MESSAGE_NOT_FOUND) {
-        reply.error = (struct op_error){0};
-    }
-    reply.count = (struct op_count_reply){.count = outcome->modify.count,
-                                          .more = more || outcome->modify.more};
-    (void)request_answer(r, &reply);
+    answer(ctx, status, outcome, true);
 }
 
-static void on_timers_cancelled(void *ctx, int status, const struct op_reply *outcome)
+/* If this has failed, the client's next request finds the messages again. */
+static void on_marked(void *ctx, int status, const struct op_reply *outcome)
 {
-    answer_timers(ctx, status, outcome, false);
-}
-
-/* Used when scheduled copies have the key too. The response says `more`, so the client's next
- * request cancels those. */
-static void on_timers_cancelled_first(void *ctx, int status,
-                                      const struct op_reply *outcome)
-{
-    answer_timers(ctx, status, outcome, true);
+    (void)ctx;
+    (void)status;
+    (void)outcome;
 }
 
 static int propose_cancels(struct dispatch *d, struct request *r,
                            const struct op_request *tx, raftlog_done_fn done)
 {
+    const bool is_awaited = done != on_marked;
     struct command command;
     struct slice fields;
     int rc;
@@ -66,8 +64,8 @@ static int propose_cancels(struct dispatch *d, struct request *r,
     }
     command = command_of(d, r->session, tx->op, fields);
     command.records = machine_records(raftlog_machine(d->log), tx);
-    rc = raftlog_propose(d->log, &command, done, r);
-    if (rc == HF_OK) {
+    rc = raftlog_propose(d->log, &command, done, is_awaited ? r : NULL);
+    if (rc == HF_OK && is_awaited) {
         request_charge(r, share_weight(command.records, fields.len));
     }
     return rc;
@@ -80,30 +78,43 @@ void recall_begin(struct dispatch *d, struct dispatch_session *s,
     raftlog_done_fn done = on_cancelled;
     struct op_reply nothing = reply_begin(d, request->id, request->op);
     struct op_request tx = {.op = OP_TX};
+    struct op_request marks = {.op = OP_TOPIC_HISTORY,
+                               .topic_history.topic = op->topic};
     struct op_error error = {0};
     struct request *r;
     const struct slice user = gate_producer(d, s, op->topic);
     int rc = machine_recall_cancels(raftlog_machine(d->log), op, user, &d->arena,
                                     &tx.tx, &error);
 
+    if (rc == HF_OK) {
+        rc = machine_recall_kept(raftlog_machine(d->log), op, user, &d->arena,
+                                 &marks.topic_history.recalled, &error);
+    }
     if (rc != HF_OK) {
         session_refuse(d, s, request, rc, &error, start_ns);
         return;
     }
+    const bool is_kept = marks.topic_history.recalled.len > 0;
+
     if (machine_holds_timer(raftlog_machine(d->log), op->topic, op->key, user)) {
-        done = tx.tx.count > 0 ? on_timers_cancelled_first : on_timers_cancelled;
+        done = tx.tx.count > 0 ? on_partly_cancelled : on_cancelled;
         tx = (struct op_request){.op = OP_TOPIC_MODIFY,
                                  .topic_modify = {.topic = op->topic,
                                                   .kind = MODIFY_CANCEL,
                                                   .key = op->key,
                                                   .user = user}};
+    } else if (tx.tx.count == 0 && is_kept) {
+        tx = marks;
     } else if (tx.tx.count == 0) {
         (void)session_send(d, s, &nothing, start_ns);
         return;
     }
     r = request_new(d, s, request, start_ns);
-    rc = r != NULL ? propose_cancels(d, r, &tx, done) : HF_OK;
+    rc = r != NULL ? propose_cancels(d, r, &tx, is_kept ? on_partly_cancelled : done)
+                   : HF_OK;
     if (rc != HF_OK) {
         request_refuse(r, rc);
+    } else if (r != NULL && is_kept && tx.op != OP_TOPIC_HISTORY) {
+        (void)propose_cancels(d, r, &marks, on_marked);
     }
 }

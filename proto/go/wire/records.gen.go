@@ -7287,7 +7287,8 @@ type Sample struct {
 	Parked uint64
 	// Overdue: scheduled messages that were already due.
 	Overdue uint64
-	// OldestReady: age in ms of the oldest ready message.
+	// OldestReady: age in ms of the oldest ready message; for all queues together, of those that hold no dead
+	// letters.
 	OldestReady time.Duration
 	// Sent: total messages sent.
 	Sent uint64

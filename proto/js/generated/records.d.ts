@@ -1819,7 +1819,7 @@ export interface Sample {
   parked: number;
   /** scheduled messages that were already due */
   overdue: number;
-  /** age in ms of the oldest ready message */
+  /** age in ms of the oldest ready message; for all queues together, of those that hold no dead letters */
   oldestReady: number;
   /** total messages sent */
   sent: number;

@@ -529,6 +529,7 @@ class Field:
     HISTORY_MESSAGES: Final = 953
     LAG: Final = 954
     MAY_REST: Final = 955
+    RECALLED: Final = 956
 
 
 class Limit:

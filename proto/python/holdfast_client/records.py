@@ -1263,7 +1263,7 @@ class Sample:
     overdue: int
     """scheduled messages that were already due"""
     oldest_ready: timedelta
-    """age in ms of the oldest ready message"""
+    """age in ms of the oldest ready message; for all queues together, of those that hold no dead letters"""
     sent: int
     """total messages sent"""
     received: int

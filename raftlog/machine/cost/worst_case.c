@@ -680,6 +680,7 @@ static struct cost worst_topic_history(const struct op_topic_history *op)
     struct cost cost = history_creation();
 
     cost_add(&cost, &message_change, op->before.set ? STEP(PURGE_RECORDS) + 1 : 0);
+    cost_add(&cost, &message_change, op->recalled.len / 8);
     return cost;
 }
 

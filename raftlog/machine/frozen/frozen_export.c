@@ -140,7 +140,15 @@ static bool is_in_gap(struct machine *m, const struct queue *q, uint64_t id)
         return id >= b->next_id;
     }
     const int64_t routed_ms = bytes_get_i64(time.data);
+    uint8_t key[ACKED_KEY_BYTES];
+    struct slice value;
+    struct slot kept;
 
+    if (store_get(m->store, TREE_ACKED, acked_key(key, b->history, routed_ms, id),
+                  &value) &&
+        slot_decode(value, &kept) == HF_OK && !backfill_lacks(q, id, &kept)) {
+        return false;
+    }
     return id >= b->next_id && routed_ms >= b->next_ms &&
            backfill_reaches(q, routed_ms);
 }

@@ -104,7 +104,8 @@ static void move_to_end(const struct machine *m, struct queue *q,
     q->backfill.next_ms = m->now_ms;
     q->backfill.next_id = m->next_id;
     q->backfill.number = history->sent;
-    q->backfill.flags &= ~BACKFILL_BY_TIME;
+    q->backfill.whole_from_id = 0;
+    q->backfill.flags &= ~(BACKFILL_BY_TIME | BACKFILL_STUCK);
 }
 
 static void detach(struct machine *m, struct queue *q)
@@ -153,6 +154,7 @@ void backfill_note_life(struct machine *m, struct queue *q, uint32_t sign)
     queue_changed(&m->queues, q);
     if (backfill_has(q, BACKFILL_BEHIND)) {
         q->backfill.flags = (q->backfill.flags & ~BACKFILL_RESTS) | sign;
+        q->backfill.flags &= sign == BACKFILL_DELIVERED ? ~BACKFILL_STUCK : UINT32_MAX;
         q->backfill.due_ms = m->now_ms;
         queue_touch(&m->queues, q);
     }
@@ -254,6 +256,27 @@ void backfill_make_place(struct machine *m, struct slice topic)
     }
 }
 
+/* ---- the barrier ---- */
+
+int64_t backfill_barrier_ms(struct machine *m, const struct queue *q)
+{
+    return backfill_has(q, BACKFILL_BEHIND) && !backfill_has(q, BACKFILL_DETACHED)
+               ? backfill_copy_next_position_ms(m, q, history_of(m, q))
+               : INT64_MAX;
+}
+
+void backfill_note_barred(struct machine *m, struct queue *q)
+{
+    const bool is_idle =
+        q->leased == 0 && q->retrying == 0 && q->rate.groups_waiting == 0;
+
+    if (is_idle && !backfill_has(q, BACKFILL_STUCK | BACKFILL_FILLS)) {
+        q->backfill.flags |= BACKFILL_STUCK;
+        q->backfill.due_ms = m->now_ms;
+        changed(m, q);
+    }
+}
+
 /* ---- steps ---- */
 
 /* Without a place, a group stays detached and goes on reading the history. */
@@ -304,8 +327,8 @@ static void take_step(struct machine *m, struct queue *q, bool saves_space,
             topic_history_end_protection(m, history);
         }
     }
-    b->flags &= ~(SIGNS | BACKFILL_WITHHOLDS);
-    b->flags |= !is_detached && end == BACKFILL_GOES_ON ? BACKFILL_WITHHOLDS : 0;
+    b->flags &= ~(SIGNS | BACKFILL_FILLS);
+    b->flags |= !is_detached && end == BACKFILL_GOES_ON ? BACKFILL_FILLS : 0;
 }
 
 int64_t backfill_due_ms(const struct machine *m, const struct queue *q)
@@ -317,7 +340,7 @@ int64_t backfill_due_ms(const struct machine *m, const struct queue *q)
         return b->due_ms;
     }
     if (queue_is_frozen(history)) {
-        return backfill_has(q, BACKFILL_WITHHOLDS) ? b->due_ms : INT64_MAX;
+        return INT64_MAX;
     }
     if (!backfill_has(q, BACKFILL_BEHIND)) {
         return may_rest(q, history) ? MAX(absent_from_ms(q, history), b->due_ms)
@@ -359,10 +382,7 @@ void backfill_fire(struct machine *m, struct queue *q, bool saves_space,
         queue_changed(&m->queues, q);
         return;
     }
-    if (queue_is_frozen(history_of(m, q))) {
-        q->backfill.flags &=
-            ~BACKFILL_WITHHOLDS; /* Subscribers of a frozen topic keep working. */
-    } else if (backfill_has(q, BACKFILL_BEHIND)) {
+    if (backfill_has(q, BACKFILL_BEHIND)) {
         take_step(m, q, saves_space, budget);
     } else {
         try_to_rest(m, q, budget);
@@ -430,12 +450,12 @@ static void close_gap(struct machine *m, struct queue *q, struct queue *history)
     struct queue_backfill *b = &q->backfill;
 
     b->flags &= ~(BACKFILL_BEHIND | BACKFILL_DETACHED | BACKFILL_RESTS |
-                  BACKFILL_WITHHOLDS | BACKFILL_LEAVES);
+                  BACKFILL_FILLS | BACKFILL_LEAVES);
     b->until_ms = m->now_ms + 1;
     b->until_number = history->sent;
     b->seen_ms = b->due_ms = m->now_ms;
     if (b->number < history->sent) {
-        b->flags |= BACKFILL_BEHIND | BACKFILL_WITHHOLDS;
+        b->flags |= BACKFILL_BEHIND | BACKFILL_FILLS;
     } else {
         b->flags &= ~(BACKFILL_CLAIMS | BACKFILL_CATCHES_UP);
         topic_history_end_protection(m, history);
@@ -495,7 +515,8 @@ static void leave_out_held(struct machine *m, struct slice topic, struct queue *
         held = topic_next_subscriber(m, topic, held);
     } while (held != NULL &&
              !slice_equal(name_within(topic, held), slice_text(HELD_NAME)));
-    if (held != NULL && !queue_is_frozen(held) && oldest_ready(m, held, &oldest_ms)) {
+    if (held != NULL && !queue_is_frozen(held) && (held->flags & QUEUE_SWEEPING) == 0 &&
+        oldest_ready(m, held, &oldest_ms)) {
         q->backfill.until_ms = oldest_ms;
     }
 }
@@ -588,13 +609,6 @@ void backfill_forget_all(struct machine *m, struct slice topic)
     }
 }
 
-static void move_to_time(struct queue *q, int64_t time_ms)
-{
-    q->backfill.next_ms = time_ms;
-    q->backfill.next_id = 0;
-    q->backfill.flags |= BACKFILL_BY_TIME;
-}
-
 uint64_t backfill_purge_all(struct machine *m, struct queue *q)
 {
     const uint64_t count = backfill_ready(m, q);
@@ -639,10 +653,33 @@ bool backfill_can_replay(struct machine *m, const struct queue *q,
     const struct slice topic = topic_of(q);
 
     return q->config.value[QUEUE_retain_acked] == 0 && q->acked == 0 && !op->has_id &&
-           !backfill_has(q, BACKFILL_LEAVES) &&
-
-           topic_history_find(m, topic) != NULL &&
+           !backfill_has(q, BACKFILL_LEAVES) && topic_history_find(m, topic) != NULL &&
            (follows(topic, q) || topic_subscription_charge(m, q->number, topic) != 0);
+}
+
+/* Add the messages that are due from this time on to the gap. A delayed one was routed earlier. */
+static void widen_gap(struct queue *q, const struct queue *history, int64_t from_ms)
+{
+    struct queue_backfill *b = &q->backfill;
+    const int64_t routed_from_ms = MAX(from_ms - history->backfill.longest_delay_ms, 0);
+
+    if (!backfill_has(q, BACKFILL_BEHIND)) {
+        b->whole_from_id = UINT64_MAX;
+        b->due_from_ms = from_ms;
+    } else if (b->whole_from_id > b->next_id &&
+               (b->next_ms < b->due_from_ms || b->next_id == 0)) {
+        b->due_from_ms =
+            MIN(b->due_from_ms, from_ms); /* An earlier reset still selects. */
+    } else {
+        b->whole_from_id = b->next_id;
+        b->due_from_ms = from_ms;
+    }
+    if (!backfill_has(q, BACKFILL_BEHIND) || routed_from_ms <= b->next_ms) {
+        b->next_ms = routed_from_ms;
+        b->next_id = 0;
+        b->number = history->sent - history->acked;
+        b->flags |= BACKFILL_BY_TIME;
+    }
 }
 
 static int reset(struct machine *m, struct queue *q, const struct op_replay *op,
@@ -663,10 +700,7 @@ static int reset(struct machine *m, struct queue *q, const struct op_replay *op,
                       "the group is behind its topic: replay without an end, or when a "
                       "consumer has caught up");
     }
-    if (!was_behind || from_ms <= q->backfill.next_ms) {
-        move_to_time(q, from_ms);
-        q->backfill.number = history->sent - history->acked;
-    }
+    widen_gap(q, history, from_ms);
     q->backfill.history = history->number;
     q->backfill.flags |= BACKFILL_REPLAYING;
     q->backfill.copied = 0;
@@ -679,7 +713,8 @@ static int reset(struct machine *m, struct queue *q, const struct op_replay *op,
 
 static bool is_filling(const struct machine *m, const struct queue *q)
 {
-    return backfill_has(q, BACKFILL_WITHHOLDS) && !frozen_stops_queue(m, q);
+    return backfill_has(q, BACKFILL_FILLS) && !frozen_stops_queue(m, q) &&
+           !queue_is_frozen(history_of(m, q));
 }
 
 void backfill_replay(struct machine *m, const struct apply *a, struct queue *q)

@@ -8,8 +8,8 @@
  *     It subscribes in the step that reaches the end of the history. So it can deliver from the
  *     first step on, and copying stops if its consumers leave.
  *   - Any other group, and one that is reset, must not depend on a history that can give way. It
- *     subscribes at once, and *withholds* its messages until the gap is filled. If the gap does not
- *     fit, it delivers anyway to make room, and a new message can then overtake an old one.
+ *     subscribes at once, and delivers only what precedes its *barrier*: the position of the next
+ *     message to copy.
  *
  * A group of the first kind detaches again when it has had no sign of life for the topic's
  * `absent_after`, or when a full topic needs its place. It then *rests*, and publishes do nothing
@@ -27,9 +27,10 @@
 #include "raftlog/machine/routing/topic.h"
 
 /* The flags of struct queue_backfill. */
-#define BACKFILL_BEHIND    1U
-#define BACKFILL_DETACHED  2U
-#define BACKFILL_WITHHOLDS 4U
+#define BACKFILL_BEHIND   1U
+#define BACKFILL_DETACHED 2U
+/* It subscribes, and its next step follows without waiting for room. */
+#define BACKFILL_FILLS 4U
 /* A consumer has created it, and nobody has changed its subscription. */
 #define BACKFILL_MAY_REST 8U
 #define BACKFILL_RESTS    16U
@@ -47,6 +48,8 @@
 #define BACKFILL_CATCHES_UP 1024U
 /* It was unsubscribed while it was detached. It copies what was routed until then, and leaves. */
 #define BACKFILL_LEAVES 2048U
+/* Only the barrier keeps its consumers idle, and it has delivered nothing since. */
+#define BACKFILL_STUCK 4096U
 
 static inline bool backfill_has(const struct queue *q, uint32_t flags)
 {
@@ -64,6 +67,9 @@ static inline bool backfill_reaches(const struct queue *q, int64_t routed_ms)
 {
     return backfill_gap_is_open(q) || routed_ms < q->backfill.until_ms;
 }
+
+/* Whether the queue is to get this message of its gap. `kept` is the slot in the history. */
+bool backfill_lacks(const struct queue *q, uint64_t id, const struct slot *kept);
 
 /* ---- subscriptions ---- */
 
@@ -98,6 +104,10 @@ void backfill_forget_all(struct machine *m, struct slice topic);
 
 /* ---- commands on the queue ---- */
 
+/* Messages from this position on must not be delivered yet; INT64_MAX = all may be. */
+int64_t backfill_barrier_ms(struct machine *m, const struct queue *q);
+/* A receive has stopped at the barrier. */
+void backfill_note_barred(struct machine *m, struct queue *q);
 /* `sign` is BACKFILL_DELIVERED or BACKFILL_RENEWED. */
 void backfill_note_life(struct machine *m, struct queue *q, uint32_t sign);
 /* The time from which it needs a sign of life, so that it does not rest; 0 = never. */

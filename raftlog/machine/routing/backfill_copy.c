@@ -8,9 +8,11 @@
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/history/ending.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/oldest.h"
 #include "raftlog/machine/routing/match.h"
 #include "raftlog/machine/routing/notice.h"
 #include "raftlog/machine/routing/publish.h"
+#include "raftlog/machine/routing/topic_history.h"
 #include "raftlog/machine/schedule/due.h"
 
 #include <sys/param.h>
@@ -73,6 +75,27 @@ static uint64_t wanted_bytes(const struct step *s, bool saves_space)
                    !backfill_has(q, BACKFILL_DETACHED)
                ? UINT64_MAX
                : 0;
+}
+
+/* The charge that this step must add even without room, so that the consumers can go on. */
+static uint64_t needed_bytes(const struct step *s, bool saves_space)
+{
+    struct queue *q = s->q;
+    int64_t oldest_ms;
+
+    /* During a sweep, the result of oldest_ready depends on what this node remembers. */
+    if (backfill_has(q, BACKFILL_DETACHED) || (q->flags & QUEUE_SWEEPING) != 0 ||
+        !oldest_ready(s->m, q, &oldest_ms)) {
+        return 0;
+    }
+    const bool is_tight =
+        saves_space || (q->has_budget && budget_is_overdrawn(s->m, q));
+
+    if (oldest_ms >= backfill_barrier_ms(s->m, q)) {
+        return is_tight && q->leased > 0 ? 0 : FEW_BYTES;
+    }
+    /* A priority, a turn or a filter has put a later message first. */
+    return backfill_has(q, BACKFILL_STUCK) && !is_tight ? UINT64_MAX : 0;
 }
 
 /* An empty queue takes any message, so that none can stop it for ever. */
@@ -142,6 +165,13 @@ static bool remove_old_copy(const struct step *s, const struct message *copy)
 }
 
 /* ---- one message ---- */
+
+bool backfill_lacks(const struct queue *q, uint64_t id, const struct slot *kept)
+{
+    return !topic_history_is_recalled(kept) &&
+           (id >= q->backfill.whole_from_id ||
+            kept->position_ms >= q->backfill.due_from_ms);
+}
 
 static bool is_wanted(struct step *s, const struct op_send_entry *e)
 {
@@ -247,14 +277,27 @@ static bool begin_step(struct step *s)
            topic_load_subscription(s->m, topic, s->q, &s->subscription);
 }
 
-static bool find_next(const struct step *s, int64_t *routed_ms, uint64_t *id,
+static bool find_next(struct machine *m, const struct queue *q,
+                      const struct queue *history, int64_t *routed_ms, uint64_t *id,
                       struct slot *kept)
 {
-    const struct queue_backfill *b = &s->q->backfill;
+    BLAME(m, history->number);
+    const struct queue_backfill *b = &q->backfill;
 
-    return acked_oldest(s->m, s->history, b->next_ms, b->next_id, routed_ms, id,
-                        kept) &&
-           backfill_reaches(s->q, *routed_ms);
+    return acked_oldest(m, history, b->next_ms, b->next_id, routed_ms, id, kept) &&
+           backfill_reaches(q, *routed_ms);
+}
+
+int64_t backfill_copy_next_position_ms(struct machine *m, const struct queue *q,
+                                       const struct queue *history)
+{
+    int64_t routed_ms = q->backfill.next_ms;
+    struct slot kept;
+    uint64_t id;
+
+    return queue_is_frozen(history) || find_next(m, q, history, &routed_ms, &id, &kept)
+               ? position_in(q, routed_ms, routed_ms)
+               : INT64_MAX;
 }
 
 static void advance(struct queue *q, int64_t routed_ms, uint64_t id)
@@ -264,20 +307,36 @@ static void advance(struct queue *q, int64_t routed_ms, uint64_t id)
     q->backfill.number++;
 }
 
-static enum backfill_end walk(struct step *s, uint64_t bytes, uint32_t budget)
+static bool must_complete(const struct queue *q, int64_t routed_ms)
 {
+    return !backfill_has(q, BACKFILL_DETACHED) && q->backfill.next_id != 0 &&
+           q->backfill.next_ms == routed_ms;
+}
+
+static enum backfill_end walk(struct step *s, bool saves_space, uint32_t budget)
+{
+    const uint64_t wanted = wanted_bytes(s, saves_space);
+    const uint64_t needed = needed_bytes(s, saves_space);
+    uint64_t added = 0;
     struct slot kept;
     int64_t routed_ms;
     uint64_t id;
 
-    while (find_next(s, &routed_ms, &id, &kept)) {
-        if (bytes > 0 && s->cost >= budget) {
-            return BACKFILL_GOES_ON;
-        }
-        if (bytes == 0 || !visit(s, id, &kept, routed_ms)) {
+    while (find_next(s->m, s->q, s->history, &routed_ms, &id, &kept)) {
+        const bool lacks = backfill_lacks(s->q, id, &kept);
+
+        s->ignores_room = added < needed || must_complete(s->q, routed_ms);
+        if (lacks && added >= wanted && !s->ignores_room) {
             return BACKFILL_WAITS;
         }
-        bytes -= MIN(bytes, charge_of_message(&kept));
+        if (s->cost >= budget) {
+            return BACKFILL_GOES_ON;
+        }
+        if (lacks && !visit(s, id, &kept, routed_ms)) {
+            return BACKFILL_WAITS;
+        }
+        s->cost += !lacks;
+        added += lacks ? charge_of_message(&kept) : 0;
         advance(s->q, routed_ms, id);
     }
     return BACKFILL_COMPLETE;
@@ -292,7 +351,7 @@ enum backfill_end backfill_copy(struct machine *m, struct queue *q,
     if (!begin_step(&s)) {
         return BACKFILL_WAITS;
     }
-    const enum backfill_end end = walk(&s, wanted_bytes(&s, saves_space), *budget);
+    const enum backfill_end end = walk(&s, saves_space, *budget);
 
     *budget -= MIN(*budget, 1 + s.cost + match_compile_records(&s.subscription));
     m->chain = machine_mix(m->chain, q->backfill.next_id);
@@ -312,12 +371,14 @@ uint64_t backfill_copy_unpurged(struct machine *m, struct queue *q,
     if (!begin_step(&s)) {
         return 0;
     }
-    while (*budget > 0 && find_next(&s, &routed_ms, &id, &kept) &&
+    while (*budget > 0 && find_next(m, q, history, &routed_ms, &id, &kept) &&
            id < purge->floor_id && routed_ms < purge->before_ms) {
+        const bool lacks = backfill_lacks(q, id, &kept);
+
         s.cost = 0;
         if (position_in(q, kept.position_ms, routed_ms) < purge->before_ms) {
-            purged++;
-        } else if (!visit(&s, id, &kept, routed_ms)) {
+            purged += lacks;
+        } else if (lacks && !visit(&s, id, &kept, routed_ms)) {
             break;
         }
         advance(q, routed_ms, id);

@@ -2,7 +2,11 @@
  *
  * A copy shares its body, but a budget charges it in full, and the history gives way to it. So a
  * group whose gap does not fit gets only a few messages ahead of its consumers. Those few may exceed
- * the budget. Otherwise protected or claimed messages that have filled it could never be consumed. */
+ * the budget. Otherwise protected or claimed messages that have filled it could never be consumed.
+ *
+ * A queue that subscribes can be full of messages behind its barrier, which no consumer may take. So
+ * it exceeds its limits by a few earlier ones at a time. It also completes each millisecond that it has
+ * begun, because the barrier cannot divide the messages of one position. */
 #ifndef HF_RAFTLOG_BACKFILL_COPY_H
 #define HF_RAFTLOG_BACKFILL_COPY_H
 
@@ -14,6 +18,9 @@ enum backfill_end {
     BACKFILL_WAITS    /* The queue has enough for now, or no room. */
 };
 
+/* The position of the next message of the gap if it has no delay of its own, or INT64_MAX. */
+int64_t backfill_copy_next_position_ms(struct machine *m, const struct queue *q,
+                                       const struct queue *history);
 /* Copy messages and advance the queue's cursor. The history must not be frozen. */
 enum backfill_end backfill_copy(struct machine *m, struct queue *q,
                                 struct queue *history, bool saves_space,

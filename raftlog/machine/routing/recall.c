@@ -4,11 +4,17 @@
  * queue with one subscription every copy is of that topic. In a queue with several, a copy
  * counts only if the same publish was found in a queue of the first kind. If the copies need
  * several requests, those of the first kind therefore go last. */
+#include "proto/bytes.h"
+#include "raftlog/machine/acked.h"
 #include "raftlog/machine/keys.h"
 #include "raftlog/machine/lookup.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/routing/topic.h"
 #include "raftlog/machine/routing/publisher.h"
+#include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/routing/topic_history.h"
+
+#include <sys/param.h>
 
 /* The leader serves nobody while it searches, so it rejects a recall that would have to examine
  * more messages than this. */
@@ -93,6 +99,76 @@ static void add_copies(struct recall *r, struct queue *q, bool shared)
     }
 }
 
+/* A detached group (backfill.h) has no subscription to this topic, but keeps its scheduled copies. */
+static int add_detached_copies(struct recall *r, struct slice topic, bool shared,
+                               struct arena *arena, struct op_error *error)
+{
+    struct machine *m = r->m;
+    const uint32_t count = topic_history_find(m, topic) != NULL ? m->queues.count : 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct queue *q = m->queues.all[i];
+
+        if (q->scheduled == 0 || !backfill_is_detached(topic, q)) {
+            continue;
+        }
+        if (queue_is_frozen(q)) {
+            return frozen_refuse_queue(m, q, arena, error);
+        }
+        if ((topic_count_of_queue(m, q->number) > 0) == shared) {
+            add_copies(r, q, shared);
+        }
+    }
+    return HF_OK;
+}
+
+static int refuse_search(struct arena *arena, struct op_error *error)
+{
+    return refuse(arena, error, HF_E_INVALID_ARGUMENT, "key",
+                  "the topic's subscribers hold more than %u messages with this key, "
+                  "which is too many to search; cancel by key in each queue instead",
+                  EXAMINED_MAX);
+}
+
+int machine_recall_kept(struct machine *m, const struct op_topic_recall *op,
+                        struct slice user, struct arena *arena, struct slice *ids,
+                        struct op_error *error)
+{
+    const struct queue *history = topic_history_find(m, op->topic);
+    const struct slice limit = publisher_limit(m, op->topic, user);
+    const size_t most_bytes = LIMIT_BATCH * sizeof(uint64_t);
+    uint8_t *found = arena_get(arena, most_bytes);
+    uint32_t examined = 0;
+    struct slot kept;
+    int64_t routed_ms;
+    uint64_t id;
+
+    *ids = slice_of(found, 0);
+    if (found == NULL) {
+        error->status = HF_E_MEMORY_LOW;
+        return HF_E_MEMORY_LOW;
+    }
+    /* Whatever was routed before the longest delay is due. */
+    if (history == NULL ||
+        !acked_oldest(m, history,
+                      MAX(m->now_ms - history->backfill.longest_delay_ms, 0), 0,
+                      &routed_ms, &id, &kept)) {
+        return HF_OK;
+    }
+    id--;
+    while (ids->len < most_bytes && keys_next(m, history->number, op->key, &id)) {
+        if (++examined > EXAMINED_MAX) {
+            return refuse_search(arena, error);
+        }
+        if (topic_history_can_recall(m, history, id, m->now_ms, &kept) &&
+            publisher_admits(m, limit, id)) {
+            bytes_put_u64(found + ids->len, id);
+            ids->len += sizeof id;
+        }
+    }
+    return HF_OK;
+}
+
 int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
                            struct slice user, struct arena *arena, struct op_tx *tx,
                            struct op_error *error)
@@ -131,14 +207,10 @@ int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op,
             if ((topic_count_of_queue(m, q->number) > 1) == shared) {
                 add_copies(&r, q, shared);
             }
-            if (r.examined > EXAMINED_MAX) {
-                return refuse(
-                    arena, error, HF_E_INVALID_ARGUMENT, "key",
-                    "the topic's subscribers hold more than %u messages with this key, "
-                    "which is too many to search; cancel by key in each queue instead",
-                    EXAMINED_MAX);
-            }
+        }
+        if (add_detached_copies(&r, op->topic, shared, arena, error) != HF_OK) {
+            return error->status;
         }
     }
-    return HF_OK;
+    return r.examined > EXAMINED_MAX ? refuse_search(arena, error) : HF_OK;
 }

@@ -1,11 +1,14 @@
 /* topic_history.c: see topic_history.h. */
 #include "raftlog/machine/routing/topic_history.h"
 
+#include "proto/bytes.h"
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/keys.h"
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/routing/holding.h"
+#include "raftlog/rules/refuse.h"
 
 #include <sys/param.h>
 
@@ -149,6 +152,12 @@ void topic_history_add(struct machine *m, struct queue *history,
     if (e->delay.set || e->deliver_at.set) {
         (void)send_decide_due(m, history, e, &slot.position_ms, &(struct op_error){0});
     }
+    if (slot.position_ms > m->now_ms && keys_any(e->keys)) {
+        slot.flags |= SLOT_KEYED;
+        keys_put(m, history->number, id, e->keys);
+    }
+    history->backfill.longest_delay_ms =
+        MAX(history->backfill.longest_delay_ms, slot.position_ms - m->now_ms);
     charge_change_slot(m, &slot, charge_of_fields(e));
     message_put_copy(m->store, id, history->number, sent_ms, slot.position_ms,
                      slot.priority, original, (struct slice){0}, e);
@@ -158,6 +167,38 @@ void topic_history_add(struct machine *m, struct queue *history,
     if (history->is_awaited) {
         backfill_wake_all(m, history);
     }
+}
+
+bool topic_history_can_recall(struct machine *m, const struct queue *history,
+                              uint64_t id, int64_t now_ms, struct slot *kept)
+{
+    return acked_find(m, history, id, kept) && kept->position_ms > now_ms &&
+           !topic_history_is_recalled(kept);
+}
+
+/* Returns whether any of these messages could still be recalled. */
+static bool recall(struct machine *m, const struct queue *history, struct slice ids)
+{
+    bool any = false;
+
+    for (uint32_t at = 0; at + 8 <= ids.len; at += 8) {
+        const uint64_t id = bytes_get_u64(ids.data + at);
+        uint8_t key[ACKED_KEY_BYTES];
+        uint8_t value[SLOT_BYTES_MAX];
+        struct slot kept;
+        int64_t routed_ms;
+
+        if (acked_when(m, history, id, &routed_ms) &&
+            topic_history_can_recall(m, history, id, m->now_ms, &kept)) {
+            kept.flags |= SLOT_NO_SUCCESS;
+            store_put(m->store, TREE_ACKED,
+                      acked_key(key, history->number, routed_ms, id),
+                      slice_of(value, slot_encode(&kept, value)));
+            m->chain = machine_mix(m->chain, id);
+            any = true;
+        }
+    }
+    return any;
 }
 
 /* ---- settings ---- */
@@ -204,6 +245,13 @@ void apply_topic_history(struct machine *m, const struct apply *a)
     struct queue *history = topic_history_find(m, op->topic);
 
     if (check_topic_history(m, op, &a->reply->error) != HF_OK) {
+        return;
+    }
+    if (op->recalled.data != NULL) {
+        if (history == NULL || !recall(m, history, op->recalled)) {
+            (void)refuse(&m->arena, &a->reply->error, HF_E_MESSAGE_NOT_FOUND,
+                         "recalled", "the messages are due or recalled already");
+        }
         return;
     }
     if (history == NULL && !op->before.set) {

@@ -14,6 +14,9 @@
  * history keeps messages. The history's own `backfill` has the first claimed number, and the time at
  * which a FIRE computes that again. If such a group must subscribe early, it claims its whole gap.
  *
+ * A publish with a delay is routed at once, and its position is its due time. Until then a recall finds
+ * it by its keys. It only gets a mark, so that the messages keep their numbers.
+ *
  * The settings are attributes of the queue: `keep` is `retention`, and `absent_after` is `delay`.
  * Its counter `sent` numbers the messages. A copy has the priority 0 if its sender gave none. */
 #ifndef HF_RAFTLOG_TOPIC_HISTORY_H
@@ -55,6 +58,15 @@ int topic_history_check(struct machine *m, struct queue *history,
 void topic_history_add(struct machine *m, struct queue *history,
                        const struct op_send_entry *e, int64_t sent_ms,
                        uint64_t original);
+
+static inline bool topic_history_is_recalled(const struct slot *kept)
+{
+    return (kept->flags & SLOT_NO_SUCCESS) != 0;
+}
+
+/* Whether the history has this message, and it is neither due nor recalled. */
+bool topic_history_can_recall(struct machine *m, const struct queue *history,
+                              uint64_t id, int64_t now_ms, struct slot *kept);
 
 /* Fill in the size and the settings of the history of the topic `info->name`. */
 void topic_history_describe(const struct machine *m, struct op_topic_info *info);

@@ -649,6 +649,13 @@ int machine_recall_cancels(struct machine *m, const struct op_topic_recall *op, 
     return error->status = HF_E_NOT_FOUND;
 }
 
+int machine_recall_kept(struct machine *m, const struct op_topic_recall *op, struct slice user,
+                        struct arena *arena, struct slice *ids, struct op_error *error)
+{
+    (void)ids;
+    return machine_recall_cancels(m, op, user, arena, NULL, error);
+}
+
 /* There are no push targets, redrives or expendable messages either. */
 bool machine_may_push(struct machine *m, uint32_t queue, uint64_t version)
 {

@@ -308,7 +308,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "InUse if it has skipped as many as it may visit.\n"
         "\n"
         "A consumer group that keeps no acked messages gets them from its topic's history instead: see TOPIC_HISTORY. It gets\n"
-        "all that were routed since `from` and `due_from` and before `to`. A replay by `id` needs `retain_acked`.\n"
+        "all that were due since `from` and `due_from`, and routed before `to`. A replay by `id` needs `retain_acked`.\n"
         "\n"
         "Permission: `manage` on `queue`.\n",
     },
@@ -702,6 +702,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "delivered, in the queues that subscribe to the topic. A queue with several topics is included only for a publish that\n"
         "also reached a queue with just this one. Timers with this key that the topic holds are cancelled first, and count once\n"
         "each. If `more` is set, ask again. An unknown topic gives NotFound.\n"
+        "\n"
+        "The recall also reaches the topic's history and its resting groups. If only the history has such messages, the count\n"
+        "is 1.\n"
         "\n"
         "The leader examines the subscribers' messages with this key, whatever their state. If it would have to examine more than\n"
         "65,536, it returns InvalidArgument and cancels nothing. So give each publish a key of its own.\n"

@@ -8439,7 +8439,10 @@ public final class Wire {
         public Sample overdue(long value) { overdue = value; return this; }
 
         Duration oldestReady;
-        /** Age in ms of the oldest ready message. Null if absent. */
+        /**
+         * Age in ms of the oldest ready message; for all queues together, of those that hold no dead letters. Null
+         * if absent.
+         */
         public Duration oldestReady() { return oldestReady; }
         public Sample oldestReady(Duration value) { oldestReady = value; return this; }
 
