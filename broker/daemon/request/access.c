@@ -260,6 +260,12 @@ static int redrive_needs(const struct asking *q, const struct op_redrive_start *
     if (op->dry_run || has_on_all(q, RIGHT_SEND)) {
         return HF_OK;
     }
+    if (machine_count_dead_letters(q->machine, LIMIT_FIRE)) {
+        q->error->status = HF_E_UNAVAILABLE;
+        q->error->message = slice_text("the node is still finding out where the dead letters came "
+                                       "from: try again");
+        return HF_E_UNAVAILABLE;
+    }
     return machine_redrive_origins(q->machine, op->queue, op->filter, may_send, q)
                ? HF_OK
                : HF_E_ACCESS_DENIED;

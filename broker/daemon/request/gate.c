@@ -358,9 +358,9 @@ int gate_pass(struct dispatch *d, struct dispatch_session *s,
         rc = access_check(&s->auth, m, request, &d->arena, &error);
         *answered = rc != HF_OK;
     }
-    if (*answered && error.status == HF_E_ACCESS_DENIED) {
-        d->metrics->access_denied++;
-        session_refuse(d, s, request, HF_E_ACCESS_DENIED, &error, start_ns);
+    if (*answered && (error.status == HF_E_ACCESS_DENIED || error.status == HF_E_UNAVAILABLE)) {
+        d->metrics->access_denied += error.status == HF_E_ACCESS_DENIED;
+        session_refuse(d, s, request, error.status, &error, start_ns);
     }
     return HF_OK;
 }

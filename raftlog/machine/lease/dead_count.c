@@ -6,6 +6,8 @@
 #include "raftlog/machine/lease/dead_letter.h"
 
 #define ALL_COUNTED UINT64_MAX
+/* The `stray_holder` of a queue whose messages went to more than one. */
+#define SEVERAL_HOLDERS UINT32_MAX
 
 static void add(struct machine *m, struct queue *holder, uint64_t id, int64_t change)
 {
@@ -21,7 +23,19 @@ static void add(struct machine *m, struct queue *holder, uint64_t id, int64_t ch
         source->dead_away += (uint64_t)change;
         holder->dead_held += (uint64_t)change;
         m->dead_changes++;
+        return;
     }
+    holder->strays_held += (uint64_t)change;
+    if (source != NULL && source->stray_holder != holder->number) {
+        source->stray_holder =
+            source->stray_holder == 0 ? holder->number : SEVERAL_HOLDERS;
+    }
+}
+
+bool dead_count_may_have_strays(const struct queue *holder, const struct queue *source)
+{
+    return holder->strays_held != 0 && (source->stray_holder == holder->number ||
+                                        source->stray_holder == SEVERAL_HOLDERS);
 }
 
 void dead_count_enter(struct machine *m, struct queue *q, uint64_t id,
@@ -37,7 +51,8 @@ void dead_count_leave(struct machine *m, struct queue *q, enum message_state sta
     struct slice key;
     struct slice value;
 
-    if (q->dead_held > 0 && store_here(m->store, place_tree(state), &key, &value)) {
+    if ((q->dead_held > 0 || q->strays_held > 0) &&
+        store_here(m->store, place_tree(state), &key, &value)) {
         add(m, q, bytes_get_u64(key.data + key.len - 8), -1);
     }
 }
@@ -53,6 +68,7 @@ void dead_count_purged(struct machine *m, struct queue *q)
         }
     }
     q->dead_held = 0;
+    q->strays_held = 0;
 }
 
 void dead_count_restart(struct machine *m)
@@ -76,6 +92,8 @@ bool dead_count_step(struct machine *m, uint32_t budget)
         for (uint32_t i = 0; i < m->queues.count; i++) {
             m->queues.all[i]->dead_away = 0;
             m->queues.all[i]->dead_held = 0;
+            m->queues.all[i]->strays_held = 0;
+            m->queues.all[i]->stray_holder = 0;
         }
         m->dead_counted_below = 1;
     }

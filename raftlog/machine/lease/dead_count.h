@@ -9,13 +9,17 @@
  * A walk over the `dead` tree, in the order of ids and in bounded steps, takes the first
  * count. Messages that it has passed are followed as they enter and leave their places. The
  * rare events that cannot be followed start the walk again.
+ * Until it has ended, which takes about a second for a million dead letters, the counts are too low.
  *
- * WEAK: the counts are too low until the walk has ended, which takes about a second for a
- * million dead letters. They are only shown. */
+ * A *stray* came from a queue that does not dead-letter into its holder: it was moved there, or that
+ * queue has another dead-letter queue by now. The permissions of a redrive depend on them. */
 #ifndef HF_RAFTLOG_DEAD_COUNT_H
 #define HF_RAFTLOG_DEAD_COUNT_H
 
 #include "raftlog/machine/place.h"
+
+/* If this is false after the walk, `holder` has no stray from `source`. */
+bool dead_count_may_have_strays(const struct queue *holder, const struct queue *source);
 
 /* Call this when a message enters an index of q. */
 void dead_count_enter(struct machine *m, struct queue *q, uint64_t id,

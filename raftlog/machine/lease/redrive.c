@@ -5,6 +5,7 @@
 #include "proto/bytes.h"
 #include "raftlog/machine/admission/admit.h"
 #include "raftlog/machine/keys.h"
+#include "raftlog/machine/lease/dead_count.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/numbering.h"
 #include "raftlog/machine/once.h"
@@ -943,10 +944,8 @@ void machine_redrive_list(struct machine *m, const struct op_redrive_list *op,
 }
 
 /* The ready messages tell where they came from. If there are more, or some that can still
- * become ready, every queue whose dead letters go to the source counts too.
- *
- * WEAK: a queue that has another dead-letter queue by now is missed if its messages are not
- * among those looked at. It can only get its own messages back. */
+ * become ready, every queue whose dead letters go to the source counts too, and every queue
+ * that may have strays there (dead_count.h). */
 bool machine_redrive_origins(struct machine *m, struct slice source, struct slice filter,
                              bool (*allows)(const void *ctx, struct slice queue),
                              const void *ctx)
@@ -987,7 +986,8 @@ bool machine_redrive_origins(struct machine *m, struct slice source, struct slic
         const struct queue *from = m->queues.all[i];
 
         if ((from->flags & QUEUE_DELETED) == 0 &&
-            slice_equal(queue_config_text(&from->config, QUEUE_dead_letter), source) &&
+            (slice_equal(queue_config_text(&from->config, QUEUE_dead_letter), source) ||
+             dead_count_may_have_strays(q, from)) &&
             !allows(ctx, slice_of(from->name, from->name_len))) {
             return false;
         }

@@ -253,6 +253,17 @@ class Names(Tenant):
         root("RECEIVE", queues=[self.a("dead")], lease=600000)
         self.denied("send on " + self.b("in"), "redrive", "start", self.a("dead"))
 
+    def test_a_redrive_counts_on_a_queue_that_dead_letters_elsewhere_by_now(self):
+        dead = self.a("dead")
+        self.dead_letter(self.b("in"), dead)
+        root("QUEUE_SET", queue=self.b("in"), attributes={"dead_letter": None})
+        root("RECEIVE", queues=[dead], lease=600000)
+        self.denied("send on " + self.b("in"), "redrive", "start", dead)
+        root("QUEUE_PURGE", queue=dead)
+        self.dead_letter(self.a("in"), dead)
+        root("RECEIVE", queues=[dead], lease=600000)
+        self.done("redrive", "start", dead)
+
     def test_a_recall_leaves_other_topics_alone(self):
         a, b = self.a, self.b
         for name in (a("topic"), b("topic")):
