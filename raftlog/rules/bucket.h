@@ -17,7 +17,7 @@
 
 #define BUCKET_SLACK_MS  20
 #define BUCKET_NS_PER_MS 1000000ll
-/* WEAK: a burst that takes more than 126 years to earn is cut to that. */
+/* A bucket saves up for at most 126 years, so that its times fit into 64 bits. */
 #define BUCKET_DEPTH_MAX_NS 4000000000000000000ll
 
 struct bucket_rule {

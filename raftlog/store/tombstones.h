@@ -12,7 +12,7 @@
  * T2: no young record has a tombstone. A write first removes its key's tombstone and old record.
  * T3: a message's key has only a few tombstones, because each lookup of that key passes them all.
  *
- * WEAK: a cursor passes hidden records one by one, so one move can pass many. Lookups avoid that with
+ * A cursor passes hidden records one by one, so one move can pass many. Lookups avoid that with
  * store_seek_until. Only the deletion of a frozen queue walks these indexes, and what it has passed is
  * removed next. */
 #ifndef HF_RAFTLOG_TOMBSTONES_H

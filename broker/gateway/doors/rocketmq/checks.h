@@ -9,8 +9,8 @@
  * gets a check the moment it is due. Other teams look at random intervals, and so share what
  * is left.
  *
- * WEAK: if senders of one topic use several gateways or logins, any of these teams may get a
- * check, and asks one of its own members. RocketMQ asks any producer in every case. */
+ * If senders of one topic use several gateways or logins, any of these teams may get a
+ * check, and asks one of its own members. RocketMQ also asks any producer of the group. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CHECKS_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CHECKS_H
 

@@ -7,7 +7,7 @@
  * for its response. Once a receive is denied, nobody leaves messages for that consumer any
  * more, until a later receive is answered or has waited for a second without a denial.
  *
- * WEAK: a gateway does not know the consumers of other gateways. RocketMQ requires all
+ * A gateway does not know the consumers of other gateways. RocketMQ requires all
  * consumers of a group to have the same filter, and GROUP_LABEL_UNMATCHED serves groups
  * that do not. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_CONSUMERS_H

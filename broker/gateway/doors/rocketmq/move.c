@@ -56,7 +56,7 @@ static void on_ended(void *ctx, const struct op_error *error,
 
 static void look(struct move *m);
 
-/* WEAK: the cluster does not tell when a redrive ends, so it is asked again and again. That
+/* The cluster does not tell when a redrive ends, so it is asked again and again. That
  * happens once in the life of a topic, and for seconds at most. */
 static void on_seen(void *ctx, const struct op_error *error,
                     const struct op_reply *reply)

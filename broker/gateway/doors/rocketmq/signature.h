@@ -1,8 +1,8 @@
 /* signature.h: who sent a call: `authorization: MQv2-HMAC-SHA1 Credential=ID,
  * SignedHeaders=x-mq-date-time, Signature=HEX`.
  *
- * Only the time is signed, in the client's time zone. WEAK: an eavesdropper can sign other
- * calls with it for as long as it is the local time somewhere, up to a day. Use TLS. */
+ * RocketMQ's clients sign only the time, in a zone that they do not name. So a signature is valid
+ * for any call while that is the local time somewhere, up to a day, and only TLS protects it. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_SIGNATURE_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_SIGNATURE_H
 

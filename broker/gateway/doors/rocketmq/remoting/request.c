@@ -1,8 +1,8 @@
 /* request.c: which requests there are, who may make them, and their responses.
  *
  * A signature is base64 of HMAC-SHA1 over the values of all other fields, sorted by name, and
- * the body. WEAK: it covers neither a time nor the request's code, so an eavesdropper can repeat
- * a request. Use TLS. */
+ * the body. RocketMQ's clients sign neither a time nor the request's code, so only TLS keeps an
+ * eavesdropper from repeating a request. */
 #include "broker/gateway/call/http_sign.h"
 #include "broker/gateway/codec/json_write.h"
 #include "broker/gateway/doors/rocketmq/door.h"
