@@ -114,7 +114,7 @@ class Space(unittest.TestCase):
 
     def wait_until_kept_is_below(self, count):
         end = time.monotonic() + PATIENCE
-        while json.loads(tool("queue show orders:mail --json"))["acked"] >= count:
+        while json.loads(tool("topic show orders --json"))["history_messages"] >= count:
             self.assertLess(time.monotonic(), end)
             time.sleep(0.05)
 
