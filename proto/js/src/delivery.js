@@ -7,7 +7,6 @@ const { clearTimeout, performance, setTimeout } = require("./timers.js");
 /** @import { Fields } from "./codec.js" */
 
 const NOTICE_INTERVAL = 100; // A handler may set its progress in a tight loop, and each notice crosses threads.
-const PROMPT_RETURN = 1000; // A handler that returns so soon after an abort has stopped for that reason.
 
 class Delivery {
   /** @type {Uint8Array | undefined} What the ack is to carry. */
@@ -25,9 +24,7 @@ class Delivery {
   #nextNoticeAt = 0;
   #notify;
   aborted = false;
-  #foundAborted = false;
-  /** When a signal that the handler had taken was aborted. */
-  #interruptedAt = -Infinity;
+  #signalWasTaken = false;
 
   /** @param {(text: string) => void} [notify] Passes progress on to the lease thread. */
   constructor(notify) {
@@ -35,13 +32,14 @@ class Delivery {
   }
 
   get signal() {
+    this.#signalWasTaken = true;
     this.#controller ??= new AbortController();
     return this.#controller.signal;
   }
 
-  /** Whether a handler that returns now was stopped by its cancellation, with its work perhaps half done. */
+  /** Whether the cancellation may have reached the handler, which could then return with its work half done. */
   get wasStopped() {
-    return this.aborted && (this.#foundAborted || performance.now() - this.#interruptedAt < PROMPT_RETURN);
+    return this.aborted && this.#signalWasTaken;
   }
 
   /** @param {Error} reason */
@@ -50,17 +48,8 @@ class Delivery {
       return;
     }
     this.aborted = true;
-    if (this.#controller) {
-      this.#interruptedAt = performance.now();
-    }
     this.#controller ??= new AbortController();
     this.#controller.abort(reason);
-    Object.defineProperty(this.#controller.signal, "aborted", {
-      get: () => {
-        this.#foundAborted = true;
-        return true;
-      },
-    });
   }
 
   /** @param {string} text */

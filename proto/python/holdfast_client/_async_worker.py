@@ -115,7 +115,7 @@ class TaskPool(Executor):
 
     def _cancel_task(self, job: Job) -> None:
         if task := self._tasks.get(job):
-            job.interrupted_at = time.monotonic()
+            job.saw_cancellation = True
             task.cancel()
 
     def _start_task(self) -> None:

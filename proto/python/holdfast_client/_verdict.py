@@ -2,7 +2,6 @@
 
 import inspect
 import logging
-import time
 import traceback
 from contextlib import suppress
 from functools import partial
@@ -17,7 +16,6 @@ from .records import SettleKind
 log = logging.getLogger("holdfast")
 
 EXCUSED_DELAY = 1.0  # seconds after which a job returns whose handler has met an outage or a lack of room
-PROMPT_RETURN = 1.0  # seconds; a handler that returns so soon after its task was cancelled has stopped for that reason
 GENERATOR = "the handler is a generator, so its code would not run; remove the yield"
 
 
@@ -89,8 +87,7 @@ def _describe(error: BaseException) -> str:
 
 def verdict(message: BaseMessage, error: BaseException | None) -> Verdict:
     if error is None:
-        job = message._job
-        if job and (job.saw_cancellation or time.monotonic() - job.interrupted_at < PROMPT_RETURN):
+        if message._job and message._job.saw_cancellation:
             return SettleKind.RELEASE, {}
         return SettleKind.ACK, {} if message._result is None else {Field.RESULT: message._result}
     if message.cancel_cause == "cancelled":  # Raising is a normal way to end after a cancel, so nothing is logged.

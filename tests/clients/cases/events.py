@@ -16,7 +16,6 @@ from support import PATIENCE, until
 
 HOUR = 3_600_000
 AFTER_CANCEL = FAILOVER_GRACE = 5  # seconds
-PROMPT_RETURN = 1  # second
 
 
 def running_jobs(client, count):
@@ -131,18 +130,17 @@ def outage_beyond_the_lease_runs_a_successful_job_once(t):
     cancels, obeying = "cancels" not in t.lacks, t.sibling("-obeying")
     client, running = start_impatient_worker(t, "early", "late", "after", carries_on=True)
     if cancels:
-        checking, swallowing = ["returns", "throws", "cleans up slowly"], ["swallows"] * ("interrupts" not in t.lacks)
-        obedient, stopped = start_impatient_worker(obeying, *checking, *swallowing)
+        slow = ["cleans up slowly"] + ["swallows"] * ("interrupts" not in t.lacks)
+        obedient, stopped = start_impatient_worker(obeying, "returns", "throws", *slow)
     t.cluster.stop()
     client.finish(running["early"])
     if cancels:
-        for _ in checking:
+        for _ in stopped:
             obedient.next("cancelled")
         cleaned_up = time.monotonic() + AFTER_CANCEL + 0.5
         obedient.finish(stopped["returns"])
         obedient.finish(stopped["throws"], "error", reason="cancelled")
         client.await_log("(?s)" + "(lease was lost|may have ended).*" * 2)
-        time.sleep(3 * PROMPT_RETURN)
     else:
         time.sleep(LEASE_MS / 1000 + FAILOVER_GRACE)
     client.finish(running["late"])
@@ -154,7 +152,8 @@ def outage_beyond_the_lease_runs_a_successful_job_once(t):
     t.expect_stats(received=3, failed=0)
     if cancels:
         time.sleep(max(cleaned_up - time.monotonic(), 0))
-        obedient.finish(stopped["cleans up slowly"])
+        for body in slow:
+            obedient.finish(stopped[body])
         assert running_jobs(obedient, len(stopped)).keys() == stopped.keys()
         obeying.expect_stats(acked_total=0, failed=0)
 

@@ -101,8 +101,7 @@ class Cancellation(enum.Enum):
 class Job:
     """Its times are those of the host's clock.
 
-    The handler's thread writes only `give_up_at`, `saw_cancellation`, `interrupted_at`, `self_settling`,
-    `result` and `progress`.
+    The handler's thread writes only `give_up_at`, `saw_cancellation`, `self_settling`, `result` and `progress`.
     """
 
     fields: Fields
@@ -119,9 +118,7 @@ class Job:
     """It waits behind another message of its run."""
     cancellation: Cancellation | None = None
     saw_cancellation: bool = False
-    """The handler has asked whether it was cancelled and was told yes, so it may return with its work half done."""
-    interrupted_at: float = -math.inf
-    """When its task was cancelled, by `time.monotonic`."""
+    """The handler was interrupted, or has found itself cancelled, so it may return with its work half done."""
     self_settling: bool = False
     """The handler is settling the message, or has done so. A rejected renewal then means nothing."""
     result: Fields | None = None

@@ -35,6 +35,12 @@ async def ignore_cancellations(inbox):
             return await inbox.get()
 
 
+async def ack_after_outage(message):
+    while True:
+        with suppress(holdfast.NoLeader, holdfast.Unavailable, holdfast.Timeout, holdfast.UnknownOutcome):
+            return await message.ack()
+
+
 async def handle(command, message):
     receipt = message.receipt.hex()
     inbox = orders[receipt] = asyncio.Queue()
@@ -45,11 +51,11 @@ async def handle(command, message):
     try:
         order = await inbox.get()
     except asyncio.CancelledError:
-        if message.body == b"swallows":
-            return
-        if not command.get("carries_on"):
-            emit(event="cancelled", receipt=receipt, cause=message.cancel_cause)
+        cause = "unchecked" if message.body == b"swallows" else message.cancel_cause
+        emit(event="cancelled", receipt=receipt, cause=cause)
         order = await ignore_cancellations(inbox)
+        if command.get("carries_on"):
+            await ack_after_outage(message)
     if order["outcome"] == "odd" and order["n"] == len(common.ODD):
         asyncio.current_task().cancel()
         await asyncio.Event().wait()

@@ -284,6 +284,13 @@ public final class Driver {
         return builder;
     }
 
+    /** Blocks as a read from a socket does. The waits of java.util.concurrent would all notice an interrupt. */
+    private static void awaitUnawareOfInterrupts(CompletableFuture<?> order) throws IOException {
+        Process cat = new ProcessBuilder("cat").start();
+        order.thenRun(cat.toHandle()::destroy);
+        cat.getInputStream().read();
+    }
+
     private void handle(Message message, boolean auto, boolean carriesOn) throws Exception {
         CompletableFuture<JsonObject> order = new CompletableFuture<>();
         orders.put(Values.receipt(message), order);
@@ -294,12 +301,15 @@ public final class Driver {
             return;
         }
         try {
-            order.get();
+            if (carriesOn) {
+                awaitUnawareOfInterrupts(order);
+            } else {
+                order.get();
+            }
         } catch (InterruptedException e) {
             if (message.text().equals("swallows")) {
-                return;
-            }
-            if (!carriesOn && message.isCancelled()) {
+                print(Map.of("event", "cancelled", "receipt", Values.receipt(message), "cause", "unchecked"));
+            } else if (message.isCancelled()) {
                 print(Map.of("event", "cancelled", "receipt", Values.receipt(message),
                         "cause", message.cancelCause().name().toLowerCase()));
             }

@@ -141,15 +141,12 @@ async function handle(message, { auto, carries_on: carriesOn }, traceId) {
   if (auto) {
     return;
   }
-  const { signal } = message;
-  if (Buffer.from("swallows").equals(message.body)) {
-    return new Promise((resolve) => signal.addEventListener("abort", resolve));
-  }
-  signal.addEventListener("abort", () => {
+  const signal = carriesOn ? undefined : message.signal;
+  signal?.addEventListener("abort", () => {
     emit({ event: "cancelled", receipt: message.receipt, cause: signal.reason.cause });
   });
   const order = await new Promise((resolve) => orders.set(message.receipt, resolve));
-  if (!carriesOn && signal.aborted && order.outcome === "ack") {
+  if (!Buffer.from("swallows").equals(message.body) && signal?.aborted && order.outcome === "ack") {
     return;
   }
   if (order.burn_ms) {

@@ -17,7 +17,6 @@ final class Job {
     long deadline;
     long renewAt;
     long giveUpAt = Time.FOREVER;
-    long cancelledAt;
     boolean renewing;
     /** The lease cannot be extended further. */
     boolean capped;
@@ -58,7 +57,6 @@ final class Job {
 
     void cancel(CancelCause cause) {
         if (!isCancelled()) {
-            cancelledAt = Time.now();
             message.cancelCause = cause;
             if (thread != null) {
                 thread.interrupt();

@@ -20,8 +20,6 @@ final class Jobs {
     private static final long CANCELLED_HANDLER_WAIT = 5000;
     /** A job returns after this time if its handler has found no room for a send. */
     private static final long EXCUSED_DELAY = 1000;
-    /** A handler that returns so soon after it has consumed its interrupt has stopped for that reason. */
-    private static final long PROMPT_RETURN = 1000;
     private static final Settler.Result LOST = new Settler.Result(Errors.of(Status.TIMEOUT, "the lease is lost"));
 
     private record Ending(Job job, Outcome outcome, Wire.SettleEntry entry) {
@@ -318,8 +316,7 @@ final class Jobs {
         synchronized (this) {
             // A cancellation must not reach the thread's next task.
             boolean interruptWasConsumed = !Thread.interrupted() && job.isCancelled();
-            boolean wasStopped = HandlerThread.takeNotice() || job.message.cancelWasSeen
-                    || interruptWasConsumed && Time.now() - job.cancelledAt < PROMPT_RETURN;
+            boolean wasStopped = HandlerThread.takeNotice() || job.message.cancelWasSeen || interruptWasConsumed;
             if (job.thread == null) {
                 overdue.returned(job);
                 notifyAll();
