@@ -353,6 +353,8 @@ int64_t client_consumers_wake_ms(const struct hf_client *c);
 void client_drop_consumers(struct hf_client *c);
 /* Add what they want of the finder. */
 void client_consumers_want(const struct hf_client *c, struct finder_want *want);
+/* The result that the running job with this receipt was given. Its data is NULL if there is none. */
+struct hf_bytes client_consumers_result(const struct hf_client *client, struct hf_bytes receipt);
 /* After a fork: those that were running stay with the parent, and are stopped here. */
 void client_disown_consumers(struct hf_client *c);
 

@@ -115,7 +115,8 @@ static void fill_item(struct client_call *call, const struct hf_tx_item *from,
     }
 }
 
-static struct client_call *prepare(const struct hf_tx_item *items,
+static struct client_call *prepare(const struct hf_client *c,
+                                   const struct hf_tx_item *items,
                                    const struct hf_part_of *part_of, size_t count,
                                    bool copy)
 {
@@ -130,6 +131,9 @@ static struct client_call *prepare(const struct hf_tx_item *items,
     call->array = calloc(count, sizeof *list + sizeof *parts);
     for (size_t i = 0; i < count; i++) {
         size += item_size(&items[i], copy);
+        if (items[i].kind == HF_ACK) {
+            size += client_consumers_result(c, items[i].settle.receipt).len;
+        }
         size += part_of != NULL ? client_part_of_size(&part_of[i], copy) : 0;
     }
     if (call->array == NULL ||
@@ -141,6 +145,11 @@ static struct client_call *prepare(const struct hf_tx_item *items,
     list = (struct op_tx_item *)(void *)(parts + count);
     for (size_t i = 0; i < count; i++) {
         fill_item(call, &items[i], copy, &list[i], &parts[i]);
+        if (items[i].kind == HF_ACK) {
+            /* Always copied, because the consumer can drop its job during the call. */
+            parts[i].settle.result = client_keep_bytes(
+                call, client_consumers_result(c, items[i].settle.receipt), true);
+        }
         if (part_of != NULL && items[i].kind == HF_TX_SEND) {
             client_fill_part_of(call, &part_of[i], copy, &parts[i].send, 1);
         }
@@ -221,7 +230,7 @@ static int make(struct hf_client *c, const struct hf_tx_item *items,
     if (rc != HF_OK) {
         return rc;
     }
-    call = prepare(items, part_of, count, copy);
+    call = prepare(c, items, part_of, count, copy);
     if (call == NULL) {
         return client_out_of_memory(error);
     }

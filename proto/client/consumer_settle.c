@@ -97,6 +97,19 @@ int hf_consumer_set_result(struct hf_consumer *c, struct hf_bytes receipt,
     return HF_OK;
 }
 
+struct hf_bytes client_consumers_result(const struct hf_client *client,
+                                        struct hf_bytes receipt)
+{
+    for (const struct hf_consumer *c = client->consumers; c != NULL; c = c->next) {
+        const struct held *h = client_consumer_find(c, receipt);
+
+        if (h != NULL) {
+            return hf_data(h->result, h->result_len);
+        }
+    }
+    return hf_data(NULL, 0);
+}
+
 void client_consumer_drop(struct held *h)
 {
     unlink_held(h);

@@ -148,7 +148,7 @@ def result_of_a_received_message(t: Context) -> None:
     assert stored(t, first)["result"] == b"42"
 
 
-@case("forward")
+@case()
 def result_of_a_transaction(t: Context) -> None:
     t.create(keep_finished=HOUR)
     [first] = t.put("x")
