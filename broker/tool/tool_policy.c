@@ -70,8 +70,8 @@ static void print_stored(const struct tool *t, const struct hf_policy *policy,
     format_print(stdout, "%s %s; existing queues changed: %" PRIu64 "\n",
                  policy->pattern, outcome, changed);
     if (skipped > 0) {
-        printf("not changed: %" PRIu64 ", because the policy would create a "
-               "dead-letter cycle or leave retry_steps empty\n",
+        printf("not changed: %" PRIu64 ", because they are frozen, or the policy "
+               "would create a dead-letter cycle or leave retry_steps empty\n",
                skipped);
     }
     if (count > 0) {

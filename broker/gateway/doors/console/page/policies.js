@@ -16,7 +16,7 @@ async function setPolicy({ key, total_bytes, total_queues, expendable_bytes, bac
     skipped += step.skipped ?? 0;
     after = step.after;
   } while (after);
-  const rest = skipped ? ` The settings would not be valid for ${some(skipped, "other")}.` : "";
+  const rest = skipped ? ` Skipped ${some(skipped, "other")}: frozen, or the settings would not be valid there.` : "";
   return `Changed ${some(changed, "queue")}.${rest}`;
 }
 
