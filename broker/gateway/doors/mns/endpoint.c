@@ -6,7 +6,7 @@
  * The target is tried first: that checks the cluster level and the permissions before anything
  * is created.
  *
- * The target and the subscription are two commands, which leaves a limit that docs/mns.md states.
+ * The target and the subscription are two commands, which leaves a fault (docs/compatibility.md).
  * If two gateways subscribe one name to different endpoints at the same moment, the target
  * can have the loser's settings until the loser restores the winner's, and keeps them if the
  * loser's gateway dies first. Both callers had the permission to replace the subscription. */
