@@ -76,7 +76,13 @@ static json_t *canonical_subscription(json_t *given)
                      "skippable", is_skippable(given) ? json_true() : NULL);
 }
 
-/* TOPIC_SHOW omits a consumer group while it rests. Its subscription has no filter or label. */
+static void set_history(json_t *topic, json_int_t keep_ms, json_int_t absent_after_ms)
+{
+    json_object_set_new(topic, "keep", duration(keep_ms));
+    json_object_set_new(topic, "absent_after", duration(absent_after_ms));
+}
+
+/* A topic can have more resting groups than TOPIC_SHOW lists. They have no filters or labels. */
 static void add_groups_that_may_rest(struct definitions *d, const char *topic)
 {
     json_t *groups = json_object_get(d->may_rest, topic);
@@ -106,14 +112,16 @@ static bool add_topic(struct definitions *d, json_t *item, void *ctx)
     }
     one = topic_of_reply(name, topic);
     json_object_set_new(one, "labels", labels_of_reply(topic));
+    if (json_object_get(topic, "keep") != NULL) {
+        set_history(one, json_integer_value(json_object_get(topic, "keep")),
+                    json_integer_value(json_object_get(topic, "absent_after")));
+        json_object_set(d->gateway_topics, name, json_true());
+    }
     definitions_have(d, KIND_TOPIC, NULL, one);
     json_object_set_new(
         d->held, name,
         json_integer(json_integer_value(json_object_get(topic, "scheduled")) +
                      json_integer_value(json_object_get(topic, "undecided"))));
-    if (json_object_get(topic, "keep") != NULL) { /* It has a history. */
-        json_object_set(d->gateway_topics, name, json_true());
-    }
     add_groups_that_may_rest(d, name);
     json_array_foreach(json_object_get(topic, "subscriptions"), i, one)
     {
@@ -167,6 +175,45 @@ static json_t *canonical_of_set(const char *name, const struct op_topic_set *set
     return canonical_topic(name, values);
 }
 
+/* Gives the fields of TOPIC_HISTORY. */
+static json_t *history_fields(const char *name, json_t *topic)
+{
+    return json_pack("{s:s, s:O*, s:O*}", "topic", name, "keep",
+                     json_object_get(topic, "keep"), "absent_after",
+                     json_object_get(topic, "absent_after"));
+}
+
+/* Gateways begin histories, and none can be removed. So a setting that the file omits stays. */
+static bool read_history(struct definitions *d, const struct object *o, json_t *topic)
+{
+    json_t *old = json_object_get(d->have[KIND_TOPIC], o->id);
+    json_t *fields = definitions_keep(d, history_fields(o->id, old));
+    struct op_request before;
+    struct op_request after;
+
+    json_object_update_new(fields, history_fields(o->id, o->entry));
+    if (json_object_size(fields) == 1) {
+        return true;
+    }
+    if (!object_check(d, o, OP_TOPIC_HISTORY, history_fields(o->id, old), &before) ||
+        !object_check(d, o, OP_TOPIC_HISTORY, json_incref(fields), &after)) {
+        return false;
+    }
+    const struct op_topic_history *wanted = &after.topic_history;
+    const int64_t keep_ms =
+        wanted->keep_ms != 0 ? wanted->keep_ms : LIMIT_HISTORY_KEEP_DEFAULT_MS;
+
+    if (keep_ms < before.topic_history.keep_ms && !d->force) {
+        object_problem(d, o, "keep",
+                       "lowering keep can delete messages in the history: add --force "
+                       "to accept that");
+    }
+    set_history(topic, keep_ms,
+                wanted->absent_after.set ? wanted->absent_after.value
+                                         : LIMIT_ABSENT_AFTER_DEFAULT_MS);
+    return true;
+}
+
 static json_t *read_topic(struct definitions *d, const struct object *o)
 {
     struct op_request request;
@@ -177,9 +224,11 @@ static json_t *read_topic(struct definitions *d, const struct object *o)
                       &request)) {
         return NULL;
     }
-    return labels_read(
-        d, o, LIMIT_TOPIC_LABELS_BYTES,
-        definitions_keep(d, canonical_of_set(o->id, &request.topic_set)));
+    json_t *topic = definitions_keep(d, canonical_of_set(o->id, &request.topic_set));
+
+    return read_history(d, o, topic)
+               ? labels_read(d, o, LIMIT_TOPIC_LABELS_BYTES, topic)
+               : NULL;
 }
 
 /* `queue`: of the subscription, or NULL for the topic itself. */
@@ -212,6 +261,25 @@ static void plan_delete(struct definitions *d, struct change *c)
                json_pack("{s:s, s:b}", "topic", name, "force", d->force));
 }
 
+static void plan_history(struct definitions *d, struct change *c, const char *name)
+{
+    json_t *set = definitions_keep(d, history_fields(name, c->after));
+    json_t *old = definitions_keep(d, history_fields(name, c->before));
+    json_t *old_keep = json_object_get(old, "keep");
+
+    if (json_equal(set, old)) {
+        return;
+    }
+    if (old_keep == NULL) {
+        old_keep = definitions_keep(d, duration(LIMIT_HISTORY_KEEP_DEFAULT_MS));
+    }
+    /* Any `keep` also replaces the longer period of a topic that awaits its first subscriber. */
+    if (json_equal(json_object_get(set, "keep"), old_keep)) {
+        json_object_del(set, "keep");
+    }
+    change_add(d, c, OP_TOPIC_HISTORY, json_incref(set));
+}
+
 static void plan_topic(struct definitions *d, struct change *c)
 {
     const char *name = c->object.id;
@@ -230,6 +298,7 @@ static void plan_topic(struct definitions *d, struct change *c)
     if (json_object_size(set) > 1) {
         change_add(d, c, OP_TOPIC_SET, json_incref(set));
     }
+    plan_history(d, c, name);
     plan_labels(d, c, name, NULL);
 }
 
@@ -250,7 +319,7 @@ const struct kind kind_topic = {
     .section = "topics",
     .keys = {"name"},
     .fields = "name, check_after, check_interval, check_max, max_held, access, "
-              "subscriptions, labels",
+              "keep, absent_after, subscriptions, labels",
     .fetch = fetch_topics,
     .read = read_topic,
     .plan = plan_topic,

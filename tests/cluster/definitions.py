@@ -391,6 +391,16 @@ class Topics(Case):
         for name, value in (("check_max", 0), ("check_interval", "soon"), ("max_held", -1)):
             self.rejects({"topics": [{"name": "t", name: value}]}, name)
 
+    def test_the_history_is_exported_and_stays_if_the_file_omits_it(self):
+        self.settles({"topics": [{"name": "t", "keep": "9d"}]})
+        self.assertEqual(self.settles({"topics": [{"name": "t", "absent_after": 0}]}), ["update topic t"])
+        self.settles({"topics": [{"name": "t", "check_max": 3}]})
+        self.assertEqual(
+            json.loads(export())["topics"], [{"name": "t", "check_max": 3, "keep": "9d", "absent_after": 0}]
+        )
+        self.rejects({"topics": [{"name": "t", "keep": "1d"}]}, "--force")
+        self.rejects({"topics": [{"name": "t", "keep": "long"}]}, "keep")
+
     def test_held_messages_need_force(self):
         for flags in ("--prepare", "--delay 1h --route-when-due"):
             self.settles({"queues": [queue("q")], "topics": [{"name": "t", "subscriptions": [{"queue": "q"}]}]})
