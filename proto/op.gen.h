@@ -2512,7 +2512,8 @@ struct op_topic_info {
     struct slice name; /* name of the topic */
     int64_t created_at; /* Unix ms when it was created */
     uint64_t published; /* messages published since it was created */
-    uint64_t subscribers; /* number of subscribed queues */
+    /* number of subscribed queues, without resting RocketMQ groups */
+    uint64_t subscribers;
     /* TOPIC_SHOW only: ordered by queue name; 0..LIMIT_SUBSCRIBERS */
     struct op_subscription *subscriptions;
     uint32_t subscription_count;

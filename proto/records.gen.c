@@ -5496,7 +5496,7 @@ static const struct field op_topic_info_fields[] = {
      .meaning = "messages published since it was created"},
     {.number = FIELD_SUBSCRIBERS, .kind = KIND_U64, .flags = FIELD_ANY | FIELD_IN_JSON,
      .offset = offsetof(struct op_topic_info, subscribers),
-     .meaning = "number of subscribed queues"},
+     .meaning = "number of subscribed queues, without resting RocketMQ groups"},
     {.number = FIELD_SUBSCRIPTIONS, .kind = KIND_RECORDS,
      .offset = offsetof(struct op_topic_info, subscriptions),
      .offset_more = offsetof(struct op_topic_info, subscription_count),

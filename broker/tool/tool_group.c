@@ -22,7 +22,6 @@ struct group {
     char held[LIMIT_QUEUE_NAME + sizeof GROUP_HELD_SUFFIX];
     struct hf_attribute given[GIVEN_MAX];
     size_t given_count;
-    bool has_history; /* of its topic */
     bool was_expiring, could_rest;
     struct hf_error error;
 };
@@ -174,7 +173,7 @@ static int create_queues(struct group *g, int *existed)
     if (rc != HF_OK) {
         return rc;
     }
-    rc = create_queue(g, g->has_history ? GROUP_RETRYING : GROUP_KEEPING, existed);
+    rc = create_queue(g, GROUP_KEEPING, existed);
     /* An older cluster does not know one of the attributes. */
     if (rc == HF_E_UNSUPPORTED || rc == HF_E_INVALID_ARGUMENT) {
         rc = create_queue(g, GROUP_RETRYING, existed);
@@ -245,9 +244,8 @@ int tool_group_create(struct tool *t)
     if (hf_topic_show(g.client, g.topic, &shown, &g.error) != HF_OK) {
         return tool_refused(t, g.topic, &g.error);
     }
-    /* This fails below cluster level 8. The group then keeps its consumed messages itself. */
-    g.has_history =
-        hf_topic_keep_history(g.client, g.topic, 0, NULL, &g.error) == HF_OK;
+    /* This fails below cluster level 8, where a group works without a history. */
+    (void)hf_topic_keep_history(g.client, g.topic, 0, NULL, &g.error);
     rc = create_queues(&g, &existed);
     /* A group that an operator has subscribed never rests. */
     if (rc == HF_OK && (g.could_rest || !subscribes(shown->items, g.queue))) {
@@ -290,9 +288,11 @@ int tool_group_reset(struct tool *t)
     if (!read_names(t, &g)) {
         return TOOL_USAGE;
     }
+    /* With 0, it would be a plain replay, which does not reach into the topic's history. */
+    const int64_t from_ms = older.before_ms != 0 ? older.before_ms : 1;
+
     /* The purge comes second, so that nothing is deleted if the group cannot be reset. */
-    if (hf_replay_due(g.client, g.queue, older.before_ms, &replayed, &g.error) !=
-            HF_OK ||
+    if (hf_replay_due(g.client, g.queue, from_ms, &replayed, &g.error) != HF_OK ||
         (tool_flag(t, "skip-older") != NULL &&
          hf_queue_purge_some(g.client, g.queue, &older, &skipped, &g.error) != HF_OK)) {
         return tool_refused(t, g.queue, &g.error);

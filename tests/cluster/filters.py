@@ -6,15 +6,15 @@ usage: HOLDFAST_BUILD=build tests/cluster/filters.py [TEST...]
 """
 
 import json
+import re
 import shlex
 import subprocess
 import sys
-import time
 import unittest
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from support import BUILD, PATIENCE, api, enter_temporary_folder, start_cluster
+from support import BUILD, api, enter_temporary_folder, node_metrics, start_cluster, until
 
 QUOTA_MIB = 48
 MESSAGES = 72  # of 1 MiB
@@ -40,6 +40,12 @@ def consume(queue):
 
 def subscription(topic):
     return json.loads(tool(f"topic show {topic} --json"))["subscriptions"][0]
+
+
+def excess_mib() -> float:
+    """How far the data exceeds three quarters of the quota. A body stays while the group or the history has it."""
+    [used] = re.findall(r"^holdfast_store_bytes (\d+)$", node_metrics(), re.MULTILINE)
+    return int(used) / (1 << 20) - QUOTA_MIB * 3 / 4
 
 
 class Expressions(unittest.TestCase):
@@ -104,19 +110,14 @@ class Space(unittest.TestCase):
             self.assertEqual(result.get("results", [{}])[0].get("count"), 1, f"message {i}: {result}")
             while consume("orders:mail"):
                 pass
-            self.wait_until_kept_is_below(QUOTA_MIB * 3 // 4 + 3)
+            until(lambda: excess_mib() < 3, "consumed messages give way", interval=0.05)
+        until(lambda: excess_mib() <= 0, "nothing more gives way during the reset", interval=0.05)
         self.assertEqual(consume("orders:idle"), ["unconsumed"])
         self.assertEqual(api("replay", queue="audit", **{"from": 0})["count"], 1)
         self.assertIn("did you mean orders:mail?", tool("group reset orders mial --to 0", code=1))
         kept = json.loads(tool("group reset orders mail --to 0 --json"))["replayed"]
         self.assertGreater(kept, QUOTA_MIB // 4)
         self.assertEqual(consume("orders:mail")[0][:3], f"{MESSAGES - kept:03}")
-
-    def wait_until_kept_is_below(self, count):
-        end = time.monotonic() + PATIENCE
-        while json.loads(tool("topic show orders --json"))["history_messages"] >= count:
-            self.assertLess(time.monotonic(), end)
-            time.sleep(0.05)
 
 
 if __name__ == "__main__":

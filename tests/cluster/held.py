@@ -116,9 +116,19 @@ class Held(unittest.TestCase):
             api("publish", topic=t, entries=[{"body": body, "group": "one"}])
             if n < 10:
                 api("queue-purge", queue=group)
-        tool(f"group reset {t} g --to 2020-01-01T00:00:00Z")
+        tool(f"group reset {t} g --to 0")
         got = [rows(f"receive {group} --ack --wait {PATIENCE}s")[0]["body"][:2] for _ in bodies]
         self.assertEqual(got, [body[:2] for body in bodies])
+
+    def test_a_new_group_retains_its_acked_messages(self):
+        t, group = self.name, f"{self.name}:g"
+        tool(f"group create {t} g")
+        tool(f"publish {t} body")
+        [message] = rows(f"receive {group} --ack --wait {PATIENCE}s")
+        self.assertEqual([row["id"] for row in rows(f"peek {group} --state acked")], [message["id"]])
+        self.assertIn("done", rows(f"job status {group} {message['id']}")[0].values())
+        tool(f"replay {group} {message['id']}")
+        self.assertEqual(rows(f"receive {group}")[0]["id"], message["id"])
 
     def test_decisions_outlive_the_leader(self):
         t = self.name

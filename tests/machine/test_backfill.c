@@ -38,6 +38,7 @@ static struct {
     int64_t routed_ms[LOG_MAX];
     uint32_t count;
     uint32_t body_bytes;
+    int64_t retain_ms; /* The `retain_acked` of new groups. */
 } w;
 
 static struct op_reply *succeeded(struct op_reply *reply)
@@ -216,7 +217,8 @@ static struct group join_as(uint32_t name, struct op_topic_subscribe how)
     struct group g = {0};
 
     (void)snprintf(g.queue, sizeof g.queue, "t:g%u", name);
-    assert_int_equal(rig_create_with(&w.rig, g.queue, "retention", 7 * DAY_MS, NULL),
+    assert_int_equal(rig_create_with(&w.rig, g.queue, "retention", 7 * DAY_MS,
+                                     "retain_acked", w.retain_ms, NULL),
                      HF_OK);
     how.topic = TOPIC;
     how.reserve = true;
@@ -275,8 +277,16 @@ static void reset(struct group *g, int64_t to_ms)
             g->next[key] = first_of_key(key, from);
         }
     }
-    while (ASK(REPLAY, replay, .queue = slice_text(g->queue), .from = {true, to_ms})
-               ->error.status == HF_E_IN_USE) {
+    /* The cursor 1 says that the reset waits for an earlier one. */
+    for (;;) {
+        const struct slice cursor =
+            MUST(REPLAY, replay, .queue = slice_text(g->queue), .from = {true, to_ms},
+                 .due_from = {true, to_ms})
+                ->count.cursor;
+
+        if (cursor.len == 0 || cursor.data[0] != 1) {
+            return;
+        }
         w.rig.now_ms++;
         (void)rig_fire(&w.rig, g->number);
     }
@@ -372,6 +382,7 @@ static void every_group_gets_the_log_once_and_in_order(void **state)
         (void)open_topic(state);
         (void)publish(1 + below(&seed, 1500));
         for (uint32_t i = 0; i < GROUPS; i++) {
+            w.retain_ms = (i + episode) % 2 * 3 * DAY_MS;
             groups[i] = join_as(
                 i, (struct op_topic_subscribe){.history = below(&seed, 3) != 0});
             for (uint32_t n = 0; n < 40; n++) {
@@ -404,6 +415,7 @@ static void absent_groups_take_no_copies_and_no_places(void **state)
     (void)publish(100);
     pass(1000);
     assert_int_equal(rig_stats(&w.rig, first.queue)->sent, 1);
+    assert_int_equal(shown_topic()->subscription_count, LIMIT_SUBSCRIBERS);
     assert_int_equal(rig_stats(&w.rig, first.queue)->ready, 100);
     drain(&first);
     drain(&lasting);
@@ -843,6 +855,29 @@ static void a_recalled_message_reaches_no_resting_late_or_reset_group(void **sta
     MUST(FREEZE, freeze, .topic = TOPIC);
 }
 
+static void
+a_group_replays_its_own_acked_messages_where_the_history_cannot(void **state)
+{
+    (void)state;
+    w.retain_ms = 30 * DAY_MS;
+    struct group g = join(0);
+
+    (void)publish(10);
+    pass(5000);
+    const int64_t before_acks_ms = w.rig.now_ms;
+
+    drain(&g);
+    MUST(REPLAY, replay, .queue = slice_text(g.queue), .from = {true, before_acks_ms},
+         .due_from = {true, 0});
+    expect_from(&g, 0);
+    drain(&g);
+    pass(4 * DAY_MS);
+    (void)publish(10);
+    drain(&g);
+    reset(&g, w.routed_ms[0]);
+    drain(&g);
+}
+
 #define RULE(name) cmocka_unit_test_setup_teardown(name, open_topic, close_topic)
 
 int main(int argc, char **argv)
@@ -864,6 +899,7 @@ int main(int argc, char **argv)
         RULE(the_lag_stays_exact_after_a_purge_by_time),
         RULE(a_move_takes_the_lag_or_fails),
         RULE(the_last_group_stops_resting),
+        RULE(a_group_replays_its_own_acked_messages_where_the_history_cannot),
         RULE(a_recalled_message_reaches_no_resting_late_or_reset_group),
         RULE(a_full_group_is_reset_in_order_and_in_small_steps),
         RULE(a_reset_keeps_the_order_in_a_full_budget),

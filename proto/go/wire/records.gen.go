@@ -9303,7 +9303,7 @@ type TopicInfo struct {
 	CreatedAt time.Time
 	// Published: messages published since it was created.
 	Published uint64
-	// Subscribers: number of subscribed queues.
+	// Subscribers: number of subscribed queues, without resting RocketMQ groups.
 	Subscribers uint64
 	// Subscriptions: TOPIC_SHOW only: ordered by queue name.
 	Subscriptions []Subscription

@@ -2283,7 +2283,7 @@ export interface TopicInfo {
   createdAt?: Date;
   /** messages published since it was created */
   published: number;
-  /** number of subscribed queues */
+  /** number of subscribed queues, without resting RocketMQ groups */
   subscribers: number;
   /** TOPIC_SHOW only: ordered by queue name */
   subscriptions: Subscription[];

@@ -2103,7 +2103,7 @@ class TopicInfo:
     published: int
     """messages published since it was created"""
     subscribers: int
-    """number of subscribed queues"""
+    """number of subscribed queues, without resting RocketMQ groups"""
     subscriptions: list[Subscription]
     """TOPIC_SHOW only: ordered by queue name"""
     labels: dict[str, Any]

@@ -2,6 +2,8 @@
 #include "raftlog/machine/routing/backfill.h"
 
 #include "proto/check.h"
+#include "proto/slice_ops.h"
+#include "raftlog/machine/acked.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/oldest.h"
 #include "raftlog/machine/routing/backfill_copy.h"
@@ -557,6 +559,38 @@ uint32_t backfill_count_detached(const struct machine *m, struct slice topic)
     return count;
 }
 
+void backfill_list_detached(struct machine *m, struct slice topic,
+                            struct topic_subscription *subs, uint32_t *count,
+                            uint32_t most)
+{
+    uint8_t start[LIMIT_QUEUE_NAME + 1];
+    uint8_t name[LIMIT_QUEUE_NAME];
+    const struct slice prefix = slice_of(start, topic.len + 1);
+    struct slice after = prefix;
+    uint32_t len;
+    uint32_t number;
+
+    if (topic.len >= LIMIT_QUEUE_NAME || topic_history_find(m, topic) == NULL) {
+        return;
+    }
+    memcpy(start, topic.data, topic.len);
+    start[topic.len] = ':';
+    for (uint32_t seen = 0; *count < most && seen < 2 * LIMIT_SUBSCRIBERS &&
+                            queue_next_name(m->store, after, name, &len, &number) &&
+                            slice_starts_with(slice_of(name, len), prefix);
+         seen++) {
+        struct queue *q = queue_find_number(&m->queues, number);
+
+        if (q == NULL) {
+            return;
+        }
+        if (follows(topic, q) && backfill_gap_is_open(q)) {
+            subs[(*count)++] = (struct topic_subscription){.queue = q};
+        }
+        after = name_of(q);
+    }
+}
+
 void backfill_make_lasting(struct machine *m, struct slice topic, struct queue *q)
 {
     if (backfill_is_detached(topic, q)) {
@@ -637,14 +671,34 @@ uint64_t backfill_purge_some(struct machine *m, struct queue *q,
     return count;
 }
 
-/* The cursor of a REPLAY only says whether the reset has begun. The real one is in the queue. */
-static const uint8_t cursors[2][16] = {{0}, {1}};
+/* The cursor of a REPLAY only says whether the reset has begun. The real one is in the queue.
+ * Among acked messages, a cursor is a time, whose first byte is 0. */
+static const uint8_t cursors[2][16] = {{1}, {2}};
 
 /* Clients continue a replay with its cursor, or else with `to`. */
 static bool has_begun(const struct queue *q, const struct op_replay *op)
 {
-    return op->cursor.len > 0 ? op->cursor.data[0] != 0
+    return op->cursor.len > 0 ? op->cursor.data[0] == cursors[1][0]
                               : op->to.set && backfill_has(q, BACKFILL_REPLAYING);
+}
+
+/* Whether the history reaches back to this time, or at least as far as the queue's acked messages. */
+static bool history_suffices(struct machine *m, const struct queue *q, int64_t from_ms)
+{
+    const struct queue *history = history_of(m, q);
+    struct message own;
+    struct slot slot;
+    int64_t routed_ms;
+    int64_t acked_ms;
+    uint64_t id;
+
+    if (queue_is_frozen(history) ||
+        !acked_oldest(m, history, 0, 0, &routed_ms, &id, &slot)) {
+        return false;
+    }
+    return routed_ms < from_ms ||
+           !acked_oldest(m, q, from_ms, 0, &acked_ms, &id, &slot) ||
+           !message_peek(m->store, id, &own) || own.position_ms >= routed_ms;
 }
 
 bool backfill_can_replay(struct machine *m, const struct queue *q,
@@ -652,9 +706,22 @@ bool backfill_can_replay(struct machine *m, const struct queue *q,
 {
     const struct slice topic = topic_of(q);
 
-    return q->config.value[QUEUE_retain_acked] == 0 && q->acked == 0 && !op->has_id &&
-           !backfill_has(q, BACKFILL_LEAVES) && topic_history_find(m, topic) != NULL &&
-           (follows(topic, q) || topic_subscription_charge(m, q->number, topic) != 0);
+    if (op->has_id || backfill_has(q, BACKFILL_LEAVES) ||
+        topic_history_find(m, topic) == NULL) {
+        return false;
+    }
+    if (q->config.value[QUEUE_retain_acked] == 0 && q->acked == 0) {
+        return follows(topic, q) || topic_subscription_charge(m, q->number, topic) != 0;
+    }
+    /* Only the queue itself knows the times of its acks. */
+    if (!follows(topic, q) || op->due_from.value == 0 ||
+        op->due_from.value < op->from.value) {
+        return false;
+    }
+    return op->cursor.len > 0
+               ? op->cursor.data[0] != 0
+               : has_begun(q, op) ||
+                     (!op->to.set && history_suffices(m, q, op->due_from.value));
 }
 
 /* Add the messages that are due from this time on to the gap. A delayed one was routed earlier. */

@@ -87,6 +87,10 @@ bool backfill_on_subscribe(struct machine *m, struct slice topic, struct queue *
 void backfill_make_lasting(struct machine *m, struct slice topic, struct queue *q);
 
 bool backfill_is_detached(struct slice topic, const struct queue *q);
+/* Add the detached groups to a topic's subscriptions, for showing them, until there are `most`. */
+void backfill_list_detached(struct machine *m, struct slice topic,
+                            struct topic_subscription *subs, uint32_t *count,
+                            uint32_t most);
 /* This visits every queue, in memory. */
 uint32_t backfill_count_detached(const struct machine *m, struct slice topic);
 /* Whether the topic has room for this subscriber, if necessary by detaching a group. */
@@ -131,7 +135,7 @@ void backfill_catch_up(struct machine *m, struct queue *q);
 bool backfill_is_catching_up(const struct machine *m, const struct queue *q);
 /* Whether its copying waits for room, or for the thaw of its topic. */
 bool backfill_is_held_up(const struct machine *m, const struct queue *q);
-/* Whether a REPLAY resets a group to a time in the history, because it keeps no acked messages. */
+/* Whether a REPLAY resets a group to a time in the history, instead of taking its acked messages. */
 bool backfill_can_replay(struct machine *m, const struct queue *q,
                          const struct op_replay *op);
 /* The first request begins the reset, and the later ones report how far the FIREs have got. */

@@ -895,6 +895,7 @@ void machine_topic_show(struct machine *m, const struct op_topic_show *op,
         count = op->limit;
     }
     skipping_load(m, op->topic, subs, count);
+    backfill_list_detached(m, op->topic, subs, &count, op->limit != 0 ? op->limit : LIMIT_SUBSCRIBERS);
     list->topics = arena_get(arena, sizeof *list->topics);
     if (list->topics != NULL &&
         show_topic(m, op->topic, &topic, arena, &list->topics[0])) {

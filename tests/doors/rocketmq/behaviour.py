@@ -751,6 +751,8 @@ def unknown_groups_are_logged_or_rejected():
 def a_group_is_reset_to_a_point_in_time():
     t = Topic("reset")
     t.settings()
+    attributes = shown("reset:readers")["attributes"]
+    assert attributes["retain_acked"] == 3 * 86400000 and attributes["retain_acked_bytes"] == 1 << 30, attributes
     for body in ("before", "at", "after"):
         t.send(body)
     messages = t.receive()

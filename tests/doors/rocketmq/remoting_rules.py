@@ -429,6 +429,12 @@ class Rules(unittest.TestCase):
         [topic] = api("topic-show", topic=self.topic, limit=0)["topics"]
         return [one["queue"] for one in topic.get("subscriptions", [])]
 
+    def let_all_groups_but_one_rest(self) -> None:
+        listed = self.subscribers()
+        cli("topic", "keep-history", self.topic, "--absent-after", "1s")
+        until(lambda: api("topic-show", topic=self.topic)["topics"][0]["subscribers"] == 1, "the other groups rest")
+        self.assertEqual(self.subscribers(), listed)
+
     def test_absent_groups_rest_and_miss_nothing(self) -> None:
         def start_and_end(group: str) -> None:
             with contextlib.closing(Connection(address())) as connection:
@@ -439,8 +445,7 @@ class Rules(unittest.TestCase):
         self.assertEqual(len(self.subscribers()), 262)
         self.assertEqual(len(api("topic-show", topic=self.topic)["topics"][0]["subscriptions"]), 256)
         cli("group", "create", self.topic, "billing")
-        cli("topic", "keep-history", self.topic, "--absent-after", "1s")
-        until(lambda: self.subscribers() == [self.topic + ":billing"], "the other groups rest")
+        self.let_all_groups_but_one_rest()
         self.send(*"0123456789")
         self.wait_for("lag", 9, self.topic + ":nightly")
         self.assertIn("nightly: 10 ready", cli("group", "absent", self.topic, "--for", "0s"))
@@ -450,10 +455,10 @@ class Rules(unittest.TestCase):
     def test_a_waiting_receive_of_any_protocol_wakes_a_resting_group(self) -> None:
         self.consumer()
         cli("group", "create", self.topic, "other")
-        exported = cli("export", self.topic)
-        cli("topic", "keep-history", self.topic, "--absent-after", "1s")
-        until(lambda: self.queue not in self.subscribers(), "the group rests")
-        self.assertEqual(cli("export", self.topic), exported)
+        exported = json.loads(cli("export", self.topic))
+        self.let_all_groups_but_one_rest()
+        exported["topics"][0]["absent_after"] = "1s"
+        self.assertEqual(json.loads(cli("export", self.topic)), exported)
         self.send("unwanted", TAGS="a")
         self.send("wanted", TAGS="b")
         until(lambda: api("receive", queues=[self.queue], filter="b", wait="1s").get("messages"), "the second message")

@@ -308,7 +308,9 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "InUse if it has skipped as many as it may visit.\n"
         "\n"
         "A consumer group that keeps no acked messages gets them from its topic's history instead: see TOPIC_HISTORY. It gets\n"
-        "all that were due since `from` and `due_from`, and routed before `to`. A replay by `id` needs `retain_acked`.\n"
+        "all that were due since `from` and `due_from`, and routed before `to`. So does a [reset](rocketmq.md#resetting-a-group)\n"
+        "of one that keeps them: a request without `to`, whose `due_from` is above 0 and not before `from`.\n"
+        "A replay by `id` needs `retain_acked`.\n"
         "\n"
         "Permission: `manage` on `queue`.\n",
     },

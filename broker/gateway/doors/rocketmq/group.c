@@ -200,12 +200,6 @@ static void create_own_queue(struct rocketmq_call *c, enum group_part part)
     rocketmq_group_create_queue(c, f->group.names.queue, &attributes, &labels, on_made);
 }
 
-/* With a history, a group need not keep what it has consumed. */
-static enum group_part usual_part(const struct rocketmq_call *c)
-{
-    return rocketmq_has_history(c) ? GROUP_RETRYING : GROUP_KEEPING;
-}
-
 static void on_dead_made(void *ctx, const struct op_error *error,
                          const struct op_reply *reply)
 {
@@ -214,7 +208,7 @@ static void on_dead_made(void *ctx, const struct op_error *error,
     if (reply == NULL) {
         call_refuse(&c->call, error);
     } else {
-        create_own_queue(c, usual_part(c));
+        create_own_queue(c, GROUP_KEEPING);
     }
 }
 
@@ -254,7 +248,7 @@ static void renew(struct rocketmq_call *c)
     if (f->group.names.broadcasts) {
         add_settings(&attributes, GROUP_BROADCAST);
     } else {
-        add_own_settings(&attributes, &f->group.names, usual_part(c));
+        add_own_settings(&attributes, &f->group.names, GROUP_KEEPING);
     }
     if (call_keep_pairs(&c->call, &attributes, &request.queue_create.attributes)) {
         call_try(&c->call, &request, on_renewed, c);

@@ -205,8 +205,11 @@ static void on_topic(void *ctx, const struct op_reply *reply)
 static void look(struct rocketmq_call *c)
 {
     const struct holding *h = c->group;
-    const struct op_request request = {.op = OP_TOPIC_SHOW,
-                                       .topic_show.topic = h->names->topic};
+    /* With a history, the subscriptions do not matter, and resting groups make their list long. */
+    const struct op_request request = {
+        .op = OP_TOPIC_SHOW,
+        .topic_show = {.topic = h->names->topic,
+                       .limit = rocketmq_has_history(c) && !h->subscribed ? 1 : 0}};
 
     call_expect(&c->call, &request, HF_E_NOT_FOUND, on_topic);
 }

@@ -10019,7 +10019,7 @@ public final class Wire {
         public TopicInfo published(long value) { published = value; return this; }
 
         Long subscribers;
-        /** Number of subscribed queues. */
+        /** Number of subscribed queues, without resting RocketMQ groups. */
         public long subscribers() { return subscribers == null ? 0 : subscribers; }
         public TopicInfo subscribers(long value) { subscribers = value; return this; }
 
