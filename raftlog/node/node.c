@@ -348,6 +348,7 @@ static void turn_serving(struct raftlog *r)
     }
     if (!r->serving && serving) {
         r->outage_ms = begin_time(r, now);
+        stall_begin(&r->stall, now);
         r->opening = true;
         r->opening_ms = now;
         r->serving = true;
@@ -394,6 +395,32 @@ static void turn_leader(struct raftlog *r)
     r->events->leader(r->ctx);
 }
 
+static void node_on_stall_grace(void *ctx, int status, const struct op_reply *reply)
+{
+    (void)ctx;
+    (void)status; /* It fails when the term ends, and the next leader grants its own. */
+    (void)reply;
+}
+
+static void turn_stall(struct raftlog *r)
+{
+    struct propose *p = &r->propose;
+    const int64_t grace_ms = stall_watch(&r->stall, p->entries, p->in_flight, node_mono(r));
+    uint8_t body[8];
+
+    if (grace_ms > 0 && propose_would_fire(p) && machine_level(r->machine) >= 8) {
+        struct command command = {.type = COMMAND_GRACE};
+
+        command_pack_grace(raftlog_now_ms(r) + grace_ms, body);
+        command.body = slice_of(body, sizeof body);
+        if (propose_add_first(p, &command, node_on_stall_grace, NULL) == HF_OK) {
+            stall_granted(&r->stall);
+            /* An open batch that waited for the GRACE's sync would need another GRACE by then. */
+            propose_flush(p);
+        }
+    }
+}
+
 static void node_on_linger_end(uv_timer_t *timer)
 {
     (void)timer; /* it only makes the loop turn */
@@ -438,6 +465,7 @@ static void node_turn(struct raftlog *r)
         r->events->applied(r->ctx);
     }
     if (r->serving) {
+        turn_stall(r);
         turn_flush(r);
     }
 }

@@ -40,6 +40,7 @@
 #include "raftlog/peer/peer.h"
 #include "raftlog/node/apply/preloader.h"
 #include "raftlog/node/propose/propose.h"
+#include "raftlog/node/propose/stall.h"
 #include "raftlog/raftlog.h"
 #include "raftlog/node/members/reform.h"
 #include "raftlog/node/members/rivals.h"
@@ -209,6 +210,7 @@ struct raftlog {
     struct peer_net *net;
     struct propose propose;
     struct preloader preloader;
+    struct stall stall;
     struct linger_choice linger;
     struct join join;
     struct rivals rivals;

@@ -1,6 +1,7 @@
 /* clocks.c: see clocks.h. */
 #include "tests/whole/clocks.h"
 #include "tests/whole/clockwork.h"
+#include "tests/whole/disk.h"
 #include "tests/whole/host.h"
 #include "tests/whole/posix.h"
 
@@ -18,6 +19,7 @@
 #define NOISE_MS    5       /* between the clocks of good machines */
 #define KEPT_MIN_MS 60000   /* the shortest retention */
 #define ANSWER_MS   3000    /* what is received again is received by then */
+#define STALL_MS    3000
 #define QUEUE       "clocks"
 
 static struct scene {
@@ -309,6 +311,52 @@ static void all_start_anew(void)
     (void)queue_ack(&scene.caller, QUEUE, t.receipt);
 }
 
+static void free_disks(void *ctx)
+{
+    (void)ctx;
+    for (int i = 1; i <= scene.cluster->count; i++) {
+        disk_delay((unsigned)i, 0, 0);
+    }
+}
+
+static void stall_disks(void)
+{
+    for (int i = 1; i <= scene.cluster->count; i++) {
+        disk_delay((unsigned)i, DISK_HANGS, 0);
+    }
+    clockwork_after(STALL_MS, free_disks, NULL);
+    (void)queue_create(&scene.caller, "stalled", "");
+}
+
+static void stall_processes(void)
+{
+    for (int i = 1; i <= scene.cluster->count; i++) {
+        host_freeze((unsigned)i, STALL_MS);
+    }
+    probe_pause(STALL_MS);
+}
+
+/* The deadline of a lease passes while nobody can renew it, although no node is lost. */
+static void all_stall(void (*stall)(void))
+{
+    int64_t grace_ms;
+    int64_t ended_ms;
+    struct taken t;
+
+    probe_pause(PAUSE_MS);
+    (void)queue_text(&scene.caller, QUEUE, "short");
+    (void)next(&scene.caller, QUEUE, STALL_MS - 1000);
+    ended_ms = clockwork_now() + STALL_MS;
+    stall();
+    t = next(&scene.caller, QUEUE, NO_LEASE);
+    grace_ms = t.got_ms - ended_ms;
+    expect(grace_ms >= STALL_MS - scene.late_ms,
+           "after a stall a lease had too little grace", grace_ms);
+    expect(grace_ms <= 2 * LIMIT_GRACE_MS, "after a stall a lease had too much grace",
+           grace_ms);
+    (void)queue_ack(&scene.caller, QUEUE, t.receipt);
+}
+
 /* All clocks were two hours behind. What was meant for a time of day comes then, and a
  * lease that is held across the step is kept. */
 static void all_put_right(void)
@@ -347,6 +395,8 @@ void clocks_conduct(struct cluster *c, struct verdict *v, int64_t late_ms,
     (void)queue_create(&scene.caller, QUEUE, "");
     one_wrong_clock();
     all_start_anew();
+    all_stall(stall_disks);
+    all_stall(stall_processes);
     all_put_right();
     caller_done(&scene.caller);
 }

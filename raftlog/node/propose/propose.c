@@ -23,6 +23,7 @@ struct propose_batch {
     uint32_t records;  /* that its commands touch */
     uint32_t count;    /* commands */
     uint32_t answered; /* the first so many have had their outcome */
+    bool has_fire;
     struct propose_waiter waiters[LIMIT_ENTRY_COMMANDS];
 };
 
@@ -82,6 +83,7 @@ static void batch_give(struct propose *p, struct propose_batch *b)
     b->index = b->term = 0;
     b->bytes = 0;
     b->records = 0;
+    b->has_fire = false;
     b->count = b->answered = 0;
     b->next = p->spare;
     p->spare = b;
@@ -98,14 +100,34 @@ static bool batch_has_room(const struct propose_batch *b, const struct command *
     return entry_has_room(&b->entry, b->records, command_bytes(c), command_weight(c));
 }
 
+/* A new batch is freed if this fails. */
+static int batch_add(struct propose_batch *b, const struct command *command,
+                     raftlog_done_fn done, void *ctx)
+{
+    const size_t before = b->entry.buffer.len;
+    const int rc = entry_add(&b->entry, command);
+
+    CHECK(done != NULL);
+
+    if (rc != HF_OK) {
+        if (b->count == 0) {
+            batch_free(b);
+        }
+        return rc;
+    }
+    b->bytes += b->entry.buffer.len - before;
+    b->owner->waiting_bytes += b->entry.buffer.len - before;
+    b->records += command_weight(command);
+    b->has_fire = b->has_fire || command->type == COMMAND_FIRE;
+    b->waiters[b->count++] = (struct propose_waiter){.done = done, .ctx = ctx};
+    return HF_OK;
+}
+
 int propose_add(struct propose *p, const struct command *command, raftlog_done_fn done,
                 void *ctx)
 {
     struct propose_batch *b = p->waiting_last;
-    size_t before;
     int rc;
-
-    CHECK(done != NULL);
 
     if (p->waiting_bytes + command_bytes(command) > LIMIT_PROPOSE_QUEUE_BYTES) {
         return HF_E_RATE_LIMITED;
@@ -116,19 +138,8 @@ int propose_add(struct propose *p, const struct command *command, raftlog_done_f
             return HF_E_MEMORY_LOW;
         }
     }
-    before = b->entry.buffer.len;
-    rc = entry_add(&b->entry, command);
-    if (rc != HF_OK) {
-        if (b != p->waiting_last) {
-            batch_free(b);
-        }
-        return rc;
-    }
-    b->bytes += b->entry.buffer.len - before;
-    p->waiting_bytes += b->entry.buffer.len - before;
-    b->records += command_weight(command);
-    b->waiters[b->count++] = (struct propose_waiter){.done = done, .ctx = ctx};
-    if (b != p->waiting_last) {
+    rc = batch_add(b, command, done, ctx);
+    if (rc == HF_OK && b != p->waiting_last) {
         if (p->waiting_last != NULL) {
             p->waiting_last->next = b;
         } else {
@@ -136,7 +147,36 @@ int propose_add(struct propose *p, const struct command *command, raftlog_done_f
         }
         p->waiting_last = b;
     }
-    return HF_OK;
+    return rc;
+}
+
+int propose_add_first(struct propose *p, const struct command *command, raftlog_done_fn done,
+                      void *ctx)
+{
+    struct propose_batch *b = batch_take(p);
+    const int rc = b != NULL ? batch_add(b, command, done, ctx) : HF_E_MEMORY_LOW;
+
+    if (rc == HF_OK) {
+        b->next = p->waiting;
+        p->waiting = b;
+        if (p->waiting_last == NULL) {
+            p->waiting_last = b;
+        }
+    }
+    return rc;
+}
+
+bool propose_would_fire(const struct propose *p)
+{
+    const struct propose_batch *b = p->waiting;
+
+    for (uint32_t n = p->in_flight; b != NULL && n < LIMIT_ENTRIES_IN_FLIGHT; n++) {
+        if (b->has_fire) {
+            return true;
+        }
+        b = b->next;
+    }
+    return false;
 }
 
 static struct propose_batch *waiting_pop(struct propose *p)

@@ -51,7 +51,12 @@ void propose_done(struct propose *p);
  * command is copied. */
 int propose_add(struct propose *p, const struct command *command, raftlog_done_fn done,
                 void *ctx);
+/* The same, but the command goes ahead of all that wait, however many bytes those have. */
+int propose_add_first(struct propose *p, const struct command *command, raftlog_done_fn done,
+                      void *ctx);
 
+/* Would propose_flush submit a FIRE now? */
+bool propose_would_fire(const struct propose *p);
 /* Submit what waits while there is room in flight. Not from inside a callback. */
 void propose_flush(struct propose *p);
 /* The same while the disk is busy: the batch that can still grow stays. It would not be on

@@ -359,6 +359,24 @@ static void outcomes_may_add_again(void **state)
     assert_int_equal(f->added, 31);
 }
 
+static void a_command_can_go_ahead_of_those_that_wait(void **state)
+{
+    struct fixture *f = *state;
+    const struct command urgent = {.type = 1, .body = slice_text("urgent")};
+    struct caller *caller = malloc(sizeof *caller);
+
+    assert_int_equal(add(f, 10), HF_OK);
+    *caller = (struct caller){f, f->added};
+    f->answers[f->added++] = 1;
+    assert_int_equal(propose_add_first(&f->p, &urgent, on_done, caller), HF_OK);
+    assert_int_equal(add(f, 10), HF_OK);
+    propose_flush(&f->p);
+    apply_next(f);
+    apply_next(f);
+    assert_memory_equal(f->order, ((int[]){1, 0, 2}), 3 * sizeof(int));
+    assert_int_equal(f->p.waiting_bytes, 0);
+}
+
 #define t(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -376,6 +394,7 @@ int main(void)
         t(a_refused_submit_is_answered),
         t(refusing_ends_even_when_callers_add_again),
         t(outcomes_may_add_again),
+        t(a_command_can_go_ahead_of_those_that_wait),
     };
 
     return cmocka_run_group_tests_name("propose", tests, NULL, NULL);
