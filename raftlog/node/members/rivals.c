@@ -3,8 +3,11 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
-#define ANSWER_MS 2000
+/* A peer may be busy founding its own cluster, so slow machines wait for this many election timeouts. */
+#define ANSWER_ELECTIONS 6
+#define ANSWER_MIN_MS    2000
 /* A peer that rejects this node is dialled again well within this time. */
 #define FOREIGN_MS 15000
 
@@ -100,7 +103,8 @@ static void found_if_due(struct raftlog *r, int64_t now_ms)
     struct rivals *v = &r->rivals;
 
     if (v->found_ms == 0) {
-        v->found_ms = now_ms + ANSWER_MS;
+        v->found_ms = now_ms + MAX(ANSWER_MIN_MS,
+                                   ANSWER_ELECTIONS * (int64_t)r->config.election_ms);
     }
     for (uint32_t i = 0; i < r->config.peer_count && now_ms < v->found_ms; i++) {
         if (v->peers[i].target != NULL && !v->peers[i].has_answered) {
