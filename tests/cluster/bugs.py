@@ -27,6 +27,7 @@ from bugs_cluster import (
     Failure,
     Node,
     Operator,
+    await_status,
     cli,
     temporary_cluster,
 )
@@ -63,6 +64,18 @@ class Case(unittest.TestCase):
         self.cluster.open()
         self.ledger.fill()
         return self.cluster
+
+    def apply_without_the_bug(self) -> Cluster:
+        """No checkpoint follows the command, so the nodes meet the bug when they restart."""
+        cluster = self.create(3)
+        with unittest.mock.patch.dict(os.environ, HOLDFAST_CHECKPOINT_MS="3600000"):
+            cluster.start(cluster.nodes)
+        cluster.open()
+        self.ledger.fill()
+        tool("queue create armed")
+        tool("queue resume orders")
+        cluster.plant(BUG)
+        return cluster
 
     def provoke(self, queue: str = "orders") -> None:
         tool("queue ensure armed")
@@ -250,7 +263,7 @@ class Halted(Case):
 class Unattended(Case):
     def await_obstacle(self, why: str) -> None:
         self.cluster.await_halt()
-        until(lambda: f"{WAITS}, because {why}" in cli("cluster status").stdout, why, interval=0.25)
+        await_status(f"{WAITS}, because {why}")
 
     def test_only_the_first_bug_needs_no_operator(self) -> None:
         """The first is a loop that looks like work, because it reads records."""
@@ -262,17 +275,14 @@ class Unattended(Case):
         self.provoke()
         until(cluster.automatic_recoveries, "the cluster recovers")
         cluster.await_ready()
-        self.assertIn("\nholdfast_frozen_queues 1", cluster.nodes[0].get("/metrics")[1])
+        until(lambda: "\nholdfast_frozen_queues 1" in cluster.nodes[0].get("/metrics")[1], "the metric")
         self.provoke("mail")
         self.await_obstacle("something is frozen already")
         self.assertIn('freezes queue "mail"', tool("cluster recover").stdout)
         self.assertEqual(len(cluster.automatic_recoveries()), 1)
 
     def test_an_entry_that_an_earlier_process_confirmed_waits(self) -> None:
-        cluster = self.start(3, bug="")
-        cluster.plant(BUG)
-        tool("queue create armed")
-        tool("queue resume orders")
+        cluster = self.apply_without_the_bug()
         cluster.restart(cluster.nodes, BUGGY)
         self.await_obstacle("an earlier process had that entry too")
         cluster.restart(cluster.nodes, CORRECTED)
@@ -310,7 +320,7 @@ class Unattended(Case):
         cluster.hasten_watchdog()
         cluster.restart(cluster.nodes, BUGGY, gracefully=True)
         until(lambda: self.ledger.consume("orders"), "a receive succeeds")
-        self.assertRegex(cli("cluster status").stdout, r"preloading .* endless loop")
+        await_status("preloading .* endless loop")
         self.check_whole([])
         self.assertEqual(cluster.nodes[0].failures(), 1)
 
@@ -320,7 +330,7 @@ class Unattended(Case):
         for queue in *QUEUES, "probe":
             until(lambda queue=queue: api("job-status", queue=queue, key="k").get("status") == "Frozen", queue)
         self.assertEqual(cluster.nodes[0].failures(), len(QUEUES))
-        self.assertIn("rejects such requests, for all queues", cli("cluster status").stdout)
+        await_status("rejects such requests, for all queues")
         self.check_whole([])
 
 
@@ -339,13 +349,10 @@ class OtherWays(Case):
 
     def test_an_entry_that_was_applied_before_is_not_skipped_unasked(self) -> None:
         """An upgrade brings the bug, and the nodes meet it when they replay their logs."""
-        cluster = self.start(3, bug="")
-        tool("queue create armed")
-        tool("queue resume orders")
-        leader = cluster.leader()
+        cluster = self.apply_without_the_bug()
+        leader = until(cluster.leader)
         until(lambda: cli(f"cluster transfer {leader.number % 3 + 1}") and cluster.leader() not in (None, leader))
         self.ledger.check_service("mail")
-        cluster.plant(BUG)
         cluster.restart(cluster.nodes, BUGGY)
         cluster.await_halt()
         self.assertIn("an earlier process applied entry", tool("cluster recover", code=1).stderr)

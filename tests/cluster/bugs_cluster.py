@@ -30,6 +30,11 @@ def cli(line: str, program: Path = BUILD / "holdfast", **how: object) -> subproc
     return subprocess.run([program, *line.split()], capture_output=True, text=True, timeout=PATIENCE, **how)
 
 
+def await_status(pattern: str) -> None:
+    """One call is not enough, because the status omits what a node does not report in time."""
+    until(lambda: re.search(pattern, cli("cluster status").stdout), f"{pattern!r} in the status", interval=0.25)
+
+
 class Node:
     def __init__(self, number: int, host: str, port: int) -> None:
         self.number = number

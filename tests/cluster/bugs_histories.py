@@ -24,7 +24,19 @@ from collections.abc import Callable
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from bugs_cluster import AVOIDED, BUGGY, BY_HAND, CORRECTED, Cluster, Failure, Node, Operator, cli, temporary_cluster
+from bugs_cluster import (
+    AVOIDED,
+    BUGGY,
+    BY_HAND,
+    CORRECTED,
+    Cluster,
+    Failure,
+    Node,
+    Operator,
+    await_status,
+    cli,
+    temporary_cluster,
+)
 from bugs_places import PLACES, QUEUES, Ledger, await_timers, frozen, short_lease, status_of
 from sites import Archiver, run, tool
 from support import BUILD, TIMING, api, until
@@ -188,7 +200,7 @@ class History:
 
     def check_quarantine(self) -> None:
         self.cluster.await_ready()
-        assert f"{self.place.quarantine} (near entry" in cli("cluster status").stdout
+        await_status(re.escape(f"{self.place.quarantine} (near entry"))
         assert frozen() == []
         for queue in set(QUEUES) - {"orders"}:
             self.ledger.check_service(queue)

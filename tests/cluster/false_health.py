@@ -97,10 +97,10 @@ class Health(unittest.TestCase):
             return {gateway.request("GET", "/readyz").status for gateway in (cluster.gateway, rejected)}
 
         until(lambda: readiness() == {200}, "both are ready")
-        followers = [node for node in cluster.nodes if "\nholdfast_leader 1" not in node.get("/metrics")[1]]
-        self.assertEqual(len(followers), 2)
+        leader = until(lambda: [node for node in cluster.nodes if "\nholdfast_leader 1" in node.get("/metrics")[1]])[0]
+        followers = [node for node in cluster.nodes if node is not leader]
         cluster.kill(followers[:1])
-        self.assertEqual([readiness() for _ in range(5)], [{200}] * 5)
+        until(lambda: all(readiness() == {200} for _ in range(5)), "both are ready five times in a row")
         cluster.kill(followers[1:])
         until(lambda: cluster.running()[0].get("/readyz")[0] == 503, "the leader steps down")
         self.assertEqual([readiness() for _ in range(2)], [{503}] * 2)

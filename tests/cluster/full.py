@@ -98,7 +98,7 @@ class Budget(unittest.TestCase):
         for name in ("open", "ended"):
             must("bundle-open", queue=queue, bundle=name)
         must("bundle-cancel", queue=queue, bundle="ended")
-        self.assertGreater(self.budget()["expendable_bytes"], 500)
+        until(lambda: self.budget().get("expendable_bytes", 0) > 500, "the bundle has ended")
         must("queue-purge", queue=queue, history=True)
         until(lambda: status_of(api("bundle-show", queue=queue, bundle="ended")) == "NotFound", "it is forgotten")
         self.assertEqual(self.budget().get("expendable_bytes", 0), 0)

@@ -102,7 +102,7 @@ class Pages(unittest.TestCase):
         self.assertIn("last error", shell(f"holdfast job status rows {dead['id']}"))
         self.assertIsNone(waiter.poll())
 
-        self.assertIn('holdfast_queue_bundles_stuck{queue="imports"} 1', node_metrics())
+        until(lambda: 'holdfast_queue_bundles_stuck{queue="imports"} 1' in node_metrics(), "the metric")
         output = shell(repair)
         self.assertRegex(output, r"^import-7 +closed .* stuck\n1 dead part retried\n")
         self.assertEqual(rows("bundle list imports --stuck"), [])

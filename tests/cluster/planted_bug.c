@@ -19,6 +19,7 @@
  * account of what it is doing, because that is what the tests check.
  *
  * HOLDFAST_WATCHDOG_TICK_MS shortens the ticks of the watchdog, so that a loop costs little CPU time.
+ * HOLDFAST_CHECKPOINT_MS replaces the period of checkpoints, so that a restart replays the log.
  * Two more settings lead to moments that a test could hardly reach. HOLDFAST_CLOCK_BEHIND_S sets the
  * wall clock back by that many seconds. If the file `stop-in-skip` exists in the current folder, the
  * next node that submits a SKIP removes it, and gets SIGSTOP after as many microseconds as it says. */
@@ -28,6 +29,7 @@
 #include "raftlog/machine/bundle/bundle.h"
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/preload/reads.h"
+#include "raftlog/raftlog.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -404,6 +406,20 @@ WRAP_OTHER(timer_settime, int,
     return __real_timer_settime(
         timer, flags,
         when->it_interval.tv_sec != 0 && watchdog_tick_ms != 0 ? &shorter : when, old);
+}
+
+WRAP_OTHER(raftlog_open, int,
+           (uv_loop_t * loop, const struct raftlog_config *config,
+            const struct raftlog_events *events, void *ctx, struct raftlog **out,
+            char *why, size_t size))
+{
+    const char *period = getenv("HOLDFAST_CHECKPOINT_MS");
+    struct raftlog_config changed = *config;
+
+    if (period != NULL) {
+        changed.checkpoint_ms = (uint32_t)strtoul(period, NULL, 10);
+    }
+    return __real_raftlog_open(loop, &changed, events, ctx, out, why, size);
 }
 
 /* Only a recovery calls this function. */

@@ -21,7 +21,7 @@ static void r01_r09_moved_at_once(void **state)
     sent = queue_text(k, "r01", "M");
     assert_status(sent.status, HF_OK);
     for (n = 1; n <= 3; n++) {
-        t = queue_take(k, "r01", 5000, 300);
+        t = queue_take(k, "r01", LIMIT_WAIT_MS, 300);
         assert_true(t.any);
         assert_int_equal(t.deliveries, n);
     }

@@ -1,4 +1,7 @@
-/* test_expiry.c: forgetting keeps up with clients that use all of a cluster's time. */
+/* test_expiry.c: forgetting keeps up with clients that use all of a cluster's time.
+ *
+ * The verdict rests on counts: each new job earns the removal of two overdue ones, at any speed. There
+ * is one node, because an election would end the receives with an unknown outcome. */
 #include "tests/lib/cases.h"
 
 #include <pthread.h>
@@ -59,7 +62,8 @@ static void overdue_history_does_not_grow_under_full_load(void **state)
     struct cluster *c = *state;
     struct caller *k = cluster_test_caller(c, "expiry");
 
-    assert_status(queue_create(k, "jobs", "keep_finished=3600000"), HF_OK);
+    assert_status(queue_create(k, "jobs", "keep_finished=3600000 lease=3600000"),
+                  HF_OK);
     finish_jobs(k);
     assert_int_equal(queue_stats(k, "jobs", NULL).finished, JOBS);
     probe_pause(OVERDUE_MS);
@@ -75,5 +79,6 @@ int main(void)
         cluster_unit_test(overdue_history_does_not_grow_under_full_load),
     };
 
-    return cmocka_run_group_tests(tests, cluster_group_setup, cluster_group_teardown);
+    return cmocka_run_group_tests(tests, cluster_group_setup_single,
+                                  cluster_group_teardown);
 }

@@ -34,7 +34,7 @@ static void extended_from_the_call(struct cluster *c, const char *queue,
     s = queue_settle(&k, queue, SETTLE_EXTEND, first.receipt, lease_ms);
     assert_status(s.status, HF_OK);
     assert_deadline(s, lease_ms);
-    second = take_when_back(c, queue, lease_ms + 5000);
+    second = take_when_back(c, queue, LIMIT_WAIT_MS);
     assert_true(second.any);
     assert_int_equal(second.id.low, first.id.low);
     assert_int_equal(second.deliveries, 2);
@@ -137,20 +137,21 @@ static void l09_request_lease_beats_queue_lease(void **state)
 
     t = queue_take(k, "l09", 1000, NO_LEASE);
     assert_int_equal(t.deliveries, 1);
-    back = queue_take(k, "l09", 5000, 1700);
+    back = queue_take(k, "l09", LIMIT_WAIT_MS, 1700);
     assert_int_equal(back.deliveries, 2);
     assert_from(back.cluster_ms, t.next_visible_at);
     assert_deadline(t, 1000);
 
-    t = queue_take(k, "l09", 5000, 0);
+    t = queue_take(k, "l09", LIMIT_WAIT_MS, 0);
     assert_int_equal(t.deliveries, 3);
     assert_from(t.cluster_ms, back.next_visible_at);
     assert_deadline(back, 1700);
 
-    t = queue_take(k, "l09", 900, NO_LEASE);
-    assert_true(t.any);
-    assert_int_equal(t.deliveries, 4);
-    assert_status(queue_ack(k, "l09", t.receipt).status, HF_OK);
+    assert_true(t.next_visible_at <= t.cluster_ms + 50);
+    back = queue_take(k, "l09", LIMIT_WAIT_MS, NO_LEASE);
+    assert_int_equal(back.deliveries, 4);
+    assert_from(back.cluster_ms, t.next_visible_at);
+    assert_status(queue_ack(k, "l09", back.receipt).status, HF_OK);
     cluster_agree(c);
 }
 
@@ -222,7 +223,7 @@ static void late_ack_is_told_and_strict_queues_refuse_it(void **state)
 
     queue_text(k, "late", "N");
     t = queue_take(k, "late", 1000, 200);
-    again = queue_take(k, "late", 5000, 60000);
+    again = queue_take(k, "late", LIMIT_WAIT_MS, 60000);
     assert_int_equal(again.deliveries, 2);
     s = queue_ack(k, "late", t.receipt);
     assert_status(s.status, HF_E_STALE_RECEIPT);

@@ -27,13 +27,16 @@ def send_on(client, received, way, target, body="next", **arguments):
     client.start("finish", receipt=received["receipt"], outcome=way, to=to, message=message(body), **arguments)
 
 
-def is_accepted(t, body=BODY, count=1):
+def is_full(t, body=BODY, count=1):
+    """The errors of an election do not count."""
     reply = t.cluster.ask(t.cluster.leader(), "SEND", queue=t.queue, entries=[{"body": body.encode()}] * count)
-    return reply.status == OK and not reply.fields["results"][0].get("status")
+    if reply.status == OK:
+        return bool(reply.fields["results"][0].get("status"))
+    return reply.status in ("DiskLow", "QueueFull")
 
 
 def fill(t):
-    until(lambda: not is_accepted(t, count=10), "the limit")
+    until(lambda: is_full(t, count=10), "the limit")
 
 
 def create_stages(t, **attributes):
@@ -45,7 +48,7 @@ def create_stages(t, **attributes):
 
 def drain(stages, may_repeat=False):
     """Start a worker for each stage. Every job sends one that is as large to the next stage."""
-    assert not is_accepted(stages[0])
+    until(lambda: is_full(stages[0]), "the rejection of a producer")
     totals = list(itertools.accumulate(stage.stats()["ready"] for stage in stages))
     clients = [stage.driver() for stage in stages]
     ways = [itertools.cycle(WAYS) for _ in stages]
@@ -89,7 +92,7 @@ def fill_quota(t, ballast):
     stages[0].put(*[BODY] * 12)
     if ballast:
         t.create(max_message_bytes=1 << 20)
-        until(lambda: not is_accepted(t, "x" * 1_000_000), "the quota")
+        until(lambda: is_full(t, "x" * 1_000_000), "the quota")
     fill(stages[0])
     return stages
 

@@ -39,9 +39,16 @@ class Connection:
         return [message["body"].decode() for message in self.reply(number).fields.get("messages", [])]
 
 
+def queue_on_one_node(t):
+    """An election would end the requests that these cases keep open."""
+    t.use_own_cluster(size=1)
+    t.cluster.heal()
+    return t.create()
+
+
 def new_stream(t):
     """Returns a function that gives the SUBSCRIBE for the stream's first attempt."""
-    fields = {"queue": t.create(), "attempt": secrets.token_bytes(16)}
+    fields = {"queue": queue_on_one_node(t), "attempt": secrets.token_bytes(16)}
     return lambda credit: ("SUBSCRIBE", fields | {"credit": credit})
 
 
@@ -87,7 +94,7 @@ def delayed_subscribe_leaves_the_jobs_of_a_stream_that_has_ended(t):
 
 @case("c")
 def replaced_receive_takes_no_message(t):
-    receive = "RECEIVE", {"queues": [t.create()], "wait": 20_000, "attempt": secrets.token_bytes(16)}
+    receive = "RECEIVE", {"queues": [queue_on_one_node(t)], "wait": 20_000, "attempt": secrets.token_bytes(16)}
     old, new = Connection(t), Connection(t)
     replaced, current = old.start(receive), new.start(receive)
     t.put("x")

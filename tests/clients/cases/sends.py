@@ -299,6 +299,7 @@ def send_gives_its_job_a_retry_policy(t):
 def send_after_a_silently_dropped_idle_connection(t):
     t.create()
     client = t.driver(timeout_ms=2000 if TIMING else 5000)
+    until(lambda: "error" not in client.next(client.start("stats", queue=t.queue)), "the start of the driver")
     client.do("send", queue=t.queue, message=message("before"))
     time.sleep(1)  # The connection is idle.
     t.network.drop_silently()

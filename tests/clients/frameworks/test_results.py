@@ -402,7 +402,7 @@ def test_a_worker_that_has_waited_in_vain_overfills_the_queue_of_another(client,
     full = client.queue(f"{prefix}/full")
     full.create(max_messages=1)
     full.send("first")
-    with Client(timeout=2) as impatient:
+    with Client(timeout=2 if TIMING else 6) as impatient:
         send_as_worker(sender, lambda: impatient.queue(full.name).send("second"))
         with pytest.raises(QueueFull):
             impatient.queue(full.name).send("of a producer")

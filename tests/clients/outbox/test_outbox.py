@@ -114,8 +114,8 @@ def test_bad_rows_are_set_aside_and_blocked_queues_hold_up_no_other(database, cl
     query = "SELECT split_part(error, ':', 1), set_aside FROM holdfast_outbox WHERE error <> '' ORDER BY position"
     expected = [(status, False) for status in ("QueueNotFound", "Conflict", "QueueFull")]
     expected += [(status, True) for status in ("TooLarge", *["InvalidArgument"] * 3, "TooLarge")]
-    until(lambda: len(database.sql(query)) == len(expected), "the errors", interval=0.1)
-    assert database.sql(query) == expected
+    until(lambda: database.sql(query) == expected, f"the errors {expected}", interval=0.1)
+    until(lambda: queue.stats().ready >= 2, "the jobs of the good rows")
     assert take(client, queue) == [b"first", b"last"]
 
     missing.create()
