@@ -86,19 +86,34 @@ uint32_t decimal_read(struct slice text, struct decimal *out)
     return at;
 }
 
+/* Skip a decimal point at the start, and return the number of digits up to the next point or the
+ * end, but at most `most`. A tail never ends with the point, so there is a digit. */
+static uint32_t next_digits(struct slice *tail, uint32_t most)
+{
+    const uint8_t *point;
+
+    if (tail->data[0] == '.') {
+        *tail = slice_of(tail->data + 1, tail->len - 1);
+    }
+    most = tail->len < most ? tail->len : most;
+    point = memchr(tail->data, '.', most);
+    return point != NULL ? (uint32_t)(point - tail->data) : most;
+}
+
 static int compare_tails(struct slice a, struct slice b)
 {
-    uint32_t i = 0, k = 0;
+    while (a.len > 0 && b.len > 0) {
+        const uint32_t of_a = next_digits(&a, b.len);
+        const uint32_t len = next_digits(&b, of_a);
+        const int order = memcmp(a.data, b.data, len);
 
-    for (; i < a.len && k < b.len; i++, k++) {
-        /* Skip the decimal point. A tail never ends with it, so a digit follows. */
-        i += a.data[i] == '.';
-        k += b.data[k] == '.';
-        if (a.data[i] != b.data[k]) {
-            return a.data[i] < b.data[k] ? -1 : 1;
+        if (order != 0) {
+            return order < 0 ? -1 : 1;
         }
+        a = slice_of(a.data + len, a.len - len);
+        b = slice_of(b.data + len, b.len - len);
     }
-    return (i < a.len) - (k < b.len);
+    return (a.len > 0) - (b.len > 0);
 }
 
 int decimal_compare(const struct decimal *a, const struct decimal *b)

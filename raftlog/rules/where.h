@@ -3,11 +3,12 @@
  *
  * Subscriptions store the text of an expression, and every node evaluates it. So neither
  * the texts that are valid nor their results may change without a new cluster level;
- * tests/unit/raftlog/where_vectors.txt pins both. Nothing here recurses or allocates. */
+ * tests/unit/raftlog/where_vectors.txt pins both. No result depends on an allocation. */
 #ifndef HF_PROTO_WHERE_H
 #define HF_PROTO_WHERE_H
 
 #include "raftlog/rules/decimal.h"
+#include "raftlog/rules/substring.h"
 #include "proto/limits.h"
 #include "proto/pack.h"
 
@@ -36,7 +37,6 @@ const struct where *where_compile(struct slice text, void *memory);
 
 /* Enough for a RocketMQ message, whose properties do not all fit into attributes. */
 #define WHERE_ATTRIBUTES 192u
-#define WHERE_BUCKETS    256u
 
 /* A value is converted when an expression first needs it in another form. */
 struct where_value {
@@ -49,6 +49,7 @@ struct where_attribute {
     struct slice name;
     struct pack_scalar stored;
     struct where_value value;
+    struct substring_searches searches;
     uint8_t room[DECIMAL_TEXT_BYTES];
 };
 
@@ -56,12 +57,16 @@ struct where_attribute {
  * serves any number of evaluations. */
 struct where_message {
     struct where_attribute tag, keys;
-    /* Each evaluation adds its steps, and 1 for every 8 bytes that it searches. */
+    /* Each evaluation adds its steps, and 1 for every 8 bytes that it searches. Timers are
+     * budgeted by this number, so it must not change when an evaluation becomes cheaper. */
     uint64_t work;
+    /* Set this before many evaluations, so that they can index the values that they search. */
+    struct arena *indexes;
     uint32_t count;
-    /* A hash table of the attributes by name. Each element is 1 plus an index into `attributes`,
-     * or 0. */
-    uint8_t buckets[WHERE_BUCKETS];
+    /* The keys of the attributes' names in rising order, and their indexes in `attributes`. In a
+     * hash table, a sender could choose names that make every lookup slow. */
+    uint64_t name_keys[WHERE_ATTRIBUTES];
+    uint8_t places[WHERE_ATTRIBUTES];
     struct where_attribute attributes[WHERE_ATTRIBUTES];
 };
 

@@ -3,7 +3,11 @@
  * Every attribute is compared by its text. A number has the text of its digits and a boolean
  * that of its name, as a RocketMQ consumer would get them. */
 #include "proto/limits.h"
+#include "raftlog/rules/suffix_array.h"
 #include "raftlog/rules/where_inside.h"
+
+_Static_assert(LIMIT_WHERE_SEARCHED <= SUFFIX_ARRAY_TEXT_BYTES,
+               "a searched value can be indexed");
 
 /* ---- messages ---- */
 
@@ -34,6 +38,7 @@ static void set_attribute(struct where_attribute *a, const struct pack_scalar *s
     a->stored = *stored;
     a->value.text = (struct slice){0};
     a->value.as_number = WHERE_UNREAD;
+    a->searches = (struct substring_searches){0};
 }
 
 void where_message_init(struct where_message *m, struct slice tag, struct slice keys)
@@ -42,30 +47,52 @@ void where_message_init(struct where_message *m, struct slice tag, struct slice 
     set_attribute(&m->keys, &(struct pack_scalar){.type = PACK_TEXT, .bytes = keys});
     m->work = 0;
     m->count = 0;
-    memset(m->buckets, 0, sizeof m->buckets);
+    m->indexes = NULL;
 }
 
-/* The bucket that has this name, or the free one where it belongs. */
-static inline uint8_t *find_bucket(struct where_message *m, struct slice name,
-                                   uint32_t at)
+/* The first position in `name_keys` whose key is not below this one. */
+static inline uint32_t position_of(const struct where_message *m, uint64_t key)
 {
-    while (m->buckets[at] != 0 &&
-           !slice_equal(m->attributes[m->buckets[at] - 1].name, name)) {
-        at = (at + 1) % WHERE_BUCKETS;
+    uint32_t at = 0;
+
+    for (uint32_t count = m->count + 1; count > 1; count -= count / 2) {
+        at += m->name_keys[at + count / 2 - 1] < key ? count / 2 : 0;
     }
-    return &m->buckets[at];
+    return at;
+}
+
+static inline struct where_attribute *find_name(struct where_message *m,
+                                                struct slice name, uint64_t key)
+{
+    for (uint32_t at = position_of(m, key); at < m->count && m->name_keys[at] == key;
+         at++) {
+        struct where_attribute *a = &m->attributes[m->places[at]];
+
+        if (name.len <= WHERE_SHORT_NAME || slice_equal(a->name, name)) {
+            return a;
+        }
+    }
+    return NULL;
 }
 
 void where_message_add(struct where_message *m, struct slice name,
                        const struct pack_scalar *value)
 {
-    uint8_t *bucket = find_bucket(m, name, where_bucket(name));
+    const uint64_t key = where_name_key(name);
+    uint32_t at = m->count;
 
-    if (value->type != PACK_NIL && *bucket == 0 && m->count < WHERE_ATTRIBUTES) {
-        m->attributes[m->count].name = name;
-        set_attribute(&m->attributes[m->count], value);
-        *bucket = (uint8_t)++m->count;
+    if (value->type == PACK_NIL || m->count == WHERE_ATTRIBUTES ||
+        find_name(m, name, key) != NULL) {
+        return;
     }
+    for (; at > 0 && m->name_keys[at - 1] > key; at--) {
+        m->name_keys[at] = m->name_keys[at - 1];
+        m->places[at] = m->places[at - 1];
+    }
+    m->name_keys[at] = key;
+    m->places[at] = (uint8_t)m->count;
+    m->attributes[m->count].name = name;
+    set_attribute(&m->attributes[m->count++], value);
 }
 
 static struct slice text_of(struct where_attribute *a)
@@ -95,9 +122,7 @@ static inline struct where_attribute *find(struct where_message *m,
     struct where_attribute *a;
 
     if (o->kind == OPERAND_ATTRIBUTE) {
-        uint8_t found = *find_bucket(m, o->value.text, o->bucket);
-
-        return found != 0 ? &m->attributes[found - 1] : NULL;
+        return find_name(m, o->name, o->name_key);
     }
     a = o->kind == OPERAND_TAG ? &m->tag : &m->keys;
     return a->stored.bytes.len > 0 ? a : NULL;
@@ -159,10 +184,10 @@ static bool may_search(struct run *r, uint32_t bytes)
     return r->searched_bytes <= LIMIT_WHERE_SEARCHED;
 }
 
-static enum where_result compare(struct run *r, const struct step *s)
+static inline enum where_result compare_values(struct run *r, const struct step *s,
+                                               struct where_value *a,
+                                               struct where_value *b)
 {
-    struct where_value *a = value_of(r->message, &r->operands[s->left]);
-    struct where_value *b = value_of(r->message, &r->operands[s->right]);
     int order;
 
     if (a == NULL || b == NULL) {
@@ -185,6 +210,32 @@ static enum where_result compare(struct run *r, const struct step *s)
                                     : ORDER_EQUAL);
 }
 
+static enum where_result compare(struct run *r, const struct step *s)
+{
+    return compare_values(r, s, value_of(r->message, &r->operands[s->left]),
+                          value_of(r->message, &r->operands[s->right]));
+}
+
+static enum where_result compare_with_list(struct run *r, const struct step *s,
+                                           struct where_value *v)
+{
+    enum where_result result = WHERE_FALSE;
+
+    for (uint32_t i = 0; i < s->count && result == WHERE_FALSE; i++) {
+        result = compare_values(r, s, v, &r->operands[s->right + i].value);
+    }
+    return result;
+}
+
+static bool contains(struct where_message *m, const struct operand *o,
+                     struct slice text, struct slice pattern)
+{
+    if (o->kind == OPERAND_STRING) {
+        return memmem(text.data, text.len, pattern.data, pattern.len) != NULL;
+    }
+    return substring_find(&find(m, o)->searches, text, pattern, m->indexes);
+}
+
 static enum where_result search(struct run *r, const struct step *s, struct slice text)
 {
     struct slice pattern = r->operands[s->right].value.text;
@@ -203,8 +254,8 @@ static enum where_result search(struct run *r, const struct step *s, struct slic
     if (!may_search(r, text.len)) {
         return WHERE_ERROR;
     }
-    return result_of_match(s, memmem(text.data, text.len, pattern.data, pattern.len) !=
-                                  NULL);
+    return result_of_match(s,
+                           contains(r->message, &r->operands[s->left], text, pattern));
 }
 
 static bool is_listed(const struct run *r, const struct step *s, struct slice text)
@@ -219,7 +270,7 @@ static bool is_listed(const struct run *r, const struct step *s, struct slice te
 
 static enum where_result test(struct run *r, const struct step *s)
 {
-    const struct where_value *v = value_of(r->message, &r->operands[s->left]);
+    struct where_value *v = value_of(r->message, &r->operands[s->left]);
     const struct pack_scalar *stored;
 
     if (s->code == STEP_IS_NULL) {
@@ -233,6 +284,9 @@ static enum where_result test(struct run *r, const struct step *s)
     }
     if (s->code == STEP_IN) {
         return result_of_match(s, is_listed(r, s, v->text));
+    }
+    if (s->code == STEP_IN_NUMBERS) {
+        return compare_with_list(r, s, v);
     }
     if (s->code == STEP_AS_TRUTH) {
         return result_of_match(s, where_is_word(v->text, "TRUE"));
@@ -280,7 +334,7 @@ enum where_result where_evaluate(const struct where *w, struct where_message *m)
         }
         s++;
     }
-    m->work += w->step_count + w->operand_count +
+    m->work += w->step_count + w->saved_steps + w->operand_count +
                (r.searched_bytes < LIMIT_WHERE_SEARCHED ? r.searched_bytes
                                                         : LIMIT_WHERE_SEARCHED) /
                    8;

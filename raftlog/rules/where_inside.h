@@ -69,9 +69,13 @@ enum operand_kind {
 
 struct operand {
     enum operand_kind kind;
-    uint32_t bucket; /* For an attribute, the hash bucket of its name. */
-    /* The value of a constant. For an attribute, its text is the attribute's name. */
-    struct where_value value;
+    union {
+        struct where_value value; /* Of a constant. */
+        struct {                  /* Of an attribute. */
+            struct slice name;
+            uint64_t name_key;
+        };
+    };
 };
 
 /* The outcomes of a comparison. A step is true for those in its `accepts`. */
@@ -81,7 +85,8 @@ enum step_code {
     /* These push a value. */
     STEP_COMPARE_NUMBERS,
     STEP_COMPARE_STRINGS,
-    STEP_IN, /* the strings are the `count` operands from `right` on */
+    STEP_IN,         /* the strings are the `count` operands from `right` on */
+    STEP_IN_NUMBERS, /* and likewise the numbers */
     STEP_CONTAINS,
     STEP_STARTSWITH,
     STEP_ENDSWITH,
@@ -110,16 +115,24 @@ struct where {
     struct step *steps;
     struct operand *operands;
     uint32_t step_count, operand_count;
+    /* The further steps that its lists of numbers would take as ORs. They count as work. */
+    uint32_t saved_steps;
 };
 
-static inline uint32_t where_bucket(struct slice name)
+/* A name of up to this many bytes shares its key with no other name. */
+#define WHERE_SHORT_NAME 7u
+
+static inline uint64_t where_name_key(struct slice name)
 {
-    uint32_t hash = 2166136261u; /* FNV-1a */
+    const bool is_short = name.len <= WHERE_SHORT_NAME;
+    const uint64_t factor =
+        is_short ? 256 : UINT64_C(1099511628211); /* The prime of FNV. */
+    uint64_t key = 1;
 
     for (uint32_t i = 0; i < name.len; i++) {
-        hash = (hash ^ name.data[i]) * 16777619u;
+        key = key * factor ^ name.data[i];
     }
-    return hash % WHERE_BUCKETS;
+    return is_short ? key : key | UINT64_C(1) << 63;
 }
 
 /* `word` is in upper case. Unlike strncasecmp, this does not depend on the locale. */

@@ -33,14 +33,22 @@ static const struct spelling symbols[] = {
 
 static bool has_at(struct slice text, uint32_t at, const char *part)
 {
-    size_t len = strlen(part);
-
-    return at + len <= text.len && memcmp(text.data + at, part, len) == 0;
+    for (; *part != '\0'; part++, at++) {
+        if (at >= text.len || text.data[at] != (uint8_t)*part) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool is_digit(uint8_t c)
 {
     return c >= '0' && c <= '9';
+}
+
+static bool is_space(uint8_t c)
+{
+    return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\f';
 }
 
 static bool starts_name(uint8_t c)
@@ -65,7 +73,7 @@ static uint32_t blank_length(struct slice text)
         }
         return at < text.len ? at + 2 : 0;
     }
-    return text.len > 0 && memchr(" \t\n\r\f", text.data[0], 5) != NULL;
+    return text.len > 0 && is_space(text.data[0]);
 }
 
 /* The closing character stands for itself if it is written twice. */

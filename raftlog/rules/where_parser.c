@@ -11,9 +11,14 @@
 #include "raftlog/rules/where_inside.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #define SHOWN_BYTES 40u
 #define ORDER_OTHER (ORDER_LESS | ORDER_GREATER)
+/* No token causes more steps than it has bytes. */
+#define STEPS_MAX LIMIT_WHERE
+/* `OR n = 2` takes a skip, a comparison and the OR itself. */
+#define STEPS_PER_OR 3U
 
 /* The precedence of operators, from lowest to highest. */
 enum strength { BRACKET, OR, AND, NOT, EQUALITY, RELATION };
@@ -134,6 +139,7 @@ static bool require(struct parser *p, enum token_kind kind, const char *what)
 static uint16_t emit(struct parser *p, struct step step)
 {
     if (p->strings != NULL) {
+        CHECK(p->program.step_count < STEPS_MAX);
         p->program.steps[p->program.step_count] = step;
     }
     return (uint16_t)p->program.step_count++;
@@ -171,9 +177,14 @@ static void store_operand(struct parser *p, const struct term *term)
 {
     struct operand *o = &p->program.operands[term->index];
 
-    *o = (struct operand){term->kind, 0, {.text = store_text(p, &term->token)}};
-    o->bucket = where_bucket(o->value.text);
-    o->value.as_number = WHERE_NO_NUMBER;
+    o->kind = term->kind;
+    if (term->kind == OPERAND_ATTRIBUTE) {
+        o->name = store_text(p, &term->token);
+        o->name_key = where_name_key(o->name);
+        return;
+    }
+    o->value = (struct where_value){.text = store_text(p, &term->token),
+                                    .as_number = WHERE_NO_NUMBER};
     if (term->kind == OPERAND_NUMBER) {
         /* Read the number again, so that its `tail` points into the stored copy of the text. */
         (void)decimal_read(o->value.text, &o->value.number);
@@ -414,27 +425,24 @@ static bool is_at_number(const struct parser *p)
            p->token.kind == TOKEN_MINUS;
 }
 
-/* Read the numbers of `n IN (1, 2)`, which is compiled like `n = 1 OR n = 2`. */
+/* Read the numbers of `n IN (1, 2)`, which means `n = 1 OR n = 2`. */
 static bool read_numbers(struct parser *p, const struct term *value, uint8_t accepts)
 {
-    uint16_t skip = 0;
+    struct step step = {STEP_IN_NUMBERS, ORDER_EQUAL, value->index,
+                        (uint16_t)p->program.operand_count, 0};
     struct term number;
 
-    for (bool first = true; first || accept(p, TOKEN_COMMA); first = false) {
+    do {
         if (!is_at_number(p)) {
             return expected(p, &p->token, "a number, like the first in the list");
-        }
-        if (!first) {
-            skip = emit(p, (struct step){.code = STEP_SKIP_IF_TRUE});
         }
         if (!read_term(p, "a number", &number)) {
             return false;
         }
-        emit_test(p, STEP_COMPARE_NUMBERS, ORDER_EQUAL, value, &number);
-        if (!first) {
-            emit_join(p, STEP_OR, skip);
-        }
-    }
+        step.count++;
+    } while (accept(p, TOKEN_COMMA));
+    emit(p, step);
+    p->program.saved_steps += STEPS_PER_OR * (step.count - 1U);
     if (accepts != ORDER_EQUAL) {
         emit(p, (struct step){.code = STEP_NOT});
     }
@@ -597,6 +605,11 @@ static bool parse(struct parser *p)
     return reduce(p, OR) && make_result(p, top(p), STEP_IS_TRUE);
 }
 
+static size_t string_bytes(struct slice text)
+{
+    return roundup(text.len, _Alignof(struct operand));
+}
+
 size_t where_check(struct slice text, struct where_error *error)
 {
     struct parser p = {.text = text.data != NULL ? text : slice_text(""),
@@ -606,7 +619,7 @@ size_t where_check(struct slice text, struct where_error *error)
         return 0;
     }
     return sizeof(struct where) + p.program.operand_count * sizeof(struct operand) +
-           p.program.step_count * sizeof(struct step) + text.len;
+           p.program.step_count * sizeof(struct step) + string_bytes(text);
 }
 
 bool where_lists_numbers(struct slice text)
@@ -617,19 +630,19 @@ bool where_lists_numbers(struct slice text)
     return text.data != NULL && parse(&p) && p.lists_numbers;
 }
 
+/* The memory holds the program, its strings, its operands and its steps, in this order. */
 const struct where *where_compile(struct slice text, void *memory)
 {
+    struct step steps[STEPS_MAX];
     struct where *w = memory;
     struct where_error error;
-    struct parser p = {.text = text, .error = &error};
+    struct parser p = {.text = text, .error = &error, .strings = (uint8_t *)(w + 1)};
 
+    p.program.operands = (void *)(p.strings + string_bytes(text));
+    p.program.steps = steps;
     CHECK(parse(&p));
     *w = p.program;
-    w->operands = (struct operand *)(w + 1);
-    w->steps = (struct step *)(w->operands + w->operand_count);
-    p.program = (struct where){.steps = w->steps, .operands = w->operands};
-    p.strings = (uint8_t *)(w->steps + w->step_count);
-    p.term_count = 0;
-    CHECK(parse(&p));
+    w->steps =
+        memcpy(w->operands + w->operand_count, steps, w->step_count * sizeof *steps);
     return w;
 }

@@ -2,6 +2,7 @@
  * their limits. */
 #include "broker/message/text.h"
 #include "proto/limits.h"
+#include "raftlog/rules/suffix_array.h"
 #include "raftlog/rules/where_cache.h"
 #include "tests/lib/test.h"
 
@@ -205,6 +206,112 @@ static void every_attribute_of_a_full_message_is_found(void **state)
     }
 }
 
+/* The budget of timers depends on these numbers, so they are part of the stored format. */
+static void a_list_of_numbers_counts_the_work_of_its_ors(void **state)
+{
+    (void)state;
+    where_message_init(&message, (struct slice){0}, (struct slice){0});
+    assert_int_equal(evaluate(slice_text("n IN (1, 2, 3)")), WHERE_UNKNOWN);
+    assert_int_equal(message.work, 7 + 4);
+}
+
+static void the_densest_expression_compiles(void **state)
+{
+    (void)state;
+    where_message_init(&message, (struct slice){0}, (struct slice){0});
+    assert_int_equal(evaluate(repeat("n=", LIMIT_WHERE / 2 - 1, "n")), WHERE_UNKNOWN);
+}
+
+/* ---- searches ---- */
+
+static uint32_t draw(uint32_t below)
+{
+    static uint64_t random = 1;
+
+    random = random * 6364136223846793005u + 1442695040888963407u;
+    return (uint32_t)(random >> 33) % below;
+}
+
+/* A random period, which repeats with a few changes. */
+static struct slice draw_text(uint32_t len)
+{
+    static uint8_t text[SUFFIX_ARRAY_TEXT_BYTES];
+    const uint32_t letters = 1U << draw(draw(2) == 0 ? 3 : 9);
+    const uint32_t period = 1 + draw(draw(2) == 0 ? 12 : len);
+
+    for (uint32_t i = 0; i < len; i++) {
+        text[i] = i < period || draw(100) == 0 ? (uint8_t)(255 + draw(letters))
+                                               : text[i - period];
+    }
+    return slice_of(text, len);
+}
+
+static void suffixes_are_sorted(void **state)
+{
+    static uint16_t suffixes[SUFFIX_ARRAY_TEXT_BYTES];
+
+    (void)state;
+    for (uint32_t round = 0; round < 3000; round++) {
+        const struct slice text =
+            draw_text(round < 4 ? SUFFIX_ARRAY_TEXT_BYTES : 1 + draw(300));
+
+        assert_true(suffix_array_build(text, suffixes));
+        for (uint32_t i = 1; i < text.len; i++) {
+            const uint32_t a = suffixes[i - 1], b = suffixes[i];
+            const int order =
+                memcmp(text.data + a, text.data + b, text.len - (a > b ? a : b));
+
+            assert_true(order < 0 || (order == 0 && a > b));
+        }
+    }
+}
+
+static void every_way_to_search_agrees_with_memmem(void **state)
+{
+    uint32_t indexed = 0;
+
+    (void)state;
+    for (uint32_t round = 0; round < 300; round++) {
+        const struct slice text = draw_text(1 + draw(300));
+        struct substring_searches searches = {0};
+        struct arena indexes;
+
+        arena_init(&indexes, round % 10 == 0 ? 0 : 1024);
+        for (uint32_t i = 0; i < 200; i++) {
+            const uint32_t at = draw(text.len), len = 1 + draw(text.len - at);
+            uint8_t pattern[300];
+
+            memcpy(pattern, text.data + at, len);
+            pattern[draw(len)] += (uint8_t)draw(2);
+            assert_int_equal(
+                substring_find(&searches, text, slice_of(pattern, len), &indexes),
+                memmem(text.data, text.len, pattern, len) != NULL);
+        }
+        indexed += searches.suffixes != NULL;
+        arena_done(&indexes);
+    }
+    assert_in_range(indexed, 100, 270);
+}
+
+static void a_value_that_is_slow_to_scan_is_scanned_only_a_few_times(void **state)
+{
+    static char value[1024];
+    struct arena indexes;
+
+    (void)state;
+    memset(value, 'a', sizeof value);
+    arena_init(&indexes, 2 * sizeof value);
+    where_message_init(&message, (struct slice){0}, (struct slice){0});
+    message.indexes = &indexes;
+    add_text("a", slice_of(value, sizeof value));
+    assert_int_equal(evaluate(repeat("a CONTAINS 'aaba' OR ", 64, "FALSE")),
+                     WHERE_FALSE);
+    assert_int_equal(evaluate(repeat("a CONTAINS 'aaba' OR ", 65, "FALSE")),
+                     WHERE_ERROR);
+    assert_in_range(message.attributes[0].searches.count, 1, 20);
+    arena_done(&indexes);
+}
+
 /* ---- doubles ---- */
 
 static void check_double(uint64_t bits)
@@ -286,6 +393,11 @@ int main(void)
         cmocka_unit_test(length_and_nesting_are_limited),
         cmocka_unit_test(the_work_on_large_attributes_is_limited),
         cmocka_unit_test(every_attribute_of_a_full_message_is_found),
+        cmocka_unit_test(a_list_of_numbers_counts_the_work_of_its_ors),
+        cmocka_unit_test(the_densest_expression_compiles),
+        cmocka_unit_test(suffixes_are_sorted),
+        cmocka_unit_test(every_way_to_search_agrees_with_memmem),
+        cmocka_unit_test(a_value_that_is_slow_to_scan_is_scanned_only_a_few_times),
         cmocka_unit_test(a_double_has_the_text_that_consumers_see),
         cmocka_unit_test(the_cache_compiles_once_and_stays_bounded),
     };
