@@ -32,6 +32,12 @@ class Case(unittest.TestCase):
         if TIMING:
             self.assertLessEqual(figure, limit)
 
+    def assert_no_bug_is_suspected(self, system: Holdfast) -> None:
+        """Slowness ends no process, and freezes nothing."""
+        self.assertEqual([process.poll() for process in system.processes.values()], [None] * len(system.nodes))
+        frozen = system.cli("cluster frozen --json")
+        self.assertEqual((frozen.returncode, frozen.stdout), (0, ""))
+
 
 class Elections(Case):
     def failover(self, system: System, sync_ms: int) -> float:
@@ -67,6 +73,7 @@ class OneSlowNode(Case):
         if isinstance(system, Holdfast):
             self.assertNotEqual(system.leader(), node, system.logs())
             self.assertLess(memory, 256)
+            self.assert_no_bug_is_suspected(system)
             self.assert_timely(after, 2 * healthy)
 
     def compare(self, fault: str, words: str) -> None:
@@ -144,6 +151,7 @@ class Checks(Case):
         self.assertIn("is stuck: a log sync", system.logs())
         until(lambda: system.cli("cluster status --check").returncode == 0, "the check passes again")
         until(lambda: fetch(gateway.address, "/readyz")[0] == 200, "the gateway is ready again")
+        self.assert_no_bug_is_suspected(system)
 
     def test_one_idle_disk_hangs(self) -> None:
         with Holdfast() as system:
