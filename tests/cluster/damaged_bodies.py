@@ -11,6 +11,7 @@ import itertools
 import json
 import os
 import random
+import re
 import shutil
 import sys
 import unittest
@@ -220,13 +221,31 @@ class Rare(unittest.TestCase):
             s.await_refills(s.nodes[:2])
             s.check_bodies()
 
+    def test_delivering_a_lost_message_stops_only_the_receives_of_its_queue(self):
+        with scene() as s:
+            s.damage({node: ["inline"] for node in s.nodes})
+
+            def is_rejected():
+                s.cluster.await_ready()
+                return "has made this node fail" in cli("receive inline --lease 1s --wait 0 --timeout 3s").stderr
+
+            until(is_rejected, "the receives are in quarantine", interval=0.2)
+            s.cluster.await_ready()
+            must("send inline sound")
+            self.assertEqual(rows("receive pages")[0]["body"], BODIES["pages"])
+            until(lambda: any("no node has a sound copy" in node.log() for node in s.nodes), "the loss is named")
+            self.assertTrue(all(node.failures() <= 1 and not node.refills() for node in s.nodes))
+
     def test_a_single_node_says_what_it_has_lost_and_then_gives_a_backup(self):
         with scene(size=1) as s:
             s.damage({s.nodes[0]: ["inline"]})
             self.assertIn("state is damaged", cli("cluster backup backup").stderr)
             self.assertEqual(until(lambda: s.back_up(s.nodes[0]), "a backup").returncode, 1)
             self.assertIn("1 lost", cli("cluster digest").stdout)
-            must("queue purge inline")
+            must("send inline sound")
+            (number,) = re.findall(r"no node has a sound copy of message (\d+)", s.nodes[0].log())
+            must(f"job cancel inline {number}")
+            self.assertEqual([row["body"] for row in rows("receive inline")], ["sound"])
             until(lambda: s.back_up(s.nodes[0]).returncode == 0, "an intact backup", interval=0.2)
             s.check_bodies(lost=["inline"])
 
