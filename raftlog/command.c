@@ -141,6 +141,8 @@ const char *command_name(uint8_t type)
         return "LEVEL";
     case COMMAND_SKIP:
         return "SKIP";
+    case COMMAND_EXCUSE:
+        return "EXCUSE";
     default:
         return op_name(type);
     }

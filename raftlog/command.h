@@ -29,6 +29,7 @@
  * LEVEL body: u32: from the next command on the cluster is at this level (level.h). Release 0.1.0 does not know the
  *             type and stops before it.
  * SKIP body:  see machine/frozen/skip.h.
+ * EXCUSE body: see machine/frozen/excuse.h.
  *
  * When the layout changes, the version grows and apply keeps reading the old one: logs outlive programs. */
 #ifndef HF_RAFTLOG_COMMAND_H
@@ -42,6 +43,7 @@
 #define COMMAND_GRACE 201u
 #define COMMAND_LEVEL 202u
 #define COMMAND_SKIP 203u
+#define COMMAND_EXCUSE 204u
 
 #define ENTRY_HEADER_BYTES 24u
 #define COMMAND_HEADER_BYTES 12u
@@ -79,7 +81,7 @@ bool command_uses_reserve(const struct op_request *request);
 /* Remove `reserve` and `overfill` from the request. Returns whether it can have them. */
 bool command_clear_reserve(struct op_request *request);
 
-/* The name of an operation, or FIRE, GRACE, LEVEL or SKIP. NULL for an unknown type. */
+/* The name of an operation, or FIRE, GRACE, LEVEL, SKIP or EXCUSE. NULL for an unknown type. */
 const char *command_name(uint8_t type);
 
 /* The queue of a send, receive or settle, which the encoder writes first. It is only a hint, so

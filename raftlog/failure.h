@@ -62,6 +62,9 @@ struct failure {
     /* FILE:LINE, or PROGRAM+OFFSET after a signal in a program without debug information. */
     char source[FAILURE_SOURCE_BYTES];
     char cause[FAILURE_CAUSE_BYTES];
+    /* For the response to a receive, the cluster time of its leases, and otherwise 0. It is not
+     * part of the encoded form. */
+    int64_t leased_ms;
 };
 
 /* Set `source`, with the path from the root of the source tree on. Returns false, and changes

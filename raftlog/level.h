@@ -120,6 +120,7 @@
  *      the command BUNDLE_RELEASE; a cancel ends dead parts; MODIFY cancels a bundle by its name
  *      parts leave the bundles of a frozen queue alone, and are counted after the thaw (bundle/part.h)
  *      a leader that has stalled logs a GRACE (node/propose/stall.h)
+ *      the command EXCUSE (frozen/excuse.h)
  *      a dead letter keeps the time of its first receive
  *      a retry or redrive allows for attributes that the sender did not count (admission/admit.h)
  *      undecided messages of MNS transaction queues expire (rules/undecided.h)

@@ -175,6 +175,9 @@ bool shape_is_sound(enum store_tree tree, struct slice key, struct slice value)
         if (key.data[0] == FROZEN_TAG) {
             return frozen_is_sound(key, value);
         }
+        if (key.data[0] == EXCUSE_TAG) {
+            return key.len == 1 && value.len == EXCUSE_RECORD_BYTES;
+        }
         if (key.data[0] == SKIP_TAG) {
             return skip_is_sound(key, value);
         }

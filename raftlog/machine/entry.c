@@ -157,6 +157,11 @@ static bool apply_command(struct machine *m, const struct command *c,
         *worst = worst_case_of_setting();
         apply_level_command(m, c);
         return true;
+    case COMMAND_EXCUSE:
+        if (!excuse_apply(m, c->body, worst)) {
+            stop_at_command(m);
+        }
+        return true;
     case COMMAND_SKIP:
         skip_apply(m, c->body, worst);
         return true;

@@ -250,6 +250,9 @@ static int load(struct machine *m, const struct machine_config *config, uint64_t
         rc = skip_load(m);
     }
     if (rc == HF_OK) {
+        rc = excuse_load(m);
+    }
+    if (rc == HF_OK) {
         rc = pause_load(m);
     }
     if (rc == HF_OK) {

@@ -25,7 +25,7 @@
  *   160  u64 term of the unfinished entry   168  u32 commands of it that are applied
  *   172  u32 units of its allowance that are used
  * `meta`, key 'T': topic.h; key 'R': redrive.h; key 'U': user.h; keys 'P...': policy.h
- * `meta`, keys 'X...': skip.h
+ * `meta`, keys 'X...': skip.h; key 'E': excuse.h
  * `meta`, key 'H': push/target.h; keys 'F...': frozen.h
  * `meta`, key 'S', queue u32: where the sweep of that queue goes on (sweep.c, discard.h). */
 #ifndef HF_RAFTLOG_STATE_H
@@ -36,6 +36,7 @@
 #include "raftlog/machine/admission/budget.h"
 #include "raftlog/machine/admission/reserve.h"
 #include "raftlog/machine/cost/cost.h"
+#include "raftlog/machine/frozen/excuse.h"
 #include "raftlog/machine/frozen/frozen.h"
 #include "raftlog/machine/gone.h"
 #include "raftlog/machine/lease/attempt_index.h"
@@ -134,6 +135,7 @@ struct machine {
     /* Memory only: what is running, the first failure, and who is told of it (machine_config). */
     struct activity activity;
     const struct quarantine *quarantine;
+    int64_t excuses_ms[EXCUSE_TIMES]; /* As in their record (excuse.h). */
     struct failure failure;
     void (*record_failure)(void *ctx, const struct failure *failure);
     void (*failed)(void *ctx, int status);

@@ -357,6 +357,7 @@ static void turn_serving(struct raftlog *r)
     }
     if (r->opening && !level_comes_first(r, now)) {
         r->opening = false;
+        lost_leases_excuse(r); /* before a timer can end those leases */
         r->events->serving(r->ctx, true, term, r->outage_ms);
     }
     if (!r->serving && r->propose.waiting != NULL) {

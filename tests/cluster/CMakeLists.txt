@@ -222,7 +222,7 @@ add_cluster_test(damaged_bodies "${CMAKE_SOURCE_DIR}/tests/cluster/damaged_bodie
 add_cluster_test(damaged_bodies_long "${CMAKE_SOURCE_DIR}/tests/cluster/damaged_bodies.py;Rare;Orders" slow)
 add_cluster_test(full ${CMAKE_SOURCE_DIR}/tests/cluster/full.py)
 add_cluster_test(frozen ${CMAKE_SOURCE_DIR}/tests/cluster/frozen.py)
-foreach(part SomeNodes Halted Unattended OtherWays)
+foreach(part SomeNodes Halted Unattended Responses OtherWays)
     string(TOLOWER ${part} name)
     add_cluster_test(bugs_${name} "${CMAKE_SOURCE_DIR}/tests/cluster/bugs.py;${part}" unsanitized)
     set_tests_properties(bugs_${name} PROPERTIES REQUIRED_FILES ${CMAKE_BINARY_DIR}/holdfastd_buggy)

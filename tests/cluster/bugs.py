@@ -334,6 +334,43 @@ class Unattended(Case):
         self.check_whole([])
 
 
+class Responses(Case):
+    """Node 1 fails in the response to a receive, after it has leased a healthy job."""
+
+    def prepare(self, size: int) -> Node:
+        cluster = self.create(size)
+        cluster.plant("assertion RECEIVE delivery_describe fragile 1", cluster.nodes[:1])
+        cluster.open()
+        tool("queue create fragile max_failures=1")
+        tool("send fragile healthy")
+        tool("queue create armed")
+        return cluster.nodes[0]
+
+    def check_no_failure(self) -> None:
+        until(lambda: rows("queue show fragile")[0]["leased"] == 0, "the lease expires", interval=0.1)
+        self.assertEqual([row["failures"] for row in rows("peek fragile --state ready")], [0])
+
+    def test_the_job_is_not_charged_and_streams_are_in_quarantine_too(self) -> None:
+        node = self.prepare(1)
+        until(lambda: cli("receive fragile --lease 1s --wait 0 --timeout 1s") and node.has_failed(), "the bug is met")
+        self.cluster.await_ready()
+        self.check_no_failure()
+        self.assertEqual(api("subscribe", queue="fragile", credit=1).get("status"), "Frozen")
+        self.assertEqual(node.failures(), 1)
+
+    def test_the_next_leader_learns_of_the_failure(self) -> None:
+        """The repeated receive gets the same lease, so the test can choose when that expires."""
+        node = self.prepare(3)
+        until(lambda: cli("cluster transfer 1") and self.cluster.leader() is node, "node 1 leads")
+        node.restarts = False
+        (message,) = rows("receive fragile --lease 1h --timeout 1m")
+        node.restarts = True
+        until(lambda: any("count no failure" in other.log() for other in self.cluster.nodes[1:]), "the excuse")
+        api("settle", queue="fragile", kind="extend", entries=[{"receipt": message["receipt"], "delay": 1}])
+        self.check_no_failure()
+        self.cluster.check_digests()
+
+
 class OtherWays(Case):
     flags = BY_HAND
 

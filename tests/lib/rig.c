@@ -377,6 +377,14 @@ void rig_grace(struct rig *r, int64_t until_ms)
     (void)apply_command(r, COMMAND_GRACE, slice_of(body, sizeof body));
 }
 
+void rig_excuse(struct rig *r, int64_t failed_ms)
+{
+    uint8_t body[8];
+
+    bytes_put_i64(body, failed_ms);
+    (void)apply_command(r, COMMAND_EXCUSE, slice_of(body, sizeof body));
+}
+
 /* ---- shorthands ---- */
 
 static struct slice keep(struct rig *r, struct op_buffer *b)

@@ -63,6 +63,7 @@ uint64_t rig_fire_due(struct rig *r);
 /* Raise the level of the cluster; a new state is at level 1. */
 void rig_level(struct rig *r, uint32_t level);
 void rig_grace(struct rig *r, int64_t until_ms);
+void rig_excuse(struct rig *r, int64_t failed_ms);
 
 /* Shorthands; each checks that the operation itself was not refused, unless it returns
  * a status. */

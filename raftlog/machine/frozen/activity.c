@@ -189,6 +189,7 @@ static void describe_own_work(struct machine *m, struct failure *f)
         return;
     }
     (void)snprintf(f->operation, sizeof f->operation, "%s", operation);
+    f->leased_ms = a->in_entry && a->type == OP_RECEIVE ? m->now_ms : 0;
     if (q != NULL &&
         (a->request == NULL ||
          activity_request_names(a->request, slice_of(q->name, q->name_len)))) {

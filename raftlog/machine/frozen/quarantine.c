@@ -29,6 +29,13 @@ bool quarantine_is_general(const struct quarantine *q, const char *operation)
     return subjects >= QUARANTINE_SUBJECTS;
 }
 
+/* A subscription gets its messages by receives that the leader logs for it. */
+static bool needs_operation(const struct op_request *request, const char *operation)
+{
+    return strcmp(operation, op_name(request->op)) == 0 ||
+           (request->op == OP_SUBSCRIBE && strcmp(operation, op_name(OP_RECEIVE)) == 0);
+}
+
 static bool is_like(const struct op_request *request, const struct failure *f)
 {
     struct slice name;
@@ -65,7 +72,7 @@ check_failures(struct machine *m, const struct op_request *request, struct arena
     for (uint32_t i = 0; i < q->count; i++) {
         const struct failure *f = &q->failures[i];
 
-        if (strcmp(f->operation, op_name(request->op)) == 0 &&
+        if (needs_operation(request, f->operation) &&
             (is_like(request, f) || quarantine_is_general(q, f->operation))) {
             return reject(m, request, arena, error);
         }

@@ -353,6 +353,7 @@ struct place lease_lapse(struct machine *m, struct queue *q, uint64_t id, struct
     struct slice key;
     struct slice value;
 
+    slot->excused |= excuse_covers(m, slot->since_ms);
     if (q->config.value[QUEUE_lease_backoff] != 0 &&
         store_here(m->store, TREE_DUE, &key, &value)) {
         int64_t deadline_ms = bytes_get_i64(key.data + 5);

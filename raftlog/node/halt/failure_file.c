@@ -12,11 +12,12 @@
 
 #define SLOT_BYTES      512U
 #define HEAD_BYTES      18U
+#define LEASED_AT       504U
 #define FAILURE_VERSION 1U
 #define FLAG_WAITED     1U
 #define FLAG_WAS_NEW    2U
 
-_Static_assert(HEAD_BYTES + FAILURE_ENCODED_BYTES <= SLOT_BYTES,
+_Static_assert(HEAD_BYTES + FAILURE_ENCODED_BYTES <= LEASED_AT,
                "a failure fits a slot");
 
 /* A corrected build may have the same version number, so the executable counts too. */
@@ -39,6 +40,7 @@ static void decode_slot(const uint8_t slot[SLOT_BYTES], struct failure_record *r
 
     if (bytes_get_u32(slot) == crc32c(0, slot + 4, SLOT_BYTES - 4) &&
         slot[4] == FAILURE_VERSION && failure_decode(&in, &record->failure)) {
+        record->failure.leased_ms = bytes_get_i64(slot + LEASED_AT);
         record->waited = (slot[5] & FLAG_WAITED) != 0;
         record->was_new = (slot[5] & FLAG_WAS_NEW) != 0;
         record->sequence = bytes_get_u64(slot + 6);
@@ -126,6 +128,7 @@ static bool write_slot(const struct failure_file *file, const struct failure *f,
     bytes_put_u64(slot + 6, file->next_sequence);
     bytes_put_u32(slot + 14, file->program);
     failure_encode(f, &out);
+    bytes_put_i64(slot + LEASED_AT, f->leased_ms);
     bytes_put_u32(slot, crc32c(0, slot + 4, SLOT_BYTES - 4));
     written =
         pwrite(fd, slot, sizeof slot, offset) == sizeof slot && fdatasync(fd) == 0;

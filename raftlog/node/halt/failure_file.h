@@ -6,6 +6,7 @@
  * still know the earlier place. Each slot is one sector (big-endian):
  *     0  u32 CRC-32C of the rest   4  u8 version = 1   5  u8 flags: 1 waited, 2 was_new
  *     6  u64 sequence number, from 1   14  u32 identity of the program   18  the failure (failure.h)
+ *   504  i64 its `leased_ms`
  *
  * A slot that is torn, or of a later version, is ignored. The node then applies the entry again, and
  * records the failure again. */

@@ -462,6 +462,7 @@ void halt_tick(struct raftlog *r, int64_t now)
     if (h->has_overtaken) {
         cut_first_entry(r);
     }
+    lost_leases_excuse(r);
     if (avoid_expire(&h->avoid, now)) {
         node_note(r, RAFTLOG_INFO,
                   "the quarantine has ended: this node tries that work again");

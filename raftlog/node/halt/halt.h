@@ -39,7 +39,8 @@ struct halt_report {
     bool was_applied_before; /* As in struct halt. */
     bool consents;           /* It knows no obstacle to an automatic recovery. */
     uint64_t
-        decision_index; /* The latest committed SKIP that the node knows; 0 = none. */
+        decision_index;   /* The latest committed SKIP that the node knows; 0 = none. */
+    int64_t unexcused_ms; /* Its lost_leases_unexcused. */
     struct failure failure; /* Its kind is FAILURE_NONE unless the node is halted. */
 };
 
@@ -70,6 +71,7 @@ struct halt {
     int64_t wants_to_lead_until_ms;
     int64_t advice_ms;   /* The earliest time of the next advice in the node's log. */
     uint32_t advice_crc; /* Of the last one. */
+    bool is_excusing;    /* An EXCUSE is on its way through the log. */
 
     /* The recovery whose SKIP is not committed yet (recover.c). */
     struct {
@@ -101,6 +103,13 @@ void halt_read_report(struct raftlog *r, struct halt_report *report,
 const struct failure *halt_failure_of(const struct raftlog *r, uint64_t raft_id);
 /* A sound voter that has applied what this node could not; 0 = none. */
 uint64_t halt_overtaker(const struct raftlog *r);
+
+/* ---- lost_leases.c ---- */
+
+/* The time of a failed response of this node that still needs its EXCUSE; 0 = none. */
+int64_t lost_leases_unexcused(const struct raftlog *r);
+/* On the leader: log an EXCUSE if any node needs one. */
+void lost_leases_excuse(struct raftlog *r);
 
 /* ---- advice.c ---- */
 

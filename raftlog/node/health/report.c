@@ -35,6 +35,7 @@
  *              failure (failure.h) if it is halted, else a zero. Later than release 0.5.0
  *      .  u8   1 if it has repaired messages and wants a refill (repair.h). Later than release 0.6.0
  *      .  u64  the cluster time at which it calls for a comparison (compare.c), 0 = none
+ *      .  u64  the cluster time of leases that it has lost (lost_leases.c), 0 = none
  *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
  *              entries, so it shall carry no reports either, even in an idle cluster
  *
@@ -254,6 +255,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
     halt_write_report(r, &tail);
     bytes_write_u8(&tail, repair_wants_refill(r));
     bytes_write_u64(&tail, (uint64_t)r->compare.called_ms);
+    bytes_write_u64(&tail, (uint64_t)lost_leases_unexcused(r));
     welcome_send_copy(l, FRAME_REPORT, payload,
                       PLANTED(reports_unpadded) ? REPORT_BYTES + tail.len : sizeof payload);
 }
@@ -519,6 +521,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
             p->wants_refill_ms = node_mono(r);
         }
         compare_hear_call(r, (int64_t)bytes_read_u64(&tail));
+        p->halt.unexcused_ms = (int64_t)bytes_read_u64(&tail);
         if (p->disk_full && p->repacks && !raftlog_lacks_space(r, SPACE_FOR_SEND)) {
             space_judge(r);
         }

@@ -1,4 +1,5 @@
 /* test_suspect.c: what the state machine does for workers: suspects, and short runs. */
+#include "raftlog/machine/frozen/excuse.h"
 #include "tests/unit/raftlog/group_rig.h"
 
 #define LEASE_MS 1000
@@ -151,6 +152,36 @@ static void only_a_consumer_that_ran_it_clears_a_suspect(void **state)
     expect_next(*state, SUSPECT_NONE, 2);
 }
 
+static void only_the_leases_around_a_failed_response_are_excused(void **state)
+{
+    struct rig *r = *state;
+    const int64_t failed_ms = r->now_ms + 1500;
+
+    assert_false(excuse_is_needed(r->machine, failed_ms));
+    rig_level(r, LEVEL_EXCUSES);
+    assert_int_equal(rig_set(r, "q", "max_failures", 1), HF_OK);
+    for (int i = 0; i < 4; i++) {
+        put(r, NULL, "a");
+        (void)receive(r, (struct op_receive){.max = 1, .lease = {true, 5000}});
+        r->now_ms += 1000;
+    }
+    rig_excuse(r, failed_ms);
+    for (uint32_t older_ms = 1; older_ms <= EXCUSE_TIMES; older_ms++) {
+        rig_excuse(r, older_ms);
+    }
+    rig_checkpoint(r);
+    rig_reopen(r);
+    assert_false(excuse_is_needed(r->machine, failed_ms));
+    assert_false(excuse_is_needed(r->machine, 1));
+    r->now_ms += 5000;
+    crash(r);
+    assert_int_equal(rig_stats(r, "q")->parked, 2);
+    assert_int_equal(receive(r, (struct op_receive){.max = 2})->messages[1].failures,
+                     0);
+    crash(r);
+    assert_int_equal(rig_stats(r, "q")->parked, 4);
+}
+
 static void an_expiry_below_level_5_makes_no_suspect(void **state)
 {
     put(*state, NULL, "a");
@@ -194,6 +225,7 @@ int main(void)
         TEST(isolation_begins_at_the_lease_cap_too),
         TEST(other_consumers_get_no_excuse),
         TEST(only_a_consumer_that_ran_it_clears_a_suspect),
+        TEST(only_the_leases_around_a_failed_response_are_excused),
         TEST(max_run_leaves_room_for_other_groups),
         cmocka_unit_test_setup_teardown(an_expiry_below_level_5_makes_no_suspect,
                                         setup_level_4, rig_teardown_sound),
