@@ -321,6 +321,7 @@ int machine_open(const struct machine_config *config, struct machine **out, char
     }
     arena_init(&m->arena, STEP(COMMAND_ARENA_BYTES));
     arena_init(&m->check_arena, STEP(COMMAND_ARENA_BYTES));
+    match_ahead_init(&m->match_ahead);
     m->quota_bytes = config->quota_bytes;
     m->run_records = config->run_records;
     rc =

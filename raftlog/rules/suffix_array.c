@@ -18,8 +18,8 @@ struct sorting {
     const uint16_t *text;
     uint32_t len;
     uint32_t alphabet; /* All symbols are below this. */
-    uint16_t *
-        order; /* The result. Suffixes with the same first symbol form a bucket in it. */
+    /* The result. Suffixes with the same first symbol form a bucket in it. */
+    uint16_t *order;
     uint32_t *starts;  /* Where each bucket begins, and where the last one ends. */
     uint32_t *cursors; /* Where each bucket is being filled. */
     bool *rises;

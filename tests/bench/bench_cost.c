@@ -6,7 +6,7 @@
  * the leader would. The data is committed, and the entry is then applied as on a leader that
  * has just been elected: with outcomes, and without compiled filter expressions. A WORD selects
  * the scenarios whose operation or name contains it. The scenarios in which one command uses a
- * documented limit in full are an open fault (tests/known_faults), and run only with --at-limits.
+ * documented limit in full have higher bounds of their own, and --at-limits selects only those.
  * With --burst, all scenarios run on a real cluster instead (cost/burst.h).
  *
  * It prints the CPU time of the entry and of its longest step, the growth of the process's own
@@ -219,13 +219,15 @@ static void print_row(const struct scenario *s, const struct measurement *got)
            (double)worst->memory_bytes / MIB);
 }
 
-static bool is_within_bounds(const struct measurement *got)
+static bool is_within_bounds(const struct scenario *s, const struct measurement *got)
 {
+    const uint64_t entries = s->entries > 0 ? s->entries : 1;
     const uint64_t reads = got->entry.reads + got->entry.writes * READS_PER_WRITE +
                            got->filter_work / FILTER_WORK_PER_READ;
 
-    return reads <= ENTRY_READS_MAX &&
-           got->entry.read_bytes + got->entry.written_bytes <= ENTRY_BYTES_MAX &&
+    return reads <= entries * ENTRY_READS_MAX &&
+           got->entry.read_bytes + got->entry.written_bytes <=
+               entries * ENTRY_BYTES_MAX &&
            got->command.memory_bytes <= COMMAND_MEMORY_MAX;
 }
 
@@ -244,7 +246,13 @@ static bool judge(const struct scenario *s, const struct measurement *got,
         printf("  FAIL: a command cost more than its worst case\n");
         return false;
     }
-    if (!is_within_bounds(got)) {
+    if (s->entries > 0 && got->filter_work > 0 &&
+        scene.rig.machine->match_ahead.indexes.used_bytes == 0) {
+        printf(
+            "  FAIL: the filters searched a value again and again, without an index\n");
+        return false;
+    }
+    if (!is_within_bounds(s, got)) {
         printf("  FAIL: the entry is too costly: %" PRIu64 " reads, %" PRIu64
                " writes, %.1f MiB read and written\n",
                got->entry.reads, got->entry.writes,
@@ -352,7 +360,7 @@ int main(int argc, char **argv)
     }
     for (size_t i = 0; i < SUBJECTS; i++) {
         for (const struct scenario *s = subjects[i]; s->name != NULL; s++) {
-            if ((bursts || (s->limit != NULL) == at_limits) &&
+            if ((!at_limits || s->entries > 0) &&
                 is_selected(s, argv + first_word, argc - first_word)) {
                 passed = run(s, level, bursts) && passed;
             }

@@ -161,15 +161,17 @@ static int ask_recover(struct resend *r, struct op_recover op,
     return rc;
 }
 
-/* Send the progress with the last `count` messages of the batch. Another run may be further. */
+/* Send the progress with the last `count` messages of the batch. Another run may be further.
+ * Each timer passes all filters of its topic, so only as many are sent as any publish may have. */
 static int advance(struct resend *r, uint32_t count)
 {
+    const uint32_t most = r->to_topic ? LIMIT_SMALL_PUBLISH : LIMIT_BATCH;
     const struct op_recover op = {
         .epoch = r->epoch,
         .total = r->total,
         .offset = r->progress.finished ? r->total : r->progress.next,
         .entries = count > 0 ? r->entries + (r->batch.count - count) : NULL,
-        .count = count,
+        .count = count < most ? count : most,
         .park = r->batch.park,
         .done = r->progress.finished};
     struct op_recover_reply recorded;

@@ -13,6 +13,7 @@ void match_init(struct match *match, const struct op_send_entry *entry)
 {
     match->entry = entry;
     match->is_read = false;
+    match->indexes = NULL;
 }
 
 static void read_message(struct match *match)
@@ -25,6 +26,10 @@ static void read_message(struct match *match)
     match->is_read = true;
     where_message_init(&match->message, match->entry->tag,
                        where_join_keys(match->entry->keys, match->keys));
+    if (match->indexes != NULL) {
+        arena_reset(match->indexes);
+        match->message.indexes = match->indexes;
+    }
     pack_reader_init(&r, match->entry->attributes);
     if (match->entry->attributes.len == 0 || pack_read_map(&r, &count) != HF_OK) {
         return;

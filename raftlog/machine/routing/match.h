@@ -8,6 +8,8 @@
 struct match {
     const struct op_send_entry *entry;
     bool is_read;
+    /* For indexes of its values, or NULL. The arena is reset when the message is read. */
+    struct arena *indexes;
     struct where_message message;
     uint8_t keys[WHERE_KEYS_BYTES];
 };

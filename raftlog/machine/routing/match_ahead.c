@@ -57,6 +57,12 @@ static void evaluate(struct machine *m, const struct audience *audience,
     }
 }
 
+void match_ahead_init(struct match_ahead *a)
+{
+    *a = (struct match_ahead){0};
+    arena_init(&a->indexes, 2 * (size_t)LIMIT_FRAME_BYTES);
+}
+
 bool match_ahead_step(struct machine *m, const struct op_request *request)
 {
     const struct batch b = batch_of(request);
@@ -101,6 +107,7 @@ void match_ahead_forget(struct match_ahead *a)
 void match_ahead_done(struct match_ahead *a)
 {
     free(a->rows);
+    arena_done(&a->indexes);
     *a = (struct match_ahead){0};
 }
 
@@ -127,5 +134,6 @@ bool match_ahead_wants(struct machine *m, struct match *match,
     if (subs[number].compiled != NULL) {
         store_progress_count(store_progress(m->store));
     }
+    match->indexes = &a->indexes;
     return match_wants(match, &subs[number], &a->work);
 }

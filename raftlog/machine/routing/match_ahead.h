@@ -1,7 +1,7 @@
 /* match_ahead.h: evaluate the filters of a large publish in steps, before it is applied.
  *
- * One publish can run 16,384 filter expressions, each of which may search 64 KiB. That takes
- * seconds, and a publish cannot be split, because a producer session remembers it as a whole. But
+ * One publish can run 16,384 filter expressions, each with 2,000 terms. That is too much for one
+ * step, and a publish cannot be split, because a producer session remembers it as a whole. But
  * which subscriptions want a message depends only on the request and the subscriptions. So the
  * entry pauses before such a command (entry.c), and each step evaluates the filters for some of its
  * messages. The command then finds the results here.
@@ -34,8 +34,11 @@ struct match_ahead {
     const struct match_row *selected;
     /* The effort of all evaluations so far, in the unit of match_wants. */
     uint64_t work;
+    /* For the message that is being evaluated (rules/substring.h). */
+    struct arena indexes;
 };
 
+void match_ahead_init(struct match_ahead *a);
 /* Call this before each request is applied. False: it has done one step's work, and the request
  * must wait for the next step. */
 bool match_ahead_step(struct machine *m, const struct op_request *request);

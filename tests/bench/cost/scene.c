@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SUFFIX_BYTES 16U /* What scene_topic may add to a filter expression. */
+#define OTHER_ATTRIBUTE_BYTES 384U /* Room for the rest of a searched message. */
+#define SUFFIX_BYTES          16U /* What scene_topic may add to a filter expression. */
 
 struct scene scene;
 
@@ -383,29 +384,52 @@ struct slice scene_topic(struct slice name, uint32_t count,
     return name;
 }
 
-/* Searches that use up LIMIT_WHERE_SEARCHED, and comparisons that fill the rest. */
+/* One search, and then as many lookups of a name as fit. Together they stay just within
+ * LIMIT_WHERE_SEARCHED. More searches would be cheaper, because they share the value's index. */
 struct slice scene_slowest_where(void)
 {
+    const struct slice start = slice_text("a CONTAINS 'abcab' OR n<n");
+    const struct slice end = slice_text(" AND FALSE");
     struct op_buffer text = {0};
 
-    for (uint32_t i = 0; text.len + 32 + SUFFIX_BYTES < LIMIT_WHERE; i++) {
-        const struct slice term =
-            slice_text(i < 62 ? " OR a CONTAINS 'aaba'" : " OR n<0");
-
-        op_buffer_append(&text, term.data + (i == 0 ? 4 : 0),
-                         term.len - (i == 0 ? 4 : 0));
+    op_buffer_append(&text, start.data, start.len);
+    while (text.len + 2 + end.len + SUFFIX_BYTES < LIMIT_WHERE) {
+        op_buffer_append(&text, "=n", 2);
     }
+    op_buffer_append(&text, end.data, end.len);
     return scene_keep(&text);
 }
 
-struct slice scene_slowest_attributes(void)
+/* Two letters in random order are slow to scan, and slow to index. */
+static struct slice slowest_value(uint32_t bytes)
 {
+    uint8_t *value = scene_array(bytes, 1);
+    uint64_t random = scene.serial++;
+
+    for (uint32_t i = 0; i < bytes; i++) {
+        random = random * 6364136223846793005U + 1442695040888963407U;
+        value[i] = (uint8_t)('a' + (random >> 63));
+    }
+    return slice_of(value, bytes);
+}
+
+struct slice scene_slowest_attributes(uint32_t messages)
+{
+    const uint32_t room = LIMIT_BATCH_BYTES / messages - OTHER_ATTRIBUTE_BYTES;
+    const uint32_t searchable = LIMIT_WHERE_SEARCHED - SUFFIX_BYTES;
     struct op_buffer map = {0};
 
-    pack_map(&map, 2);
+    pack_map(&map, LIMIT_ATTRIBUTES);
     pack_text(&map, slice_text("a"));
-    pack_text(&map, scene_filler(LIMIT_WHERE_SEARCHED / 64));
+    pack_text(&map, slowest_value(room < searchable ? room : searchable));
     pack_text(&map, slice_text("n"));
     pack_int(&map, 0);
+    /* A publish may have to route the message again without this attribute. */
+    pack_text(&map, slice_text("MNS.Topic"));
+    pack_text(&map, slice_text("t"));
+    for (uint32_t i = 3; i < LIMIT_ATTRIBUTES; i++) {
+        pack_text(&map, scene_name("x", i));
+        pack_int(&map, 0);
+    }
     return scene_keep(&map);
 }

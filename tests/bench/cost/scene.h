@@ -16,8 +16,9 @@ struct scenario {
     const char *name;
     void (*build)(void);
     int status; /* Of the first command. Another one means that the scenario is wrong. */
-    /* The documented limit that lets one command exceed the bounds of an entry, or NULL. */
-    const char *limit;
+    /* If one command uses a documented limit in full (docs/topics.md): as many ordinary entries as
+     * it may cost. Otherwise 0. */
+    uint32_t entries;
 };
 
 /* Each list ends with a row without a name. */
@@ -120,9 +121,11 @@ void scene_scatter_both(struct slice queue);
  * made to differ for each. */
 struct slice scene_topic(struct slice name, uint32_t count,
                          struct op_topic_subscribe subscription);
-#define SCENE_FILTERS_LIMIT "a topic may have 256 filter expressions of 4 KiB"
+/* Routing one message by 256 expressions of 4 KiB may cost this many ordinary entries. */
+#define SCENE_FILTERS_LIMIT 2U
 /* The filter expression that takes longest, and attributes on which it does. It is false. */
 struct slice scene_slowest_where(void);
-struct slice scene_slowest_attributes(void);
+/* This many such messages fit into one request. */
+struct slice scene_slowest_attributes(uint32_t messages);
 
 #endif

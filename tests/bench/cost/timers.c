@@ -1,6 +1,7 @@
 /* timers.c: scenarios for each thing that a FIRE does, for recurring rules, GRACE and LEVEL. */
 #include "raftlog/level.h"
 #include "raftlog/machine/session.h"
+#include "raftlog/machine/frozen/excuse.h"
 #include "tests/bench/cost/scene.h"
 
 #define HOUR_MS  3600000
@@ -250,7 +251,7 @@ static void route_searched(uint32_t topics, uint32_t each)
 {
     struct op_send_entry *message = scene_messages(1, (struct shape){0});
 
-    message->attributes = scene_slowest_attributes();
+    message->attributes = scene_slowest_attributes(1);
     route_timers(topics, LIMIT_SUBSCRIPTIONS,
                  (struct op_topic_subscribe){.where = scene_slowest_where()}, each,
                  message);
@@ -440,6 +441,15 @@ static void begin_grace(void)
     scene_add_command(COMMAND_GRACE, slice_of(body, sizeof body), 1);
 }
 
+static void excuse_leases(void)
+{
+    uint8_t body[EXCUSE_BODY_BYTES];
+
+    rig_level(&scene.rig, LEVEL_HIGHEST);
+    bytes_put_i64(body, scene.rig.now_ms);
+    scene_add_command(COMMAND_EXCUSE, slice_of(body, sizeof body), 1);
+}
+
 /* The queues are from before the index by age, so each of them gets a timer. */
 static void raise_level(void)
 {
@@ -488,6 +498,7 @@ const struct scenario timer_scenarios[] = {
     {OP_RECUR_REMOVE, "large templates", remove_rules},
     {OP_RECUR_RUN, "large templates", run_rules},
     {COMMAND_GRACE, "one", begin_grace},
+    {COMMAND_EXCUSE, "one", excuse_leases},
     {COMMAND_LEVEL, "100,000 queues", raise_level},
     {0},
 };

@@ -3,9 +3,13 @@
 
 #define PUBLISH_MAX                                                                    \
     (LIMIT_COPIES / LIMIT_SUBSCRIPTIONS) /* Messages, to a full topic. */
-#define COPIES_LIMIT   "one publish may make 16,384 copies"
 #define LARGE_COMMITS  128U
 #define SMALL_AUDIENCE 16U
+/* The most copies of one command may cost this many ordinary entries. */
+#define COPIES_LIMIT 6U
+/* So may 16,384 evaluations of the slowest filter, by their counted work. A publish may evaluate
+ * each filter twice, and a RECOVER has four times the messages. */
+#define EVALUATIONS_LIMIT 70U
 
 static const struct op_topic_subscribe plain = {0};
 
@@ -21,7 +25,7 @@ static struct op_send_entry *searched_messages(uint32_t count)
     struct op_send_entry *entries = scene_messages(count, (struct shape){0});
 
     for (uint32_t i = 0; i < count; i++) {
-        entries[i].attributes = scene_slowest_attributes();
+        entries[i].attributes = scene_slowest_attributes(count);
     }
     return entries;
 }
@@ -333,16 +337,16 @@ const struct scenario topic_scenarios[] = {
     {OP_PUBLISH, "16,384 copies with keys and groups", publish_indexed, HF_OK,
      COPIES_LIMIT},
     {OP_PUBLISH, "65,536 copies with one key", publish_to_most_subscribers, HF_OK,
-     "one publish may have 64 messages for 1,024 subscribers"},
-    {OP_PUBLISH, "16,384 slow filter expressions", publish_searched, HF_OK,
      COPIES_LIMIT},
+    {OP_PUBLISH, "16,384 slow filter expressions", publish_searched, HF_OK,
+     2 * EVALUATIONS_LIMIT},
     {OP_PUBLISH, "many topics with slow filter expressions", publish_to_many_topics},
     {OP_TOPIC_CREATE, "many topics", create_topics},
     {OP_TOPIC_DELETE, "256 subscriptions", delete_topics},
     {OP_TOPIC_SUBSCRIBE, "unique_label among 255 subscriptions",
      subscribe_with_unique_label},
     {OP_TOPIC_SUBSCRIBE, "copy_from with keys and groups", subscribe_with_backlog,
-     HF_OK, "copy_from copies 16,384 messages in one step"},
+     HF_OK, COPIES_LIMIT},
     {OP_TOPIC_UNSUBSCRIBE, "topics with labels", unsubscribe},
     {OP_TOPIC_SKIP, "topics with labels", skip_subscribers},
     {OP_TOPIC_LABEL, "topics with labels", label_topics},
@@ -361,6 +365,6 @@ const struct scenario topic_scenarios[] = {
     {OP_TOPIC_CHECK, "skips 16,384 messages", check_with_filter},
     {OP_TOPIC_MODIFY, "fires timers with keys and groups", fire_timers_now},
     {OP_RECOVER, "timers, 256 slow filter expressions", recover_timers, HF_OK,
-     SCENE_FILTERS_LIMIT},
+     4 * EVALUATIONS_LIMIT},
     {0},
 };
