@@ -331,7 +331,10 @@ def cancelled(q):
 def purged(q):
     message = q.send()
     q.call("QUEUE_PURGE")
-    return {"id": message}, "purged", {}
+    assert reason_of(q, id=message) == "purged"
+    # The sentence gains the time when the message has been removed in the background.
+    until(lambda: "purged at" in q.call("EXPLAIN", id=message)["explanation"])
+    return {"id": message}, "purged at 20", {}
 
 
 @situation("purged", max_messages=1, on_full="delete_oldest")
