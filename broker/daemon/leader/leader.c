@@ -256,7 +256,6 @@ static void leader_update(struct leader *l, const struct machine_queue *seen,
     q->rate = seen->rate;
     q->bucket = seen->bucket;
     q->deadlines = seen->deadlines;
-    q->fired_deadlines = q->fired_ms != 0 ? q->fired_deadlines : q->deadlines;
     q->routes = seen->routes;
     q->backfills = seen->backfills;
     q->single = seen->single;

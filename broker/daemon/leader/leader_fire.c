@@ -124,7 +124,7 @@ static int leader_propose_extra_fire(struct leader *l, uint32_t queue, uint32_t 
 }
 
 /* Follow a FIRE with those that its queue number `i` needs to keep up. The space is not checked
- * between them, so they must not copy messages. */
+ * between them, so they need room for sends, and neither copy messages nor end leases. */
 static void leader_catch_up(struct leader *l, const struct leader_fire *fire,
                             uint32_t i)
 {
@@ -133,10 +133,11 @@ static void leader_catch_up(struct leader *l, const struct leader_fire *fire,
     CHECK(q != NULL);
     const uint64_t added = q->deadlines - MIN(q->fired_deadlines, q->deadlines);
     const uint32_t needed = (uint32_t)MIN(added * LEADER_CATCH_UP, LEADER_CATCH_UP_MAX);
-    const uint32_t queue = q->number == 0 ? FIRE_SAVES_SPACE : fire->queues[i];
+    const uint32_t queue = q->number | FIRE_SAVES_SPACE;
 
     q->fired_deadlines = q->deadlines;
     if (q->fired_ms - fire->due_ms[i] <= LEADER_LONG_MS || q->routes || q->backfills ||
+        raftlog_lacks_space(l->log, SPACE_FOR_SEND) ||
         machine_level(raftlog_machine(l->log)) < LEVEL_FIRE_SAVES_SPACE) {
         return;
     }
@@ -219,9 +220,13 @@ void leader_fire_due(struct leader *l, int64_t now_ms)
                 fire->limit = leader_fire_limit(now_ms - q->fired_ms);
             }
             /* If the previous FIRE left due messages behind, expect this one to use its whole
-             * limit. */
-            fire->records =
-                q->next_due_ms <= q->fired_ms ? fire->limit : fire->records + 1;
+             * limit. Otherwise there is nothing to catch up on. */
+            if (q->next_due_ms <= q->fired_ms) {
+                fire->records = fire->limit;
+            } else {
+                fire->records++;
+                q->fired_deadlines = q->deadlines;
+            }
             q->firing = true;
             q->fired_ms = now_ms;
             fire->due_ms[fire->count] = q->next_due_ms;
