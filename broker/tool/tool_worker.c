@@ -369,13 +369,14 @@ static void end_command(struct worker *w, struct work *work, int status)
     leave_errors(w, work);
     kind = spawn_end(&work->command, status);
     work->command.pid = 0;
-    if (work->cancelled) {
+    /* A command that was told to end may exit with 0 although its work is half done. */
+    if (work->cancelled || (w->told && !work->overdue)) {
         release_stopped(work);
     } else if (kind == HF_FAIL && !work->overdue && spawn_is_excused(&work->command)) {
         work->is_excused = true;
         work->release_ms = CLIENT_EXCUSED_DELAY_MS;
         settle(work, HF_RELEASE);
-    } else if (kind != HF_FAIL || work->overdue || !(w->told || spawn_was_stopped(status))) {
+    } else if (kind != HF_FAIL || work->overdue || !spawn_was_stopped(status)) {
         settle(work, kind);
     } else if (w->stopping) {
         release_stopped(work);

@@ -19,7 +19,18 @@ from forks import ForkServer
 
 # The features that a driver's language or library does not have.
 LACKS = {
-    "c": {"abort", "cancels", "environment", "exit", "forward", "mixed batch", "serve", "throws", "trace"},
+    "c": {
+        "abort",
+        "cancels",
+        "ends handlers",
+        "environment",
+        "exit",
+        "forward",
+        "mixed batch",
+        "serve",
+        "throws",
+        "trace",
+    },
     "cli": {"allowance", "cancels", "lease notice", "serve"},
     "python": {"abort", "interrupts"},
     "asyncio": {"fork"},

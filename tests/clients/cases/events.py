@@ -30,6 +30,23 @@ def expect_innocent(t, count):
     assert not any(stored.get("suspect") for stored in again), again
 
 
+@case("ends handlers")
+def outcome_of_a_cancelled_handler_is_ignored(t):
+    """It may have returned because of the cancellation, with its work half done."""
+    t.create()
+    t.put("ack", "retry", "later", "reject")
+    client = t.driver()
+    work = client.start("work", queue=t.queue, concurrency=4, grace_ms=200)
+    running = [client.begun() for _ in range(4)]
+    client.do("stop")
+    for _ in running:
+        client.next("cancelled")
+    for received in running:
+        client.finish(received, body_of(received), reason="cancelled", delay_ms=3_600_000)
+    client.result(work)
+    t.expect_stats(ready=4, acked_total=0, failed=0)
+
+
 @case()
 def stop_charges_no_failure_whatever_the_handlers_do(t):
     """The release is delayed by the rest of the lease, which here is more than the queue allows."""

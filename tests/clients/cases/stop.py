@@ -87,23 +87,6 @@ def stop_past_the_grace_period(t):
     close(t, client)
 
 
-@case("cancels")
-def outcome_of_a_cancelled_handler_is_ignored(t):
-    """It may have returned because of the cancellation, with its work half done."""
-    t.create()
-    t.put("ack", "retry", "later", "reject")
-    client = t.driver()
-    work = client.start("work", queue=t.queue, concurrency=4, grace_ms=200)
-    running = [client.begun() for _ in range(4)]
-    client.do("stop")
-    for _ in running:
-        client.next("cancelled")
-    for received in running:
-        client.finish(received, body_of(received), reason="cancelled", delay_ms=3_600_000)
-    client.result(work)
-    t.expect_stats(ready=4, acked_total=0, failed=0)
-
-
 @case()
 def stop_without_a_leader(t):
     t.create()

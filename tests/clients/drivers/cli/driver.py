@@ -40,7 +40,7 @@ def script_for(order):
     """A failed send ends with an exit code of the script's own."""
     outcome, cli = order["outcome"], shlex.join(CLI)
     if "to" not in order:
-        return "exit " + {"ack": "0", "error": "1", "later": "75", "reject": "65"}[outcome]
+        return "exit " + {"ack": "0", "error": "1", "retry": "1", "later": "75", "reject": "65"}[outcome]
     body = bytes.fromhex(order["message"]["body"]).decode()
     if outcome == "forward":
         ack = json.dumps({"do": "ack", "queue": "$HOLDFAST_QUEUE", "receipt": "$HOLDFAST_RECEIPT"})
