@@ -166,6 +166,10 @@ def archive(one, far):
 
 
 def stuck_message(one):
+    unwanted = one.json("send mail unwanted")[0]["id"]
+    assert "cancelled" in one.inline(
+        "holdfast job cancel QUEUE NUMBER", QUEUE="mail", NUMBER=str(int(unwanted[16:], 16))
+    )
     one.run("holdfast send mail stuck && holdfast receive mail --lease 1h")
     one.inline("explain Q")
     one.inline("holdfast bundle list QUEUE --stuck", QUEUE="mail")
