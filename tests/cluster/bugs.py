@@ -273,7 +273,7 @@ class Unattended(Case):
         cluster.open()
         self.ledger.fill()
         self.provoke()
-        until(cluster.automatic_recoveries, "the cluster recovers")
+        until(lambda: all("recovered automatically" in node.log() for node in cluster.nodes), "all log the recovery")
         cluster.await_ready()
         until(lambda: "\nholdfast_frozen_queues 1" in cluster.nodes[0].get("/metrics")[1], "the metric")
         self.provoke("mail")
@@ -361,9 +361,17 @@ class Responses(Case):
     def test_the_next_leader_learns_of_the_failure(self) -> None:
         """The repeated receive gets the same lease, so the test can choose when that expires."""
         node = self.prepare(3)
-        until(lambda: cli("cluster transfer 1") and self.cluster.leader() is node, "node 1 leads")
+
+        def receive_from_node_1() -> dict | None:
+            cli("cluster transfer 1")
+            (got,) = rows("receive fragile --lease 1h --wait 20s --timeout 1m")
+            if node.has_failed():
+                return got
+            api("settle", queue="fragile", kind="release", entries=[{"receipt": got["receipt"]}])
+            return None
+
         node.restarts = False
-        (message,) = rows("receive fragile --lease 1h --timeout 1m")
+        message = until(receive_from_node_1, "node 1 fails as the leader")
         node.restarts = True
         until(lambda: any("count no failure" in other.log() for other in self.cluster.nodes[1:]), "the excuse")
         api("settle", queue="fragile", kind="extend", entries=[{"receipt": message["receipt"], "delay": 1}])

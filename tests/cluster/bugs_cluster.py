@@ -139,7 +139,7 @@ class Cluster:
 
     def automatic_recoveries(self) -> list["Failure"]:
         found = re.findall(r"recovered automatically: (.*?)\. The cluster", "".join(node.log() for node in self.nodes))
-        return [Failure.find(text) for text in found]
+        return list({(failure.entry, failure.command): failure for failure in map(Failure.find, found)}.values())
 
     def start(self, nodes: Iterable[Node]) -> None:
         peers = ",".join(f"{node.number}@{node.peer_address}" for node in self.nodes)

@@ -198,7 +198,8 @@ class Quick(unittest.TestCase):
             restored = cli("cluster restore backup --data restored")
             self.assertEqual(restored.returncode, 0, restored)
             self.assertIn("holds 1 damaged message", restored.stderr)
-            self.assertRegex(s.nodes[0].log(), r"no node has a sound copy of message \d+ in queue \W*parts")
+            loss = r"no node has a sound copy of message \d+ in queue \W*parts"
+            until(lambda: re.search(loss, s.nodes[0].log()), "node 1 names the loss, whether or not it leads")
             self.assertEqual([node.refills() for node in s.nodes], [0, 0, 0])
             s.check_bodies(lost=["parts"])
 

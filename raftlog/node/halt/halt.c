@@ -203,7 +203,6 @@ static bool ends_halt(const struct raftlog *r, const struct skip *skip, uint64_t
 static void take_skip(struct raftlog *r, const struct skip *skip, uint64_t index)
 {
     struct halt *h = &r->halt;
-    char effect[SKIP_EFFECT_BYTES];
 
     if (skip_list_add(&h->skips, skip) != HF_OK) {
         node_fatal(r, "the recovery cannot be applied", status_text(HF_E_MEMORY_LOW),
@@ -215,10 +214,7 @@ static void take_skip(struct raftlog *r, const struct skip *skip, uint64_t index
         h->resolved_index = MAX(h->resolved_index, skip->index);
     }
     if (node_is_halted(r) && ends_halt(r, skip, index)) {
-        skip_describe(skip, effect);
-        node_note(r, RAFTLOG_WARN,
-                  "the cluster was recovered in entry %" PRIu64 ", which %s", index,
-                  effect);
+        recover_announce(r, skip, index);
         node_set_trust(r, NODE_SOUND);
         r->leader_seen = 0;
     }

@@ -131,6 +131,8 @@ bool recover_may_lose(const struct raftlog *r, const struct failure *target);
 const char *recover_obstacle(const struct raftlog *r);
 /* Begin an automatic recovery when it is safe, and report the outcome of any recovery. */
 void recover_tick(struct raftlog *r);
+/* Log the committed SKIP that ends this halt. Each node does, because its proposer may be gone. */
+void recover_announce(struct raftlog *r, const struct skip *skip, uint64_t index);
 /* End an operator's pending request to recover, if there is one, with an unknown outcome. */
 void recover_abandon(struct raftlog *r);
 

@@ -18,6 +18,8 @@
 
 /* The CLI repeats its request well within this time. */
 #define WANTS_TO_LEAD_MS 1000
+/* This ends the reason of a SKIP for which no operator has asked. */
+#define AUTOMATIC ", frozen automatically"
 
 static bool is_later(const struct failure *a, const struct failure *b)
 {
@@ -242,7 +244,10 @@ static int begin(struct raftlog *r, struct raftlog_recovery how,
         return rc;
     }
     skip = skip_for_failure(target, how.whole_feature);
-    if (how.subject_only) {
+    if (how.subject_only) { /* Only recover_tick asks for this. */
+        const size_t len = strlen(skip.reason);
+
+        (void)snprintf(skip.reason + len, sizeof skip.reason - len, AUTOMATIC);
         skip.feature[0] = '\0';
     }
     advice_describe(target, result);
@@ -346,14 +351,30 @@ static bool all_voters_consent(const struct raftlog *r)
     return recover_obstacle(r) == NULL;
 }
 
-/* After any other status, the next tick tries again. */
+/* After a failure, the next tick tries again. A success is logged by recover_announce. */
 static void on_recovered(void *ctx, int status, const struct raftlog_failure *result)
 {
-    if (status == HF_OK) {
-        node_note(ctx, RAFTLOG_ERROR,
-                  "recovered automatically: on all voters, %s. %s This is a bug in "
-                  "Holdfast: please report it",
-                  result->description, result->advice);
+    (void)ctx;
+    (void)status;
+    (void)result;
+}
+
+void recover_announce(struct raftlog *r, const struct skip *skip, uint64_t index)
+{
+    struct raftlog_failure failure = {0};
+    char effect[SKIP_EFFECT_BYTES];
+
+    skip_describe(skip, effect);
+    node_note(r, RAFTLOG_WARN,
+              "the cluster was recovered in entry %" PRIu64 ", which %s", index,
+              effect);
+    if (strstr(skip->reason, AUTOMATIC) != NULL) {
+        advice_describe(&r->halt.failure, &failure);
+        node_note(
+            r, RAFTLOG_ERROR,
+            "recovered automatically: on all voters, %s. The cluster %s This is a bug "
+            "in Holdfast: please report it",
+            failure.description, effect);
     }
 }
 
