@@ -1233,6 +1233,9 @@ struct op_topic_subscribe {
     bool history;
     /* with `history`: begin at its oldest message, however old the topic is */
     bool from_first;
+    /* for gateways: fail with PushTargetChanged unless the queue's push target has
+     * this version; absent = any */
+    uint64_t version;
 };
 
 struct op_topic_unsubscribe {
@@ -1475,6 +1478,11 @@ struct op_push_set {
     bool rotate;
     /* only in the log: the user who asked, for GRANT_DEPENDENTS; 1..LIMIT_USER bytes */
     struct slice user;
+    /* for gateways: see `unique_label`; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice topic;
+    /* for gateways: fail with InUse if the queue's subscription to `topic` has this
+     * label; 1..LIMIT_QUEUE_NAME bytes */
+    struct slice unique_label;
 };
 
 struct op_push_remove {

@@ -1827,6 +1827,10 @@ static const struct field op_topic_subscribe_fields[] = {
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_subscribe, from_first), .high = 1,
      .meaning = "with `history`: begin at its oldest message, however old the topic is"},
+    {.number = FIELD_VERSION, .kind = KIND_U64,
+     .flags = FIELD_ANY | FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_topic_subscribe, version),
+     .meaning = "for gateways: fail with PushTargetChanged unless the queue's push target has this version; absent = any"},
 };
 
 static uint64_t op_topic_subscribe_present(const void *base)
@@ -1845,7 +1849,8 @@ static uint64_t op_topic_subscribe_present(const void *base)
            (uint64_t)(r->copy_from.data != NULL) << 8 |
            (uint64_t)(r->reserve) << 9 |
            (uint64_t)(r->history) << 10 |
-           (uint64_t)(r->from_first) << 11;
+           (uint64_t)(r->from_first) << 11 |
+           (uint64_t)(r->version != 0) << 12;
 }
 
 static const struct field op_topic_unsubscribe_fields[] = {
@@ -2461,6 +2466,15 @@ static const struct field op_push_set_fields[] = {
     {.number = FIELD_USER, .kind = KIND_TEXT, .flags = FIELD_LOG_ONLY | FIELD_NOT_JSON,
      .offset = offsetof(struct op_push_set, user), .low = 1, .high = LIMIT_USER,
      .meaning = "only in the log: the user who asked, for GRANT_DEPENDENTS"},
+    {.number = FIELD_TOPIC, .kind = KIND_TEXT,
+     .flags = FIELD_QUEUE_NAME | FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_push_set, topic), .low = 1, .high = LIMIT_QUEUE_NAME,
+     .meaning = "for gateways: see `unique_label`"},
+    {.number = FIELD_UNIQUE_LABEL, .kind = KIND_TEXT,
+     .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_push_set, unique_label), .low = 1,
+     .high = LIMIT_QUEUE_NAME,
+     .meaning = "for gateways: fail with InUse if the queue's subscription to `topic` has this label"},
 };
 
 static uint64_t op_push_set_present(const void *base)
@@ -2471,7 +2485,9 @@ static uint64_t op_push_set_present(const void *base)
            (uint64_t)(r->queue.data != NULL) << 0 |
            (uint64_t)(r->attributes.len > 0) << 1 |
            (uint64_t)(r->rotate) << 2 |
-           (uint64_t)(r->user.data != NULL) << 3;
+           (uint64_t)(r->user.data != NULL) << 3 |
+           (uint64_t)(r->topic.data != NULL) << 4 |
+           (uint64_t)(r->unique_label.data != NULL) << 5;
 }
 
 static const struct field op_push_remove_fields[] = {

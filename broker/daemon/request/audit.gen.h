@@ -60,6 +60,7 @@
     {OP_TOPIC_SUBSCRIBE, 674, "reserve", ""}, \
     {OP_TOPIC_SUBSCRIBE, 353, "history", ""}, \
     {OP_TOPIC_SUBSCRIBE, 952, "from_first", ""}, \
+    {OP_TOPIC_SUBSCRIBE, 64, "version={}", ""}, \
     {OP_TOPIC_SUBSCRIBE, 230, "labels.{}", ""}, \
     {OP_TOPIC_UNSUBSCRIBE, 1, "{}", ""}, \
     {OP_REDRIVE_START, 145, "{}", ""}, \
@@ -103,6 +104,8 @@
     {OP_SIGN_IN_SET, 13, "ttl={}", ""}, \
     {OP_PUSH_SET, 402, "rotate", ""}, \
     {OP_PUSH_SET, 4, "{}", ""}, \
+    {OP_PUSH_SET, 45, "topic={}", ""}, \
+    {OP_PUSH_SET, 252, "unique_label={}", ""}, \
     {OP_PUSH_CONTROL, 23, "{}", ""}, \
     {OP_PUSH_CONTROL, 64, "version={}", ""}, \
     {OP_PUSH_CONTROL, 27, "id={}", ""}, \

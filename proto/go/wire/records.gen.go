@@ -2914,6 +2914,9 @@ type TopicSubscribeRequest struct {
 	History bool
 	// FromFirst: with history: begin at its oldest message, however old the topic is.
 	FromFirst bool
+	// Version: for gateways: fail with PushTargetChanged unless the queue's push target has this version; absent =
+	// any.
+	Version uint64
 }
 
 func (r *TopicSubscribeRequest) encode(e *encoder) {
@@ -2962,6 +2965,10 @@ func (r *TopicSubscribeRequest) encode(e *encoder) {
 		e.field(&m, 952)
 		e.bool(r.FromFirst)
 	}
+	if r.Version != 0 {
+		e.field(&m, 64)
+		e.uint(r.Version)
+	}
 	e.endRecord(m)
 }
 
@@ -2992,6 +2999,8 @@ func (r *TopicSubscribeRequest) decode(d *decoder) {
 			r.History = d.bool()
 		case 952:
 			r.FromFirst = d.bool()
+		case 64:
+			r.Version = d.uint()
 		default:
 			d.skip()
 		}
@@ -4000,6 +4009,10 @@ type PushSetRequest struct {
 	Attributes map[string]any
 	// Rotate: change the signing secret. Requests carry signatures of both secrets for a day.
 	Rotate bool
+	// Topic: for gateways: see unique_label.
+	Topic string
+	// UniqueLabel: for gateways: fail with InUse if the queue's subscription to topic has this label.
+	UniqueLabel string
 }
 
 func (r *PushSetRequest) encode(e *encoder) {
@@ -4014,6 +4027,14 @@ func (r *PushSetRequest) encode(e *encoder) {
 		e.field(&m, 402)
 		e.bool(r.Rotate)
 	}
+	if r.Topic != "" {
+		e.field(&m, 45)
+		e.text(r.Topic)
+	}
+	if r.UniqueLabel != "" {
+		e.field(&m, 252)
+		e.text(r.UniqueLabel)
+	}
 	e.endRecord(m)
 }
 
@@ -4026,6 +4047,10 @@ func (r *PushSetRequest) decode(d *decoder) {
 			r.Attributes = d.values()
 		case 402:
 			r.Rotate = d.bool()
+		case 45:
+			r.Topic = d.text()
+		case 252:
+			r.UniqueLabel = d.text()
 		default:
 			d.skip()
 		}

@@ -774,6 +774,8 @@ export interface TopicSubscribeInput {
   history?: boolean;
   /** with `history`: begin at its oldest message, however old the topic is */
   fromFirst?: boolean;
+  /** for gateways: fail with PushTargetChanged unless the queue's push target has this version; absent = any */
+  version?: number | bigint;
 }
 
 export interface TopicUnsubscribeInput {
@@ -1023,6 +1025,10 @@ export interface PushSetInput {
   attributes?: Readonly<Record<string, unknown>>;
   /** change the signing secret. Requests carry signatures of both secrets for a day */
   rotate?: boolean;
+  /** for gateways: see `unique_label` */
+  topic?: string;
+  /** for gateways: fail with InUse if the queue's subscription to `topic` has this label */
+  uniqueLabel?: string;
 }
 
 export interface PushRemoveInput {

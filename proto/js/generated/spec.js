@@ -486,6 +486,7 @@ const topicSubscribeRecord = {
   reserve: { number: 674, type: "bool" },
   history: { number: 353, type: "bool" },
   fromFirst: { number: 952, type: "bool" },
+  version: { number: 64, type: "uint" },
 };
 
 /** @type {Table} */
@@ -668,6 +669,8 @@ const pushSetRecord = {
   queue: { number: 1, type: "text" },
   attributes: { number: 4, type: "map" },
   rotate: { number: 402, type: "bool" },
+  topic: { number: 45, type: "text" },
+  uniqueLabel: { number: 252, type: "text" },
 };
 
 /** @type {Table} */

@@ -1011,6 +1011,7 @@ def topic_subscribe(
     reserve: bool | None = None,
     history: bool | None = None,
     from_first: bool | None = None,
+    version: int | None = None,
 ) -> Plan[records.ExistedReply]:
     """Subscribe a queue to a topic. The queue gets a copy of each later message that matches both `filter` and `where`.
     Subscribing again replaces them. A topic has at most 1024 subscriptions, of which 256 can have a filter. Below
@@ -1038,6 +1039,8 @@ def topic_subscribe(
         fields[353] = history
     if from_first is not None:
         fields[952] = from_first
+    if version is not None:
+        fields[64] = version
     return records.ExistedReply.decode((yield Request(Op.TOPIC_SUBSCRIBE, fields)).fields)
 
 
@@ -1515,6 +1518,8 @@ def push_set(
     queue: str,
     attributes: dict[str, Any] | None = None,
     rotate: bool | None = None,
+    topic: str | None = None,
+    unique_label: str | None = None,
 ) -> Plan[records.PushSetReply]:
     """Create or change the push target of a queue. Gateways deliver the queue's messages to its URL. Settings that are
     not given keep their values. A change also turns the queue's `max_inflight` of 0 into 16, and a new `url` ends a
@@ -1525,6 +1530,10 @@ def push_set(
         fields[4] = attributes
     if rotate is not None:
         fields[402] = rotate
+    if topic is not None:
+        fields[45] = topic
+    if unique_label is not None:
+        fields[252] = unique_label
     return records.PushSetReply.decode((yield Request(Op.PUSH_SET, fields)).fields)
 
 

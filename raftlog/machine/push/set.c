@@ -5,6 +5,8 @@
 #include "raftlog/machine/admission/policy.h"
 #include "raftlog/machine/push/breaker.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/routing/topic.h"
+#include "raftlog/rules/labels.h"
 #include "raftlog/rules/refuse.h"
 
 #define ROTATION_MS 86400000
@@ -45,6 +47,13 @@ static int prepare(struct machine *m, const struct op_push_set *op, struct chang
     c->queue = queue_find(&m->queues, op->queue);
     if (c->queue == NULL) {
         return refuse_queue(&m->arena, error, op->queue);
+    }
+    if (op->topic.data != NULL && op->unique_label.data != NULL &&
+        labels_get(topic_subscription_labels(m, c->queue->number, op->topic),
+                   op->unique_label)
+                .data != NULL) {
+        return refuse(&m->arena, error, HF_E_IN_USE, "unique_label",
+                      "the queue already subscribes with this label");
     }
     c->existed = target_get(m, c->queue, &c->target);
     if (c->existed) {

@@ -562,6 +562,10 @@ int check_topic_subscribe(struct machine *m, const struct op_topic_subscribe *op
     if (rc == HF_OK && op->unique_label.data != NULL) {
         rc = check_unique_label(m, op, q->number, error);
     }
+    if (rc == HF_OK && op->version != 0 && op->version != q->push_version) {
+        rc = refuse(&m->arena, error, HF_E_PUSH_TARGET_CHANGED, "version",
+                    "another request has changed the queue's push target: try again");
+    }
     if (rc == HF_OK && m->level >= 7) {
         rc = check_filtered(m, op, &topic, q->number, error);
     }

@@ -27,10 +27,12 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "push"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "results"))
 
 import rig  # noqa: E402
 import support  # noqa: E402
 from behaviour import NAMESPACE, Mns, md5, refused, shown  # noqa: E402
+from relay import Relay  # noqa: E402
 from rig import LOOPBACK, Endpoint, until  # noqa: E402
 
 CLIENT = Path(os.environ.get("HOLDFAST_TOOLS", support.ROOT / "build/tools")).resolve() / "mns-python"
@@ -452,6 +454,37 @@ class Subscriptions(unittest.TestCase):
         won = self.subscribe_overlapping(topic, ("s", endpoint.url + "/0"), ("s", endpoint.url + "/1"))
         self.assertEqual(topic("GET", "/subscriptions/s")[1]["Endpoint"], f"{endpoint.url}/{won}")
         self.assertEqual(Behind(f"{topic.name}:.http.s").target()["attributes"]["url"], f"{endpoint.url}/{won}")
+
+    def through_relay(self, topic):
+        """Returns a relay, and the topic as a gateway behind it serves it."""
+        relay = Relay(os.environ["HOLDFAST_CLUSTER"])
+        options = (LOOPBACK, "--cluster", relay.address, "--token-file", "root", *KEY)
+        return relay, self.topic(topic.name, self.enterContext(rig.Gateway(*options, secret=False)))
+
+    def test_the_loser_has_changed_nothing_when_its_gateway_could_die(self):
+        url, topic, seen = Endpoint(self).url, self.topic(), []
+        relay, loser = self.through_relay(topic)
+        queue = Behind(f"{topic.name}:.http.s")
+
+        def look():
+            seen.append((queue.target()["attributes"]["url"], queue.show()["attributes"]["retry"]))
+
+        def win():
+            topic.subscribe("s", url + "/won")
+            relay.before["TOPIC_SHOW"] = look
+
+        relay.before["PUSH_SET"] = win
+        fields = {"Endpoint": url + "/lost", "NotifyStrategy": "EXPONENTIAL_DECAY_RETRY"}
+        refused("SubscriptionAlreadyExist", loser.put, "s", **fields)
+        self.assertEqual(until(lambda: seen), [(url + "/won", "fixed")])
+
+    def test_the_winner_does_not_subscribe_the_target_of_a_gateway_that_has_died(self):
+        url, topic = Endpoint(self).url, self.topic()
+        relay, winner = self.through_relay(topic)
+        rival = {"queue": f"{topic.name}:.http.s", "attributes": {"url": url + "/lost"}}
+        relay.before["TOPIC_SUBSCRIBE"] = lambda: rig.call("push-set", **rival)
+        self.assertEqual(winner.subscribe("s", url + "/won").target()["attributes"]["url"], url + "/won")
+        self.assertEqual(relay.before, {})
 
     def test_only_one_of_two_gateways_subscribes_a_queue(self):
         a, b = (f"acs:mns:0:0:queues/{rig.Queue(self).name}" for _ in range(2))

@@ -1,18 +1,17 @@
-"""A relay in front of one node. It counts requests, and loses the reply to a chosen one."""
+"""A relay in front of one node. It counts requests, delays a chosen one, or loses its reply."""
 
 import collections
 import contextlib
 import socket
 import threading
-from pathlib import Path
 
 import tomllib
 
-from support import PATIENCE
+from support import PATIENCE, ROOT
 
 OPERATIONS = {
     table["number"]: name
-    for path in Path("proto/spec/operations").glob("*.toml")
+    for path in (ROOT / "proto/spec/operations").glob("*.toml")
     for name, table in tomllib.loads(path.read_text()).items()
     if name.isupper()
 }
@@ -44,6 +43,7 @@ class Relay:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
         self.requests = collections.Counter()
+        self.before = {}  # by operation: what runs before its next request is passed on
         self.victim = self.meanwhile = None
         self.lost = threading.Event()
         self.open = threading.Event()  # new connections wait while it is cleared
@@ -76,6 +76,8 @@ class Relay:
                     request, at = unsigned(message, 1)
                     operation = OPERATIONS[unsigned(message, at)[0]]
                     self.requests[operation] += 1
+                    if action := self.before.pop(operation, None):
+                        action()
                     if operation == self.victim:
                         self.victim = None
                         doomed.add(request)

@@ -1,20 +1,21 @@
 /* endpoint.c: see endpoint.h.
  *
  *     set the target --no queue--> create the queue --> set the target --> opened
- *           `-- the queue was there --> set the retry policy ---------------^
+ *           `-- the queue was there ----------------------------------------^
  *
  * The target is tried first: that checks the cluster level and the permissions before anything
  * is created.
  *
- * The target and the subscription are two commands, which leaves a fault (docs/compatibility.md).
- * If two gateways subscribe one name to different endpoints at the same moment, the target
- * can have the loser's settings until the loser restores the winner's, and keeps them if the
- * loser's gateway dies first. Both callers had the permission to replace the subscription. */
+ * Two gateways may subscribe one name to different endpoints at the same moment, and either may
+ * die. So the cluster sets the target only while the queue does not subscribe, and subscribes it
+ * only while the target has the caller's version. Only the winner changes the retry policy.
+ * Below level 8 the cluster checks neither, so the loser restores the winner's settings. */
 #include "broker/gateway/doors/mns/endpoint.h"
 
 #include "broker/base/creator.h"
 #include "broker/base/log.h"
 #include "broker/gateway/codec/encode.h"
+#include "broker/gateway/doors/mns/notice.h"
 #include "proto/push_settings.h"
 #include "proto/push_url.h"
 
@@ -26,6 +27,7 @@
 #define TIMEOUT_MS   5000
 #define LEASE_MS     10000
 #define MAX_INFLIGHT 32
+#define REOPEN_MAX   16
 
 static bool begins_with(struct slice text, const char *start)
 {
@@ -137,6 +139,10 @@ static void set_target(struct endpoint *e, call_done_fn done)
     struct op_request request = {.op = OP_PUSH_SET, .push_set.queue = e->queue};
     struct pairs settings = {0};
 
+    if (e->is_guarded) {
+        request.push_set.topic = e->call->name;
+        request.push_set.unique_label = slice_text(NOTICE_NAME);
+    }
     add_format(&settings, e->format);
     if (e->url != NULL) {
         pairs_text(&settings, "url", slice_text(e->url));
@@ -187,6 +193,24 @@ static void on_opened(void *ctx, const struct op_error *error,
     }
 }
 
+static void on_target_set(void *ctx, const struct op_error *error,
+                          const struct op_reply *reply)
+{
+    struct endpoint *e = ctx;
+
+    if (reply != NULL) {
+        e->version = e->is_guarded ? reply->push_set.version : 0;
+        e->opened(e->call);
+    } else if (error->status == HF_E_IN_USE) {
+        e->lost(e->call);
+    } else if (error->status == HF_E_UNSUPPORTED && e->is_guarded) {
+        e->is_guarded = false;
+        endpoint_open(e);
+    } else {
+        endpoint_abandon(e, error);
+    }
+}
+
 static void on_created(void *ctx, const struct op_error *error,
                        const struct op_reply *reply)
 {
@@ -197,7 +221,7 @@ static void on_created(void *ctx, const struct op_error *error,
         return;
     }
     e->created = reply != NULL && !reply->queue_create.existed;
-    set_target(e, on_opened);
+    set_target(e, on_target_set);
 }
 
 static void create_queue(struct endpoint *e)
@@ -225,22 +249,40 @@ static void on_tried(void *ctx, const struct op_error *error,
 {
     struct endpoint *e = ctx;
 
-    if (reply != NULL) {
-        set_strategy(e, on_opened);
-    } else if (error->status == HF_E_QUEUE_NOT_FOUND) {
+    if (reply == NULL && error->status == HF_E_QUEUE_NOT_FOUND) {
         create_queue(e);
-    } else if (error->status == HF_E_UNSUPPORTED) {
+    } else if (reply == NULL && error->status == HF_E_UNSUPPORTED && !e->is_guarded) {
         mns_refuse_with(e->call, MNS_FAULT_ENDPOINT,
                         "HTTP endpoints need cluster level 4: upgrade all nodes, then "
                         "run 'holdfast cluster upgrade'");
     } else {
-        call_refuse(&e->call->call, error);
+        on_target_set(e, error, reply);
     }
 }
 
 void endpoint_open(struct endpoint *e)
 {
     set_target(e, on_tried);
+}
+
+void endpoint_reopen(struct endpoint *e, const struct op_error *error)
+{
+    e->created = false; /* The other request uses the queue too. */
+    if (e->reopened++ < REOPEN_MAX) {
+        endpoint_open(e);
+    } else {
+        call_refuse(&e->call->call, error);
+    }
+}
+
+void endpoint_complete(struct endpoint *e, void (*completed)(struct mns_call *c))
+{
+    if (e->created) {
+        completed(e->call);
+    } else {
+        e->opened = completed;
+        set_strategy(e, on_opened);
+    }
 }
 
 static void on_target_restored(void *ctx, const struct op_error *error,
@@ -260,6 +302,7 @@ void endpoint_restore(struct endpoint *e, struct slice text, struct slice format
     e->format = format;
     e->strategy = strategy;
     e->opened = restored;
+    e->is_guarded = false;
     e->created = false; /* the queue is the winner's now */
     if (call_keep(&e->call->call, &e->strategy)) {
         set_target(e, on_target_restored);

@@ -17,7 +17,11 @@ struct endpoint {
     const char *url;
     struct slice format, strategy; /* the values of MNS */
     void (*opened)(struct mns_call *c);
-    bool created; /* by this call */
+    void (*lost)(struct mns_call *c); /* Another request has subscribed the queue. */
+    bool created;                     /* by this call */
+    bool is_guarded;  /* Set the target only while the queue does not subscribe. */
+    uint64_t version; /* of the target that was set in that way, or 0 */
+    uint32_t reopened;
     struct mns_refusal refusal;
     char name[MNS_QUEUE_BYTES];
 };
@@ -29,8 +33,13 @@ struct endpoint *endpoint_new(struct mns_call *c);
 /* Set e->url. False: the call was refused, because this gateway would not deliver there. */
 bool endpoint_check(struct endpoint *e, struct slice text);
 
-/* Give it its queue and its target, then call e->opened. An error refuses the call. */
+/* Give it its queue and its target, then call e->opened or e->lost. An error refuses the call. */
 void endpoint_open(struct endpoint *e);
+/* Another request has changed the target before this one could subscribe: open it again. */
+void endpoint_reopen(struct endpoint *e, const struct op_error *error);
+/* This call has subscribed the queue: give it the retry policy, unless it was created with that,
+ * then call `completed`. An error refuses the call. */
+void endpoint_complete(struct endpoint *e, void (*completed)(struct mns_call *c));
 /* Another request has subscribed the queue with these values: write them over those of this
  * call, then call `restored`. An error refuses the call. */
 void endpoint_restore(struct endpoint *e, struct slice text, struct slice format,

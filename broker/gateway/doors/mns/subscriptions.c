@@ -173,17 +173,32 @@ static bool is_same(const struct subscription *a, const struct subscription *b)
 
 /* ---- store ---- */
 
-static void subscribed(void *ctx, const struct op_reply *reply)
+static void answer_created(struct mns_call *c)
 {
-    struct mns_call *c = ctx;
-
-    (void)reply;
     http_add_header(c->call.http, "Location", mns_subscription_url(c, c->subscription));
     mns_done(c, 201);
 }
 
+static void subscribed(void *ctx, const struct op_reply *reply)
+{
+    struct mns_call *c = ctx;
+    const struct subscription *s = c->state;
+
+    (void)reply;
+    if (s->http != NULL) {
+        endpoint_complete(s->http, answer_created);
+    } else {
+        answer_created(c);
+    }
+}
+
 static void subscribe(struct mns_call *c);
 static void shown_after_loss(void *ctx, const struct op_reply *reply);
+
+static void lost(struct mns_call *c)
+{
+    show_topic(c, shown_after_loss);
+}
 
 static void on_stored(void *ctx, const struct op_error *error,
                       const struct op_reply *reply)
@@ -197,7 +212,14 @@ static void on_stored(void *ctx, const struct op_error *error,
     if (reply != NULL) {
         call_send(&c->call, &request, s->done);
     } else if (error->status == HF_E_IN_USE) {
-        show_topic(c, shown_after_loss);
+        lost(c);
+    } else if (error->status == HF_E_PUSH_TARGET_CHANGED && s->http != NULL) {
+        endpoint_reopen(s->http, error);
+    } else if (error->status == HF_E_UNSUPPORTED && s->http != NULL &&
+               s->http->version != 0) {
+        s->http->version =
+            0; /* The previous leader was older, and ignored the guard. */
+        subscribe(c);
     } else if (error->status == HF_E_UNSUPPORTED && s->level >= 4) {
         s->level--;
         subscribe(c);
@@ -220,6 +242,9 @@ static void subscribe(struct mns_call *c)
     }
     if (s->level >= 5) {
         request.topic_subscribe.unique_label = slice_text(NOTICE_NAME);
+    }
+    if (s->http != NULL) {
+        request.topic_subscribe.version = s->http->version;
     }
     call_try(&c->call, &request, on_stored, c);
 }
@@ -270,6 +295,8 @@ static bool want_http(struct mns_call *c, struct subscription *wanted)
     e->format = wanted->format;
     e->strategy = wanted->strategy;
     e->opened = subscribe;
+    e->lost = lost;
+    e->is_guarded = true;
     wanted->queue = e->queue;
     wanted->http = e;
     return true;
@@ -296,7 +323,7 @@ static void refuse_queue_taken(struct mns_call *c)
 }
 
 /* Another request has won. An HTTP endpoint shares its queue with a winner of the same name,
- * whose settings this call may have overwritten. */
+ * whose settings this call may have overwritten below level 8. */
 static void shown_after_loss(void *ctx, const struct op_reply *reply)
 {
     struct mns_call *c = ctx;

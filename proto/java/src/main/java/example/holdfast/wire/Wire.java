@@ -4224,6 +4224,11 @@ public final class Wire {
         public boolean fromFirst() { return fromFirst == null ? false : fromFirst; }
         public TopicSubscribeRequest fromFirst(boolean value) { fromFirst = value; return this; }
 
+        Long version;
+        /** For gateways: fail with PushTargetChanged unless the queue's push target has this version; absent = any. */
+        public long version() { return version == null ? 0 : version; }
+        public TopicSubscribeRequest version(long value) { version = value; return this; }
+
         @Override public int operation() { return 54; }
         @Override public ExistedReply newReply() { return new ExistedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -4233,7 +4238,7 @@ public final class Wire {
 
         @Override void write(Encoder out) throws IOException {
             out.begin(new Object[] {topic, queue, filter, fallback, labels, where, uniqueLabel, replaces, copyFrom,
-                reserve, history, fromFirst});
+                reserve, history, fromFirst, version});
             out.text(45, topic);
             out.text(1, queue);
             out.text(22, filter);
@@ -4246,6 +4251,7 @@ public final class Wire {
             out.bool(674, reserve);
             out.bool(353, history);
             out.bool(952, fromFirst);
+            out.unsigned(64, version);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -4262,6 +4268,7 @@ public final class Wire {
                 case 674 -> reserve = in.bool();
                 case 353 -> history = in.bool();
                 case 952 -> fromFirst = in.bool();
+                case 64 -> version = in.unsigned();
                 default -> in.skip();
             }
         }
@@ -5332,6 +5339,16 @@ public final class Wire {
         public boolean rotate() { return rotate == null ? false : rotate; }
         public PushSetRequest rotate(boolean value) { rotate = value; return this; }
 
+        String topic;
+        /** For gateways: see unique_label. */
+        public String topic() { return topic == null ? "" : topic; }
+        public PushSetRequest topic(String value) { topic = value; return this; }
+
+        String uniqueLabel;
+        /** For gateways: fail with InUse if the queue's subscription to topic has this label. */
+        public String uniqueLabel() { return uniqueLabel == null ? "" : uniqueLabel; }
+        public PushSetRequest uniqueLabel(String value) { uniqueLabel = value; return this; }
+
         @Override public int operation() { return 82; }
         @Override public PushSetReply newReply() { return new PushSetReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5340,10 +5357,12 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, attributes, rotate});
+            out.begin(new Object[] {queue, attributes, rotate, topic, uniqueLabel});
             out.text(1, queue);
             out.values(4, attributes);
             out.bool(402, rotate);
+            out.text(45, topic);
+            out.text(252, uniqueLabel);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5351,6 +5370,8 @@ public final class Wire {
                 case 1 -> queue = in.text();
                 case 4 -> attributes = in.values();
                 case 402 -> rotate = in.bool();
+                case 45 -> topic = in.text();
+                case 252 -> uniqueLabel = in.text();
                 default -> in.skip();
             }
         }
