@@ -119,6 +119,8 @@
  *      a bundle remembers the dedup ids of its parts, can require success, and is indexed when stuck
  *      the command BUNDLE_RELEASE; a cancel ends dead parts; MODIFY cancels a bundle by its name
  *      parts leave the bundles of a frozen queue alone, and are counted after the thaw (bundle/part.h)
+ *      the cancel of a bundle reaches parts in a frozen queue after the thaw (bundle/cancel.h)
+ *      a PUSH_SET with `unique_label`, and a TOPIC_SUBSCRIBE with `version`
  *      a leader that has stalled logs a GRACE (node/propose/stall.h)
  *      the command EXCUSE (frozen/excuse.h)
  *      a dead letter keeps the time of its first receive

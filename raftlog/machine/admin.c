@@ -417,6 +417,7 @@ uint64_t admin_delete(struct machine *m, struct queue *q)
     }
     /* Below level 7, the rules and dedup ids of an empty queue stayed until they were due. */
     if (q->rate.group_due_ms != 0 || history_count(q) != 0 || q->bundle_bytes != 0 ||
+        (q->flags & QUEUE_CANCELLING) != 0 ||
         (m->level >= 7 && (q->rules > 0 || (!queue_is_frozen(q) && once_any(m, q))))) {
         q->flags |= QUEUE_SWEEPING;
         sweep_expect(m, q);

@@ -17,6 +17,11 @@ bool pause_holds(const struct machine *m, const struct queue *q, enum pause_mode
     return (q->paused & what) != 0 && (q->paused_until == 0 || q->paused_until > m->now_ms);
 }
 
+bool pause_stops_deliveries(const struct machine *m, const struct queue *q)
+{
+    return pause_holds(m, q, PAUSE_RECEIVE) || (q->flags & QUEUE_CANCELLING) != 0;
+}
+
 int pause_check_send(struct machine *m, const struct queue *q, struct op_error *error)
 {
     int64_t left = q->paused_until - m->now_ms;

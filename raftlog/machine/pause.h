@@ -12,6 +12,8 @@
 
 /* Is this direction (PAUSE_RECEIVE or PAUSE_SEND) paused at the time of the command? */
 bool pause_holds(const struct machine *m, const struct queue *q, enum pause_mode what);
+/* Receives are paused, or wait for late cancels (bundle/cancel.h). */
+bool pause_stops_deliveries(const struct machine *m, const struct queue *q);
 /* HF_E_PAUSED with `error` filled, or HF_OK. */
 int pause_check_send(struct machine *m, const struct queue *q, struct op_error *error);
 /* Forget a pause that is over. */

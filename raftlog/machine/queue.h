@@ -71,6 +71,7 @@ enum lane {
 #define QUEUE_FROZEN    0x800u /* frozen.h, from level 7 on */
 #define QUEUE_HAD_TENANTS 0x1000u /* lease/tenant.h, from level 7 on */
 #define QUEUE_RECOUNTING 0x2000u /* bundle/part.h, from level 8 on */
+#define QUEUE_CANCELLING 0x4000u /* bundle/cancel.h, from level 8 on */
 #define QUEUE_AGE_INDEXED 8u /* its index by age is complete, or a sweep completes it (age.h) */
 #define QUEUE_TIMERS   0x10000u /* it holds the timers of a topic (routing/holding.h) */
 #define QUEUE_PREPARED 0x20000u /* it holds the prepared messages of a topic */

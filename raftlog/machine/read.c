@@ -46,7 +46,7 @@ static void describe_queue(const struct machine *m, const struct queue *q,
 
     out->number = q->number;
     out->ready = tenant_available(q) < room ? tenant_available(q) : room;
-    if (pause_holds(m, q, PAUSE_RECEIVE) || queue_is_frozen(q)) {
+    if (pause_stops_deliveries(m, q) || queue_is_frozen(q)) {
         out->ready = 0;
     }
     out->rate = rate_rule(q);
@@ -62,13 +62,13 @@ static void describe_queue(const struct machine *m, const struct queue *q,
     out->purged = (q->flags & QUEUE_SWEEPING) != 0 && queue_messages(q) == 0;
     out->single = q->config.value[QUEUE_single_active_consumer] != 0;
     out->prompt = q->config.value[QUEUE_delay] == 0 && limit == 0 && !out->single &&
-                  out->rate.step_ns == 0 && !pause_holds(m, q, PAUSE_RECEIVE) &&
+                  out->rate.step_ns == 0 && !pause_stops_deliveries(m, q) &&
                   !queue_is_frozen(q);
     out->held = out->single && q->leased > 0;
     out->stalled = q->stalled;
     out->has_rate = queue_has_rate(q);
     out->awaits_acks = q->ready > out->ready && q->leased > 0 && !out->single && !out->has_rate &&
-                       !pause_holds(m, q, PAUSE_RECEIVE) && !queue_is_frozen(q);
+                       !pause_stops_deliveries(m, q) && !queue_is_frozen(q);
     out->leased = q->leased;
     out->received = q->received;
     out->acked = q->acked_total;

@@ -404,7 +404,7 @@ static void take(struct taking *t, struct queue *q)
 
         limit = room < limit ? room : limit;
     }
-    if (pause_holds(t->m, q, PAUSE_RECEIVE) || (!continues && !active_admits(q, t->consumer))) {
+    if (pause_stops_deliveries(t->m, q) || (!continues && !active_admits(q, t->consumer))) {
         limit = 0;
     }
     t->barrier_ms = backfill_barrier_ms(t->m, q);
@@ -601,7 +601,7 @@ bool machine_may_continue(struct machine *m, const struct op_receive *op)
         struct group g;
 
         if (q != NULL && q->ready > 0 && free_leases(q) > 0 &&
-            !pause_holds(m, q, PAUSE_RECEIVE) &&
+            !pause_stops_deliveries(m, q) &&
             partition_find_run(m, q, op->receipt, &g) && (g.ready > 0 || q->ready > q->grouped)) {
             return true;
         }

@@ -141,6 +141,7 @@ struct model_message {
     char dedup_id[8]; /* empty = it has none */
     char error[40];
     uint64_t bundle; /* the number of the bundle that it is a part of; 0 = none */
+    uint32_t cancelled_in; /* the number of the queue that has its late cancel; 0 = none */
     bool is_dead_letter;
     uint32_t progress_epoch, progress_len; /* of the last progress that it reported */
 };
@@ -211,6 +212,7 @@ struct model_push {
 struct model_queue {
     struct model_push push;
     bool frozen;
+    bool has_late_cancels; /* as the machine says, because purged parts can have them too */
     bool of_policy;
     bool unparking; /* the next FIRE moves its stranded dead letters on */
     bool exists;

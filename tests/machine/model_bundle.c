@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "proto/crc32c.h"
 #include "proto/pack.h"
+#include "raftlog/machine/state.h"
 #include "tests/machine/episode_inside.h"
 #include "tests/machine/model_inside.h"
 
@@ -353,6 +354,7 @@ void model_bundle_join(struct model *m, struct model_message *msg,
     struct model_bundle *b = e->bundle.data != NULL ? named_by(m, msg->queue, e) : NULL;
 
     model_bundle_leave(m, msg, GONE_PURGED); /* What is replaced counts as removed. */
+    msg->cancelled_in = 0;
     if (b != NULL) {
         msg->bundle = b->number;
         b->total++;
@@ -420,6 +422,35 @@ static struct model_bundle *next_cancelling(struct model *m, int queue)
     return first;
 }
 
+static struct model_message *next_late_cancel(struct model *m, uint32_t queue_number)
+{
+    struct model_message *first = NULL;
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        struct model_message *msg = &m->messages[i];
+
+        if (msg->cancelled_in == queue_number &&
+            (first == NULL || msg->id < first->id)) {
+            first = msg;
+        }
+    }
+    return first;
+}
+
+void model_bundle_cancel_late(struct model *m, uint32_t queue_number)
+{
+    struct model_message *msg;
+
+    while ((msg = next_late_cancel(m, queue_number)) != NULL) {
+        if (m->queues[msg->queue].frozen) {
+            msg->cancelled_in = m->queues[msg->queue].number;
+        } else {
+            model_remember(m, msg->id, GONE_CANCELLED, 0);
+            model_take_away(m, msg);
+        }
+    }
+}
+
 void model_bundle_fire(struct model *m, int queue)
 {
     struct model_message *msg;
@@ -429,6 +460,12 @@ void model_bundle_fire(struct model *m, int queue)
         while ((msg = next_to_cancel(m, b)) != NULL) {
             model_remember(m, msg->id, GONE_CANCELLED, 0);
             model_take_away(m, msg);
+        }
+        for (uint32_t i = 0; m->level >= 8 && i < m->count; i++) {
+            msg = &m->messages[i];
+            if (msg->bundle == b->number) {
+                msg->cancelled_in = m->queues[msg->queue].number;
+            }
         }
         b->is_cancelling = false;
     }
@@ -589,6 +626,12 @@ bool follow_bundles(struct episode *e)
     size_t expected = 0;
     size_t count = 0;
 
+    for (int i = 0; i < MODEL_QUEUES; i++) {
+        const struct queue *q =
+            queue_find(&e->rig.machine->queues, slice_text(m->queues[i].name));
+
+        m->queues[i].has_late_cancels = q != NULL && (q->flags & QUEUE_CANCELLING) != 0;
+    }
     for (int i = 0; i < MODEL_BUNDLES; i++) {
         const bool is_frozen = m->queues[queue_of_place(i)].frozen;
 

@@ -31,6 +31,7 @@ void model_bundle_join(struct model *m, struct model_message *msg,
 void model_bundle_leave(struct model *m, struct model_message *msg,
                         enum gone_reason reason);
 bool model_has_bundles(const struct model *m, int queue);
+void model_bundle_cancel_late(struct model *m, uint32_t queue_number);
 void model_bundle_fire(struct model *m, int queue);
 /* Every queue has been fired, so no purged part is left unless something is frozen. */
 void model_bundle_swept(struct model *m);

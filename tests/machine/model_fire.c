@@ -146,6 +146,7 @@ void model_fire(struct model *m, uint32_t queue_number)
     if (model_number_is_frozen(m, queue_number) || model_timer_is_frozen(m, "timers")) {
         return;
     }
+    model_bundle_cancel_late(m, queue_number);
     for (struct model_message *msg = first_lapsed(m, queue_number); msg != NULL;
          msg = first_lapsed(m, queue_number)) {
         lapse(m, msg);

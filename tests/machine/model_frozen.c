@@ -348,6 +348,12 @@ bool compare_export(struct episode *e, int queue)
         }
         request.frozen_export.cursor = reply.frozen_export.cursor;
     } while (agrees && request.frozen_export.cursor.data != NULL);
+    for (uint32_t i = 0; i < e->model.count; i++) {
+        const struct model_message *msg = &e->model.messages[i];
+
+        live +=
+            msg->queue == queue && msg->cancelled_in == e->model.queues[queue].number;
+    }
     if (agrees && live == model_count_all(&e->model, queue)) {
         return true;
     }

@@ -188,7 +188,7 @@ static bool take_from(struct model *m, int queue, const struct op_receive *op,
     const bool continues = op->partitioned && op->receipt.data != NULL;
     bool assigned = false;
 
-    if (q->frozen || (op->partitioned && *n > 0)) {
+    if (q->frozen || q->has_late_cancels || (op->partitioned && *n > 0)) {
         return true;
     }
     if (!continues && q->config.single && model_count_state(m, queue, MESSAGE_LEASED) > 0 &&

@@ -171,6 +171,8 @@ bool bundle_is_sound(struct slice key, struct slice value)
         return key.len <= BUNDLE_NAME_KEY_BYTES && value.len == 8;
     case BUNDLE_KEY_REPEAT:
         return key.len > BUNDLE_KEY_BYTES && value.len == BUNDLE_REPEAT_BYTES;
+    case BUNDLE_KEY_CANCEL:
+        return key.len == BUNDLE_KEY_BYTES && value.len == 8;
     case BUNDLE_KEY_FINAL:
         return key.len == BUNDLE_KEY_BYTES;
     case BUNDLE_KEY_PART:

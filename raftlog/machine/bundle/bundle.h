@@ -11,6 +11,7 @@
  *   BUNDLE_KEY_STUCK   name                          number u64: it needs a person
  *   BUNDLE_KEY_TOTALS  0 u64                         u64: how many are stuck, unless that is 0
  *   BUNDLE_KEY_LATE    number u64, message id u64    u8: how that part is yet to be counted (part.h)
+ *   BUNDLE_KEY_CANCEL  message id u64                number u64. The queue is the part's (cancel.h).
  *
  * The record:
  *     0  u8 version = 1    1  u8 enum bundle_state    2  u8 enum bundle_on_dead
@@ -40,7 +41,7 @@
 /* Parts are remembered, success can be required, stuck bundles are indexed, and a cancel also ends
  * dead parts. */
 #define LEVEL_SAFE_BUNDLES 8u
-/* The bundles of a frozen queue are frozen with it. */
+/* The bundles of a frozen queue are frozen with it, and its parts get late cancels. */
 #define LEVEL_FROZEN_BUNDLES 8u
 
 /* How a part is counted. These numbers are stored. */
@@ -60,7 +61,8 @@ enum bundle_key_kind {
     BUNDLE_KEY_REPEAT = 6,
     BUNDLE_KEY_STUCK = 7,
     BUNDLE_KEY_TOTALS = 8,
-    BUNDLE_KEY_LATE = 9
+    BUNDLE_KEY_LATE = 9,
+    BUNDLE_KEY_CANCEL = 10
 };
 
 #define BUNDLE_PREFIX_BYTES   5U

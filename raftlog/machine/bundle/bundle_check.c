@@ -109,6 +109,9 @@ static int visit(void *ctx, struct slice key, struct slice value)
     (void)value;
     if (q == NULL) {
         w->fault = "the queue of a bundle does not exist";
+    } else if (key.data[4] == BUNDLE_KEY_CANCEL) {
+        w->fault =
+            (q->flags & QUEUE_CANCELLING) == 0 ? "a late cancel would be missed" : NULL;
     } else if ((q->flags & QUEUE_DELETED) != 0 || bundle_counts_lag(w->m, q)) {
         return HF_OK; /* Its records are being dropped one by one, or are not current. */
     } else if (key.data[4] == BUNDLE_KEY_REPEAT) {

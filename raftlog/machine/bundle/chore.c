@@ -2,36 +2,14 @@
 #include "raftlog/machine/bundle/chore.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/bundle/cancel.h"
 #include "raftlog/machine/bundle/final_job.h"
 #include "raftlog/machine/bundle/repeat.h"
-#include "raftlog/machine/modify.h"
-#include "raftlog/machine/place.h"
 #include "raftlog/machine/bundle/part.h"
-
-/* Cancelling a part is this many units of the budget, because it may have many keys. */
-#define CANCEL_COST 4U
 
 static void spend(uint32_t *budget, uint32_t cost)
 {
     *budget -= cost < *budget ? cost : *budget;
-}
-
-/* A part that is purged or in a frozen queue stays as it is. */
-static void cancel_part(struct machine *m, uint64_t id)
-{
-    struct queue *q = place_queue(m, id);
-    struct op_error ignored = {0};
-    struct op_modify_reply reply;
-    struct op_modify op = {.kind = MODIFY_CANCEL,
-                           .has_id = true,
-                           .id.low = id,
-                           .include_ready = true,
-                           .revoke = true};
-
-    if (q != NULL) {
-        op.queue = slice_of(q->name, q->name_len);
-        (void)modify_do(m, q, &op, (struct slice){0}, &reply, &ignored);
-    }
 }
 
 /* One walk takes pending and dead parts by their ids, so that none escapes by dying or by a retry. */
@@ -54,8 +32,7 @@ static void cancel_parts(struct machine *m, struct bundle *b, uint32_t *budget)
     bool has_more = next_to_cancel(m, b, &id);
 
     while (has_more && *budget > 0) {
-        cancel_part(m, id++);
-        spend(budget, CANCEL_COST);
+        cancel_part(m, b->number, id++, budget);
         has_more = next_to_cancel(m, b, &id);
     }
     /* The cancels have changed the stored counts. */

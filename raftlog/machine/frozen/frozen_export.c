@@ -10,6 +10,7 @@
 
 #include "proto/bytes.h"
 #include "raftlog/machine/acked.h"
+#include "raftlog/machine/bundle/cancel.h"
 #include "raftlog/machine/delivery.h"
 #include "raftlog/machine/frozen/owner.h"
 #include "raftlog/machine/schedule/due.h"
@@ -184,7 +185,8 @@ static int add_message(struct export_page *page, const struct queue *q, uint64_t
     place = find_place(page->m, q, id, &message, &slot);
     if (page->is_in_gap) {
         place = place_in_gap(page->m, q, &message, &slot);
-    } else if (is_purged(page->m, q, id, &message, &slot, place)) {
+    } else if (is_purged(page->m, q, id, &message, &slot, place) ||
+               cancel_awaits(page->m, q, id)) {
         return HF_OK;
     }
     page->bytes +=

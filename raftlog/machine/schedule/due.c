@@ -115,6 +115,9 @@ int64_t due_next_saving_ms(const struct machine *m, const struct queue *q)
 
         next = MIN(next, step_ms);
     }
+    if ((q->flags & QUEUE_CANCELLING) != 0) {
+        next = MIN(next, m->now_ms);
+    }
     return age_is_due(m, q) && m->now_ms < next ? m->now_ms : next;
 }
 

@@ -6,6 +6,7 @@
  * finished stays due and is touched, so that the leader fires it again after letting
  * other commands in. */
 #include "raftlog/machine/age.h"
+#include "raftlog/machine/bundle/cancel.h"
 #include "raftlog/machine/bundle/chore.h"
 #include "raftlog/machine/apply.h"
 #include "raftlog/machine/cost/deferred.h"
@@ -178,7 +179,7 @@ static void fire_ttl(struct machine *m, struct queue *q, uint32_t *budget)
 /* Returns true when the deleted queue has no records left. */
 static bool sweep_deleted(struct machine *m, struct queue *q, uint32_t *budget)
 {
-    if (!bundle_drop_all(m, q, budget)) {
+    if (!cancel_late_parts(m, q, budget) || !bundle_drop_all(m, q, budget)) {
         return false;
     }
     if (queue_is_frozen(q)) {
@@ -208,6 +209,7 @@ static void fire_queue(struct machine *m, struct queue *q, bool saves_space,
         }
         return;
     }
+    (void)cancel_late_parts(m, q, budget); /* First, because deliveries wait for it. */
     if (!saves_space && q->earliest_ms[LANE_LEASE] <= m->now_ms && m->grace_ms <= m->now_ms &&
         !(PLANTED(lease_not_ended) && q->earliest_ms[LANE_LEASE] <= m->grace_ms)) {
         fire_leases(m, q, budget);

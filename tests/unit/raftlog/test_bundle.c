@@ -446,6 +446,89 @@ static void a_cancel_by_its_name_ends_it_with_its_dead_parts(void **state)
     assert_int_equal(sent_finals(r), 0);
 }
 
+static void succeed(struct rig *r, struct op_request request)
+{
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
+}
+
+static void cancel_while_the_parts_are_frozen(struct rig *r)
+{
+    succeed(r,
+            (struct op_request){.op = OP_FREEZE, .freeze.queue = slice_text("parts")});
+    succeed(r, (struct op_request){.op = OP_BUNDLE_CANCEL,
+                                   .bundle_cancel = {.queue = slice_text("last"),
+                                                     .bundle = slice_text("b")}});
+    (void)rig_fire_due(r);
+}
+
+static void thaw_the_parts(struct rig *r)
+{
+    succeed(r, (struct op_request){.op = OP_THAW, .thaw.queue = slice_text("parts")});
+}
+
+static void frozen_parts_never_run_after_a_cancel_even_if_it_is_forgotten(void **state)
+{
+    struct rig *r = *state;
+    const struct op_request export = {
+        .op = OP_FROZEN_EXPORT,
+        .frozen_export = {.queue = slice_text("parts"), .limit = 10}};
+
+    rig_level(r, 8);
+    closed_with_parts(r, 600);
+    (void)rig_send(r, "parts", "stays");
+    settle_next(r, "parts", SETTLE_PARK);
+    assert_int_equal(rig_receive(r, "parts", 5)->count, 5);
+    cancel_while_the_parts_are_frozen(r);
+    assert_int_equal(read_state(r, &export)->frozen_export.count, 1);
+    r->now_ms += DAY_MS;
+    (void)rig_fire_due(r);
+    assert_int_equal(show(r)->error.status, HF_E_NOT_FOUND);
+    thaw_the_parts(r);
+    rig_checkpoint(r);
+    rig_reopen(r);
+    assert_int_equal(rig_receive(r, "parts", 5)->count, 0);
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_stats(r, "parts")->parked + rig_stats(r, "parts")->leased, 0);
+    assert_int_equal(rig_receive(r, "parts", 5)->count, 1);
+}
+
+static void a_late_cancel_spares_the_job_that_has_replaced_its_part(void **state)
+{
+    struct rig *r = *state;
+    struct op_send_entry other = {.body = slice_text("other"),
+                                  .dedup_id = slice_text("1")};
+    const struct op_request send = {
+        .op = OP_SEND,
+        .send = {.queue = slice_text("parts"), .entries = &other, .count = 1}};
+
+    rig_level(r, 8);
+    assert_int_equal(rig_set_text(r, "parts", "dedup_mode", "replace"), HF_OK);
+    open_bundle(r, "b");
+    (void)send_with_id(r, "b", "1");
+    (void)send_with_id(r, "b", "2");
+    cancel_while_the_parts_are_frozen(r);
+    thaw_the_parts(r);
+    assert_true(rig_apply(r, &send)->send.results->replaced);
+    (void)rig_fire_due(r);
+    assert_int_equal(info(r)->removed, 2);
+    assert_int_equal(rig_stats(r, "parts")->ready, 1);
+}
+
+/* The teardown would find a record that is left. */
+static void late_cancels_go_with_their_queue(void **state)
+{
+    struct rig *r = *state;
+
+    rig_level(r, 8);
+    closed_with_parts(r, 3);
+    cancel_while_the_parts_are_frozen(r);
+    succeed(r, (struct op_request){
+                   .op = OP_QUEUE_DELETE,
+                   .queue_delete = {.queue = slice_text("parts"), .force = true}});
+    (void)rig_fire_due(r);
+    assert_int_equal(info(r)->removed, 3);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
@@ -465,6 +548,9 @@ int main(void)
         TEST(the_longest_ids_are_told_apart_by_the_longest_groups),
         TEST(a_repeat_across_the_upgrade_is_not_taken_for_a_loss),
         TEST(a_cancel_by_its_name_ends_it_with_its_dead_parts),
+        TEST(frozen_parts_never_run_after_a_cancel_even_if_it_is_forgotten),
+        TEST(a_late_cancel_spares_the_job_that_has_replaced_its_part),
+        TEST(late_cancels_go_with_their_queue),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
