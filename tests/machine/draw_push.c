@@ -86,6 +86,11 @@ void draw_push(struct episode *e, struct op_request *q)
         q->push_set.attributes = draw_settings(e);
         q->push_set.rotate = one_in(e, 4);
         q->push_set.user = one_in(e, 2) ? slice_text("u0") : (struct slice){0};
+        /* Only a guard that holds. tests/doors/mns/endpoints.py has the rejection. */
+        if (e->model.level >= 8 && dice == 1 && e->model.topics[0].name[queue] == 0) {
+            q->push_set.topic = slice_text("t0");
+            q->push_set.unique_label = slice_text("name");
+        }
     } else if (dice < 4) {
         q->op = OP_PUSH_REMOVE;
         q->push_remove.queue = name;

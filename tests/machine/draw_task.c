@@ -132,6 +132,12 @@ void draw_topic(struct episode *e, struct op_request *q)
         if (e->model.level >= 6 && e->model.count < 200 && one_in(e, 3)) {
             q->topic_subscribe.copy_from = draw_queue_name(e);
         }
+        /* Only a version that matches. tests/doors/mns/endpoints.py has the rejection. */
+        for (int i = 0; i < MODEL_QUEUES && e->model.level >= 8; i++) {
+            if (slice_equal(q->topic_subscribe.queue, slice_text(e->model.queues[i].name))) {
+                q->topic_subscribe.version = e->model.queues[i].push.version;
+            }
+        }
     } else if (dice >= 22) {
         q->op = OP_TOPIC_SKIP;
         q->topic_skip.topic = topic_name(e);
