@@ -194,6 +194,18 @@ static bool records_are_cached(struct store *s, struct key_copy key, uint32_t mo
     return cached;
 }
 
+/* Request the pages of the next step. If each step had to wait for its own, busy clients would add
+ * tombstones faster than they are removed. */
+static void read_ahead(struct store *s, uint32_t most)
+{
+    struct key_copy next = s->tombstones.next;
+
+    if (tombstones_are_cached(s, most) && find_next(s, &next, false)) {
+        (void)records_are_cached(s, next, most);
+    }
+    (void)tombstones_are_cached(s, 2 * most);
+}
+
 static void remove_some(struct store *s, uint32_t most)
 {
     struct tombstones *t = &s->tombstones;
@@ -217,10 +229,13 @@ static void remove_some(struct store *s, uint32_t most)
     t->crowded_id.len = 0;
     t->allowance -= MIN(t->allowance, most);
     t->passed -= MIN(t->passed, most);
-    for (; most > 0 && find_next(s, &t->next, false) && t->next.data[0] == tree;
-         most--) {
+    for (uint32_t n = 0;
+         n < most && find_next(s, &t->next, false) && t->next.data[0] == tree; n++) {
         (void)records_erase(s, TREE_TOMBSTONE, key_of(&t->next));
         (void)records_erase(s, tree, record_key(key_of(&t->next)));
+    }
+    if (t->allowance >= most) {
+        read_ahead(s, most);
     }
 }
 

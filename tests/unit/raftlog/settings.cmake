@@ -17,5 +17,6 @@ foreach(name test_write_stall test_write_stall_real_time)
     target_link_options(${name} PRIVATE -Wl,--wrap=checkpoint_write_out)
 endforeach()
 target_link_options(test_peer PRIVATE -Wl,--wrap=uv_now)
+target_link_options(test_tombstones PRIVATE -Wl,--wrap=mincore,--wrap=page_set_find_missing)
 target_link_options(test_writeout PRIVATE
                     -Wl,--wrap=clock_gettime,--wrap=getrusage,--wrap=nanosleep,--wrap=sync_file_range)
