@@ -180,7 +180,10 @@ def refill(cluster: Cluster, victim: str) -> None:
         before, sent = sent, {other: cluster.metric(other, "refill_sent_bytes_total") for other in others}
         senders = [other for other in others if sent[other] > before[other]]
         if senders and kills < len(kills_at) and cluster.metric(node, "refill_received_bytes") > kills_at[kills]:
-            killed = senders[0] if victim == "sender" else int(cluster.control("leader"))
+            try:
+                killed = senders[0] if victim == "sender" else int(cluster.control("leader"))
+            except subprocess.CalledProcessError:
+                continue  # The election after the previous kill has not ended.
             meter.sample()
             cluster.control("kill", killed)
             cluster.start_node(killed)
