@@ -21,7 +21,7 @@ await bundle.close({ body: "build the index" });
 rows.work((row) => console.log("row", row.json()));
 imports.work((job) => console.log(job.text(), "of", job.bundleCounts?.succeeded, "rows"));
 for (let status = await bundle.status(); status.state === "closed"; status = await bundle.status()) {
-  console.log(`[${"#".repeat(status.succeeded).padEnd(status.total)}]`, status.stuck ? "stuck" : "");
+  console.log(`[${"#".repeat((50 * status.succeeded) / status.total).padEnd(50)}]`, status.stuck ? "stuck" : "");
   await imports.wait({ key: bundle.name, timeout: "1s" });
 }
 console.log("the import is", (await imports.wait({ key: bundle.name })).state);

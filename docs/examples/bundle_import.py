@@ -21,6 +21,6 @@ with (
     imports.worker(lambda job: print(job.text(), "of", job.attributes["bundle_succeeded"], "rows")),
 ):
     while (status := bundle.status()).state == holdfast.BundleState.CLOSED:
-        print(f"[{'#' * status.succeeded:{status.total}}]", "stuck" if status.stuck else "")
+        print(f"[{'#' * (50 * status.succeeded // status.total):50}]", "stuck" if status.stuck else "")
         imports.wait(key=bundle.name, timeout=1)
     print("the import is", imports.wait(key=bundle.name).state.name.lower())
