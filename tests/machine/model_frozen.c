@@ -161,7 +161,6 @@ bool model_frozen_rejects(struct model *m, const struct op_request *q)
         BY_NAME(RECUR_SET, recur_set, queue);
         BY_NAME(RECUR_REMOVE, recur_remove, queue);
         BY_NAME(RECEIVE_CANCEL, receive_cancel, queue);
-        BY_NAME(PUSH_SET, push_set, queue);
         BY_NAME(PUSH_REMOVE, push_remove, queue);
         BY_NAME(PUSH_CONTROL, push_control, queue);
         BY_NAME(RECUR_RUN, recur_run, queue);
@@ -203,6 +202,9 @@ bool model_frozen_rejects(struct model *m, const struct op_request *q)
     case OP_TOPIC_LABEL:
         return IS_FROZEN(m, topic, q->topic_label.topic) ||
                IS_FROZEN(m, queue, q->topic_label.queue);
+    case OP_PUSH_SET:
+        return IS_FROZEN(m, topic, q->push_set.topic) ||
+               IS_FROZEN(m, queue, q->push_set.queue);
     case OP_REDRIVE_START:
         return IS_FROZEN(m, queue, q->redrive_start.queue) ||
                IS_FROZEN(m, queue, q->redrive_start.target);
