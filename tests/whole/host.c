@@ -486,8 +486,8 @@ void host_kill(unsigned host, bool power)
     } else {
         net_process_ended(host);
     }
-    disk_crash(host);
     volume_process_ended(host);
+    disk_crash(host);
     hosts.hosts[host].again = false;
     hosts.hosts[host].process = NULL; /* its memory is left: a run is a process */
 }

@@ -72,7 +72,18 @@ static uint64_t nameless_bytes(struct nameless *file)
 
 void volume_process_ended(unsigned host)
 {
+    struct simdisk *disk = disk_of_host(host);
+    uint64_t unused_segments;
+
     volumes[host].backup.inode = volumes[host].spool.inode = 0;
+    unused_segments = volume_free_bytes(host) / DISK_SEGMENT_BYTES;
+    for (uint32_t i = disk->file_count; i-- > 0;) {
+        if (disk->files[i].dropped && unused_segments > 0) {
+            unused_segments--;
+        } else if (disk->files[i].dropped) {
+            simdisk_remove(disk, i);
+        }
+    }
 }
 
 static int add_file(const char *path, const struct stat *st, int type, struct FTW *ftw)

@@ -14,7 +14,8 @@ uint64_t volume_log_bytes(unsigned host);
 /* Another program takes all free space but this much. */
 void volume_squeeze(unsigned host, uint64_t left_bytes);
 void volume_enlarge(unsigned host, uint64_t by_bytes);
-/* Its files without a name are gone. */
+/* Its files without a name are gone. Call this before disk_crash, which can bring dropped segments
+ * back: that is possible only as far as their blocks have not been reused. */
 void volume_process_ended(unsigned host);
 
 #endif
