@@ -162,7 +162,8 @@ static bool do_refused(struct episode *e, const struct op_tx *tx,
     if (!do_item(e, &tx->items[item], false, &status)) {
         return false;
     }
-    if (status != wanted) {
+    /* A bundle ends only after a transaction's last item, so the shorter one may have ended it. */
+    if (status != wanted && (item == 0 || status != HF_E_BUNDLE_ENDED)) {
         (void)snprintf(e->model.why, sizeof e->model.why,
                        "item %u is refused with status %d, alone with %d", item, wanted,
                        status);
