@@ -88,7 +88,7 @@ void sizes_recount(struct store *s)
     if (rc == 0) {
         (void)mdb_env_info(s->env, &info); /* It fails only for a NULL environment. */
         c->file = info.me_last_pgno + 1;
-        c->limit = info.me_mapsize / STORE_PAGE;
+        c->limit = (info.me_mapsize - MAP_STEP_BYTES) / STORE_PAGE;
         c->last_id = mdb_txn_id(txn);
         find_oldest_reader(s);
         if (c->oldest_id != former_oldest_id) {

@@ -53,8 +53,10 @@ int lmdb_status(int rc)
 /* A small map has a margin, so that commands which are already logged can be applied. */
 static int env_set_map(struct store *s)
 {
-    return mdb_env_set_mapsize(s->env, s->map_bytes > MAP_BYTES_LEAST ? s->map_bytes
-                                                                      : MAP_BYTES_LEAST);
+    const uint64_t limit_bytes =
+        s->map_bytes > MAP_BYTES_LEAST ? s->map_bytes : MAP_BYTES_LEAST;
+
+    return mdb_env_set_mapsize(s->env, limit_bytes + MAP_STEP_BYTES);
 }
 
 static int env_begin(struct store *s)

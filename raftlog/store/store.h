@@ -289,7 +289,7 @@ struct store_sizes {
     uint64_t coming_bytes; /* Records that have no page yet. */
     uint64_t copied_bytes; /* At most about this much more is held after store_commit_filed. */
     uint64_t map_bytes;
-    uint64_t limit_bytes; /* The map with the margin of a small one. A write beyond it fails. */
+    uint64_t limit_bytes; /* The map with the margin of a small one. Only a step under way may exceed it. */
     uint64_t commits;
     bool view_is_oldest; /* A checkpoint alone would release no page. */
 };

@@ -6,6 +6,10 @@
 
 #include <lmdb.h>
 
+/* A node can stall its writes only between two steps of an entry, and one sweep can copy three pages for
+ * each of its 1,024 messages. So LMDB's map is this much larger than the limit that the node plans with. */
+#define MAP_STEP_BYTES (12ULL << 20)
+
 #define FREE_DBI         0u /* LMDB's list of the free pages */
 #define MAIN_DBI         1u /* LMDB's list of the named tables */
 #define TABLE_NAME_BYTES 24u

@@ -55,6 +55,7 @@ whole_test(whole_five_nodes slow --seeds 8 --nodes 5)
 whole_fresh(whole_five_nodes_fresh slow --seeds 40 --nodes 5)
 whole_test(whole_space_short subset --space --seeds 1)
 whole_test(whole_space full --space --seeds 19 --all-mechanisms) # each story once
+whole_test(whole_space_large_sweep full --space --from 1716761157 --seeds 1) # one sweep copies more than the map has left
 whole_fresh(whole_space_fresh slow --space --seeds 38)
 whole_test(whole_rates full --rates --speed usual --seeds 2)
 whole_test(whole_slow full --slow --seeds 28)
