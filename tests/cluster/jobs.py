@@ -158,13 +158,14 @@ class Bundles(unittest.TestCase):
         shell(f"holdfast queue purge {self.queue}")
         shell(f"holdfast job wait {self.queue} --key b", code=1)
 
-    def test_a_cancel_by_name_can_be_repeated_after_a_thaw(self) -> None:
+    def test_a_cancel_by_name_ends_frozen_parts_at_the_thaw(self) -> None:
         shell(f"holdfast bundle open {self.queue} b")
         shell(f"holdfast send {self.parts} x {self.join}; holdfast send {self.queue} y {self.join}")
         shell(f"holdfast queue freeze {self.parts}; holdfast job cancel {self.queue} --key b")
         until(lambda: summary(self.queue, "b") == ["cancelled", 0, 1, 0, 1], "the other part is cancelled")
-        shell(f"holdfast queue thaw {self.parts}; holdfast job cancel {self.queue} --key b")
+        shell(f"holdfast queue thaw {self.parts}")
         until(lambda: summary(self.queue, "b") == ["cancelled", 0, 0, 0, 2], "both parts are cancelled")
+        shell(f"holdfast bundle cancel {self.queue} b")  # Repeating it is no error.
 
     def test_a_transaction_adds_a_part_with_an_ack(self) -> None:
         shell(f"holdfast bundle open {self.queue} b; holdfast send {self.parts} first {self.join}")
