@@ -130,6 +130,11 @@ static bool do_refused(struct episode *e, const struct op_tx *tx,
                        const struct op_error *error)
 {
     uint32_t item = (uint32_t)error->item;
+    const struct op_tx_item *refused = &tx->items[item];
+    const bool could_join =
+        refused->send != NULL &&
+        model_bundle_verdict(&e->model, model_queue_of(&e->model, refused->queue),
+                             refused->send) == HF_OK;
     int wanted = error->status;
     int status = HF_OK;
     struct op_request q = {.op = OP_TX};
@@ -163,7 +168,7 @@ static bool do_refused(struct episode *e, const struct op_tx *tx,
         return false;
     }
     /* A bundle ends only after a transaction's last item, so the shorter one may have ended it. */
-    if (status != wanted && (item == 0 || status != HF_E_BUNDLE_ENDED)) {
+    if (status != wanted && !(could_join && status == HF_E_BUNDLE_ENDED)) {
         (void)snprintf(e->model.why, sizeof e->model.why,
                        "item %u is refused with status %d, alone with %d", item, wanted,
                        status);
