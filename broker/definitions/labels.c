@@ -18,12 +18,13 @@ static bool is_of_protocol(const char *name)
     return false;
 }
 
-/* These record how far a RocketMQ group has taken over held messages. They are state, so
- * they are neither exported nor applied. */
+/* These record how far a RocketMQ group has taken over held messages, and that an MNS
+ * subscribe is incomplete. They are state, so they are neither exported nor applied. */
 static json_t *without_progress(json_t *labels)
 {
     json_object_del(labels, "rocketmq.held");
     json_object_del(labels, "rocketmq.moving");
+    json_object_del(labels, "mns.pending");
     return definitions_sorted(labels);
 }
 

@@ -486,6 +486,31 @@ class Subscriptions(unittest.TestCase):
         self.assertEqual(winner.subscribe("s", url + "/won").target()["attributes"]["url"], url + "/won")
         self.assertEqual(relay.before, {})
 
+    def test_a_repeat_completes_a_subscribe_whose_gateway_was_cut_off(self):
+        topic, fields = self.topic(), {"Endpoint": Endpoint(self).url, "NotifyStrategy": "EXPONENTIAL_DECAY_RETRY"}
+        relay, first = self.through_relay(topic)
+        queue, seen = Behind(f"{topic.name}:.http.s"), []
+        rig.call("queue-create", queue=queue.name)
+
+        def repeat():
+            seen.append((topic.put("s", **fields), queue.show()["attributes"]["max_failures"]))
+
+        def repeat_then_tune_and_repeat():
+            repeat()
+            rig.call("queue-set", queue=queue.name, attributes={"max_failures": 9})
+            repeat()
+
+        relay.before["QUEUE_SET"] = repeat_then_tune_and_repeat
+        self.assertEqual(first.put("s", **fields), 201)
+        self.assertEqual(seen, [(204, 177), (204, 9)])
+
+    def test_a_repeat_keeps_the_retry_policy_of_an_operator(self):
+        topic, url = self.topic(), Endpoint(self).url
+        queue = topic.subscribe("s", url)
+        rig.call("queue-set", queue=queue.name, attributes={"max_failures": 9})
+        self.assertEqual(topic.put("s", Endpoint=url), 204)
+        self.assertEqual(queue.show()["attributes"]["max_failures"], 9)
+
     def test_only_one_of_two_gateways_subscribes_a_queue(self):
         a, b = (f"acs:mns:0:0:queues/{rig.Queue(self).name}" for _ in range(2))
         self.subscribe_overlapping(self.topic(), ("s", a), ("s", b))

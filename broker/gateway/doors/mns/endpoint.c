@@ -9,7 +9,7 @@
  * Two gateways may subscribe one name to different endpoints at the same moment, and either may
  * die. So the cluster sets the target only while the queue does not subscribe, and subscribes it
  * only while the target has the caller's version. Only the winner changes the retry policy.
- * Below level 8 the cluster checks neither, so the loser restores the winner's settings. */
+ * Below level 8 the cluster checks neither, so the loser restores the winner's target. */
 #include "broker/gateway/doors/mns/endpoint.h"
 
 #include "broker/base/creator.h"
@@ -285,28 +285,15 @@ void endpoint_complete(struct endpoint *e, void (*completed)(struct mns_call *c)
     }
 }
 
-static void on_target_restored(void *ctx, const struct op_error *error,
-                               const struct op_reply *reply)
-{
-    if (reply != NULL) {
-        set_strategy(ctx, on_opened);
-    } else {
-        on_opened(ctx, error, reply);
-    }
-}
-
 void endpoint_restore(struct endpoint *e, struct slice text, struct slice format,
-                      struct slice strategy, void (*restored)(struct mns_call *c))
+                      void (*restored)(struct mns_call *c))
 {
     e->url = url_with_path(e->call->call.arena, text);
     e->format = format;
-    e->strategy = strategy;
     e->opened = restored;
     e->is_guarded = false;
     e->created = false; /* the queue is the winner's now */
-    if (call_keep(&e->call->call, &e->strategy)) {
-        set_target(e, on_target_restored);
-    }
+    set_target(e, on_opened);
 }
 
 /* ---- change ---- */

@@ -37,13 +37,13 @@ bool endpoint_check(struct endpoint *e, struct slice text);
 void endpoint_open(struct endpoint *e);
 /* Another request has changed the target before this one could subscribe: open it again. */
 void endpoint_reopen(struct endpoint *e, const struct op_error *error);
-/* This call has subscribed the queue: give it the retry policy, unless it was created with that,
- * then call `completed`. An error refuses the call. */
+/* The queue has subscribed with this call's values: give it the retry policy, unless this call
+ * created it with that, then call `completed`. An error refuses the call. */
 void endpoint_complete(struct endpoint *e, void (*completed)(struct mns_call *c));
 /* Another request has subscribed the queue with these values: write them over those of this
  * call, then call `restored`. An error refuses the call. */
 void endpoint_restore(struct endpoint *e, struct slice text, struct slice format,
-                      struct slice strategy, void (*restored)(struct mns_call *c));
+                      void (*restored)(struct mns_call *c));
 /* Refuse the call, and delete the queue if this call has created it in vain. */
 void endpoint_abandon(struct endpoint *e, const struct op_error *error);
 

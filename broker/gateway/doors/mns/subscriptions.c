@@ -13,7 +13,9 @@
  * From level 5 on the cluster rejects a name that was taken since the topic was shown, which
  * only a request through another gateway can do (changes.h). The topic is then shown again.
  *
- * An HTTP endpoint first gets a queue of its own (endpoint.h). */
+ * An HTTP endpoint first gets a queue of its own (endpoint.h). Its subscription has
+ * PENDING_LABEL until that queue has its retry policy. So a repeated request completes an
+ * interrupted one, but does not overwrite a policy that an operator has changed since. */
 #include "broker/gateway/doors/mns/endpoint.h"
 #include "broker/gateway/doors/mns/listing.h"
 #include "broker/gateway/doors/mns/notice.h"
@@ -31,6 +33,7 @@
 #define TAG_MAX        16u        /* characters */
 #define NAME_MAX_BYTES 256u
 #define ENDPOINT_LABEL "mns.endpoint"
+#define PENDING_LABEL  "mns.pending"
 
 struct subscription {
     struct slice queue;
@@ -173,22 +176,30 @@ static bool is_same(const struct subscription *a, const struct subscription *b)
 
 /* ---- store ---- */
 
-static void answer_created(struct mns_call *c)
+static void subscribed(void *ctx, const struct op_reply *reply)
 {
+    struct mns_call *c = ctx;
+
+    (void)reply;
     http_add_header(c->call.http, "Location", mns_subscription_url(c, c->subscription));
     mns_done(c, 201);
 }
 
-static void subscribed(void *ctx, const struct op_reply *reply)
+static bool is_new_endpoint(const struct subscription *s)
 {
-    struct mns_call *c = ctx;
-    const struct subscription *s = c->state;
+    return s->http != NULL && s->http->url != NULL;
+}
 
-    (void)reply;
-    if (s->http != NULL) {
-        endpoint_complete(s->http, answer_created);
-    } else {
-        answer_created(c);
+static void clear_pending(struct mns_call *c)
+{
+    const struct subscription *s = c->state;
+    struct op_request request = {.op = OP_TOPIC_LABEL,
+                                 .topic_label = {.topic = c->name, .queue = s->queue}};
+    struct pairs labels = {0};
+
+    pairs_nil(&labels, PENDING_LABEL);
+    if (call_keep_pairs(&c->call, &labels, &request.topic_label.labels)) {
+        call_send(&c->call, &request, s->done);
     }
 }
 
@@ -209,7 +220,9 @@ static void on_stored(void *ctx, const struct op_error *error,
         .op = OP_TOPIC_LABEL,
         .topic_label = {.topic = c->name, .queue = s->queue, .labels = s->labels}};
 
-    if (reply != NULL) {
+    if (reply != NULL && is_new_endpoint(s)) {
+        endpoint_complete(s->http, clear_pending);
+    } else if (reply != NULL) {
         call_send(&c->call, &request, s->done);
     } else if (error->status == HF_E_IN_USE) {
         lost(c);
@@ -270,12 +283,15 @@ static void store(struct mns_call *c, const struct subscription *s, call_reply_f
     if (s->http != NULL) {
         pairs_text(&labels, NOTICE_PUSHED, slice_text("yes"));
     }
+    if (is_new_endpoint(s)) {
+        pairs_text(&labels, PENDING_LABEL, slice_text("yes"));
+    }
     if (!call_keep_pairs(&c->call, &labels, &kept->labels) ||
         !call_keep(&c->call, &kept->queue) || !call_keep(&c->call, &kept->filter)) {
         return;
     }
     c->state = kept;
-    if (s->http != NULL && s->http->opened != NULL) {
+    if (is_new_endpoint(s)) {
         endpoint_open(s->http);
     } else {
         subscribe(c);
@@ -308,6 +324,21 @@ static void answer_same(struct mns_call *c)
     mns_done(c, 204);
 }
 
+static void resumed(void *ctx, const struct op_reply *reply)
+{
+    (void)reply;
+    answer_same(ctx);
+}
+
+/* Complete the subscription that an equal request has left pending. */
+static void resume(struct mns_call *c)
+{
+    struct subscription *s = c->state;
+
+    s->done = resumed;
+    endpoint_complete(s->http, clear_pending);
+}
+
 static void refuse_taken(struct mns_call *c)
 {
     mns_refuse_with(c, MNS_FAULT_SUBSCRIPTION_EXISTS,
@@ -322,8 +353,23 @@ static void refuse_queue_taken(struct mns_call *c)
                     "another name: it can subscribe only once");
 }
 
+typedef void (*step_fn)(struct mns_call *c);
+
+/* How a request ends if its name belongs to the subscription `there`. */
+static step_fn ending_for(const struct op_subscription *there,
+                          const struct subscription *wanted)
+{
+    const struct subscription stored = read_stored(there);
+    const bool is_pending = label_of(there, PENDING_LABEL, (struct slice){0}).len > 0;
+
+    if (!is_same(&stored, wanted)) {
+        return refuse_taken;
+    }
+    return wanted->http != NULL && is_pending ? resume : answer_same;
+}
+
 /* Another request has won. An HTTP endpoint shares its queue with a winner of the same name,
- * whose settings this call may have overwritten below level 8. */
+ * whose target this call may have overwritten below level 8. */
 static void shown_after_loss(void *ctx, const struct op_reply *reply)
 {
     struct mns_call *c = ctx;
@@ -338,12 +384,10 @@ static void shown_after_loss(void *ctx, const struct op_reply *reply)
     }
     won = read_stored(there);
     if (wanted->http != NULL && is_pushed(c, there)) {
-        endpoint_restore(wanted->http, won.endpoint, won.format, won.strategy,
-                         is_same(&won, wanted) ? answer_same : refuse_taken);
-    } else if (is_same(&won, wanted)) {
-        answer_same(c);
+        endpoint_restore(wanted->http, won.endpoint, won.format,
+                         ending_for(there, wanted));
     } else {
-        refuse_taken(c);
+        ending_for(there, wanted)(c);
     }
 }
 
@@ -360,7 +404,7 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
                                   .strategy = slice_text("BACKOFF_RETRY"),
                                   .since_ms = (int64_t)time(NULL) * 1000};
     struct mns_refusal refusal;
-    struct subscription stored;
+    struct subscription *kept;
 
     if (!read_fields(c, &wanted, &refusal)) {
         mns_refuse(c, &refusal);
@@ -378,14 +422,16 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
             return;
         }
     }
-    stored = there != NULL ? read_stored(there) : wanted;
     if (there == NULL || (wanted.http == NULL &&
                           label_of(there, NOTICE_NAME, (struct slice){0}).len == 0)) {
         store(c, &wanted, subscribed);
-    } else if (is_same(&stored, &wanted)) {
-        answer_same(c);
-    } else {
-        refuse_taken(c);
+        return;
+    }
+    kept = call_alloc(&c->call, sizeof *kept);
+    if (kept != NULL) {
+        *kept = wanted;
+        c->state = kept;
+        ending_for(there, kept)(c);
     }
 }
 
