@@ -336,18 +336,19 @@ static int refuse_bytes(struct machine *m, const struct budget *b, int status,
                   (unsigned long long)b->max_bytes, advice_for(m, b));
 }
 
+/* `all` has the counts of the whole cluster, for each kind that `more` adds. */
 static int check_shares(struct machine *m, const struct budget *b, struct charge more,
-                        struct op_error *error)
+                        struct charge all, struct op_error *error)
 {
     const struct {
         const char *noun;
         uint32_t more, own, all, places;
     } tables[] = {
-        {"queues", more.queues, b->use.queues, m->queues.count, LIMIT_QUEUES},
-        {"topics", more.topics, b->use.topics, topic_count(m), LIMIT_TOPICS},
-        {"recurring rules", more.rules, b->use.rules, m->recurs, LIMIT_RECURRING},
-        {"push targets", more.push_targets, b->use.push_targets,
-         target_set_get(m).count, LIMIT_PUSH_TARGETS},
+        {"queues", more.queues, b->use.queues, all.queues, LIMIT_QUEUES},
+        {"topics", more.topics, b->use.topics, all.topics, LIMIT_TOPICS},
+        {"recurring rules", more.rules, b->use.rules, all.rules, LIMIT_RECURRING},
+        {"push targets", more.push_targets, b->use.push_targets, all.push_targets,
+         LIMIT_PUSH_TARGETS},
     };
 
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
@@ -364,7 +365,8 @@ static int check_shares(struct machine *m, const struct budget *b, struct charge
 }
 
 static int check_definition(struct machine *m, const struct budget *b,
-                            struct charge more, struct op_error *error)
+                            struct charge more, struct charge all,
+                            struct op_error *error)
 {
     const uint32_t added = more.queues + more.topics;
 
@@ -380,18 +382,25 @@ static int check_definition(struct machine *m, const struct budget *b,
     if (more.bytes > 0 && !has_room(m, b, NULL, more.bytes)) {
         return refuse_bytes(m, b, HF_E_INVALID_ARGUMENT, error);
     }
-    return check_shares(m, b, more, error);
+    return check_shares(m, b, more, all, error);
 }
 
 int budget_check_definition(struct machine *m, struct slice name, struct charge more,
                             struct op_error *error)
 {
+    /* Two counts are in the store. They are read once, however many budgets overlap. */
+    const struct charge all = {
+        .queues = m->queues.count,
+        .topics = more.topics > 0 ? topic_count(m) : 0,
+        .rules = m->recurs,
+        .push_targets = more.push_targets > 0 ? target_set_get(m).count : 0,
+    };
     int rc = HF_OK;
 
     budget_book(m);
     for (uint32_t place = 0; place < m->budgets.end && rc == HF_OK; place++) {
         if (covers(m->budgets.items[place], name)) {
-            rc = check_definition(m, m->budgets.items[place], more, error);
+            rc = check_definition(m, m->budgets.items[place], more, all, error);
         }
     }
     return rc;
