@@ -117,6 +117,7 @@ struct peer_report {
     bool disk_full; /* its disk; release 0.2.0 does not say */
     bool repacks;   /* see repacker_makes_room */
     bool repacked;  /* see repacker_ran_lately */
+    bool denies_leases; /* see space_denies */
     bool shrinks;
     uint8_t security; /* see raftlog_set_security */
     int64_t heard_ms;

@@ -56,6 +56,7 @@ whole_fresh(whole_five_nodes_fresh slow --seeds 40 --nodes 5)
 whole_test(whole_space_short subset --space --seeds 1)
 whole_test(whole_space full --space --seeds 19 --all-mechanisms) # each story once
 whole_test(whole_space_large_sweep full --space --from 1716761157 --seeds 1) # one sweep copies more than the map has left
+whole_test(whole_space_larger_follower full --space --from 751454461 --seeds 1) # its state outgrows the leader's
 whole_fresh(whole_space_fresh slow --space --seeds 38)
 whole_test(whole_rates full --rates --speed usual --seeds 2)
 whole_test(whole_slow full --slow --seeds 28)

@@ -36,6 +36,7 @@
  *      .  u8   1 if it has repaired messages and wants a refill (repair.h). Later than release 0.6.0
  *      .  u64  the cluster time at which it calls for a comparison (compare.c), 0 = none
  *      .  u64  the cluster time of leases that it has lost (lost_leases.c), 0 = none
+ *      .  u8   1 if it has no room for more leases (space.h)
  *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
  *              entries, so it shall carry no reports either, even in an idle cluster
  *
@@ -256,6 +257,7 @@ void report_send(struct raftlog *r, struct peer_link *l)
     bytes_write_u8(&tail, repair_wants_refill(r));
     bytes_write_u64(&tail, (uint64_t)r->compare.called_ms);
     bytes_write_u64(&tail, (uint64_t)lost_leases_unexcused(r));
+    bytes_write_u8(&tail, space_denies(r, SPACE_FOR_LEASE));
     welcome_send_copy(l, FRAME_REPORT, payload,
                       PLANTED(reports_unpadded) ? REPORT_BYTES + tail.len : sizeof payload);
 }
@@ -504,6 +506,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
                      : 0;
     p->refill_index = 0;
     p->security = 0;
+    p->denies_leases = false;
     if (payload.len > REPORT_BYTES) {
         struct bytes_reader tail = {.data = payload.data + REPORT_BYTES,
                                     .len = payload.len - REPORT_BYTES};
@@ -522,6 +525,7 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
         }
         compare_hear_call(r, (int64_t)bytes_read_u64(&tail));
         p->halt.unexcused_ms = (int64_t)bytes_read_u64(&tail);
+        p->denies_leases = bytes_read_u8(&tail) != 0;
         if (p->disk_full && p->repacks && !raftlog_lacks_space(r, SPACE_FOR_SEND)) {
             space_judge(r);
         }

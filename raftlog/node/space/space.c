@@ -132,7 +132,7 @@ void space_judge(struct raftlog *r)
     }
 }
 
-bool raftlog_lacks_space(const struct raftlog *r, enum space_use use)
+bool space_denies(const struct raftlog *r, enum space_use use)
 {
     if (r->space.why[0] == '\0') {
         return false;
@@ -141,6 +141,29 @@ bool raftlog_lacks_space(const struct raftlog *r, enum space_use use)
         return use < SPACE_FOR_FAILURE;
     }
     return space_rule_denies(&r->space.facts, &r->space.verdict, use);
+}
+
+static bool a_voter_denies_leases(const struct raftlog *r)
+{
+    const struct membership *m = driver_membership(r->driver);
+
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct peer_report *p = report_fresh(r, m->members[i].raft_id);
+
+        if (m->members[i].role == MEMBER_VOTER && p != NULL && p->denies_leases) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* In the last room, leases take whatever acks free. The same records can take many more pages on
+ * another node, which would then grow until it stops. So the fullest voter sets the limit. */
+bool raftlog_lacks_space(const struct raftlog *r, enum space_use use)
+{
+    return space_denies(r, use) ||
+           (use == SPACE_FOR_LEASE && space_denies(r, SPACE_FOR_FAILURE) &&
+            r->driver != NULL && a_voter_denies_leases(r));
 }
 
 /* Whether the queue or its dead-letter queue has messages to deliver. If not, its leases must

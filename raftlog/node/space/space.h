@@ -54,6 +54,8 @@ void space_applied(struct raftlog *r, uint64_t entry_bytes);
 void space_status(const struct raftlog *r, struct raftlog_status *out);
 /* Decide again whether sends are rejected, and log a change. */
 void space_judge(struct raftlog *r);
+/* Whether the size of this node's own state and disk forbids the use. */
+bool space_denies(const struct raftlog *r, enum space_use use);
 /* Could this much more be written without leaving less than disk_refuse_bytes free? */
 bool space_has_room(const struct raftlog *r, uint64_t bytes);
 /* Measure the disk now, and return whether it has room in that sense for an export of the state. */
