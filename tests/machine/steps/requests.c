@@ -70,6 +70,12 @@ void requests_choose_habits(struct run *run, uint32_t size_divisor)
         h->favorites[1] = one_in(e, 2) ? OP_TOPIC_PREPARE : OP_PUBLISH;
         h->favorites[2] = one_in(e, 2) ? OP_TOPIC_DECIDE : OP_TOPIC_MODIFY;
     }
+    /* By chance alone, hardly any episode would commit a large message that has subscribers. */
+    if (h->large_share >= 30 && h->attributes % 5 == 0) {
+        h->favorites[1] = OP_TOPIC_PREPARE;
+        h->favorites[2] = OP_TOPIC_DECIDE;
+        h->plain_share = h->focus_share = 90;
+    }
     choose_rare(run);
     h->set_share = ONE_OF(e, 2, 10, 25, 40);
     h->jumps = one_in(e, 3);
