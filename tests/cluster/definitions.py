@@ -324,6 +324,21 @@ class Prune(Case):
         self.assertNotIn("aws:", export())
         self.assertFalse(attributes("tube")["temporary"])
 
+    def test_the_progress_of_an_mns_subscribe_is_neither_exported_nor_applied(self):
+        for line in (
+            "queue create q",
+            "topic create t",
+            "topic subscribe t q",
+            "topic label t mns.name=s mns.pending=yes --queue q",
+        ):
+            tool(line)
+        file = json.loads(export())
+        labels = file["topics"][0]["subscriptions"][0]["labels"]
+        self.assertEqual(labels, {"mns.name": "s"})
+        labels["mns.pending"] = None
+        self.assertEqual(changes(file, "--prune"), [])
+        self.assertIn("mns.pending", tool("topic show t --json").stdout)
+
     def test_every_consumer_group_and_tube_stays(self):
         for line in (
             "queue create shop/dlq:g",
