@@ -14,8 +14,8 @@
  * only a request through another gateway can do (changes.h). The topic is then shown again.
  *
  * An HTTP endpoint first gets a queue of its own (endpoint.h). Its subscription has
- * PENDING_LABEL until that queue has its retry policy. So a repeated request completes an
- * interrupted one, but does not overwrite a policy that an operator has changed since. */
+ * PENDING_LABEL until that queue has its retry policy. While the label is there, a repeated
+ * request sets the policy again. Afterwards it leaves it, because an operator may have tuned it. */
 #include "broker/gateway/doors/mns/endpoint.h"
 #include "broker/gateway/doors/mns/listing.h"
 #include "broker/gateway/doors/mns/notice.h"
