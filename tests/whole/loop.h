@@ -30,6 +30,8 @@ bool loop_killed(const uv_loop_t *loop);
 void loop_freeze(uv_loop_t *loop, int64_t ms);
 /* The loop that is running, if any, waits this long in a system call. */
 void loop_block(int64_t us);
+/* How often that has happened, on all loops together. */
+unsigned loop_blocking_calls(void);
 /* On this machine, preloads take at least `read_ms`, and other jobs `sync_ms`. Jobs under way
  * notice a change within LOOP_DELAY_STEP_MS. */
 void loop_delay_disk(unsigned host, int64_t sync_ms, int64_t read_ms);

@@ -2,6 +2,7 @@
 #include "tests/whole/slow.h"
 #include "tests/whole/disk.h"
 #include "tests/whole/host.h"
+#include "tests/whole/loop.h"
 #include "tests/whole/net.h"
 
 #include "broker/tool/tool_format.h"
@@ -362,6 +363,7 @@ static void follower_slows_down(int what)
 
 static void all_disks_are_slow(int sync_ms)
 {
+    const unsigned blocking_calls = loop_blocking_calls();
     uint64_t before = term();
 
     scene.load_bytes = LARGE_BYTES;
@@ -375,6 +377,8 @@ static void all_disks_are_slow(int sync_ms)
         expect(ask_cluster()->count == 0, "the status names nobody", i);
     }
     expect(term() == before, "the leader stays", (int64_t)(term() - before));
+    expect(loop_blocking_calls() == blocking_calls, "no event loop waits for a sync",
+           loop_blocking_calls() - blocking_calls);
     host_hand_over(host_leader(), 0);
     expect_send(12 * (int64_t)sync_ms, "a send follows a transfer in time");
     expect(term() == before + 1, "the transfer takes one term",

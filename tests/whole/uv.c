@@ -328,11 +328,19 @@ uint64_t uv_hrtime(void)
     return running->spent_ns;
 }
 
+static unsigned blocking_calls;
+
 void loop_block(int64_t us)
 {
     if (running != NULL) {
         running->spent_ns = uv_hrtime() + (uint64_t)us * 1000u;
+        blocking_calls++;
     }
+}
+
+unsigned loop_blocking_calls(void)
+{
+    return blocking_calls;
 }
 
 /* ---- handles ---- */
