@@ -4,6 +4,7 @@
 #include "proto/check.h"
 #include "raftlog/machine/counter.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/schedule/recur.h"
 #include "raftlog/rules/refuse.h"
 
 #define TRIES 16U
@@ -15,6 +16,19 @@
 static uint64_t tombstone_of(uint32_t number)
 {
     return (1ULL << 63) | number;
+}
+
+static bool is_free(struct machine *m, uint32_t number)
+{
+    uint32_t ignored;
+
+    if (queue_find_number(&m->queues, number) != NULL ||
+        gone_find(m, tombstone_of(number), &ignored) != GONE_UNKNOWN) {
+        return false;
+    }
+    /* The rules of a queue that was deleted below level 7 stay until they are due. They would
+     * send their messages to the new queue. */
+    return m->level < 8 || !recur_any(m, number);
 }
 
 /* The number of the queue that is created as the `count`th; 0 if no try finds a free one. `taken`
@@ -29,12 +43,10 @@ static uint32_t number_for(struct machine *m, uint32_t count, uint32_t taken)
     }
     for (uint32_t i = 0; i < TRIES; i++) {
         uint32_t number;
-        uint32_t ignored;
 
         hash = machine_mix(hash, i + 1);
         number = 1 + (uint32_t)(hash % STEP(REUSED_NUMBERS));
-        if (number != taken && queue_find_number(&m->queues, number) == NULL &&
-            gone_find(m, tombstone_of(number), &ignored) == GONE_UNKNOWN) {
+        if (number != taken && is_free(m, number)) {
             return number;
         }
     }

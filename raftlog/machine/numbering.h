@@ -13,7 +13,9 @@
  *
  * - A receipt is checked with the queue's salt.
  * - Remembered receives and consumer sessions also name a delivery, which the new queue never made.
- * - The history of a dead letter and a redrive know a time, and use numbering_find. */
+ * - The history of a dead letter and a redrive know a time, and use numbering_find.
+ *
+ * A recurring rule cannot, so from level 8 on a number that still has one is not free. */
 #ifndef HF_RAFTLOG_NUMBERING_H
 #define HF_RAFTLOG_NUMBERING_H
 

@@ -802,6 +802,17 @@ int recur_bring(struct machine *m, const struct queue *q, struct queue *to,
     return rc;
 }
 
+bool recur_any(struct machine *m, uint32_t queue)
+{
+    uint8_t from[4];
+    struct slice key;
+    struct slice value;
+
+    bytes_put_u32(from, queue);
+    return store_seek(m->store, TREE_RECUR, slice_of(from, sizeof from), &key, &value) &&
+           bytes_get_u32(key.data) == queue;
+}
+
 bool recur_sweep(struct machine *m, const struct queue *q, uint32_t *budget)
 {
     uint8_t from[4];

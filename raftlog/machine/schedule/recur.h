@@ -51,6 +51,9 @@ bool recur_after(struct machine *m, const struct queue *q, struct slice after,
 int recur_bring(struct machine *m, const struct queue *q, struct queue *to,
                 struct slice key, bool dry_run);
 
+/* Whether a rule is stored under this queue number. The queue need not exist. */
+bool recur_any(struct machine *m, uint32_t queue);
+
 /* Remove the rules of a deleted queue. True: none is left. */
 bool recur_sweep(struct machine *m, const struct queue *q, uint32_t *budget);
 

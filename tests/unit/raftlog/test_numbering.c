@@ -135,6 +135,37 @@ static void a_paused_redrive_does_not_go_on_to_the_new_owner(void **state)
     expect_letter_stays(r);
 }
 
+static void a_new_queue_does_not_inherit_a_rule_from_below_level_7(void **state)
+{
+    struct rig *r = *state;
+    /* The number that numbering.c tries first at the present time. */
+    const uint64_t hash =
+        machine_mix((uint64_t)r->now_ms, (uint64_t)FIRST_REUSING << 32);
+    const uint32_t first_try = 1 + (uint32_t)(machine_mix(hash, 1) % INT32_MAX);
+    struct op_send_entry job = {.body = slice_text("private")};
+    const struct op_request rule = {.op = OP_RECUR_SET,
+                                    .recur_set = {.queue = slice_text("q"),
+                                                  .key = slice_text("hourly"),
+                                                  .template = &job,
+                                                  .every_ms = 3600000,
+                                                  .catch_up = CATCH_UP_ONE,
+                                                  .overlap = OVERLAP_ALLOW}};
+
+    rig_level(r, 6);
+    r->machine->next_queue = first_try;
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(rig_apply(r, &rule)->error.status, HF_OK);
+    delete_queue(r, "q");
+    assert_null(queue_find_number(&r->machine->queues, first_try));
+
+    rig_level(r, 8);
+    r->machine->next_queue = FIRST_REUSING;
+    assert_int_equal(rig_create(r, "stranger"), HF_OK);
+    r->now_ms += rule.recur_set.every_ms;
+    (void)rig_fire_due(r);
+    assert_int_equal(rig_stats(r, "stranger")->ready, 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
@@ -143,6 +174,7 @@ int main(void)
         TEST(a_number_that_was_just_freed_is_not_taken),
         TEST(a_dead_letter_does_not_return_to_the_new_owner),
         TEST(a_paused_redrive_does_not_go_on_to_the_new_owner),
+        TEST(a_new_queue_does_not_inherit_a_rule_from_below_level_7),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
