@@ -130,6 +130,8 @@
  *      a node's data file may have filters and tombstones, and runs in more trees (store/scatter.h)
  *      the history of a topic (routing/topic_history.h), and the groups that read it (routing/backfill.h)
  *      due checks are also indexed by their checker (routing/publisher.h)
+ *      a queue with a reused number takes over no rule or moved message of the old one (numbering.h)
+ *      an error does not name the queue of an unrelated dead letter (lookup.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

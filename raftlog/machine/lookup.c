@@ -2,6 +2,7 @@
 #include "raftlog/machine/lookup.h"
 
 #include "proto/bytes.h"
+#include "raftlog/machine/numbering.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
@@ -103,6 +104,53 @@ void lookup_lease(struct machine *m, const struct queue *q, uint64_t id,
     }
 }
 
+static bool dead_letters_go(const struct queue *from, const struct queue *to)
+{
+    return slice_equal(queue_config_text(&from->config, QUEUE_dead_letter),
+                       slice_of(to->name, to->name_len));
+}
+
+/* Whether a caller of `q` may learn that the message is in `to`. Ids are easy to guess, so the
+ * message may be another team's. */
+static bool may_name(struct machine *m, const struct queue *q, uint64_t id,
+                     const struct queue *to)
+{
+    const struct queue *first;
+    struct message message;
+
+    if (m->level < 8 || dead_letters_go(q, to) || dead_letters_go(to, q)) {
+        return true;
+    }
+    if (queue_is_frozen(to) || !message_peek(m->store, id, &message)) {
+        return false;
+    }
+    first = queue_find_number(&m->queues, numbering_first_queue(m, &message));
+    return first != NULL && (first == q || dead_letters_go(first, q));
+}
+
+const struct queue *lookup_refuse_dead(struct machine *m, const struct queue *q, uint64_t id,
+                                       uint32_t moved_to, const char *field,
+                                       struct arena *arena, struct op_error *error)
+{
+    const struct queue *to = queue_find_number(&m->queues, moved_to);
+
+    error->gone = GONE_DEAD_LETTERED;
+    if (to == NULL || to->name_len == 0) {
+        (void)refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, field,
+                     "the message was dead-lettered to a queue that has been deleted");
+        return to;
+    }
+    if (!may_name(m, q, id, to)) {
+        (void)refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, field,
+                     "the message was dead-lettered to another queue");
+        return NULL;
+    }
+    (void)refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, field,
+                 "the message was dead-lettered to the queue %.*s", (int)to->name_len,
+                 (const char *)to->name);
+    return to;
+}
+
 static int refuse_gone(struct machine *m, struct queue *q, uint64_t id,
                        const struct message *message, struct arena *arena,
                        struct op_error *error)
@@ -112,21 +160,17 @@ static int refuse_gone(struct machine *m, struct queue *q, uint64_t id,
     uint32_t moved_to;
 
     error->gone = place_gone(m, q, id, &epoch, &moved_to);
-    if (error->gone == GONE_PURGED && message != NULL && message->queue != q->number) {
+    if (error->gone == GONE_PURGED && message != NULL &&
+        numbering_first_queue(m, message) != q->number) {
         error->gone = GONE_UNKNOWN; /* another queue's: it was never here */
     }
     if (error->gone == GONE_DEAD_LETTERED) {
-        to = queue_find_number(&m->queues, moved_to);
+        to = lookup_refuse_dead(m, q, id, moved_to, "id", arena, error);
         if (to != NULL) {
             error->moved_to =
                 slice_of(arena_copy(arena, to->name, to->name_len), to->name_len);
         }
-        return refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, "id",
-                      "the message was dead-lettered to %s%.*s",
-                      to == NULL || to->name_len == 0 ? "a queue that has been deleted"
-                                                      : "the queue ",
-                      to == NULL ? 0 : (int)to->name_len,
-                      to == NULL ? "" : (const char *)to->name);
+        return HF_E_MESSAGE_NOT_FOUND;
     }
     return refuse(arena, error, HF_E_MESSAGE_NOT_FOUND, "id",
                   "there is no such message in this %s", queue_noun(q));

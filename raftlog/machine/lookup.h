@@ -20,6 +20,12 @@ struct lookup {
 int lookup_message(struct machine *m, struct queue *q, struct message_id id,
                    struct arena *arena, struct lookup *out, struct op_error *error);
 
+/* Reject a request to `q` for a message that has moved to the queue with the number `moved_to`.
+ * Returns that queue, or NULL if it is gone or the caller may not learn its name. */
+const struct queue *lookup_refuse_dead(struct machine *m, const struct queue *q, uint64_t id,
+                                       uint32_t moved_to, const char *field,
+                                       struct arena *arena, struct op_error *error);
+
 /* A transaction can revoke 256 messages by their ids. From level 7 on, the search for one of them
  * also notes the deadlines of the others in its queue. It looks one lease further for each item,
  * because each revoke moves the later leases forward. */

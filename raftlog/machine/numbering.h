@@ -14,8 +14,9 @@
  * - A receipt is checked with the queue's salt.
  * - Remembered receives and consumer sessions also name a delivery, which the new queue never made.
  * - The history of a dead letter and a redrive know a time, and use numbering_find.
+ * - A message that has moved still names its first queue: see numbering_first_queue.
  *
- * A recurring rule cannot, so from level 8 on a number that still has one is not free. */
+ * A recurring rule cannot tell them apart, so from level 8 on a number that has a rule is not free. */
 #ifndef HF_RAFTLOG_NUMBERING_H
 #define HF_RAFTLOG_NUMBERING_H
 
@@ -31,5 +32,8 @@ void numbering_release(struct machine *m, struct queue *q);
 
 /* The named queue that had this number at that time. NULL if it has been swept. */
 struct queue *numbering_find(const struct machine *m, uint32_t number, int64_t at_ms);
+/* The number of the queue that first stored this message. From level 8 on, it is 0 if that number
+ * may have passed to a newer queue. */
+uint32_t numbering_first_queue(const struct machine *m, const struct message *message);
 
 #endif

@@ -55,7 +55,7 @@ static const struct cost queue_record = {.writes = 2,
                                          .written_bytes = LIMIT_LABELS_BYTES + 2 * KIB};
 
 /* A queue is created when numbers are used again. Each check and each draw tries 16 of them, and
- * looks for the tombstones of the last minutes. */
+ * looks for a rule and for the tombstones of the last minutes. */
 static const struct cost queue_creation = {
     .reads = 2560, .writes = 16, .written_bytes = 16 * KIB};
 

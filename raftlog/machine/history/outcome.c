@@ -4,6 +4,7 @@
 #include "raftlog/machine/acked.h"
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/lease/dead_letter.h"
+#include "raftlog/machine/numbering.h"
 
 static const struct outcome_words words[ENDING_KINDS] = {
     [ENDING_UNKNOWN] = {NULL, "is unknown", JOB_UNKNOWN, EXPLAIN_UNKNOWN,
@@ -72,7 +73,8 @@ static void read_move(struct machine *m, const struct queue *q, struct queue *ho
         job->deliveries = letter.deliveries;
         job->failures = letter.failures;
         job->error = letter.error;
-    } else if (job->kind == ENDING_UNKNOWN && message->queue == q->number) {
+    } else if (job->kind == ENDING_UNKNOWN &&
+               numbering_first_queue(m, message) == q->number) {
         job->kind = ENDING_MOVED;
     }
     job->moved_to = slice_of(holder->name, holder->name_len);

@@ -80,23 +80,10 @@ static const char *gone_name(enum gone_reason reason)
 }
 
 static void answer_gone(struct machine *m, struct op_settle_result *r,
-                        enum gone_reason reason, uint32_t moved_to)
+                        enum gone_reason reason)
 {
-    const struct queue *to;
-
     r->error.gone = reason;
-    if (reason == GONE_DEAD_LETTERED) {
-        to = queue_find_number(&m->queues, moved_to);
-        if (to == NULL || to->name_len == 0) {
-            (void)refuse(&m->arena, &r->error, HF_E_MESSAGE_NOT_FOUND, "receipt",
-                         "the message was dead-lettered to a queue that has been "
-                         "deleted");
-            return;
-        }
-        (void)refuse(&m->arena, &r->error, HF_E_MESSAGE_NOT_FOUND, "receipt",
-                     "the message was dead-lettered to the queue %.*s",
-                     (int)to->name_len, (const char *)to->name);
-    } else if (reason == GONE_UNKNOWN) {
+    if (reason == GONE_UNKNOWN) {
         (void)refuse(&m->arena, &r->error, HF_E_MESSAGE_NOT_FOUND, "receipt",
                      "the message is gone, and the queue no longer remembers why");
     } else {
@@ -130,7 +117,7 @@ static bool read_receipt(struct machine *m, const struct queue *q, struct slice 
         const struct queue *other = queue_find_number(&m->queues, number);
 
         if (other == NULL || (other->flags & QUEUE_DELETED) != 0) {
-            answer_gone(m, r, GONE_QUEUE_DELETED, 0);
+            answer_gone(m, r, GONE_QUEUE_DELETED);
             return false;
         }
     }
@@ -514,9 +501,12 @@ static void settle_one(struct settling *s, const struct op_settle_entry *e,
             r->state = MESSAGE_DELETED;
             break;
         }
-        if (h.gone != GONE_DEAD_LETTERED || !takes_any_delivery(s) ||
-            !settle_dead_letter(s, &receipt, delay_ms, &h, r)) {
-            answer_gone(s->m, r, h.gone, h.moved_to);
+        if (h.gone != GONE_DEAD_LETTERED) {
+            answer_gone(s->m, r, h.gone);
+        } else if (!takes_any_delivery(s) ||
+                   !settle_dead_letter(s, &receipt, delay_ms, &h, r)) {
+            (void)lookup_refuse_dead(s->m, s->q, receipt.message, h.moved_to, "receipt",
+                                     &s->m->arena, &r->error);
         }
         break;
     }

@@ -2,6 +2,7 @@
 #include "raftlog/machine/routing/notice.h"
 
 #include "proto/pack.h"
+#include "raftlog/machine/numbering.h"
 
 #define TOPIC_ATTRIBUTE "MNS.Topic"
 /* The longest subscription name that MNS allows. A longer one is truncated. */
@@ -113,8 +114,8 @@ int notice_of_message(struct machine *m, const struct message *message,
         return HF_OK;
     }
     if (op_queue_name_valid(topic.text)) {
-        /* message->queue is the queue that got the copy, even if the message has moved since. */
-        rc = notice_find(m, topic.text, message->queue, arena, out);
+        /* The queue that got the copy decides, even if the message has moved since. */
+        rc = notice_find(m, topic.text, numbering_first_queue(m, message), arena, out);
     }
     if (out->len == 0) {
         *out = PLAIN;

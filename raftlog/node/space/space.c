@@ -158,7 +158,8 @@ static bool a_voter_denies_leases(const struct raftlog *r)
 }
 
 /* In the last room, leases take whatever acks free. The same records can take many more pages on
- * another node, which would then grow until it stops. So the fullest voter sets the limit. */
+ * another node, which would then grow until it stops. So a leader that is short of room itself
+ * also denies the leases that any voter would deny. */
 bool raftlog_lacks_space(const struct raftlog *r, enum space_use use)
 {
     return space_denies(r, use) ||

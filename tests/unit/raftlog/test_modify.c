@@ -884,6 +884,31 @@ static void every_step_of_a_cancel_counts_what_it_left(void **state)
     assert_int_equal(rig_stats(r, "q")->ready, left);
 }
 
+static void only_its_own_queue_names_where_a_dead_letter_is(void **state)
+{
+    struct rig *r = *state;
+    struct op_modify cancel;
+    struct op_reply *reply;
+
+    rig_level(r, 8);
+    assert_int_equal(rig_create(r, "q"), HF_OK);
+    assert_int_equal(rig_create(r, "secret"), HF_OK);
+    assert_int_equal(rig_create(r, "stranger"), HF_OK);
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", "secret"), HF_OK);
+    cancel = by_id(MODIFY_CANCEL, send_keyed(r, "k", NULL, 0));
+    (void)rig_settle(r, "q", SETTLE_REJECT, take_next(r, "q"), -1);
+    assert_true(slice_equal(modify(r, cancel)->error.moved_to, slice_text("secret")));
+    assert_int_equal(rig_set_text(r, "q", "dead_letter", ""), HF_OK);
+    assert_true(slice_equal(modify(r, cancel)->error.moved_to, slice_text("secret")));
+
+    cancel.queue = slice_text("stranger");
+    reply = modify(r, cancel);
+    assert_int_equal(reply->error.status, HF_E_MESSAGE_NOT_FOUND);
+    assert_int_equal(reply->error.moved_to.len, 0);
+    assert_true(slice_equal(reply->error.message,
+                            slice_text("the message was dead-lettered to another queue")));
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
@@ -912,6 +937,7 @@ int main(void)
         T(a_lease_beyond_the_bound_is_told),
         T(o06_groups_go_on_after_a_change),
         T(dead_letters_are_found_where_they_stand),
+        T(only_its_own_queue_names_where_a_dead_letter_is),
         T(revoke_includes_returned_messages_from_level_7_on),
         T(every_step_of_a_cancel_counts_what_it_left),
     };

@@ -135,6 +135,31 @@ static void a_paused_redrive_does_not_go_on_to_the_new_owner(void **state)
     expect_letter_stays(r);
 }
 
+static void the_new_owner_knows_nothing_of_an_older_dead_letter(void **state)
+{
+    struct rig *r = *state;
+    struct op_request status = {
+        .op = OP_JOB_STATUS,
+        .job_status = {.queue = slice_text("stranger"), .has_id = true}};
+    struct op_request get = {.op = OP_GET,
+                             .get = {.queue = slice_text("stranger"), .has_id = true}};
+    struct op_reply reply;
+
+    make_dead_letter(r);
+    status.job_status.id = rig_receive(r, "dead", 1)->messages[0].id;
+    get.get.id = status.job_status.id;
+    rig_level(r, 8);
+    r->machine->next_queue = FIRST_REUSING + 1;
+    pass_number_on(r, "q");
+    reply = (struct op_reply){.op = status.op};
+    machine_read(r->machine, &status, r->now_ms, &r->arena, &reply);
+    assert_int_equal(reply.job.job->state, JOB_UNKNOWN);
+    reply = (struct op_reply){.op = get.op};
+    machine_read(r->machine, &get, r->now_ms, &r->arena, &reply);
+    assert_int_equal(reply.error.status, HF_E_MESSAGE_NOT_FOUND);
+    assert_int_equal(reply.error.moved_to.len, 0);
+}
+
 static void a_new_queue_does_not_inherit_a_rule_from_below_level_7(void **state)
 {
     struct rig *r = *state;
@@ -174,6 +199,7 @@ int main(void)
         TEST(a_number_that_was_just_freed_is_not_taken),
         TEST(a_dead_letter_does_not_return_to_the_new_owner),
         TEST(a_paused_redrive_does_not_go_on_to_the_new_owner),
+        TEST(the_new_owner_knows_nothing_of_an_older_dead_letter),
         TEST(a_new_queue_does_not_inherit_a_rule_from_below_level_7),
     };
 

@@ -1,5 +1,6 @@
 /* test_topic.c: topics, subscriptions, filters, and publishes that reach every queue or
  * none. */
+#include "raftlog/machine/counter.h"
 #include "proto/pack.h"
 #include "raftlog/rules/filter.h"
 #include "raftlog/machine/state.h"
@@ -518,6 +519,9 @@ static void an_older_dead_letter_has_the_notice_of_its_first_queue(void **state)
 {
     const struct op_send_entry entry = {.body = slice_text("x"), .attributes = FROM_MNS};
     struct rig *r = *state;
+    const uint32_t first_number = r->machine->next_queue;
+    const struct op_request delete_first = {
+        .op = OP_QUEUE_DELETE, .queue_delete = {.queue = slice_text("a"), .force = true}};
 
     rig_level(r, 3);
     topic_with(r, "t", "a", NULL, NULL);
@@ -532,6 +536,18 @@ static void an_older_dead_letter_has_the_notice_of_its_first_queue(void **state)
                          -1);
     }
     expect_notices(r, "dead", AS_XML, AS_XML);
+
+    /* A later queue with the same number has no influence on them. */
+    rig_level(r, 8);
+    assert_int_equal(rig_apply(r, &delete_first)->error.status, HF_OK);
+    (void)rig_fire_due(r);
+    r->now_ms += 1000;
+    r->machine->next_queue = first_number;
+    topic_with(r, "t", "stranger", NULL, NULL);
+    r->machine->next_queue = COUNTER_UPPER_HALF;
+    assert_int_equal(label(r, "t", "stranger", "mns.name", "s"), HF_OK);
+    assert_int_equal(label(r, "t", "stranger", "mns.format", "JSON"), HF_OK);
+    expect_notices(r, "dead", PLAIN, PLAIN);
 }
 
 static void the_name_of_the_topic_makes_no_message_too_large(void **state)
