@@ -188,13 +188,15 @@ static void copy_queue(struct before *b, struct queue *q)
  * they join. NULL: the store has failed. */
 static struct before *look_before(struct machine *m, const struct op_tx *op)
 {
+    /* An item involves up to three queues, and none is copied twice. */
+    const uint32_t most = op->count * 3 < m->queues.count ? op->count * 3 : m->queues.count;
     struct before *b = apply_array(m, 1, sizeof *b);
 
     if (b == NULL) {
         return NULL;
     }
     b->count = 0;
-    b->copies = apply_array(m, (size_t)op->count * 3, sizeof *b->copies);
+    b->copies = apply_array(m, most, sizeof *b->copies);
     if (b->copies == NULL) {
         return NULL;
     }

@@ -56,6 +56,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Sanitize")
 else()
     add_layer_test(machine test_steps "test_steps;--episodes;100" full) # enough to require every limit
     add_layer_test(machine test_steps_overlapping_budgets "test_steps;--seed;1872330552;--episode;456" full)
+    add_layer_test(machine test_steps_large_recall "test_steps;--seed;416067647;--episode;72" full)
     add_layer_test(machine test_steps_search "test_steps;--episodes;1500" slow) # five minutes, for tests/mutants
     add_layer_test(machine test_steps_fresh "${fresh_steps};--episodes;500" slow)
 endif()
