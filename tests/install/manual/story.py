@@ -165,6 +165,15 @@ def archive(one, far):
     far.run("systemctl disable --now holdfast-archive holdfast-archive-verify.timer")
 
 
+def retained_messages(one):
+    one.run("holdfast queue create done retain_acked=1d && holdfast send done old")
+    one.run("holdfast worker done --until-empty -- true && holdfast send done waiting")
+    one.inline("holdfast queue purge QUEUE --state acked", QUEUE="done")
+    counts = one.json("stats done")[0]
+    assert (counts["ready"], counts["purged"]) == (1, 1), counts
+    one.run("holdfast queue delete done --force")
+
+
 def stuck_message(one):
     unwanted = one.json("send mail unwanted")[0]["id"]
     assert "cancelled" in one.inline(
@@ -299,6 +308,7 @@ def afternoon(one, two, three, four, five):
     restore(one, five, three)
     archive(one, four)
     stuck_message(one)
+    retained_messages(one)
     upgrade(one, five, three)
     one.has("kept", "first", "second")
     print(f"manual: the afternoon took {Host.count} commands, which ran for {Host.seconds:.0f} s")
