@@ -101,7 +101,8 @@ struct queue *numbering_find(const struct machine *m, uint32_t number, int64_t a
 uint32_t numbering_first_queue(const struct machine *m, const struct message *message)
 {
     const struct queue *q = queue_find_number(&m->queues, message->queue);
-    /* The copy of a publish can be older than its queue, so time decides only where it must. */
+    /* A copy keeps the time of its publish, which can be before its queue was created. So the
+     * times are compared only in a cluster that has begun to reuse numbers. */
     const bool reuses_numbers = m->level >= 8 && m->next_queue >= COUNTER_UPPER_HALF;
 
     if (reuses_numbers && q != NULL && q->config.created_ms > message->sent_ms) {
