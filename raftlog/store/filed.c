@@ -65,7 +65,7 @@ uint8_t *filed_put(struct store *s, unsigned table, struct slice key, size_t len
     }
     rc = mdb_cursor_put(s->cursor[table], &k, &v, flags);
     if (rc != 0) {
-        fail_lmdb(s, rc == MDB_KEYEXIST ? MDB_CORRUPTED : rc);
+        fail_lmdb(s, rc);
         return NULL;
     }
     count_write(s, young_room(key.len + len));

@@ -40,6 +40,11 @@ int lmdb_status(int rc)
     case MDB_PAGE_NOTFOUND:
     case MDB_INVALID:
     case MDB_NOTFOUND:
+    case MDB_KEYEXIST:     /* A key that is appended is not the greatest. */
+    case MDB_CURSOR_FULL:  /* Branch pages form a cycle. */
+    case MDB_PAGE_FULL:    /* A page is wrong about its free space. */
+    case MDB_INCOMPATIBLE: /* The record under a tree's name is not a tree. */
+    case MDB_BAD_TXN:      /* An earlier call in the transaction met a bad page. */
         return HF_E_CORRUPT;
     case MDB_VERSION_MISMATCH:
         return HF_E_VERSION_UNSUPPORTED;

@@ -406,6 +406,56 @@ static void strange_names_alone_are_no_later_version(void **state)
     assert_int_equal(reopen(p, &index), HF_E_CORRUPT);
 }
 
+/* LMDB's page header has the page number, two bytes of padding and then the flags. */
+static bool is_branch_page(const uint8_t *page)
+{
+    uint16_t flags;
+
+    memcpy(&flags, page + sizeof(size_t) + 2, sizeof flags);
+    return flags == 1;
+}
+
+/* In an older copy of the file, the saved roots can lead to branch pages that point at each other.
+ * Each page is spared in turn, so that the open also gets past the list of the trees. */
+static void a_cycle_of_pages_is_damage(void **state)
+{
+    static uint8_t file[64][STORE_PAGE];
+    struct place_on_disk *p = *state;
+    unsigned branches = 0;
+    uint64_t index;
+    char path[320];
+    ssize_t len;
+    int fd;
+
+    for (uint64_t n = 1; n <= 300; n++) {
+        store_put(p->store, TREE_MSG, key_of(n), slice_text("x"));
+    }
+    checkpoint(p, 1);
+    store_close(p->store);
+    p->store = NULL;
+    (void)snprintf(path, sizeof path, "%s/data.mdb", p->dir);
+    fd = open(path, O_RDWR);
+    len = read(fd, file, sizeof file);
+    assert_in_range(len, 3 * STORE_PAGE, sizeof file - 1);
+    for (off_t from = 2; from < len / STORE_PAGE; from++) {
+        if (!is_branch_page(file[from])) {
+            continue;
+        }
+        branches++;
+        for (off_t spared = 2; spared < len / STORE_PAGE; spared++) {
+            for (off_t to = 2; to < len / STORE_PAGE; to++) {
+                const uint8_t *page = file[to == spared ? to : from];
+
+                assert_int_equal(pwrite(fd, page, STORE_PAGE, to * STORE_PAGE), STORE_PAGE);
+            }
+            assert_int_equal(reopen(p, &index), HF_E_CORRUPT);
+            assert_non_null(strstr(p->why, "remove the data directory"));
+        }
+    }
+    close(fd);
+    assert_int_not_equal(branches, 0);
+}
+
 /* Its owner finds a record of a later version in it and fails it: even the roots are then
  * as they were before the open. */
 static void a_later_version_is_left_alone(void **state)
@@ -697,6 +747,7 @@ int main(void)
         T(a_checkpoint_gives_room_back_at_once),
         T(a_later_version_is_left_alone),
         T(strange_names_alone_are_no_later_version),
+        T(a_cycle_of_pages_is_damage),
         T(another_kernel_is_told),
         T(a_tool_that_looks_does_not_hinder_the_start),
         T(a_tool_that_was_killed_lets_pages_go),
