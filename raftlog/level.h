@@ -132,6 +132,7 @@
  *      due checks are also indexed by their checker (routing/publisher.h)
  *      a queue with a reused number takes over no rule or moved message of the old one (numbering.h)
  *      an error does not name the queue of an unrelated dead letter (lookup.h)
+ *      a token that is stored again unchanged keeps its logins (access/user.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

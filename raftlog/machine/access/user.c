@@ -386,11 +386,13 @@ void apply_user_remove(struct machine *m, const struct apply *a)
 void apply_token_create(struct machine *m, const struct apply *a)
 {
     const struct op_token_create *op = &a->request->token_create;
+    const int64_t expires_ms = op->expires_at.set ? op->expires_at.value : 0;
     uint8_t at[TOKEN_RECORD_BYTES];
     uint8_t room[USER_KEY_MAX];
     struct slice key = user_key(room, op->user, op->name);
     struct user_token old;
     struct user user;
+    uint64_t kept_number = 0;
     uint64_t parent;
 
     if (check_token_create(m, op, &a->reply->error) != HF_OK ||
@@ -402,6 +404,11 @@ void apply_token_create(struct machine *m, const struct apply *a)
         if (lineage_includes(m, op->user, old.number, parent)) {
             parent = old.parent; /* a token that replaces itself takes its place */
         }
+        /* A new number ends the token's logins, so an unchanged token keeps its number. */
+        if (m->level >= 8 && parent == old.parent && expires_ms == old.expires_ms &&
+            slice_equal(op->hash, slice_of(old.hash, USER_HASH_BYTES))) {
+            kept_number = old.number;
+        }
         user.tokens -= lineage_remove(m, op->user, old.number);
         store_delete(m->store, TREE_THASH, slice_of(old.hash, USER_HASH_BYTES));
     } else {
@@ -409,9 +416,9 @@ void apply_token_create(struct machine *m, const struct apply *a)
     }
     bytes_put_u64(at, parent);
     at[0] = 1;
-    bytes_put_u64(at + 8, number_take(m));
+    bytes_put_u64(at + 8, kept_number != 0 ? kept_number : number_take(m));
     bytes_put_i64(at + 16, m->now_ms);
-    bytes_put_i64(at + 24, op->expires_at.set ? op->expires_at.value : 0);
+    bytes_put_i64(at + 24, expires_ms);
     memcpy(at + 32, op->hash.data, USER_HASH_BYTES);
     store_put(m->store, TREE_TOKEN, key, slice_of(at, sizeof at));
     store_put(m->store, TREE_THASH, op->hash, key);

@@ -241,6 +241,32 @@ static void tokens_open_while_they_last(void **state)
     assert_int_equal(show_token("a-token-of-ann-01", true), HF_E_AUTH_FAILED);
 }
 
+/* Every gateway pod of the Helm chart stores the same token when it starts. */
+static void storing_a_token_again_keeps_its_logins(void **state)
+{
+    const char *token = "a-token-of-ann-01";
+
+    (void)state;
+    rig_level(&rig, 7);
+    user_with("ann", NULL, false);
+    token_of("ann", token, 0);
+    assert_int_equal(show_token(token, true), HF_OK);
+    token_of("ann", token, 0);
+    assert_false(holds());
+
+    rig_level(&rig, 8);
+    assert_int_equal(show_token(token, true), HF_OK);
+    token_of("ann", token, 0);
+    assert_true(holds());
+    token_of("ann", "a-token-of-ann-02", 0);
+    token_of("ann", token, 0);
+    assert_false(holds());
+
+    assert_int_equal(show_token(token, true), HF_OK);
+    token_of("ann", token, rig.now_ms + 1000);
+    assert_false(holds());
+}
+
 static void the_root_token_may_do_everything(void **state)
 {
     (void)state;
@@ -592,6 +618,7 @@ int main(void)
         T(a_password_that_changes_meanwhile_is_not_enough),
         T(nobody_is_told_who_is_there),
         T(tokens_open_while_they_last),
+        T(storing_a_token_again_keeps_its_logins),
         T(the_root_token_may_do_everything),
         T(what_changes_ends_the_session),
         T(every_operation_wants_a_right),
