@@ -502,12 +502,25 @@ static void a_second_process_with_one_disk_is_sent_away(void **state)
 }
 
 /* With a log that is cut often, so that there are snapshot marks. */
+/* LMDB has no checksums, so a damaged file can raise SIGBUS or SIGSEGV. The node's handler then gives
+ * the advice that these tests follow, and AddressSanitizer must not take that handler's place. */
+static void leave_signals_to_the_nodes(void)
+{
+    const char *given = getenv("ASAN_OPTIONS");
+    char options[4096];
+
+    snprintf(options, sizeof options, "handle_sigbus=0:handle_segv=0:%s",
+             given != NULL ? given : "");
+    setenv("ASAN_OPTIONS", options, 1);
+}
+
 static int setup(void **state)
 {
     static const char *const flags[] = {"--checkpoint-bytes", "4MiB",
                                         "--trailing-bytes", "2MiB", NULL};
     struct cluster_options o = {.flags = flags};
 
+    leave_signals_to_the_nodes();
     *state = cluster_start(&o);
     return 0;
 }
