@@ -278,6 +278,32 @@ static void c04_frozen_leader_serves_nothing_stale(void **state)
     cluster_agree(c);
 }
 
+/* A leader's read lease ends a quarter of an election timeout after it last heard a majority. It
+ * steps down only later, and must answer no read in between. */
+static void a_leader_without_a_majority_answers_no_read(void **state)
+{
+    struct cluster *c = *state;
+    struct op_request list = {.op = OP_QUEUE_LIST, .queue_list = {.limit = 1}};
+    const int leader = cluster_leader(c, PATIENCE_MS);
+    const int first = leader % 3 + 1;
+    const int second = first % 3 + 1;
+    struct wire *w = wire_open(c->node[leader].client_port, "alone");
+    struct answer a = {0};
+    int rc;
+
+    assert_non_null(w);
+    node_pause(c, first);
+    node_pause(c, second);
+    probe_pause(300); /* Only time ends the lease. */
+    rc = wire_call(w, &list, PATIENCE_MS, &a);
+    node_resume(c, first);
+    node_resume(c, second);
+    assert_true(rc == HF_E_NO_LEADER || rc == HF_E_NOT_LEADER);
+    answer_done(&a);
+    wire_close(w);
+    cluster_agree(c);
+}
+
 /* F-14: SIGTERM to the leader under load, again and again: exit code 0 within 10 s,
  * a short gap, nothing lost. */
 static void f14_planned_hand_over_loses_nothing(void **state)
@@ -352,6 +378,7 @@ int main(void)
         cluster_unit_test(receipts_survive_failover),
         cluster_unit_test(f06_leases_do_not_start_over),
         cluster_unit_test(c04_frozen_leader_serves_nothing_stale),
+        cluster_unit_test(a_leader_without_a_majority_answers_no_read),
         cluster_unit_test(f14_planned_hand_over_loses_nothing),
         cluster_unit_test(kills_under_load_lose_nothing),
     };
