@@ -85,9 +85,15 @@ class Reader {
     ).catch((cause) => {
       throw new Error(`there is nothing to press called ${name}`, { cause });
     });
+    await this.click(found);
+  }
+
+  /** Click this element. If it links to another page of the console, wait until that page starts to load. */
+  async click(found) {
     // A refresh may move it between aiming and clicking; only a click that hits is let through.
     const aim = await found.evaluateHandle((target) => {
-      const state = { hit: false };
+      const state = { hit: false, navigating: Boolean(target.hash) && target.hash !== location.hash };
+      addEventListener("hashchange", () => (state.navigating = false), { once: true });
       addEventListener(
         "click",
         function check(event) {
@@ -107,6 +113,9 @@ class Reader {
       await found.click();
       return aim.evaluate(({ hit }) => hit);
     });
+    // The browser reports a new address some time after the click. Until then the old page does not look busy,
+    // so the next step would find its elements just before they are removed.
+    await this.wait(({ navigating }) => !navigating, aim);
   }
 
   async fill(fields, where = "dialog[open]") {

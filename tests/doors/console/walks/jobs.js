@@ -105,7 +105,7 @@ exports.the_retries_of_one_error_run_now_in_four_clicks = async (reader) => {
     await reader.sees("Retrying 300 messages", "#outcome");
   });
   await reader.open("cluster", "Waiting for a retry");
-  await reader.page.click("[data-key='Waiting for a retry'] a");
+  await reader.click(await reader.page.$("[data-key='Waiting for a retry'] a"));
   await reader.press("HTTP 404");
   await reader.sees("Showing only", "#example");
   assert.deepEqual(await reader.texts("[data-head='Last error']"), ["HTTP 404", "HTTP 404"]);
