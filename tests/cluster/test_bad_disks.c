@@ -501,7 +501,6 @@ static void a_second_process_with_one_disk_is_sent_away(void **state)
     cluster_stop(c);
 }
 
-/* With a log that is cut often, so that there are snapshot marks. */
 /* LMDB has no checksums, so a damaged file can raise SIGBUS or SIGSEGV. The node's handler then gives
  * the advice that these tests follow, and AddressSanitizer must not take that handler's place. */
 static void leave_signals_to_the_nodes(void)
@@ -514,6 +513,7 @@ static void leave_signals_to_the_nodes(void)
     setenv("ASAN_OPTIONS", options, 1);
 }
 
+/* With a log that is cut often, so that there are snapshot marks. */
 static int setup(void **state)
 {
     static const char *const flags[] = {"--checkpoint-bytes", "4MiB",
