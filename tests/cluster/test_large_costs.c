@@ -114,6 +114,9 @@ static void count_round(struct cluster *c, struct hf_client *client,
     }
     run_round(client, "large");
     hf_last_stamp(client, &stamp);
+    /* One more command tells the followers that the round is committed. Otherwise the wait below
+     * polls until the next heartbeat, and every answer counts as a write. */
+    assert_status(hf_queue_create(client, "large", NULL, 0, NULL, NULL), HF_OK);
     for (int n = 1; n <= c->count; n++) {
         struct costs all;
         double seconds;
