@@ -98,7 +98,9 @@ bool client_status_excuses_job(int status)
     return status == HF_E_QUEUE_FULL || status == HF_E_DISK_LOW ||
            status == HF_E_NO_LEADER || status == HF_E_NOT_LEADER ||
            status == HF_E_TIMEOUT || status == HF_E_UNAVAILABLE ||
-           status == HF_E_UNKNOWN_OUTCOME || status == HF_E_FROZEN;
+           status == HF_E_UNKNOWN_OUTCOME || status == HF_E_FROZEN ||
+           status == HF_E_PAUSED || status == HF_E_RATE_LIMITED ||
+           status == HF_E_MEMORY_LOW;
 }
 
 void client_excuse_jobs(const struct hf_client *client, const struct client_call *call,
@@ -116,12 +118,13 @@ bool client_reserve_on_rejection(struct hf_client *c, struct client_call *call,
                                  const struct op_error *error, bool is_last)
 {
     const enum op_code op = call->request.op;
+    const bool lacks_room =
+        error->status == HF_E_QUEUE_FULL || error->status == HF_E_DISK_LOW;
 
-    if (error->status == HF_E_FROZEN && is_last) {
+    if (!lacks_room && is_last) {
         client_excuse_jobs(c, call, error->status);
     }
-    if ((error->status != HF_E_QUEUE_FULL && error->status != HF_E_DISK_LOW) ||
-        call->forwarded || op == OP_SETTLE || !has_job(c, NULL)) {
+    if (!lacks_room || call->forwarded || op == OP_SETTLE || !has_job(c, NULL)) {
         return false;
     }
     if ((op == OP_SEND || op == OP_PUBLISH) && ask_for_more(c, call, error, is_last)) {

@@ -224,7 +224,8 @@ bool client_consumer_runs_alone(const struct hf_consumer *consumer);
 /* Inside on_message: the message as the cluster sent it, with the fields that hf_message lacks. */
 const struct op_message *client_consumer_received(const struct hf_consumer *consumer);
 
-/* An outage or a lack of room. A job whose send ends with such a status is not at fault. */
+/* An outage, overload, a pause or a lack of room. A job whose send ends with such a status is not
+ * at fault. */
 bool client_status_excuses_job(int status);
 /* It returns after this time. */
 #define CLIENT_EXCUSED_DELAY_MS 1000

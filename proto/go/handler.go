@@ -20,8 +20,8 @@ import (
 // [Message.Ack] with a new context.
 //
 // Pass the context to the handler's sends, so that they can use the reserve of a full cluster. An error that wraps
-// [ErrQueueFull], [ErrDiskLow] or that of an outage, such as [ErrNoLeader], counts no failure: the message is
-// delivered again.
+// [ErrQueueFull], [ErrDiskLow], [ErrRateLimited], [ErrPaused] or that of an outage, such as [ErrNoLeader], counts no
+// failure: the message is delivered again.
 type Handler func(ctx context.Context, m *Message) error
 
 // The causes with which a handler's context is cancelled; see context.Cause.
@@ -105,7 +105,8 @@ func outcomeOf(err error) (o outcome, unexpected error) {
 // isOutage leaves out an ErrTimeout that is due to the handler's own deadline, because that job may just be too slow.
 func isOutage(err error) bool {
 	return errors.Is(err, ErrNoLeader) || errors.Is(err, ErrNotLeader) || errors.Is(err, ErrUnavailable) ||
-		errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrFrozen) || errors.Is(err, errClientTimeout)
+		errors.Is(err, ErrUnknownOutcome) || errors.Is(err, ErrFrozen) || errors.Is(err, errClientTimeout) ||
+		errors.Is(err, ErrPaused) || errors.Is(err, ErrRateLimited) || errors.Is(err, ErrMemoryLow)
 }
 
 // withCauses appends the errors that err wraps, unless text already contains them.

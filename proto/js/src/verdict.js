@@ -3,7 +3,17 @@
 "use strict";
 
 const { SettleKind } = require("../generated/enums.js");
-const { Frozen, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome } = require("../generated/errors.js");
+const {
+  Frozen,
+  MemoryLow,
+  NoLeader,
+  NotLeader,
+  Paused,
+  RateLimited,
+  Timeout,
+  Unavailable,
+  UnknownOutcome,
+} = require("../generated/errors.js");
 const { Limit } = require("../generated/spec.js");
 const { lacksRoom } = require("./core/call.js");
 const { describe, isError, milliseconds } = require("./values.js");
@@ -12,7 +22,7 @@ const { describe, isError, milliseconds } = require("./values.js");
 
 const MAX_CAUSES = 32;
 const EXCUSED_DELAY = 1000; // after which a job returns whose handler has met an outage or a lack of room
-const OUTAGE = [Frozen, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome];
+const OUTAGE = [Frozen, MemoryLow, NoLeader, NotLeader, Paused, RateLimited, Timeout, Unavailable, UnknownOutcome];
 
 /** @param {unknown} error */
 const isExcuse = (error) => lacksRoom(error) || OUTAGE.some((kind) => error instanceof kind);

@@ -139,7 +139,7 @@ def handlers_send_to_their_own_full_queue(t):
 def end_waits_at_once(passing):
     """A client does not wait if the node advises a longer time than the call has left."""
     rejections = [result for result in passing.frame.fields.get("results", ()) if result.get("status")]
-    rejections += [passing.frame.fields] if passing.frame.status in ("QueueFull", "DiskLow", "Frozen") else []
+    rejections += [passing.frame.fields] if passing.frame.status in ("QueueFull", "DiskLow", "Frozen", "Paused") else []
     for rejection in rejections:
         rejection["retry_after"] = HOUR
     return CHANGED if rejections else None
@@ -158,7 +158,7 @@ def job_without_room_waits_and_is_charged_no_failure(t):
     status = None
     t.network.add(reject)
     client = t.worker(3)
-    for next_status in "DiskLow", "QueueFull", None:
+    for next_status in "DiskLow", "QueueFull", "RateLimited", "MemoryLow", None:
         running = [client.begun() for _ in WAYS]
         status = next_status
         for received in running:
@@ -169,16 +169,18 @@ def job_without_room_waits_and_is_charged_no_failure(t):
 
 
 @case()
-def job_that_sends_to_a_frozen_queue_is_charged_no_failure(t):
+def job_that_sends_to_a_paused_or_frozen_queue_is_charged_no_failure(t):
     t.create(max_failures=1)
     target = t.sibling("-next")
     create_with_topic(target)
     t.put(*WAYS)
     t.network.add(end_waits_at_once)
     client = t.worker(3)
-    for operation in "FREEZE", "THAW":
+    pause, resume = ("PAUSE", {"mode": 2}), ("PAUSE", {"mode": 0})
+    for changes in [pause], [resume, ("FREEZE", {})], [("THAW", {})]:
         running = [client.begun() for _ in WAYS]
-        t.cluster.call(operation, queue=target.queue)
+        for operation, fields in changes:
+            t.cluster.call(operation, queue=target.queue, **fields)
         for received in running:
             send_on(client, received, body_of(received), target)
     t.await_stats(acked_total=3)

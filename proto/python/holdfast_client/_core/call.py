@@ -12,9 +12,12 @@ from ..errors import (
     DiskLow,
     Frozen,
     InvalidArgument,
+    MemoryLow,
     NoLeader,
     NotLeader,
+    Paused,
     QueueFull,
+    RateLimited,
     SequenceTooOld,
     Timeout,
     Unavailable,
@@ -26,7 +29,8 @@ if TYPE_CHECKING:
 
 LONG_POLLS = frozenset({Op.RECEIVE, Op.TOPIC_CHECK, Op.JOB_WAIT})
 NO_ROOM = QueueFull, DiskLow
-OUTAGE = Frozen, NoLeader, NotLeader, Timeout, Unavailable, UnknownOutcome
+# The cluster or a queue cannot serve a request for the time being.
+OUTAGE = Frozen, MemoryLow, NoLeader, NotLeader, Paused, RateLimited, Timeout, Unavailable, UnknownOutcome
 
 
 @dataclass(slots=True)

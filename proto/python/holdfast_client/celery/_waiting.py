@@ -12,13 +12,12 @@ from typing import Any, TypeVar
 from celery._state import _task_stack
 from kombu.exceptions import OperationalError
 
-from .._core.call import OUTAGE
+from .._core.call import NO_ROOM, OUTAGE
 from .._error import HoldfastError
-from ..errors import DiskLow, MemoryLow, Paused, QueueFull, RateLimited
 
 T = TypeVar("T")
 
-AWAITED = *OUTAGE, DiskLow, MemoryLow, Paused, QueueFull, RateLimited
+AWAITED = OUTAGE + NO_ROOM
 
 
 def running_task() -> Any:

@@ -113,7 +113,7 @@ final class Errors {
 
     static boolean isOutage(Throwable error) {
         return has(error, Status.NO_LEADER, Status.NOT_LEADER, Status.TIMEOUT, Status.UNAVAILABLE,
-                Status.UNKNOWN_OUTCOME, Status.FROZEN);
+                Status.UNKNOWN_OUTCOME, Status.FROZEN, Status.PAUSED, Status.RATE_LIMITED, Status.MEMORY_LOW);
     }
 
     static boolean isQueueLimit(HoldfastException error) {
