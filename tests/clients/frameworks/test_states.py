@@ -46,6 +46,24 @@ def test_a_job_is_done_only_if_its_task_has_succeeded(app, programs, queue, clie
     assert result.get(timeout=PATIENCE) == "repaired"
 
 
+@pytest.mark.parametrize("in_group", [False, True])
+def test_a_retry_that_succeeds_during_a_read_hides_the_old_failure(app, monkeypatch, in_group):
+    """The retry ends after the backend has read the stored state, and before it looks for the job."""
+    correct = app.backend._jobs.correct
+
+    def succeed_first(metas):
+        app.backend.mark_as_done("retried", "repaired")
+        return correct(metas)
+
+    app.backend.mark_as_failure("retried", ValueError("declined"))
+    monkeypatch.setattr(app.backend._jobs, "correct", succeed_first)
+    result = app.AsyncResult("retried")
+    if in_group:
+        assert GroupResult(results=[result], app=app).get(timeout=PATIENCE) == ["repaired"]
+    else:
+        assert result.get(timeout=PATIENCE) == "repaired"
+
+
 def test_a_task_that_an_operator_has_removed_is_revoked(app, queue):
     queue.create(keep_finished=3600)
     cancelled, purged, member = (app.send_task("add") for _ in range(3))

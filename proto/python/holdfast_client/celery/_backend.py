@@ -21,7 +21,7 @@ from .._error import HoldfastError
 from .._results import ResultStore
 from ..errors import TooLarge
 from ._chords import Chords, is_chord_check, token_key
-from ._jobs import Jobs
+from ._jobs import Jobs, Meta
 from ._names import Broker, mask_login, shorten
 from ._options import client_options, shared_client, warn_of_ignored
 from ._transport import is_broker_of
@@ -193,8 +193,21 @@ class Backend(KeyValueStoreBackend):
     def delete_copies(self, members: Iterable[str]) -> None:
         self.delete(*(self.get_key_for_task(f"{one}{CHORD_COPY}") for one in members))
 
+    def _current(self, stored: dict[str, Meta]) -> dict[str, Meta]:
+        """Corrects stored states by their jobs, and then reads the remaining failures again.
+
+        A retry may have ended between the first read and the lookup of its job. A worker stores its result before
+        it acks, so the second read finds that result.
+        """
+        metas = self._jobs.correct(stored)
+        if failed := [task_id for task_id, meta in metas.items() if meta["status"] == states.FAILURE]:
+            for task_id, value in zip(failed, self.mget(map(self.get_key_for_task, failed)), strict=True):
+                if value:
+                    metas[task_id] = self.decode_result(value)
+        return metas
+
     def get_task_meta(self, task_id: str, cache: bool = True) -> Any:
-        return self._jobs.correct({task_id: super().get_task_meta(task_id, cache)})[task_id]
+        return self._current({task_id: super().get_task_meta(task_id, cache)})[task_id]
 
     def wait_for(
         self, task_id: str, timeout: Any = None, interval: Any = 0.5, no_ack: bool = True, on_interval: Any = None
@@ -212,7 +225,7 @@ class Backend(KeyValueStoreBackend):
             if time.monotonic() >= next_look:
                 metas = {task_id: {"status": states.PENDING} for task_id in pending} | metas
                 next_look = time.monotonic() + 1
-            for task_id, meta in self._jobs.correct(metas).items():
+            for task_id, meta in self._current(metas).items():
                 if meta["status"] in more.get("READY_STATES", states.READY_STATES):
                     pending.discard(task_id)
                     yield task_id, meta
