@@ -8,6 +8,7 @@ import math
 import operator
 import time
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from functools import cached_property, partial
 from typing import Any
 
@@ -197,13 +198,16 @@ class Backend(KeyValueStoreBackend):
         """Corrects stored states by their jobs, and then reads the remaining failures again.
 
         A retry may have ended between the first read and the lookup of its job. A worker stores its result before
-        it acks, so the second read finds that result.
+        it acks, so the second read finds that result. Like the lookup, it leaves a state as it is in an outage.
         """
         metas = self._jobs.correct(stored)
         if failed := [task_id for task_id, meta in metas.items() if meta["status"] == states.FAILURE]:
-            for task_id, value in zip(failed, self.mget(map(self.get_key_for_task, failed)), strict=True):
-                if value:
-                    metas[task_id] = self.decode_result(value)
+            with suppress(*TEMPORARY):
+                for task_id, value in zip(failed, self.mget(map(self.get_key_for_task, failed)), strict=True):
+                    if value:
+                        metas[task_id] = self.decode_result(value)
+                    if metas[task_id]["status"] != states.FAILURE:
+                        self._cache.pop(task_id, None)
         return metas
 
     def get_task_meta(self, task_id: str, cache: bool = True) -> Any:
