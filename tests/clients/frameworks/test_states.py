@@ -4,6 +4,7 @@ import pytest
 from celery.exceptions import TaskRevokedError
 from celery.result import GroupResult
 from conftest import await_stats, start_workers
+from holdfast_client.errors import NoLeader
 from support import PATIENCE, until
 
 
@@ -49,6 +50,7 @@ def test_a_job_is_done_only_if_its_task_has_succeeded(app, programs, queue, clie
 @pytest.mark.parametrize("in_group", [False, True])
 def test_a_retry_that_succeeds_during_a_read_hides_the_old_failure(app, monkeypatch, in_group):
     """The retry ends after the backend has read the stored state, and before it looks for the job."""
+    app.conf.result_cache_max = 10
     correct = app.backend._jobs.correct
 
     def succeed_first(metas):
@@ -62,6 +64,21 @@ def test_a_retry_that_succeeds_during_a_read_hides_the_old_failure(app, monkeypa
         assert GroupResult(results=[result], app=app).get(timeout=PATIENCE) == ["repaired"]
     else:
         assert result.get(timeout=PATIENCE) == "repaired"
+    assert app.backend._cache.get("retried", {}).get("status") != "FAILURE"
+
+
+def test_a_failure_is_reported_if_an_outage_begins_during_its_read(app, monkeypatch):
+    def reject(_names):
+        raise NoLeader("the cluster has no leader")
+
+    def begin_outage(metas):
+        monkeypatch.setattr(app.backend._store, "versions", reject)
+        return metas
+
+    app.backend.mark_as_failure("failed", ValueError("declined"))
+    monkeypatch.setattr(app.backend._jobs, "correct", begin_outage)
+    with pytest.raises(ValueError, match="declined"):
+        app.AsyncResult("failed").get(timeout=PATIENCE)
 
 
 def test_a_task_that_an_operator_has_removed_is_revoked(app, queue):
