@@ -384,6 +384,7 @@ bool young_insert(struct young *y, struct young_record *r)
     if (y->leaf_count == 0 && add_leaf(y, 0) == NULL) {
         return false;
     }
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): each branch has a leaf. */
     if (y->leaves[y->leaf].leaf->count == LEAF_RECORDS && !split(y)) {
         return false;
     }

@@ -211,6 +211,7 @@ static void select_guest(struct selection *s)
 
     s->out->purge.states = 1U << MESSAGE_READY;
     if (oldest_ready(s->m, s->q, &oldest_ms) && oldest_ms <= s->latest_ms) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.DivideZero): `parts` is at least 1. */
         (void)select_record(s, oldest_ms + (s->latest_ms - oldest_ms) / (int64_t)parts,
                             s->wanted_bytes);
     }

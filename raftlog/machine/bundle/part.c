@@ -222,6 +222,7 @@ void part_send(struct machine *m, struct queue *q, const struct op_send_entry *e
 {
     struct queue *owner =
         e->bundle_queue.data != NULL ? queue_find(&m->queues, e->bundle_queue) : q;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): `q` is never NULL. */
     BLAME(m, owner != NULL ? owner->number : q->number);
     uint8_t room[BUNDLE_REPEAT_KEY_BYTES];
     uint8_t field[PART_FIELD_BYTES];
