@@ -267,12 +267,16 @@ def main() -> None:
     enter_temporary_folder()
     atexit.register(unittest.doModuleCleanups)
     os.environ["HOME"] = os.environ["ROCKETMQ_HOME"] = str(Path.cwd())
-    program = [*java("remoting-java4", "Agent.java"), "Agent"]
+    program = [*java("remoting-java4", "Agent.java"), "-Dcom.rocketmq.remoting.client.connect.timeout=120000", "Agent"]
     start_cluster()
     cli("cluster", "upgrade")
     with contextlib.ExitStack() as stack:
         start_rocketmq(stack)
         agents = [stack.enter_context(contextlib.closing(Agent(*program, at))) for at in (address(3), ROCKETMQ)]
+        # A producer looks up routes under a lock, for which its other threads wait only 3 s. On a busy machine,
+        # the first request of a new JVM takes longer than that.
+        for agent in agents:
+            agent("topic", "warm-up")
         with ThreadPoolExecutor(6) as pool:
             list(pool.map(lambda seed: compare(int(seed), *agents), sys.argv[1:] or "123456"))
     print(f"{len(failovers_during_catch_up)} failovers came during a catch-up")
