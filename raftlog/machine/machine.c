@@ -108,6 +108,9 @@ static int meta_load(struct machine *m)
     m->applied = bytes_get_u64(at + 8);
     m->term = bytes_get_u64(at + 16);
     m->now_ms = bytes_get_i64(at + 24);
+    if (m->now_ms < 0) { /* The clock starts at 0 and never goes back. */
+        return HF_E_CORRUPT;
+    }
     m->next_id = bytes_get_u64(at + 32);
     m->next_queue = bytes_get_u32(at + 40);
     m->sessions = bytes_get_u32(at + 44);

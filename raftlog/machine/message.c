@@ -107,6 +107,9 @@ int slot_decode(struct slice value, struct slot *slot)
     slot->priority = bytes_get_u32(at + 4);
     slot->bytes = bytes_get_u32(at + 8);
     slot->position_ms = bytes_get_i64(at + 12);
+    if (slot->position_ms < 0) { /* It goes into keys, whose times are never negative. */
+        return HF_E_CORRUPT;
+    }
     slot->consumer_len = 0;
     slot->error_len = 0;
     slot->redriven_ms = 0;
@@ -127,6 +130,9 @@ int slot_decode(struct slice value, struct slot *slot)
     slot->first_received_ms = bytes_get_i64(at + 20);
     slot->since_ms = bytes_get_i64(at + 28);
     slot->expires_ms = bytes_get_i64(at + 36);
+    if (slot->expires_ms < 0) {
+        return HF_E_CORRUPT;
+    }
     slot->deliveries = bytes_get_u32(at + 44);
     slot->failures = bytes_get_u32(at + 48);
     slot->epoch = bytes_get_u32(at + 52);

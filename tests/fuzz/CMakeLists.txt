@@ -68,3 +68,8 @@ foreach(source ${FUZZ_SOURCES})
         endif()
     endif()
 endforeach()
+
+# Inputs that have found faults
+set(replay $<TARGET_FILE:drive_stream> ${CMAKE_CURRENT_SOURCE_DIR}/corpus/stream --seed 1161054438 --only)
+add_layer_test(fuzz fuzz_stream_negative_position "${replay};718" full)
+add_layer_test(fuzz fuzz_stream_negative_clock "${replay};3833" full)

@@ -102,7 +102,8 @@ static bool load_due(struct walk *w, enum lane lane, int64_t due_ms, uint64_t id
 {
     uint8_t key[DUE_KEY_BYTES];
 
-    return load_key(w, TREE_DUE, due_key(key, w->queue->number, lane, due_ms, id));
+    return due_ms >= 0 &&
+           load_key(w, TREE_DUE, due_key(key, w->queue->number, lane, due_ms, id));
 }
 
 bool walk_group(struct walk *w, struct slice name, struct group *g)

@@ -183,6 +183,24 @@ static void damaged_parts_are_found(void **state)
     assert_int_equal(message_read(b->store, 5, &b->arena, &m), HF_E_CORRUPT);
 }
 
+static void a_slot_with_a_negative_time_is_damaged(void **state)
+{
+    static const struct slot slots[] = {
+        {.position_ms = -1},
+        {.position_ms = INT64_MIN, .deliveries = 1},
+        {.expires_ms = -1},
+    };
+    uint8_t bytes[SLOT_BYTES_MAX];
+    struct slot back;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof slots / sizeof slots[0]; i++) {
+        const struct slice value = slice_of(bytes, slot_encode(&slots[i], bytes));
+
+        assert_int_equal(slot_decode(value, &back), HF_E_CORRUPT);
+    }
+}
+
 static void slots_round_trip(void **state)
 {
     struct slot fresh = {
@@ -253,6 +271,7 @@ int main(void)
         T(every_flipped_bit_is_found),
         T(damaged_parts_are_found),
         cmocka_unit_test(slots_round_trip),
+        cmocka_unit_test(a_slot_with_a_negative_time_is_damaged),
         cmocka_unit_test(long_errors_are_cut_at_a_character),
     };
 
