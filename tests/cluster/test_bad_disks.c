@@ -281,7 +281,6 @@ static void a_state_unlike_the_others_is_noticed(void **state)
 {
     static const char *const flags[] = {"--compare-ms", "1s", NULL};
     struct cluster_options o = {.flags = flags};
-    struct op_send_entry fields = {.tag = slice_text("needle-in-the-store")};
     uint64_t seed = 1;
     struct cluster *c;
     struct caller k;
@@ -294,8 +293,10 @@ static void a_state_unlike_the_others_is_noticed(void **state)
     c = cluster_start(&o);
     cluster_caller(c, &k, "unlike");
     assert_status(queue_create(&k, "unlike", ""), HF_OK);
+    /* The text is in no message, because its checksum could reveal the damage first. */
+    assert_status(queue_create(&k, "needle-in-the-store", ""), HF_OK);
     for (i = 0; i < 20; i++) {
-        assert_status(queue_send(&k, "unlike", "M", 1, &fields).status, HF_OK);
+        assert_status(queue_text(&k, "unlike", "M").status, HF_OK);
     }
     cluster_agree(c);
     node = cluster_follower(c);

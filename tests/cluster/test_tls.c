@@ -550,5 +550,6 @@ int main(void)
         cluster_unit_test(certificates_are_renewed_under_load),
     };
 
+    cluster_use_long_election_timeout();
     return cmocka_run_group_tests(tests, group_setup, group_teardown);
 }

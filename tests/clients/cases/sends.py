@@ -4,7 +4,7 @@ import collections
 import dataclasses
 import time
 
-from support import TIMING, until
+from support import PATIENCE, TIMING, until
 from context import case
 from driver import body_of, message
 from proxy import CUT, DROP
@@ -126,7 +126,7 @@ def numbers_stay_within_the_window(t):
     t.create()
     t.create("-slow")
     dropped = t.network.once(send_reply, DROP)
-    client = t.driver()
+    client = t.driver(timeout_ms=PATIENCE * 1000)  # The first send must outlast a thousand others.
     slow = client.start("send", queue=t.queue + "-slow", message=message("slow"))
     until(dropped.is_set, "the first send")
     flood = client.start("flood", queue=t.queue, lanes=1, count=1100)

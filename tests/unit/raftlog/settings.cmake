@@ -12,6 +12,8 @@ foreach(name copy founding level member moving node replica slow_disk write_stal
     target_link_libraries(test_${name} PRIVATE virtual_loop)
     add_unit_test(test_${name}_real_time unit/raftlog/test_${name}.c slow)
 endforeach()
+# These replicate megabytes on one event loop. Under ThreadSanitizer, it needs a whole core to keep its leader.
+set_tests_properties(test_node_real_time test_replica_real_time test_write_stall_real_time PROPERTIES RUN_SERIAL ON)
 
 foreach(name test_write_stall test_write_stall_real_time)
     target_link_options(${name} PRIVATE -Wl,--wrap=checkpoint_write_out)
