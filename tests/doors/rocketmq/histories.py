@@ -273,10 +273,6 @@ def main() -> None:
     with contextlib.ExitStack() as stack:
         start_rocketmq(stack)
         agents = [stack.enter_context(contextlib.closing(Agent(*program, at))) for at in (address(3), ROCKETMQ)]
-        # A producer looks up routes under a lock, for which its other threads wait only 3 s. On a busy machine,
-        # the first request of a new JVM takes longer than that.
-        for agent in agents:
-            agent("topic", "warm-up")
         with ThreadPoolExecutor(6) as pool:
             list(pool.map(lambda seed: compare(int(seed), *agents), sys.argv[1:] or "123456"))
     print(f"{len(failovers_during_catch_up)} failovers came during a catch-up")

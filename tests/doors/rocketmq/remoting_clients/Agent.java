@@ -170,6 +170,9 @@ public class Agent {
         sender.setSendMsgTimeout(120000);
         sender.setMqClientApiTimeout(120000);
         sender.start();
+        // The client looks up this route in the background, under locks for which a command would wait only 3 s.
+        var routes = sender.getDefaultMQProducerImpl().getmQClientFactory().getTopicRouteTable();
+        while (!routes.containsKey("TBW102")) Thread.sleep(10);
         for (var input = new Scanner(System.in); input.hasNextLine(); ) {
             String[] words = input.nextLine().split(" ");
             threads.execute(() -> {
