@@ -63,6 +63,7 @@ whole_test(whole_slow full --slow --seeds 28)
 whole_test(whole_slow_late_vote full --slow --nodes 5 --from 1798623029 --seeds 1) # two candidates, and one late voter
 whole_test(whole_slow_early_hang full --slow --from 1612114890 --seeds 1) # the followers have no figures yet
 whole_test(whole_slow_reads full --slow --from 1612114987 --seeds 1) # a follower whose reads are slow
+whole_test(whole_slow_few_reads full --slow --from 1918655132 --seeds 1) # a leader with two or three slow reads a second
 whole_fresh(whole_slow_fresh slow --slow --seeds 150)
 whole_fresh(whole_slow_five_nodes_fresh slow --slow --seeds 75 --nodes 5)
 # On four, five and three nodes. One run is half an hour on the clock, or more.

@@ -509,6 +509,9 @@ static void on_job_done(void *ctx)
     loop_post(j->loop, on_job_told, j);
 }
 
+/* A preload runs on a disk with slow reads. It takes the time of one read, so it reads one page. */
+static bool reads_page;
+
 static void job_main(void *ctx)
 {
     struct job *j = ctx;
@@ -517,7 +520,9 @@ static void job_main(void *ctx)
     if (l->killed) {
         return;
     }
+    reads_page = j->least_ms == &delays[l->host].read_ms && *j->least_ms > 0;
     j->run(j->work);
+    reads_page = false;
     if (!l->killed) {
         clockwork_after_us(chance_below(&l->chance, j->most_us), on_job_done, j);
     }
@@ -570,8 +575,12 @@ int __wrap_getrusage(int who, struct rusage *usage);
 /* Every other node claims to read from disk all the time, so it preloads what it applies. */
 int __wrap_getrusage(int who, struct rusage *usage)
 {
+    static long blocks;
+
     (void)who;
+    blocks += reads_page ? 8 : 0;
     *usage = (struct rusage){
+        .ru_inblock = blocks,
         .ru_majflt = running != NULL && (running->host % 2 == 0 || delays[running->host].read_ms > 0)
                          ? (long)running->now_ms
                          : 0};

@@ -11,6 +11,7 @@
 #define AHEAD_ENTRIES 32U
 #define READS_DISK_MS 10000
 #define FAULTED_MS    1000
+#define PAGE_BLOCKS   8 /* getrusage counts blocks of 512 bytes. */
 
 static void start_workers(struct raftlog *r);
 
@@ -158,8 +159,8 @@ static void on_work(uv_work_t *work)
     preload_run(worker->preload);
     activity_watch_preload(NULL);
     after = thread_usage();
-    worker->read_disk =
-        after.ru_inblock != before.ru_inblock || after.ru_majflt != before.ru_majflt;
+    worker->pages_read = MAX(howmany(after.ru_inblock - before.ru_inblock, PAGE_BLOCKS),
+                             after.ru_majflt - before.ru_majflt);
 }
 
 static void on_work_done(uv_work_t *work, int status)
@@ -179,7 +180,8 @@ static void on_work_done(uv_work_t *work, int status)
             requests->loaded = w->ticket - 1;
         }
     }
-    if (worker->read_disk) {
+    if (worker->pages_read > 0) {
+        p->pages_read += worker->pages_read;
         p->reads_disk_until_ms = node_mono(r) + READS_DISK_MS;
     }
     preloader_tick(r, node_mono(r));

@@ -31,13 +31,14 @@ struct preload_worker {
     struct preload *preload; /* NULL while the worker is idle. */
     struct machine *machine; /* It records a failure of the preload. */
     uint64_t ticket;
-    bool read_disk; /* The worker's last preload had to read from the disk. */
+    int64_t pages_read; /* What the worker's last preload had to read from the disk. */
 };
 
 /* A zeroed struct is ready for use. */
 struct preloader {
     struct preload_plan plan;
     struct preload_worker workers[PRELOADER_WORKERS];
+    int64_t pages_read; /* The total of all finished preloads. */
     struct delayed delayed;
     uint64_t entry_index; /* The entry that is applied next. */
     struct preload_wait entry_wait;

@@ -19,6 +19,8 @@
 #define LOADED_SECONDS 2U
 /* In a second with this much CPU time, an unfinished entry is being computed, and not waiting. */
 #define COMPUTING_MS 150
+/* A healthy disk that is busy may take the election timeout divided by this to read one page. */
+#define SLOW_PAGE_DIVISOR 4
 /* The longest sync that a transfer of leadership allows for. */
 #define SLACK_MS_MAX 2000
 /* After this long without a commit, the leader calls the lagging voters stuck. It is longer than
@@ -87,7 +89,25 @@ static void measure_apply(struct raftlog *r, int64_t waited_ms)
     if (apply_ms > 0 || read_ms > 0 || (apply_ms == 0 && read_ms == 0)) {
         pace_meter_add(&p->meters[PACE_APPLY], MAX(apply_ms, read_ms));
     }
+    if (read_ms != PACE_UNKNOWN && r->preloader.pages_read > p->pages_read) {
+        p->reads.took_ms += read_ms;
+        p->reads.pages += r->preloader.pages_read - p->pages_read;
+        p->pages_read = r->preloader.pages_read;
+    }
     p->facts.read_age_ms = p->read.age_ms;
+}
+
+/* A few slow reads vanish in the mean of a second. The time per page shows them, and does not
+ * mistake a large read from a healthy disk for one. */
+static void measure_page_reads(struct raftlog *r)
+{
+    struct pace *p = &r->pace;
+    const int64_t page_ms = p->reads.took_ms / MAX(p->reads.pages, 1);
+
+    if (page_ms > (int64_t)r->config.election_ms / SLOW_PAGE_DIVISOR) {
+        pace_meter_raise(&p->meters[PACE_APPLY], page_ms);
+    }
+    p->reads = (struct pace_reads){0};
 }
 
 static void measure_commit(struct raftlog *r, int64_t step_ms)
@@ -203,6 +223,7 @@ void pace_begin(struct raftlog *r)
                             .facts.catching_up = true,
                             .tick_ms = node_mono(r),
                             .cpu_ms = loop_cpu_ms(),
+                            .pages_read = r->preloader.pages_read,
                             .written_ms = node_mono(r),
                             .last_round_ms = INT64_MAX};
 }
@@ -256,6 +277,7 @@ void pace_second(struct raftlog *r, int64_t now)
     if (round_trip_ms != PACE_UNKNOWN) {
         pace_meter_add(&p->meters[PACE_LINK], round_trip_ms - turn_ms);
     }
+    measure_page_reads(r);
     p->turn_ms[1] = p->turn_ms[0];
     p->turn_ms[0] = 0;
     for (int wait = 0; wait < PACE_WAITS; wait++) {

@@ -25,6 +25,11 @@ struct pace_timer {
     int64_t age_ms;
 };
 
+/* How long the reads of this second took, and how many pages they read from disk. */
+struct pace_reads {
+    int64_t took_ms, pages;
+};
+
 /* How much work the node had done at some time. */
 struct pace_mark {
     uint64_t applied;
@@ -46,6 +51,8 @@ struct pace {
     struct pace_facts facts;
     struct pace_meter meters[PACE_WAITS];
     struct pace_timer sync, apply, read;
+    struct pace_reads reads;
+    int64_t pages_read; /* The preloader's total when the timer of reads last ended. */
     /* Measures how long the leader's entries take to commit. */
     struct pace_timer commit;
     /* The monotonic clock and the loop's CPU time at the last tick. */

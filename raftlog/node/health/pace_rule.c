@@ -48,6 +48,11 @@ void pace_meter_add(struct pace_meter *m, int64_t wait_ms)
     m->weight += MAX(wait_ms, WEIGHT_MIN);
 }
 
+void pace_meter_raise(struct pace_meter *m, int64_t wait_ms)
+{
+    m->sum = MAX(m->sum, MIN(wait_ms, WAIT_MS_MAX) * m->weight);
+}
+
 void pace_meter_end_second(struct pace_meter *m, int64_t unfinished_ms)
 {
     if (unfinished_ms > 0) {

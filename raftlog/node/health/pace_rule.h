@@ -36,6 +36,8 @@ struct pace_meter {
 };
 
 void pace_meter_add(struct pace_meter *m, int64_t wait_ms);
+/* Raise the mean of this second's waits to at least `wait_ms`. */
+void pace_meter_raise(struct pace_meter *m, int64_t wait_ms);
 void pace_meter_end_second(struct pace_meter *m, int64_t unfinished_ms);
 /* The worst recent sample, with which the other nodes compare themselves. It is PACE_UNKNOWN
  * until there are enough samples. */

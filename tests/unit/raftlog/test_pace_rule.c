@@ -93,6 +93,21 @@ static void stuck_names_the_earliest_cause(void **state)
     assert_int_equal(pace_rule(&f), CONDITION_STUCK_SYNC);
 }
 
+static void raising_a_second_never_lowers_it(void **state)
+{
+    struct pace_meter m = {0};
+
+    (void)state;
+    pace_meter_add(&m, 14);
+    pace_meter_raise(&m, 130);
+    pace_meter_end_second(&m, 0);
+    assert_int_equal(pace_meter_latest(&m), 130);
+    pace_meter_add(&m, 14);
+    pace_meter_raise(&m, 1);
+    pace_meter_end_second(&m, 0);
+    assert_int_equal(pace_meter_latest(&m), 14);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -102,6 +117,7 @@ int main(void)
         cmocka_unit_test(two_bad_seconds_count_only_for_the_others),
         cmocka_unit_test(the_baseline_is_what_half_of_the_others_achieve),
         cmocka_unit_test(stuck_names_the_earliest_cause),
+        cmocka_unit_test(raising_a_second_never_lowers_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
