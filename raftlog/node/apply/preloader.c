@@ -11,7 +11,7 @@
 #define AHEAD_ENTRIES 32U
 #define READS_DISK_MS 10000
 #define FAULTED_MS    1000
-#define PAGE_BLOCKS   8 /* getrusage counts blocks of 512 bytes. */
+#define PAGE_BLOCKS   ((long)STORE_PAGE / 512) /* getrusage counts blocks of 512 bytes. */
 
 static void start_workers(struct raftlog *r);
 

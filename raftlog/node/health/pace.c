@@ -19,7 +19,8 @@
 #define LOADED_SECONDS 2U
 /* In a second with this much CPU time, an unfinished entry is being computed, and not waiting. */
 #define COMPUTING_MS 150
-/* A healthy disk that is busy may take the election timeout divided by this to read one page. */
+/* Reading one page counts as slow if it takes more than a quarter of the election timeout. A disk
+ * that is healthy but busy can take nearly that long. */
 #define SLOW_PAGE_DIVISOR 4
 /* The longest sync that a transfer of leadership allows for. */
 #define SLACK_MS_MAX 2000

@@ -2,7 +2,8 @@
  *
  * A node measures four kinds of waits. Each second in which it waited gives one sample: the mean
  * wait, weighted by its length and including an unfinished one. So a short hiccup counts little,
- * and a hang counts more each second.
+ * and a hang counts more each second. A few slow reads would vanish in that mean, so a long time per
+ * page read raises the sample for applying.
  *
  * Slow is relative: three of the last nine samples are above a floor, and four times as long as the
  * worst sample of the other voters. Nodes that slow down together therefore never accuse each
