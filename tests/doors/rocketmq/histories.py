@@ -28,6 +28,7 @@ from remoting_compare import (
     Agent,
     consumers,
     enter_namespace,
+    java_agent_command,
     start_rocketmq,
     wait_for_route,
 )
@@ -35,7 +36,7 @@ from remoting_compare import (
 # isort: split
 import frames
 import remoting
-from jobs import Jobs, java
+from jobs import Jobs
 from support import PATIENCE, api, enter_temporary_folder, local_cluster, start_cluster, until
 
 KEYS = 4  # RocketMQ gives a topic that a send creates only four queues.
@@ -267,7 +268,7 @@ def main() -> None:
     enter_temporary_folder()
     atexit.register(unittest.doModuleCleanups)
     os.environ["HOME"] = os.environ["ROCKETMQ_HOME"] = str(Path.cwd())
-    program = [*java("remoting-java4", "Agent.java"), "-Dcom.rocketmq.remoting.client.connect.timeout=120000", "Agent"]
+    program = java_agent_command()
     start_cluster()
     cli("cluster", "upgrade")
     with contextlib.ExitStack() as stack:

@@ -461,12 +461,16 @@ def enter_namespace() -> None:
         )
 
 
+def java_agent_command() -> list[str]:
+    return [*java("remoting-java4", "Agent.java"), "-Dcom.rocketmq.remoting.client.connect.timeout=120000", "Agent"]
+
+
 def main() -> bool:
     if "--short" not in sys.argv:
         enter_namespace()
     enter_temporary_folder()
     atexit.register(unittest.doModuleCleanups)
-    agent = [*java("remoting-java4", "Agent.java"), "-Dcom.rocketmq.remoting.client.connect.timeout=120000", "Agent"]
+    agent = java_agent_command()
     start_cluster("--nodes", "1")
     subprocess.run(["holdfast", "cluster", "upgrade"], check=True)
     holdfast = f"127.0.0.1:{int(os.environ['GATEWAY'].rsplit(':', 1)[1]) + 3}"
