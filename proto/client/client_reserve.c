@@ -54,23 +54,28 @@ static bool take_allowance(struct hf_client *c, const struct op_request *r)
     return true;
 }
 
-static bool ask_for_more(struct hf_client *c, struct client_call *call,
-                         const struct op_error *error, bool is_last)
+static bool ask_to_overfill(const struct hf_client *c, struct client_call *call,
+                            const struct op_error *error, bool is_last)
 {
     struct op_request *r = &call->request;
-    bool *reserve = r->op == OP_SEND ? &r->send.reserve : &r->publish.reserve;
     bool *overfill = r->op == OP_SEND ? &r->send.overfill : &r->publish.overfill;
 
-    if (error->status == HF_E_QUEUE_FULL &&
-        !slice_equal(error->element, slice_text("max_total_bytes"))) {
-        /* Room in the job's own queue may depend on its ack, so it does not wait for that. */
-        if (call->has_overfilled ||
-            !(is_last || (r->op == OP_SEND && has_job(c, &r->send.queue)))) {
-            return false;
-        }
-        *overfill = call->has_overfilled = true;
-        return true;
+    if (call->has_overfilled || error->status != HF_E_QUEUE_FULL ||
+        slice_equal(error->element, slice_text("max_total_bytes"))) {
+        return false;
     }
+    /* Room in the job's own queue may depend on its ack, so it does not wait for that. */
+    if (!is_last && !(r->op == OP_SEND && has_job(c, &r->send.queue))) {
+        return false;
+    }
+    *overfill = call->has_overfilled = true;
+    return true;
+}
+
+static bool ask_for_reserve(struct hf_client *c, struct op_request *r, bool is_last)
+{
+    bool *reserve = r->op == OP_SEND ? &r->send.reserve : &r->publish.reserve;
+
     if (*reserve) {
         return false;
     }
@@ -79,6 +84,17 @@ static bool ask_for_more(struct hf_client *c, struct client_call *call,
     }
     *reserve = is_last || take_allowance(c, r);
     return *reserve;
+}
+
+/* The error of a publish names the subscriber instead of its limit, so a full budget looks like a
+ * full queue. Every lack of room is therefore a reason to ask for the reserve. */
+static bool ask_for_more(struct hf_client *c, struct client_call *call,
+                         const struct op_error *error, bool is_last)
+{
+    const bool asks_to_overfill = ask_to_overfill(c, call, error, is_last);
+    const bool asks_for_reserve = ask_for_reserve(c, &call->request, is_last);
+
+    return asks_to_overfill || asks_for_reserve;
 }
 
 /* Any job that was running when the send began may fail because of it. */

@@ -145,6 +145,42 @@ def end_waits_at_once(passing):
     return CHANGED if rejections else None
 
 
+def send_on_at_the_first_run(t, target, ways):
+    backlog = target.stats()["ready"]
+    t.create(max_failures=1)
+    t.put(*ways)
+    client = t.worker()
+    for way in ways:
+        send_on(client, client.begun(), way, target, BODY)
+    until(lambda: t.stats()["acked_total"] == len(ways) or t.stats()["received"] > len(ways), "the end of the jobs")
+    t.expect_stats(acked_total=len(ways), received=len(ways), failed=0)
+    target.expect_stats(ready=backlog + len(ways))
+
+
+@case()
+def every_way_to_send_uses_the_reserve_of_a_budget(t):
+    """The jobs are outside the budget, and nothing consumes in it, so only the reserve has room."""
+    t.cluster.call("POLICY_SET", pattern=t.queue + "/*", attributes={}, max_total_bytes=1 << 20)
+    target = t.sibling("/next")
+    create_with_topic(target)
+    fill(target)
+    send_on_at_the_first_run(t, target, WAYS)
+    assert not any(frame.fields.get("overfill") for frame in t.network.requests("PUBLISH")), "the publish has waited"
+
+
+@case()
+def handler_sends_to_a_full_queue_in_a_full_budget(t):
+    """The last attempt must exceed both limits, although a rejection names only one."""
+    t.cluster.call("POLICY_SET", pattern=t.queue + "/*", attributes={}, max_total_bytes=1 << 20)
+    target, ballast = t.sibling("/next"), t.sibling("/ballast")
+    create_with_topic(target, max_messages=1)
+    target.put(BODY)
+    ballast.create()
+    fill(ballast)
+    t.network.add(end_waits_at_once)
+    send_on_at_the_first_run(t, target, ["send", "publish"])
+
+
 @case()
 def job_without_room_waits_and_is_charged_no_failure(t):
     def reject(passing):
