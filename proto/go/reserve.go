@@ -39,6 +39,8 @@ func isQueueLimit(r Result) bool {
 func (p *producer) retryForHandler(
 	ctx context.Context, a *allowance, to destination, entries []wire.SendEntry, results []Result,
 ) {
+	// A lack of room may show only after another rejection, such as a pause, has ended.
+	p.retryRejected(ctx, to, entries, results, func(err error) bool { return isRetriable(err) && !lacksRoom(err) })
 	for i := range results {
 		if lacksRoom(results[i].Err) {
 			messages, bytes := a.messages.Add(1), a.bytes.Add(int64(entryBytes(&entries[i])))
@@ -47,11 +49,16 @@ func (p *producer) retryForHandler(
 		}
 	}
 	p.repeat(ctx, to, entries, results, lacksRoom)
-	p.retryRejected(ctx, to, entries, results)
+	p.retryRejected(ctx, to, entries, results, isRetriable)
 	if slices.ContainsFunc(results, func(r Result) bool { return lacksRoom(r.Err) }) && ctx.Err() == nil {
 		a.messages.Store(0)
 		a.bytes.Store(0)
 		to.reserve, to.overfill = true, slices.ContainsFunc(results, isQueueLimit)
 		p.repeat(ctx, to, entries, results, lacksRoom)
+		// A full budget or disk can have hidden that the queue is full too.
+		if !to.overfill && slices.ContainsFunc(results, isQueueLimit) && ctx.Err() == nil {
+			to.overfill = true
+			p.repeat(ctx, to, entries, results, lacksRoom)
+		}
 	}
 }

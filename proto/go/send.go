@@ -72,7 +72,7 @@ func (p *producer) send(ctx context.Context, to destination, messages []Outgoing
 	if a, inHandler := ctx.Value(allowanceKey{}).(*allowance); inHandler {
 		p.retryForHandler(ctx, a, to, entries, results)
 	} else {
-		p.retryRejected(ctx, to, entries, results)
+		p.retryRejected(ctx, to, entries, results, isRetriable)
 	}
 	for i := range results {
 		if results[i].Err != nil {
@@ -82,16 +82,18 @@ func (p *producer) send(ctx context.Context, to destination, messages []Outgoing
 	return results, nil
 }
 
-// retryRejected sends the entries with a temporary error again. They need a new number, because the old
+// retryRejected sends the entries again while their error matches. They need a new number, because the old
 // one would bring the same results.
-func (p *producer) retryRejected(ctx context.Context, to destination, entries []wire.SendEntry, results []Result) {
+func (p *producer) retryRejected(
+	ctx context.Context, to destination, entries []wire.SendEntry, results []Result, matches func(error) bool,
+) {
 	var pause backoff
 	for {
-		first := slices.IndexFunc(results, func(r Result) bool { return isRetriable(r.Err) })
+		first := slices.IndexFunc(results, func(r Result) bool { return matches(r.Err) })
 		if first < 0 || !pause.wait(ctx, results[first].Err, p.client.options.Timeout) {
 			return
 		}
-		p.repeat(ctx, to, entries, results, isRetriable)
+		p.repeat(ctx, to, entries, results, matches)
 	}
 }
 

@@ -57,7 +57,12 @@ class Allowance {
     if (results.some(lacksRoom)) {
       this.#messages = 0;
       this.#bytes = 0;
-      await repeat({ reserve: true, overfill: results.some(isQueueLimit) }, true);
+      const overfill = results.some(isQueueLimit);
+      await repeat({ reserve: true, overfill }, true);
+      // A full budget or disk can have hidden that the queue is full too.
+      if (!overfill && results.some(isQueueLimit)) {
+        await repeat({ reserve: true, overfill: true }, true);
+      }
     }
     return results;
   }

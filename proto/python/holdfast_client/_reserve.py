@@ -41,7 +41,11 @@ class Allowance:
             yield from _repeat(replace(request, waits_for_room=True), results, reserve=allowed, overfill=is_own)
         if rejected and _without_room(request, results):
             self.messages = self.size = 0
-            yield from _repeat(request, results, reserve=True, overfill=any(map(_is_queue_limit, results)))
+            overfill = any(map(_is_queue_limit, results))
+            yield from _repeat(request, results, reserve=True, overfill=overfill)
+            # A full budget or disk can have hidden that the queue is full too.
+            if not overfill and any(map(_is_queue_limit, results)):
+                yield from _repeat(request, results, reserve=True, overfill=True)
         return results
 
 

@@ -145,40 +145,63 @@ def end_waits_at_once(passing):
     return CHANGED if rejections else None
 
 
-def send_on_at_the_first_run(t, target, ways):
+def target_in_a_full_budget(t, **attributes):
+    """The jobs are outside the budget, and nothing consumes in it, so only the reserve has room."""
+    t.cluster.call("POLICY_SET", pattern=t.queue + "/*", attributes={}, max_total_bytes=4 << 20)
+    target, ballast = t.sibling("/next"), t.sibling("/ballast")
+    create_with_topic(target, **attributes)
+    target.put(BODY)
+    ballast.create()
+    fill(ballast)
+    until(lambda: is_full(ballast, "x", count=100), "the last bytes of the budget")
+    return target
+
+
+def send_on_at_the_first_run(t, target, ways, count=1):
     backlog = target.stats()["ready"]
     t.create(max_failures=1)
     t.put(*ways)
     client = t.worker()
     for way in ways:
-        send_on(client, client.begun(), way, target, BODY)
+        send_on(client, client.begun(), way, target, BODY, count=count)
     until(lambda: t.stats()["acked_total"] == len(ways) or t.stats()["received"] > len(ways), "the end of the jobs")
     t.expect_stats(acked_total=len(ways), received=len(ways), failed=0)
-    target.expect_stats(ready=backlog + len(ways))
+    target.expect_stats(ready=backlog + count * len(ways))
 
 
 @case()
 def every_way_to_send_uses_the_reserve_of_a_budget(t):
-    """The jobs are outside the budget, and nothing consumes in it, so only the reserve has room."""
-    t.cluster.call("POLICY_SET", pattern=t.queue + "/*", attributes={}, max_total_bytes=1 << 20)
-    target = t.sibling("/next")
-    create_with_topic(target)
-    fill(target)
-    send_on_at_the_first_run(t, target, WAYS)
+    send_on_at_the_first_run(t, target_in_a_full_budget(t), WAYS)
     assert not any(frame.fields.get("overfill") for frame in t.network.requests("PUBLISH")), "the publish has waited"
 
 
 @case()
 def handler_sends_to_a_full_queue_in_a_full_budget(t):
     """The last attempt must exceed both limits, although a rejection names only one."""
-    t.cluster.call("POLICY_SET", pattern=t.queue + "/*", attributes={}, max_total_bytes=1 << 20)
-    target, ballast = t.sibling("/next"), t.sibling("/ballast")
-    create_with_topic(target, max_messages=1)
-    target.put(BODY)
-    ballast.create()
-    fill(ballast)
     t.network.add(end_waits_at_once)
-    send_on_at_the_first_run(t, target, ["send", "publish"])
+    send_on_at_the_first_run(t, target_in_a_full_budget(t, max_messages=1), ["send", "publish"])
+
+
+@case("allowance")
+def handler_exceeds_two_limits_after_its_allowance(t):
+    t.network.add(end_waits_at_once)
+    send_on_at_the_first_run(t, target_in_a_full_budget(t, max_messages=17), ["send"], count=17)
+
+
+@case()
+def handler_uses_the_reserve_at_once_after_another_rejection(t):
+    def watch(passing):
+        if passing.is_request("SEND") and next(sends) == 0:
+            return passing.reject("Paused", retry_after=1)
+        for result in passing.frame.fields.get("results", ()):
+            if result.get("element") == "max_total_bytes":
+                rejections.append(result)
+        return None
+
+    sends, rejections = itertools.count(), []
+    t.network.add(watch)
+    send_on_at_the_first_run(t, target_in_a_full_budget(t), ["send"])
+    assert len(rejections) == 1, "the send has waited for ordinary room"
 
 
 @case()

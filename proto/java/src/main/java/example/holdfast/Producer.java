@@ -37,6 +37,8 @@ final class Producer {
         final Allowance allowance = Allowance.CURRENT.get();
         Destination to;
         SendResult result;
+        /** Whether it has been counted against the allowance. */
+        boolean isCounted;
 
         Part(Destination to, Wire.SendEntry entry) {
             this.to = to;
@@ -51,12 +53,17 @@ final class Producer {
             return allowance != null && Errors.lacksRoom(result.error());
         }
 
+        boolean needsOverfill() {
+            return needsReserve() && !to.overfill && Errors.isQueueLimit(result.error());
+        }
+
         void askWithinAllowance() {
+            isCounted = true;
             boolean isOwn = to.route == Route.QUEUE && to.name.equals(allowance.ownQueue);
             to = new Destination(to.name, to.route, allowance.take(size(entry)), isOwn);
         }
 
-        void askForTheLastTime() {
+        void askAfterWait() {
             allowance.renew();
             to = new Destination(to.name, to.route, true, Errors.isQueueLimit(result.error()));
         }
@@ -135,23 +142,34 @@ final class Producer {
             return new ArrayList<>(first);
         }
         record(parts, first);
-        List<Part> chosen = select(parts, Part::needsReserve);
-        chosen.forEach(Part::askWithinAllowance);
-        repeat(chosen, deadline);
+        repeatWithinAllowance(parts, deadline);
 
         Backoff backoff = new Backoff();
-        chosen = select(parts, Part::isRetriable);
+        List<Part> chosen = select(parts, Part::isRetriable);
         while (!chosen.isEmpty() && backoff.pause(chosen.get(0).result.error(), deadline, caller.timeout())) {
             repeat(chosen, deadline);
+            // A lack of room may show only after another rejection, such as a pause, has ended.
+            repeatWithinAllowance(parts, deadline);
             chosen = select(parts, Part::isRetriable);
         }
 
-        if (!Thread.currentThread().isInterrupted() && Time.now() < deadline) {
-            chosen = select(parts, Part::needsReserve);
-            chosen.forEach(Part::askForTheLastTime);
-            repeat(chosen, deadline);
-        }
+        repeatAfterWait(select(parts, Part::needsReserve), deadline);
+        // A full budget or disk can have hidden that the queue is full too.
+        repeatAfterWait(select(parts, Part::needsOverfill), deadline);
         return new ArrayList<>(parts.stream().map(part -> part.result).toList());
+    }
+
+    private void repeatWithinAllowance(List<Part> parts, long deadline) {
+        List<Part> chosen = select(parts, part -> part.needsReserve() && !part.isCounted);
+        chosen.forEach(Part::askWithinAllowance);
+        repeat(chosen, deadline);
+    }
+
+    private void repeatAfterWait(List<Part> parts, long deadline) {
+        if (!Thread.currentThread().isInterrupted() && Time.now() < deadline) {
+            parts.forEach(Part::askAfterWait);
+            repeat(parts, deadline);
+        }
     }
 
     /** Makes one more attempt for each part, in order. Neighbours that ask for the same room share a request. */
