@@ -1560,6 +1560,9 @@ struct op_topic_prepare {
      * 1..LIMIT_TAG bytes */
     struct slice checker;
     bool history; /* for gateways: begin the topic's history, as TOPIC_HISTORY does */
+    /* for workers: use the reserve of a full cluster or budget. Ignored below
+     * cluster level 8 */
+    bool reserve;
 };
 
 struct op_topic_decide {
@@ -1850,6 +1853,9 @@ struct op_bundle_open {
     /* the bundle is abandoned unless it is closed within this many ms; default one
      * day; 1000..LIMIT_RETENTION_MAX_MS; default 86400000 */
     int64_t close_within_ms;
+    /* for workers: use the reserve of a full cluster or budget. Ignored below
+     * cluster level 8 */
+    bool reserve;
 };
 
 struct op_bundle_close {
@@ -1859,6 +1865,9 @@ struct op_bundle_close {
      * cannot have `delay`, `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle
      * only finishes */
     struct op_send_entry *final_job;
+    /* for workers: use the reserve of a full cluster or budget. Ignored below
+     * cluster level 8 */
+    bool reserve;
 };
 
 struct op_bundle_cancel {

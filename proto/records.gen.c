@@ -2679,6 +2679,9 @@ static const struct field op_topic_prepare_fields[] = {
      .flags = FIELD_NOT_JSON | FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_prepare, history), .high = 1,
      .meaning = "for gateways: begin the topic's history, as TOPIC_HISTORY does"},
+    {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_topic_prepare, reserve), .high = 1,
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget. Ignored below cluster level 8"},
 };
 
 static uint64_t op_topic_prepare_present(const void *base)
@@ -2694,7 +2697,8 @@ static uint64_t op_topic_prepare_present(const void *base)
            (uint64_t)(r->sequence != 0) << 5 |
            (uint64_t)(r->user.data != NULL) << 6 |
            (uint64_t)(r->checker.data != NULL) << 7 |
-           (uint64_t)(r->history) << 8;
+           (uint64_t)(r->history) << 8 |
+           (uint64_t)(r->reserve) << 9;
 }
 
 static const struct field op_topic_decide_fields[] = {
@@ -3449,6 +3453,9 @@ static const struct field op_bundle_open_fields[] = {
      .offset = offsetof(struct op_bundle_open, close_within_ms), .low = 1000,
      .high = LIMIT_RETENTION_MAX_MS, .absent = 86400000,
      .meaning = "the bundle is abandoned unless it is closed within this many ms; default one day"},
+    {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_bundle_open, reserve), .high = 1,
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget. Ignored below cluster level 8"},
 };
 
 static uint64_t op_bundle_open_present(const void *base)
@@ -3459,7 +3466,8 @@ static uint64_t op_bundle_open_present(const void *base)
            (uint64_t)(r->queue.data != NULL) << 0 |
            (uint64_t)(r->bundle.data != NULL) << 1 |
            (uint64_t)(r->on_dead != 1) << 2 |
-           (uint64_t)(r->close_within_ms != 86400000) << 3;
+           (uint64_t)(r->close_within_ms != 86400000) << 3 |
+           (uint64_t)(r->reserve) << 4;
 }
 
 static const struct field op_bundle_close_fields[] = {
@@ -3474,6 +3482,9 @@ static const struct field op_bundle_close_fields[] = {
      .offset = offsetof(struct op_bundle_close, final_job),
      .record = &op_send_entry_record,
      .meaning = "the message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have `delay`, `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle only finishes"},
+    {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_bundle_close, reserve), .high = 1,
+     .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget. Ignored below cluster level 8"},
 };
 
 static uint64_t op_bundle_close_present(const void *base)
@@ -3483,7 +3494,8 @@ static uint64_t op_bundle_close_present(const void *base)
     return 0x0U |
            (uint64_t)(r->queue.data != NULL) << 0 |
            (uint64_t)(r->bundle.data != NULL) << 1 |
-           (uint64_t)(r->final_job != NULL) << 2;
+           (uint64_t)(r->final_job != NULL) << 2 |
+           (uint64_t)(r->reserve) << 3;
 }
 
 static const struct field op_bundle_cancel_fields[] = {

@@ -100,6 +100,12 @@ bool command_uses_reserve(const struct op_request *request)
         return request->topic_create.reserve;
     case OP_TOPIC_SUBSCRIBE:
         return request->topic_subscribe.reserve;
+    case OP_TOPIC_PREPARE:
+        return request->topic_prepare.reserve;
+    case OP_BUNDLE_OPEN:
+        return request->bundle_open.reserve;
+    case OP_BUNDLE_CLOSE:
+        return request->bundle_close.reserve;
     default:
         return false;
     }
@@ -124,6 +130,15 @@ bool command_clear_reserve(struct op_request *request)
         return true;
     case OP_TOPIC_SUBSCRIBE:
         request->topic_subscribe.reserve = false;
+        return true;
+    case OP_TOPIC_PREPARE:
+        request->topic_prepare.reserve = false;
+        return true;
+    case OP_BUNDLE_OPEN:
+        request->bundle_open.reserve = false;
+        return true;
+    case OP_BUNDLE_CLOSE:
+        request->bundle_close.reserve = false;
         return true;
     default:
         return false;

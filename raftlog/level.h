@@ -112,6 +112,8 @@
  *      requests with `reserve` or `overfill` (reserve.h)
  *   8  release 0.7.0:
  *      transactions that ack, and queues without a backlog, have the reserve (admission/reserve.h)
+ *      TOPIC_PREPARE, BUNDLE_OPEN and BUNDLE_CLOSE have `reserve`
+ *      a topic's first held message gets QueueFull in a full budget (admission/budget.h)
  *      budgets ignore expendable data; a purge of the history takes ended bundles (admission/expendable.h)
  *      timers wait only for their topic's budgets (routing/publish.h)
  *      very many leases get `moved` records (place.h); the unused time of a queue is logged (unused.h)

@@ -114,6 +114,7 @@ int hf_bundle_open(struct hf_client *c, const char *queue, const char *name,
     call->request.bundle_open = (struct op_bundle_open){
         .queue = slice_text(queue),
         .bundle = optional_text(name),
+        .reserve = client_has_job(c),
         .on_dead = o.on_dead != 0 ? (enum bundle_on_dead)o.on_dead : ON_DEAD_WAIT,
         .close_within_ms =
             o.close_within_ms != 0 ? o.close_within_ms : CLOSE_WITHIN_DEFAULT_MS};
@@ -148,8 +149,9 @@ int hf_bundle_close(struct hf_client *c, const char *queue, const char *name,
     if (rc != HF_OK) {
         return rc;
     }
-    call->request.bundle_close = (struct op_bundle_close){
-        .queue = slice_text(queue), .bundle = optional_text(name)};
+    call->request.bundle_close = (struct op_bundle_close){.queue = slice_text(queue),
+                                                          .bundle = optional_text(name),
+                                                          .reserve = client_has_job(c)};
     if (final_job != NULL && !set_final_job(call, final_job)) {
         client_call_free(call);
         return client_out_of_memory(error);

@@ -37,6 +37,11 @@ static bool has_job(const struct hf_client *client, const struct slice *queue)
     return client->job_queue[0] != '\0' && is_named(client->job_queue, queue);
 }
 
+bool client_has_job(const struct hf_client *client)
+{
+    return has_job(client, NULL);
+}
+
 static bool take_allowance(struct hf_client *c, const struct op_request *r)
 {
     const struct op_send_entry *entries =
@@ -123,9 +128,11 @@ void client_excuse_jobs(const struct hf_client *client, const struct client_call
                         int status)
 {
     const enum op_code op = call->request.op;
+    const bool adds_work = op == OP_SEND || op == OP_PUBLISH || op == OP_TX ||
+                           op == OP_TOPIC_PREPARE || op == OP_BUNDLE_OPEN ||
+                           op == OP_BUNDLE_CLOSE;
 
-    if ((op == OP_SEND || op == OP_PUBLISH || op == OP_TX) && !call->forwarded &&
-        client_status_excuses_job(status)) {
+    if (adds_work && !call->forwarded && client_status_excuses_job(status)) {
         excuse_jobs(client, call);
     }
 }

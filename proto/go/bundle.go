@@ -47,6 +47,7 @@ type BundleOptions struct {
 func (b *Bundle) Open(ctx context.Context, options BundleOptions) (created bool, err error) {
 	reply, err := b.client.Ops.BundleOpen(ctx, wire.BundleOpenRequest{
 		Queue: b.queue, Bundle: b.name, OnDead: options.OnDead, CloseWithin: options.CloseWithin,
+		Reserve: isInHandler(ctx),
 	})
 	return err == nil && !reply.Existed, err
 }
@@ -59,13 +60,15 @@ func (b *Bundle) Close(ctx context.Context, body []byte, options ...SendOption) 
 		done := hook(ctx, b.queue, entries)
 		defer func() { done(err) }()
 	}
-	_, err = b.client.Ops.BundleClose(ctx, wire.BundleCloseRequest{Queue: b.queue, Bundle: b.name, FinalJob: &entries[0]})
+	_, err = b.client.Ops.BundleClose(ctx, wire.BundleCloseRequest{
+		Queue: b.queue, Bundle: b.name, FinalJob: &entries[0], Reserve: isInHandler(ctx),
+	})
 	return err
 }
 
 // CloseWithoutJob is like [Bundle.Close], but the bundle only finishes.
 func (b *Bundle) CloseWithoutJob(ctx context.Context) error {
-	_, err := b.client.Ops.BundleClose(ctx, wire.BundleCloseRequest{Queue: b.queue, Bundle: b.name})
+	_, err := b.client.Ops.BundleClose(ctx, wire.BundleCloseRequest{Queue: b.queue, Bundle: b.name, Reserve: isInHandler(ctx)})
 	return err
 }
 

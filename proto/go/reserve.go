@@ -29,6 +29,9 @@ type allowance struct {
 
 type allowanceKey struct{}
 
+// isInHandler says whether a prepare, or the opening or closing of a bundle, uses the reserve. These have no allowance.
+func isInHandler(ctx context.Context) bool { return ctx.Value(allowanceKey{}) != nil }
+
 func lacksRoom(err error) bool { return errors.Is(err, ErrQueueFull) || errors.Is(err, ErrDiskLow) }
 
 func isQueueLimit(r Result) bool {

@@ -42,6 +42,7 @@ LACKS = {
 HEAVY = """bad_jobs only_the_killer_collects_further_failures twenty_thousand_messages stops_among_faults
     pipeline_drains_a_full_disk pipeline_drains_a_full_quota pipeline_drains_full_queues
     handler_overfills_another_queue_after_its_wait_if_it_may handlers_send_to_their_own_full_queue
+    every_way_to_send_uses_the_reserve_of_a_quota
     failure_that_a_full_disk_rejects_does_not_hold_up_the_stream""".split()
 
 

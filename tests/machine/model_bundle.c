@@ -147,8 +147,10 @@ void draw_bundles(struct episode *e, struct op_request *q)
             q->bundle_open.on_dead = ON_DEAD_REQUIRE_SUCCESS;
         }
         q->bundle_open.close_within_ms = one_in(e, 6) ? 60000 : DAY_MS;
+        q->bundle_open.reserve = e->model.level >= 8 && dice % 4 == 0;
     } else if (dice < 42) {
         draw_close(e, q);
+        q->bundle_close.reserve = e->model.level >= 8 && dice % 4 == 0;
     } else if (dice < 44) {
         *q = (struct op_request){.op = OP_BUNDLE_CANCEL};
         q->bundle_cancel.bundle = draw_name(e, &q->bundle_cancel.queue);

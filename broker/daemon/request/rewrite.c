@@ -275,11 +275,18 @@ static void skip_early_outputs(struct dispatch *d, struct op_request *request)
     request->skipped = true;
 }
 
-/* Workers ask for the reserve whatever the level. Below level 7 that is skipped, as older nodes do. */
+/* Workers ask for the reserve whatever the level. Below the level at which the operation got that
+ * field, it is skipped, as older nodes do. */
 static void skip_early_reserve(struct dispatch *d, struct op_request *request)
 {
-    if (request->level >= 7 && dispatch_leads(d) &&
-        machine_level(raftlog_machine(d->log)) < 7 && command_clear_reserve(request)) {
+    const bool is_later = request->op == OP_TOPIC_PREPARE ||
+                          request->op == OP_BUNDLE_OPEN ||
+                          request->op == OP_BUNDLE_CLOSE;
+    const uint32_t level = is_later ? 8 : 7;
+
+    if (request->level >= level && dispatch_leads(d) &&
+        machine_level(raftlog_machine(d->log)) < level &&
+        command_clear_reserve(request)) {
         request->skipped = true;
     }
 }

@@ -4338,6 +4338,8 @@ type TopicPrepareRequest struct {
 	Checker string
 	// History: for gateways: begin the topic's history, as TOPIC_HISTORY does.
 	History bool
+	// Reserve: for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8.
+	Reserve bool
 }
 
 func (r *TopicPrepareRequest) encode(e *encoder) {
@@ -4372,6 +4374,10 @@ func (r *TopicPrepareRequest) encode(e *encoder) {
 		e.field(&m, 353)
 		e.bool(r.History)
 	}
+	if r.Reserve {
+		e.field(&m, 674)
+		e.bool(r.Reserve)
+	}
 	e.endRecord(m)
 }
 
@@ -4394,6 +4400,8 @@ func (r *TopicPrepareRequest) decode(d *decoder) {
 			r.Checker = d.text()
 		case 353:
 			r.History = d.bool()
+		case 674:
+			r.Reserve = d.bool()
 		default:
 			d.skip()
 		}
@@ -5660,6 +5668,8 @@ type BundleOpenRequest struct {
 	// CloseWithin: the bundle is abandoned unless it is closed within this many ms; default one day. Default:
 	// 86400000.
 	CloseWithin time.Duration
+	// Reserve: for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8.
+	Reserve bool
 }
 
 func (r *BundleOpenRequest) encode(e *encoder) {
@@ -5676,6 +5686,10 @@ func (r *BundleOpenRequest) encode(e *encoder) {
 		e.field(&m, 359)
 		e.duration(r.CloseWithin)
 	}
+	if r.Reserve {
+		e.field(&m, 674)
+		e.bool(r.Reserve)
+	}
 	e.endRecord(m)
 }
 
@@ -5690,6 +5704,8 @@ func (r *BundleOpenRequest) decode(d *decoder) {
 			r.OnDead = BundleOnDead(d.uint())
 		case 359:
 			r.CloseWithin = d.duration()
+		case 674:
+			r.Reserve = d.bool()
 		default:
 			d.skip()
 		}
@@ -5705,6 +5721,8 @@ type BundleCloseRequest struct {
 	// FinalJob: the message, as in SEND, with at most 32768 bytes of body and attributes. It cannot have delay,
 	// deliver_at, dedup_id or bundle. Absent = the bundle only finishes.
 	FinalJob *SendEntry
+	// Reserve: for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8.
+	Reserve bool
 }
 
 func (r *BundleCloseRequest) encode(e *encoder) {
@@ -5716,6 +5734,10 @@ func (r *BundleCloseRequest) encode(e *encoder) {
 	if r.FinalJob != nil {
 		e.field(&m, 361)
 		r.FinalJob.encode(e)
+	}
+	if r.Reserve {
+		e.field(&m, 674)
+		e.bool(r.Reserve)
 	}
 	e.endRecord(m)
 }
@@ -5729,6 +5751,8 @@ func (r *BundleCloseRequest) decode(d *decoder) {
 			r.Bundle = d.text()
 		case 361:
 			r.FinalJob = decodeOne[SendEntry](d)
+		case 674:
+			r.Reserve = d.bool()
 		default:
 			d.skip()
 		}

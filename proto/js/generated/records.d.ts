@@ -1109,6 +1109,8 @@ export interface TopicPrepareInput {
   checker?: string;
   /** for gateways: begin the topic's history, as TOPIC_HISTORY does */
   history?: boolean;
+  /** for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8 */
+  reserve?: boolean;
 }
 
 export interface TopicDecideInput {
@@ -1417,6 +1419,8 @@ export interface BundleOpenInput {
   onDead?: number | bigint;
   /** the bundle is abandoned unless it is closed within this many ms; default one day */
   closeWithin?: Duration;
+  /** for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8 */
+  reserve?: boolean;
 }
 
 export interface BundleCloseInput {
@@ -1429,6 +1433,8 @@ export interface BundleCloseInput {
    * `deliver_at`, `dedup_id` or `bundle`. Absent = the bundle only finishes
    */
   finalJob?: SendEntryInput;
+  /** for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8 */
+  reserve?: boolean;
 }
 
 export interface BundleCancelInput {

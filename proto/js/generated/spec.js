@@ -726,6 +726,7 @@ const topicPrepareRecord = {
   sequence: { number: 16, type: "uint" },
   checker: { number: 563, type: "text" },
   history: { number: 353, type: "bool" },
+  reserve: { number: 674, type: "bool" },
 };
 
 /** @type {Table} */
@@ -934,6 +935,7 @@ const bundleOpenRecord = {
   bundle: { number: 356, type: "text" },
   onDead: { number: 358, type: "uint" },
   closeWithin: { number: 359, type: "duration" },
+  reserve: { number: 674, type: "bool" },
 };
 
 /** @type {Table} */
@@ -941,6 +943,7 @@ const bundleCloseRecord = {
   queue: { number: 1, type: "text" },
   bundle: { number: 356, type: "text" },
   finalJob: { number: 361, type: "fields", staysAbsent: true, record: sendEntryRecord },
+  reserve: { number: 674, type: "bool" },
 };
 
 /** @type {Table} */

@@ -78,4 +78,7 @@ class Allowance {
 /** @type {import("node:async_hooks").AsyncLocalStorage<Allowance>} */
 const currentAllowance = new AsyncLocalStorage();
 
-module.exports = { Allowance, currentAllowance };
+/** The field `reserve` of a prepare, or of the opening or closing of a bundle. These have no allowance. */
+const reserveInHandler = () => (currentAllowance.getStore() ? true : undefined);
+
+module.exports = { Allowance, currentAllowance, reserveInHandler };

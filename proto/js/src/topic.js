@@ -4,6 +4,7 @@ const { Decision, ModifyKind } = require("../generated/enums.js");
 const { Op } = require("../generated/spec.js");
 const { modify } = require("./modify.js");
 const { hooked, produce, toEntry } = require("./outgoing.js");
+const { reserveInHandler } = require("./reserve.js");
 
 /** @import * as api from "../types/index.js" */
 
@@ -60,7 +61,8 @@ class Topic {
   /** @type {api.Topic<T>["prepare"]} */
   async prepare(message, { signal } = {}) {
     const send = toEntry(message);
-    return (await hooked(this.#engine, this.name, [send], () => this.#call(Op.TOPIC_PREPARE, { send }, signal))).id;
+    const prepare = () => this.#call(Op.TOPIC_PREPARE, { send, reserve: reserveInHandler() }, signal);
+    return (await hooked(this.#engine, this.name, [send], prepare)).id;
   }
 
   /** @type {api.Topic<T>["commit"]} */

@@ -8,6 +8,7 @@ from ._calls import Named
 from ._core.call import Request
 from ._outgoing import Body, SendOptions, entry, hooked
 from ._plan import Caller, Plan, awaitable, blocking
+from ._reserve import reserve_in_handler
 from ._runners import LoopRunner, ThreadRunner
 from ._spec import Field, Op
 from ._values import Duration, Fields, milliseconds
@@ -61,6 +62,7 @@ def open_bundle(
     fields: Fields = {
         Field.ON_DEAD: BundleOnDead.REQUIRE_SUCCESS if require_success else BundleOnDead[on_dead.upper()],
         Field.CLOSE_WITHIN: None if close_within is None else milliseconds(close_within, "close_within"),
+        Field.RESERVE: reserve_in_handler(),
     }
     return not (yield from _ask(self, Op.BUNDLE_OPEN, fields)).get(Field.EXISTED)
 
@@ -72,11 +74,11 @@ def close(self: BaseBundle, body: Body | None = None, **options: Unpack[SendOpti
     was cancelled or abandoned.
     """
     if body is None and not options:
-        yield from _ask(self, Op.BUNDLE_CLOSE, {})
+        yield from _ask(self, Op.BUNDLE_CLOSE, {Field.RESERVE: reserve_in_handler()})
         return
     hooks, entries = self._runner.settings.hooks, [entry(body, options)]
     with hooked(hooks, self.queue, entries) if hooks else nullcontext(entries) as [final_job]:
-        yield from _ask(self, Op.BUNDLE_CLOSE, {Field.FINAL_JOB: final_job})
+        yield from _ask(self, Op.BUNDLE_CLOSE, {Field.FINAL_JOB: final_job, Field.RESERVE: reserve_in_handler()})
 
 
 def cancel(self: BaseBundle) -> Plan[None]:

@@ -1643,6 +1643,7 @@ def topic_prepare(
     sequence: int | None = None,
     checker: str | None = None,
     history: bool | None = None,
+    reserve: bool | None = None,
 ) -> Plan[records.TopicPrepareReply]:
     """Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never dropped. A repeat
     with the same `sequence`, or within five minutes with the same `dedup_id`, stores nothing and returns the first id.
@@ -1664,6 +1665,8 @@ def topic_prepare(
         fields[563] = checker
     if history is not None:
         fields[353] = history
+    if reserve is not None:
+        fields[674] = reserve
     return records.TopicPrepareReply.decode((yield Request(Op.TOPIC_PREPARE, fields)).fields)
 
 
@@ -2241,6 +2244,7 @@ def bundle_open(
     bundle: str,
     on_dead: records.BundleOnDead | None = None,
     close_within: timedelta | None = None,
+    reserve: bool | None = None,
 ) -> Plan[records.BundleReply]:
     """Open a bundle of jobs. A bundle belongs to the queue that gets its final job. Sends to any queue join it with
     `bundle` and `bundle_queue`. If the queue has a bundle of this name, in any state, nothing changes and the response
@@ -2252,6 +2256,8 @@ def bundle_open(
         fields[358] = on_dead
     if close_within is not None:
         fields[359] = milliseconds(close_within)
+    if reserve is not None:
+        fields[674] = reserve
     return records.BundleReply.decode((yield Request(Op.BUNDLE_OPEN, fields)).fields)
 
 
@@ -2262,6 +2268,7 @@ def bundle_close(
     queue: str,
     bundle: str,
     final_job: records.SendEntry | None = None,
+    reserve: bool | None = None,
 ) -> Plan[records.BundleReply]:
     """Close a bundle, and give it its final job. That job is sent exactly once, in the same step in which the last part
     ends, or now if none is left. It gets the bundle's name as a further key, and the attributes `bundle`,
@@ -2273,6 +2280,8 @@ def bundle_close(
     fields[356] = bundle
     if final_job is not None:
         fields[361] = final_job.encode()
+    if reserve is not None:
+        fields[674] = reserve
     return records.BundleReply.decode((yield Request(Op.BUNDLE_CLOSE, fields)).fields)
 
 

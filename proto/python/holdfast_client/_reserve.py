@@ -52,6 +52,11 @@ class Allowance:
 current_allowance: ContextVar[Allowance | None] = ContextVar("holdfast_allowance", default=None)
 
 
+def reserve_in_handler() -> bool | None:
+    """The field `reserve` of a prepare, or of the opening or closing of a bundle. These have no allowance."""
+    return True if current_allowance.get() else None
+
+
 def _is_queue_limit(result: object) -> bool:
     return isinstance(result, QueueFull) and result.element != "max_total_bytes"
 

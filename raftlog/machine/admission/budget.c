@@ -364,6 +364,18 @@ static int check_shares(struct machine *m, const struct budget *b, struct charge
     return HF_OK;
 }
 
+/* A topic's first held message also defines the queue that holds it. Its sender must get the same
+ * error as for any later message, so that it waits or asks for the reserve. */
+static int status_without_room(const struct machine *m)
+{
+    const struct op_request *request = m->activity.request;
+    const bool is_message = request != NULL && (request->op == OP_PUBLISH ||
+                                                request->op == OP_TOPIC_PREPARE);
+
+    return is_message && m->level >= LEVEL_DRAINING ? HF_E_QUEUE_FULL
+                                                    : HF_E_INVALID_ARGUMENT;
+}
+
 static int check_definition(struct machine *m, const struct budget *b,
                             struct charge more, struct charge all,
                             struct op_error *error)
@@ -380,7 +392,7 @@ static int check_definition(struct machine *m, const struct budget *b,
                       b->max_queues);
     }
     if (more.bytes > 0 && !has_room(m, b, NULL, more.bytes)) {
-        return refuse_bytes(m, b, HF_E_INVALID_ARGUMENT, error);
+        return refuse_bytes(m, b, status_without_room(m), error);
     }
     return check_shares(m, b, more, all, error);
 }

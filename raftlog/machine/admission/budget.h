@@ -57,7 +57,8 @@ void budget_book(struct machine *m);
 
 /* ---- asking ---- */
 
-/* May `more` be stored under this name? Returns HF_OK or HF_E_INVALID_ARGUMENT. */
+/* May `more` be stored under this name? Returns HF_OK, HF_E_INVALID_ARGUMENT, or HF_E_QUEUE_FULL if
+ * a publish or prepare lacks the bytes. */
 int budget_check_definition(struct machine *m, struct slice name, struct charge more,
                             struct op_error *error);
 /* May the queue's charge grow by these bytes? Returns HF_OK or HF_E_QUEUE_FULL. */

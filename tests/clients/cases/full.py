@@ -14,6 +14,7 @@ from wire import OK
 HOUR = 3_600_000
 BODY = "x" * 20_000
 WAYS = "forward", "send", "publish"
+ALL_WAYS = *WAYS, "timer", "prepare", "bundle"
 
 
 def create_with_topic(t, **attributes):
@@ -23,7 +24,7 @@ def create_with_topic(t, **attributes):
 
 
 def send_on(client, received, way, target, body="next", **arguments):
-    to = target.queue + "-topic" * (way == "publish")
+    to = target.queue + "-topic" * (way in ("publish", "timer", "prepare"))
     client.start("finish", receipt=received["receipt"], outcome=way, to=to, message=message(body), **arguments)
 
 
@@ -159,20 +160,31 @@ def target_in_a_full_budget(t, **attributes):
 
 def send_on_at_the_first_run(t, target, ways, count=1):
     backlog = target.stats()["ready"]
-    t.create(max_failures=1)
-    t.put(*ways)
+    t.cluster.call("QUEUE_CREATE", queue=t.queue, attributes={"lease": HOUR, "max_failures": 1}, reserve=True)
+    t.cluster.call("SEND", queue=t.queue, entries=[{"body": way.encode()} for way in ways], reserve=True)
     client = t.worker()
     for way in ways:
         send_on(client, client.begun(), way, target, BODY, count=count)
     until(lambda: t.stats()["acked_total"] == len(ways) or t.stats()["received"] > len(ways), "the end of the jobs")
     t.expect_stats(acked_total=len(ways), received=len(ways), failed=0)
-    target.expect_stats(ready=backlog + count * len(ways))
+    target.await_stats(ready=backlog + count * sum(way != "prepare" for way in ways))
 
 
 @case()
 def every_way_to_send_uses_the_reserve_of_a_budget(t):
-    send_on_at_the_first_run(t, target_in_a_full_budget(t), WAYS)
+    send_on_at_the_first_run(t, target_in_a_full_budget(t), ALL_WAYS)
     assert not any(frame.fields.get("overfill") for frame in t.network.requests("PUBLISH")), "the publish has waited"
+
+
+@case()
+def every_way_to_send_uses_the_reserve_of_a_quota(t):
+    t.use_own_cluster(size=1, flags=["--quota-bytes", "16MiB"])
+    t.cluster.heal()
+    target, ballast = t.sibling("-next"), t.sibling("-ballast")
+    create_with_topic(target)
+    ballast.create(max_message_bytes=1 << 20)
+    until(lambda: is_full(ballast, "x" * 1_000_000), "the quota")
+    send_on_at_the_first_run(t, target, ALL_WAYS)
 
 
 @case()

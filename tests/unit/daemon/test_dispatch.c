@@ -486,6 +486,28 @@ static void the_reserve_begins_at_level_7_and_has_an_end(void **state)
     assert_int_equal(create_with_reserve(7), HF_E_DISK_LOW);
 }
 
+static int close_with_reserve(uint64_t id)
+{
+    struct op_request request = {
+        .op = OP_BUNDLE_CLOSE,
+        .bundle_close = {.queue = slice_text("q"), .bundle = slice_text("b"), .reserve = true}};
+
+    ask(&clients[0], &request, id);
+    settle();
+    return clients[0].status;
+}
+
+static void the_reserve_of_a_bundle_is_skipped_below_level_8(void **state)
+{
+    (void)state;
+    fake.level = 7;
+    assert_int_equal(close_with_reserve(5), HF_OK);
+    fake.disk_low = true;
+    assert_int_equal(close_with_reserve(6), HF_E_DISK_LOW);
+    fake.level = 8;
+    assert_int_equal(close_with_reserve(7), HF_OK);
+}
+
 static void refused_proposal_is_answered_at_once(void **state)
 {
     (void)state;
@@ -1355,6 +1377,7 @@ int main(void)
         TEST(full_disk_refuses_sends_but_not_acks),
         TEST(commits_are_rejected_later_than_sends),
         TEST(the_reserve_begins_at_level_7_and_has_an_end),
+        TEST(the_reserve_of_a_bundle_is_skipped_below_level_8),
         TEST(refused_proposal_is_answered_at_once),
         TEST(unknown_outcome_is_told_as_such),
         TEST(membership_conflict_carries_its_reason),

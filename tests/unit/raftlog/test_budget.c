@@ -750,6 +750,49 @@ static void another_teams_budget_stops_no_timer_from_level_8_on(void **state)
     assert_int_equal(rig_stats(r, "b-q")->ready, 1);
 }
 
+static void a_topics_first_held_message_lacks_room_from_level_8_on(void **state)
+{
+    struct rig *r = begin(state);
+    struct op_send_entry e = {.body = T("x")};
+    struct op_request prepare = {.op = OP_TOPIC_PREPARE,
+                                 .topic_prepare = {.topic = T("a-t"), .send = &e}};
+    struct op_request timer = {
+        .op = OP_PUBLISH,
+        .publish = {
+            .topic = T("a-t"), .entries = &e, .count = 1, .route_when_due = true}};
+
+    subscribe(r, "a-t", "a-q");
+    (void)fill(r, "a-q");
+    assert_int_equal(rig_apply(r, &prepare)->error.status, HF_E_INVALID_ARGUMENT);
+    assert_int_equal(rig_apply(r, &timer)->error.status, HF_E_INVALID_ARGUMENT);
+    rig_level(r, 8);
+    assert_int_equal(rig_apply(r, &prepare)->error.status, HF_E_QUEUE_FULL);
+    assert_int_equal(rig_apply(r, &timer)->error.status, HF_E_QUEUE_FULL);
+    prepare.topic_prepare.reserve = true;
+    assert_int_equal(rig_apply(r, &prepare)->error.status, HF_OK);
+    restart(r);
+}
+
+static void only_workers_open_bundles_in_a_full_budget_and_within_a_bound(void **state)
+{
+    struct rig *r = begin(state);
+    uint32_t opened = 0;
+
+    rig_level(r, 8);
+    (void)fill(r, "a-q");
+    assert_int_equal(STATUS(r, BUNDLE_OPEN, bundle_open, .queue = T("a-q"),
+                            .bundle = T("b"), .on_dead = ON_DEAD_WAIT,
+                            .close_within_ms = 60000),
+                     HF_E_QUEUE_FULL);
+    while (STATUS(r, BUNDLE_OPEN, bundle_open, .queue = T("a-q"),
+                  .bundle = filler(opened + 1), .on_dead = ON_DEAD_WAIT,
+                  .close_within_ms = 60000, .reserve = true) == HF_OK) {
+        assert_true(++opened < 64);
+    }
+    assert_in_range(used(r), BUDGET + 1, BUDGET + BUDGET / 8);
+    restart(r);
+}
+
 static void a_replay_enters_a_queue_that_is_paused_for_sends(void **state)
 {
     struct rig *r = begin(state);
@@ -795,6 +838,8 @@ int main(void)
         TEST(a_result_outlasts_a_full_budget_for_a_minute),
         TEST(no_kind_of_expendable_data_takes_room_from_a_send),
         TEST(another_teams_budget_stops_no_timer_from_level_8_on),
+        TEST(a_topics_first_held_message_lacks_room_from_level_8_on),
+        TEST(only_workers_open_bundles_in_a_full_budget_and_within_a_bound),
         TEST(a_replay_enters_a_queue_that_is_paused_for_sends),
     };
 

@@ -149,7 +149,17 @@ static int send_once(struct hf_client *client, const json_t *command,
     if (strcmp(text_in(command, "outcome"), "send") == 0) {
         return hf_send(client, to, entry->body.data, entry->body.len, NULL, NULL);
     }
-    rc = hf_publish_batch(client, to, entry, 1, &published, NULL);
+    if (strcmp(text_in(command, "outcome"), "prepare") == 0) {
+        return hf_topic_prepare(client, to, entry, -1, &(struct hf_id){0}, NULL, NULL);
+    }
+    if (strcmp(text_in(command, "outcome"), "bundle") == 0) {
+        rc = hf_bundle_open(client, to, "next", NULL, NULL, NULL);
+        return rc == HF_OK ? hf_bundle_close(client, to, "next", entry, NULL, NULL)
+                           : rc;
+    }
+    rc = strcmp(text_in(command, "outcome"), "timer") == 0
+             ? hf_publish_when_due(client, to, entry, 1, &published, NULL)
+             : hf_publish_batch(client, to, entry, 1, &published, NULL);
     return rc == HF_OK ? published.error.status : rc;
 }
 

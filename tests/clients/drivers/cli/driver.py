@@ -46,7 +46,11 @@ def script_for(order):
         ack = json.dumps({"do": "ack", "queue": "$HOLDFAST_QUEUE", "receipt": "$HOLDFAST_RECEIPT"})
         send = json.dumps({"do": "send", "queue": order["to"], "body": body})
         return f"{cli} tx >/dev/null <<END || exit 9\n{ack}\n{send}\nEND\n"
-    return f"{cli} {outcome} {shlex.join([order['to'], body])} >/dev/null || exit 9\n" * order.get("count", 1)
+    if outcome == "bundle":
+        bundle = shlex.join([order["to"], "next"])
+        return f"({cli} bundle open {bundle} && {cli} bundle close {bundle} {shlex.quote(body)}) >/dev/null || exit 9\n"
+    command = {"timer": "publish --route-when-due", "prepare": "publish --prepare"}.get(outcome, outcome)
+    return f"{cli} {command} {shlex.join([order['to'], body])} >/dev/null || exit 9\n" * order.get("count", 1)
 
 
 def main(folder):

@@ -107,6 +107,18 @@ func (d *driver) finish(ctx context.Context, m *holdfast.Message, c command) err
 	case "publish":
 		_, err := d.client.Topic(c.To).Publish(ctx, c.Message.body())
 		return err
+	case "timer":
+		_, err := d.client.Topic(c.To).PublishWhenDue(ctx, c.Message.body())
+		return err
+	case "prepare":
+		_, err := d.client.Topic(c.To).Prepare(ctx, c.Message.body())
+		return err
+	case "bundle":
+		bundle := d.client.Queue(c.To).Bundle("next")
+		if _, err := bundle.Open(ctx, holdfast.BundleOptions{}); err != nil {
+			return err
+		}
+		return bundle.Close(ctx, c.Message.body())
 	case "exit":
 		runtime.Goexit()
 	case "odd":

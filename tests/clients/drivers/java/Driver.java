@@ -348,6 +348,13 @@ public final class Driver {
                 }
             }
             case "publish" -> client.topic(Values.text(c, "to")).publish(Values.outgoing(c.get("message")));
+            case "timer" -> client.topic(Values.text(c, "to")).publishWhenDue(Values.outgoing(c.get("message")));
+            case "prepare" -> client.topic(Values.text(c, "to")).prepare(Values.outgoing(c.get("message")));
+            case "bundle" -> {
+                var bundle = client.queue(Values.text(c, "to")).bundle("next");
+                bundle.open();
+                bundle.close(Values.outgoing(c.get("message")));
+            }
             case "odd" -> OddEndings.end(Values.number(c, "n"));
             default -> {}
         }

@@ -160,6 +160,14 @@ async function handle(message, { auto, carries_on: carriesOn }, traceId) {
     }
   } else if (order.outcome === "publish") {
     await plain.client.topic(order.to).publish(bytes(order.message.body));
+  } else if (order.outcome === "timer") {
+    await plain.client.topic(order.to).publishWhenDue(outgoing(order.message));
+  } else if (order.outcome === "prepare") {
+    await plain.client.topic(order.to).prepare(outgoing(order.message));
+  } else if (order.outcome === "bundle") {
+    const bundle = plain.client.queue(order.to).bundle("next");
+    await bundle.open();
+    await bundle.close(outgoing(order.message));
   } else if (order.outcome !== "ack") {
     const cause = THROWN[order.outcome](order);
     throw order.wrapped ? new Error("outer", { cause: new AggregateError([cause], "inner") }) : cause;

@@ -191,6 +191,14 @@ def sends(order, message):
                 yield Clients.plain.queue(order["to"]).send(**message_arguments(order["message"]))
             case "publish":
                 yield Clients.plain.topic(order["to"]).publish(**message_arguments(order["message"]))
+            case "timer":
+                yield Clients.plain.topic(order["to"]).publish_when_due(**message_arguments(order["message"]))
+            case "prepare":
+                yield Clients.plain.topic(order["to"]).prepare(**message_arguments(order["message"]))
+            case "bundle":
+                bundle = Clients.plain.queue(order["to"]).bundle("next")
+                yield bundle.open()
+                yield bundle.close(**message_arguments(order["message"]))
 
 
 def act(order):

@@ -26,6 +26,11 @@ final class Allowance {
         this.ownQueue = ownQueue;
     }
 
+    /** Whether a prepare, or the opening or closing of a bundle, uses the reserve. These have no allowance. */
+    static boolean isInHandler() {
+        return CURRENT.get() != null;
+    }
+
     /** Counts a message, and returns whether it may use the reserve. */
     synchronized boolean take(long size) {
         messages++;

@@ -35,7 +35,7 @@ public final class Bundle {
 
     /** Like {@link #open()}, with options. */
     public boolean open(BundleOptions options) {
-        var request = new Wire.BundleOpenRequest().queue(queue).bundle(name);
+        var request = new Wire.BundleOpenRequest().queue(queue).bundle(name).reserve(Allowance.isInHandler());
         return !client.ops().bundleOpen(request.onDead(options.onDead).closeWithin(options.closeWithin)).existed();
     }
 
@@ -47,7 +47,7 @@ public final class Bundle {
         Wire.SendEntry entry = finalJob.entry();
         Consumer<Throwable> done = client.caller.hooks().onSend(queue, List.of(entry));
         try {
-            client.ops().bundleClose(new Wire.BundleCloseRequest().queue(queue).bundle(name).finalJob(entry));
+            client.ops().bundleClose(closeRequest().finalJob(entry));
         } catch (RuntimeException e) {
             done.accept(e);
             throw e;
@@ -57,7 +57,11 @@ public final class Bundle {
 
     /** Like {@link #close}, but the bundle only finishes. */
     public void closeWithoutJob() {
-        client.ops().bundleClose(new Wire.BundleCloseRequest().queue(queue).bundle(name));
+        client.ops().bundleClose(closeRequest());
+    }
+
+    private Wire.BundleCloseRequest closeRequest() {
+        return new Wire.BundleCloseRequest().queue(queue).bundle(name).reserve(Allowance.isInHandler());
     }
 
     /** Cancels the parts, and the final job is never sent. Throws BundleEnded if the bundle has finished. */

@@ -314,7 +314,7 @@ final class Producer {
         Wire.TopicPrepareReply reply;
         try {
             reply = whole(deadline -> session.call(n -> {
-                var request = new Wire.TopicPrepareRequest().topic(topic).send(entry);
+                var request = new Wire.TopicPrepareRequest().topic(topic).send(entry).reserve(Allowance.isInHandler());
                 return n == null ? request : request.session(n.session()).epoch(n.epoch()).sequence(n.sequence());
             }, deadline));
         } catch (RuntimeException e) {

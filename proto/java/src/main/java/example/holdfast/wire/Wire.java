@@ -5676,6 +5676,11 @@ public final class Wire {
         public boolean history() { return history == null ? false : history; }
         public TopicPrepareRequest history(boolean value) { history = value; return this; }
 
+        Boolean reserve;
+        /** For workers: use the reserve of a full cluster or budget. Ignored below cluster level 8. */
+        public boolean reserve() { return reserve == null ? false : reserve; }
+        public TopicPrepareRequest reserve(boolean value) { reserve = value; return this; }
+
         @Override public int operation() { return 87; }
         @Override public TopicPrepareReply newReply() { return new TopicPrepareReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5684,7 +5689,7 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, send, checkAfter, session, epoch, sequence, checker, history});
+            out.begin(new Object[] {topic, send, checkAfter, session, epoch, sequence, checker, history, reserve});
             out.text(45, topic);
             out.record(123, send);
             out.duration(451, checkAfter);
@@ -5693,6 +5698,7 @@ public final class Wire {
             out.unsigned(16, sequence);
             out.text(563, checker);
             out.bool(353, history);
+            out.bool(674, reserve);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5705,6 +5711,7 @@ public final class Wire {
                 case 16 -> sequence = in.unsigned();
                 case 563 -> checker = in.text();
                 case 353 -> history = in.bool();
+                case 674 -> reserve = in.bool();
                 default -> in.skip();
             }
         }
@@ -6959,6 +6966,11 @@ public final class Wire {
         public Duration closeWithin() { return closeWithin; }
         public BundleOpenRequest closeWithin(Duration value) { closeWithin = value; return this; }
 
+        Boolean reserve;
+        /** For workers: use the reserve of a full cluster or budget. Ignored below cluster level 8. */
+        public boolean reserve() { return reserve == null ? false : reserve; }
+        public BundleOpenRequest reserve(boolean value) { reserve = value; return this; }
+
         @Override public int operation() { return 114; }
         @Override public BundleReply newReply() { return new BundleReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -6967,11 +6979,12 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, bundle, onDead, closeWithin});
+            out.begin(new Object[] {queue, bundle, onDead, closeWithin, reserve});
             out.text(1, queue);
             out.text(356, bundle);
             out.unsigned(358, onDead);
             out.duration(359, closeWithin);
+            out.bool(674, reserve);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6980,6 +6993,7 @@ public final class Wire {
                 case 356 -> bundle = in.text();
                 case 358 -> onDead = in.unsigned();
                 case 359 -> closeWithin = in.duration();
+                case 674 -> reserve = in.bool();
                 default -> in.skip();
             }
         }
@@ -7005,6 +7019,11 @@ public final class Wire {
         public SendEntry finalJob() { return finalJob; }
         public BundleCloseRequest finalJob(SendEntry value) { finalJob = value; return this; }
 
+        Boolean reserve;
+        /** For workers: use the reserve of a full cluster or budget. Ignored below cluster level 8. */
+        public boolean reserve() { return reserve == null ? false : reserve; }
+        public BundleCloseRequest reserve(boolean value) { reserve = value; return this; }
+
         @Override public int operation() { return 115; }
         @Override public BundleReply newReply() { return new BundleReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -7013,10 +7032,11 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, bundle, finalJob});
+            out.begin(new Object[] {queue, bundle, finalJob, reserve});
             out.text(1, queue);
             out.text(356, bundle);
             out.record(361, finalJob);
+            out.bool(674, reserve);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -7024,6 +7044,7 @@ public final class Wire {
                 case 1 -> queue = in.text();
                 case 356 -> bundle = in.text();
                 case 361 -> finalJob = in.record(SendEntry::new);
+                case 674 -> reserve = in.bool();
                 default -> in.skip();
             }
         }
