@@ -41,7 +41,7 @@ if(HOLDFAST_FAULTS)
 endif()
 set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
 # In a release build, code that is not installed gets line numbers for stack traces, but no description of its variables,
-# which would take a quarter of the time to compile. Use a Debug build to inspect a test in a debugger.
+# which would take about a fifth of the time to compile. Use a Debug build to inspect a test in a debugger.
 set(TEST_DEBUG_INFO $<$<CONFIG:Release>:-g1>)
 # Without optimization, or with sanitizers, the compiler does not see the range of a value, and warns of strings that
 # cannot be that long; and gcc 14 takes the poisoning of fresh memory for a use of it.
@@ -197,7 +197,7 @@ if(NODE_AS_A_WHOLE)
     target_sources(holdfastd PRIVATE ${PROTO_SOURCES} ${RAFTLOG_SOURCES} ${BASE_SOURCES} ${DAEMON_SOURCES}
                    ${CMAKE_BINARY_DIR}/console_html.c)
     set_target_properties(holdfastd PROPERTIES INTERPROCEDURAL_OPTIMIZATION ON EXPORT_COMPILE_COMMANDS OFF)
-    # Only tests link these two libraries now.
+    # The node has its own objects, so only tests link these two libraries.
     target_compile_options(raftlog PRIVATE ${TEST_DEBUG_INFO})
     target_compile_options(daemon PRIVATE ${TEST_DEBUG_INFO})
     # Most of its time goes into small functions, and -O3 inlines more of them.

@@ -129,8 +129,8 @@ void client_excuse_jobs(const struct hf_client *client, const struct client_call
 {
     const enum op_code op = call->request.op;
     const bool adds_work = op == OP_SEND || op == OP_PUBLISH || op == OP_TX ||
-                           op == OP_TOPIC_PREPARE || op == OP_BUNDLE_OPEN ||
-                           op == OP_BUNDLE_CLOSE;
+                           op == OP_TOPIC_PREPARE || op == OP_TOPIC_DECIDE ||
+                           op == OP_BUNDLE_OPEN || op == OP_BUNDLE_CLOSE;
 
     if (adds_work && !call->forwarded && client_status_excuses_job(status)) {
         excuse_jobs(client, call);

@@ -34,6 +34,8 @@ func isInHandler(ctx context.Context) bool { return ctx.Value(allowanceKey{}) !=
 
 func lacksRoom(err error) bool { return errors.Is(err, ErrQueueFull) || errors.Is(err, ErrDiskLow) }
 
+func foundNoRoom(r Result) bool { return lacksRoom(r.Err) }
+
 func isQueueLimit(r Result) bool {
 	return hasStatus(r.Err, wire.StatusQueueFull) && asError(r.Err).Element != "max_total_bytes"
 }
@@ -43,7 +45,9 @@ func (p *producer) retryForHandler(
 	ctx context.Context, a *allowance, to destination, entries []wire.SendEntry, results []Result,
 ) {
 	// A lack of room may show only after another rejection, such as a pause, has ended.
-	p.retryRejected(ctx, to, entries, results, func(err error) bool { return isRetriable(err) && !lacksRoom(err) })
+	if !slices.ContainsFunc(results, foundNoRoom) {
+		p.retryRejected(ctx, to, entries, results, func(err error) bool { return isRetriable(err) && !lacksRoom(err) })
+	}
 	for i := range results {
 		if lacksRoom(results[i].Err) {
 			messages, bytes := a.messages.Add(1), a.bytes.Add(int64(entryBytes(&entries[i])))
@@ -53,7 +57,7 @@ func (p *producer) retryForHandler(
 	}
 	p.repeat(ctx, to, entries, results, lacksRoom)
 	p.retryRejected(ctx, to, entries, results, isRetriable)
-	if slices.ContainsFunc(results, func(r Result) bool { return lacksRoom(r.Err) }) && ctx.Err() == nil {
+	if slices.ContainsFunc(results, foundNoRoom) && ctx.Err() == nil {
 		a.messages.Store(0)
 		a.bytes.Store(0)
 		to.reserve, to.overfill = true, slices.ContainsFunc(results, isQueueLimit)

@@ -199,6 +199,11 @@ static bool lacks_space(const struct dispatch *d, const struct op_request *reque
     if (routes(request)) {
         return raftlog_lacks_space(d->log, SPACE_FOR_ROUTING);
     }
+    /* The reserve must not admit a prepare whose commit would be rejected. */
+    if (request->op == OP_TOPIC_PREPARE &&
+        raftlog_lacks_space(d->log, SPACE_FOR_ROUTING)) {
+        return true;
+    }
     if (!command_needs_room(request) || !raftlog_lacks_space(d->log, SPACE_FOR_SEND) ||
         (command_uses_reserve(request) &&
          !raftlog_lacks_space(d->log, SPACE_FOR_WORKER))) {

@@ -95,8 +95,14 @@ bool reserve_feeds_short_queue(const struct machine *m, const struct queue *q,
     const uint64_t backlog =
         m->reserve_tx.acks ? m->reserve_tx.backlog_bytes : backlog_of(q);
 
-    return m->level >= LEVEL_DRAINING &&
+    /* A commit fails beyond the reserve, so a prepare must not go there. */
+    return m->level >= LEVEL_DRAINING && m->activity.request->op != OP_TOPIC_PREPARE &&
            backlog <= MIN(reserve_bytes / SHORT_PART, SHORT_BYTES);
+}
+
+static bool is_short_queue(struct machine *m, struct slice queue)
+{
+    return backlog_of(queue_find(&m->queues, queue)) <= SHORT_BYTES;
 }
 
 static bool is_short_topic(struct machine *m, struct slice topic)
@@ -143,7 +149,13 @@ bool room_serves_drain(struct machine *m, const struct op_request *request)
         return topic_find(m, request->topic_create.topic, &topic);
     case OP_SEND:
         return request->send.reserve && !request->send.park &&
-               backlog_of(queue_find(&m->queues, request->send.queue)) <= SHORT_BYTES;
+               is_short_queue(m, request->send.queue);
+    case OP_BUNDLE_OPEN:
+        return request->bundle_open.reserve &&
+               is_short_queue(m, request->bundle_open.queue);
+    case OP_BUNDLE_CLOSE:
+        return request->bundle_close.reserve &&
+               is_short_queue(m, request->bundle_close.queue);
     case OP_PUBLISH:
         return request->publish.reserve && !request->publish.route_when_due &&
                is_short_topic(m, request->publish.topic);

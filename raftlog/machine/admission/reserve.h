@@ -44,7 +44,8 @@ void reserve_end_tx(struct machine *m);
 
 /* Whether the request that is being checked or applied may use the reserve of a budget. */
 bool reserve_is_claimed(const struct machine *m);
-/* Whether the queue, and any other to which its transaction sends, is short beside this reserve. */
+/* Whether the queue, and any other to which its transaction sends, is short beside this reserve.
+ * reserve_is_claimed must be true. */
 bool reserve_feeds_short_queue(const struct machine *m, const struct queue *q,
                                uint64_t reserve_bytes);
 

@@ -793,6 +793,47 @@ static void only_workers_open_bundles_in_a_full_budget_and_within_a_bound(void *
     restart(r);
 }
 
+static void the_reserve_admits_no_prepare_whose_commit_would_fail(void **state)
+{
+    struct rig *r = begin(state);
+    struct op_send_entry e = {.body = filler(12 * KIB)};
+    struct op_request prepare = {
+        .op = OP_TOPIC_PREPARE,
+        .topic_prepare = {.topic = T("a-t"), .send = &e, .reserve = true}};
+    const struct op_reply *reply;
+
+    rig_level(r, 8);
+    subscribe(r, "a-t", "a-r");
+    assert_int_equal(send_bytes(r, "a-r", 0), HF_OK);
+    (void)fill(r, "a-q");
+    assert_int_equal(rig_apply(r, &prepare)->error.status, HF_E_QUEUE_FULL);
+    e.body = filler(KIB);
+    reply = rig_apply(r, &prepare);
+    assert_int_equal(reply->error.status, HF_OK);
+    MUST(r, TOPIC_DECIDE, topic_decide, .topic = T("a-t"), .has_id = true,
+         .id = reply->topic_prepare.id, .kind = DECISION_COMMIT);
+    assert_int_equal(rig_stats(r, "a-r")->ready, 2);
+}
+
+static void a_workers_bundle_counts_as_a_later_stage_without_a_backlog(void **state)
+{
+    struct rig *r = begin(state);
+    struct op_request opening = {.op = OP_BUNDLE_OPEN, .bundle_open.queue = T("b-q")};
+    struct op_request closing = {.op = OP_BUNDLE_CLOSE, .bundle_close.queue = T("b-q")};
+
+    assert_false(room_serves_drain(r->machine, &opening));
+    assert_false(room_serves_drain(r->machine, &closing));
+    opening.bundle_open.reserve = true;
+    closing.bundle_close.reserve = true;
+    assert_true(room_serves_drain(r->machine, &opening));
+    assert_true(room_serves_drain(r->machine, &closing));
+    for (int i = 0; i < 17; i++) {
+        assert_int_equal(send_bytes(r, "b-q", 64 * KIB), HF_OK);
+    }
+    assert_false(room_serves_drain(r->machine, &opening));
+    assert_false(room_serves_drain(r->machine, &closing));
+}
+
 static void a_replay_enters_a_queue_that_is_paused_for_sends(void **state)
 {
     struct rig *r = begin(state);
@@ -840,6 +881,8 @@ int main(void)
         TEST(another_teams_budget_stops_no_timer_from_level_8_on),
         TEST(a_topics_first_held_message_lacks_room_from_level_8_on),
         TEST(only_workers_open_bundles_in_a_full_budget_and_within_a_bound),
+        TEST(the_reserve_admits_no_prepare_whose_commit_would_fail),
+        TEST(a_workers_bundle_counts_as_a_later_stage_without_a_backlog),
         TEST(a_replay_enters_a_queue_that_is_paused_for_sends),
     };
 
