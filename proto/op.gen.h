@@ -1563,6 +1563,9 @@ struct op_topic_prepare {
     /* for workers: use the reserve of a full cluster or budget. Ignored below
      * cluster level 8 */
     bool reserve;
+    /* for workers: exceed `max_messages` and `max_bytes` of a full subscriber.
+     * Ignored below cluster level 8 */
+    bool overfill;
 };
 
 struct op_topic_decide {

@@ -2682,6 +2682,9 @@ static const struct field op_topic_prepare_fields[] = {
     {.number = FIELD_RESERVE, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
      .offset = offsetof(struct op_topic_prepare, reserve), .high = 1,
      .meaning = "for workers: use the [reserve](operations/full.md#the-reserve-for-workers) of a full cluster or budget. Ignored below cluster level 8"},
+    {.number = FIELD_OVERFILL, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(8),
+     .offset = offsetof(struct op_topic_prepare, overfill), .high = 1,
+     .meaning = "for workers: [exceed](operations/full.md#the-reserve-for-workers) `max_messages` and `max_bytes` of a full subscriber. Ignored below cluster level 8"},
 };
 
 static uint64_t op_topic_prepare_present(const void *base)
@@ -2698,7 +2701,8 @@ static uint64_t op_topic_prepare_present(const void *base)
            (uint64_t)(r->user.data != NULL) << 6 |
            (uint64_t)(r->checker.data != NULL) << 7 |
            (uint64_t)(r->history) << 8 |
-           (uint64_t)(r->reserve) << 9;
+           (uint64_t)(r->reserve) << 9 |
+           (uint64_t)(r->overfill) << 10;
 }
 
 static const struct field op_topic_decide_fields[] = {

@@ -133,6 +133,7 @@ bool command_clear_reserve(struct op_request *request)
         return true;
     case OP_TOPIC_PREPARE:
         request->topic_prepare.reserve = false;
+        request->topic_prepare.overfill = false;
         return true;
     case OP_BUNDLE_OPEN:
         request->bundle_open.reserve = false;

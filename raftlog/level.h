@@ -112,7 +112,7 @@
  *      requests with `reserve` or `overfill` (reserve.h)
  *   8  release 0.7.0:
  *      transactions that ack, and queues without a backlog, have the reserve (admission/reserve.h)
- *      TOPIC_PREPARE, BUNDLE_OPEN and BUNDLE_CLOSE have `reserve`
+ *      TOPIC_PREPARE, BUNDLE_OPEN and BUNDLE_CLOSE have `reserve`; TOPIC_PREPARE has `overfill`
  *      a topic's first held message gets QueueFull in a full budget (admission/budget.h)
  *      budgets ignore expendable data; a purge of the history takes ended bundles (admission/expendable.h)
  *      timers wait only for their topic's budgets (routing/publish.h)

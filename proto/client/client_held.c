@@ -30,6 +30,7 @@ int hf_topic_prepare(struct hf_client *c, const char *topic,
         .topic = slice_text(topic),
         .send = call->array,
         .reserve = client_has_job(c),
+        .overfill = client_has_job(c),
         .check_after = client_optional(check_after_ms >= 0, check_after_ms)};
     call->numbered = !c->unnumbered;
     rc = client_ask_numbers(c, call, &reply, error);

@@ -147,7 +147,7 @@ bool client_reserve_on_rejection(struct hf_client *c, struct client_call *call,
     if (!lacks_room && is_last) {
         client_excuse_jobs(c, call, error->status);
     }
-    if (!lacks_room || call->forwarded || op == OP_SETTLE || !has_job(c, NULL)) {
+    if (!lacks_room || call->forwarded || op == OP_SETTLE || !client_has_job(c)) {
         return false;
     }
     if ((op == OP_SEND || op == OP_PUBLISH) && ask_for_more(c, call, error, is_last)) {

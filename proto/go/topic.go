@@ -82,7 +82,7 @@ func (t *Topic) Prepare(ctx context.Context, body []byte, options ...SendOption)
 	err = t.client.producer.runWhole(ctx, func(n number) wire.Request {
 		return &wire.TopicPrepareRequest{
 			Topic: t.name, Send: &entries[0], Session: n.session, Epoch: n.epoch, Sequence: n.sequence,
-			Reserve: isInHandler(ctx),
+			Reserve: isInHandler(ctx), Overfill: isInHandler(ctx),
 		}
 	}, &reply)
 	return reply.ID, err

@@ -60,6 +60,7 @@ static void draw_prepare(struct episode *e, struct slice topic, struct op_reques
         .epoch = send.send.epoch,
         .sequence = send.send.sequence};
     q->topic_prepare.reserve = e->model.level >= 8 && send.send.reserve;
+    q->topic_prepare.overfill = e->model.level >= 8 && send.send.overfill;
     q->topic_prepare.checker = e->model.level >= 6 ? draw_caller(e) : (struct slice){0};
 }
 

@@ -310,7 +310,9 @@ static bool prepare(struct model *m, struct model_topic *t,
 
         entry.publisher = op->user;
         entry.checker = op->checker;
+        m->overfills = op->overfill;
         status = hold(m, t, true, &entry, m->now_ms + after_ms, &wanted);
+        m->overfills = false;
         if (op->history) {
             model_begin_history(m, t);
         }

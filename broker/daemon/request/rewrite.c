@@ -68,13 +68,14 @@ static bool may_receive(void *auth, struct machine *m, struct slice queue)
 
 /* Only a queue's consumers may overfill it. A publisher cannot know the subscribers, so it is not
  * denied, but gets their ordinary limits. Returns whether the request has changed. */
-static bool limit_overfill(struct machine *m, struct auth *auth, struct op_publish *op)
+static bool limit_overfill(struct machine *m, struct auth *auth, struct slice topic,
+                           bool *overfill)
 {
-    if (!op->overfill || !auth->known || auth->root ||
-        room_may_overfill_topic(m, op->topic, may_receive, auth)) {
+    if (!*overfill || !auth->known || auth->root ||
+        room_may_overfill_topic(m, topic, may_receive, auth)) {
         return false;
     }
-    op->overfill = false;
+    *overfill = false;
     return true;
 }
 
@@ -116,11 +117,14 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
                     machine_topic_is_restricted(m, request->publish.topic)
                 ? gate_publisher(d, s)
                 : (struct slice){0};
-        return limit_overfill(m, &s->auth, &request->publish) ||
+        return limit_overfill(m, &s->auth, request->publish.topic,
+                              &request->publish.overfill) ||
                request->publish.user.data != NULL;
     case OP_TOPIC_PREPARE:
         request->topic_prepare.user = gate_publisher(d, s);
-        return request->topic_prepare.user.data != NULL;
+        return limit_overfill(m, &s->auth, request->topic_prepare.topic,
+                              &request->topic_prepare.overfill) ||
+               request->topic_prepare.user.data != NULL;
     case OP_TOPIC_CHECK:
         request->topic_check.user = gate_producer(d, s, request->topic_check.topic);
         return request->topic_check.user.data != NULL;

@@ -4340,6 +4340,8 @@ type TopicPrepareRequest struct {
 	History bool
 	// Reserve: for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8.
 	Reserve bool
+	// Overfill: for workers: exceed max_messages and max_bytes of a full subscriber. Ignored below cluster level 8.
+	Overfill bool
 }
 
 func (r *TopicPrepareRequest) encode(e *encoder) {
@@ -4378,6 +4380,10 @@ func (r *TopicPrepareRequest) encode(e *encoder) {
 		e.field(&m, 674)
 		e.bool(r.Reserve)
 	}
+	if r.Overfill {
+		e.field(&m, 675)
+		e.bool(r.Overfill)
+	}
 	e.endRecord(m)
 }
 
@@ -4402,6 +4408,8 @@ func (r *TopicPrepareRequest) decode(d *decoder) {
 			r.History = d.bool()
 		case 674:
 			r.Reserve = d.bool()
+		case 675:
+			r.Overfill = d.bool()
 		default:
 			d.skip()
 		}

@@ -1111,6 +1111,8 @@ export interface TopicPrepareInput {
   history?: boolean;
   /** for workers: use the reserve of a full cluster or budget. Ignored below cluster level 8 */
   reserve?: boolean;
+  /** for workers: exceed `max_messages` and `max_bytes` of a full subscriber. Ignored below cluster level 8 */
+  overfill?: boolean;
 }
 
 export interface TopicDecideInput {

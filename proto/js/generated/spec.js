@@ -727,6 +727,7 @@ const topicPrepareRecord = {
   checker: { number: 563, type: "text" },
   history: { number: 353, type: "bool" },
   reserve: { number: 674, type: "bool" },
+  overfill: { number: 675, type: "bool" },
 };
 
 /** @type {Table} */

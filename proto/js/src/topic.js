@@ -61,7 +61,8 @@ class Topic {
   /** @type {api.Topic<T>["prepare"]} */
   async prepare(message, { signal } = {}) {
     const send = toEntry(message);
-    const prepare = () => this.#call(Op.TOPIC_PREPARE, { send, reserve: reserveInHandler() }, signal);
+    const reserve = reserveInHandler();
+    const prepare = () => this.#call(Op.TOPIC_PREPARE, { send, reserve, overfill: reserve }, signal);
     return (await hooked(this.#engine, this.name, [send], prepare)).id;
   }
 

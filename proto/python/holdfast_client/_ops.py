@@ -1644,6 +1644,7 @@ def topic_prepare(
     checker: str | None = None,
     history: bool | None = None,
     reserve: bool | None = None,
+    overfill: bool | None = None,
 ) -> Plan[records.TopicPrepareReply]:
     """Prepare a message for a topic. No queue gets it until TOPIC_DECIDE commits it, and it is never dropped. A repeat
     with the same `sequence`, or within five minutes with the same `dedup_id`, stores nothing and returns the first id.
@@ -1667,6 +1668,8 @@ def topic_prepare(
         fields[353] = history
     if reserve is not None:
         fields[674] = reserve
+    if overfill is not None:
+        fields[675] = overfill
     return records.TopicPrepareReply.decode((yield Request(Op.TOPIC_PREPARE, fields)).fields)
 
 

@@ -61,7 +61,8 @@ def prepare(self: Named, body: Body | None = None, **options: Unpack[SendOptions
     """Store a message that no queue gets until it is committed, and return its id."""
     hooks, entries = self._runner.settings.hooks, [entry(body, options)]
     with hooked(hooks, self.name, entries) if hooks else nullcontext(entries) as ready:
-        fields: Fields = {Field.TOPIC: self.name, Field.SEND: ready[0], Field.RESERVE: reserve_in_handler()}
+        reserve = reserve_in_handler()
+        fields: Fields = {Field.TOPIC: self.name, Field.SEND: ready[0], Field.RESERVE: reserve, Field.OVERFILL: reserve}
         reply = yield Request(Op.TOPIC_PREPARE, fields)
     return bytes(reply.fields[Field.ID]).hex()
 

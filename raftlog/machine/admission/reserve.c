@@ -207,7 +207,8 @@ static bool has_overfill(const struct machine *m, const struct queue *q)
     }
     return request != NULL &&
            ((request->op == OP_SEND && request->send.overfill) ||
-            (request->op == OP_PUBLISH && request->publish.overfill));
+            (request->op == OP_PUBLISH && request->publish.overfill) ||
+            (request->op == OP_TOPIC_PREPARE && request->topic_prepare.overfill));
 }
 
 bool reserve_overfills(const struct machine *m, const struct queue *q, uint64_t bytes)

@@ -188,6 +188,16 @@ def every_way_to_send_uses_the_reserve_of_a_quota(t):
 
 
 @case()
+def handler_prepares_a_message_for_its_own_full_queue(t):
+    create_with_topic(t, max_messages=1)
+    t.put("first")
+    client = t.worker()
+    send_on(client, client.begun(), "prepare", t)
+    until(lambda: t.stats()["acked_total"] == 1 or t.stats()["received"] > 1, "the end of the job")
+    t.expect_stats(acked_total=1, received=1, failed=0)
+
+
+@case()
 def handler_sends_to_a_full_queue_in_a_full_budget(t):
     """The last attempt must exceed both limits, although a rejection names only one."""
     t.network.add(end_waits_at_once)

@@ -75,6 +75,17 @@ class Overfill(unittest.TestCase):
             api("PUBLISH", token, topic="overpublished", entries=[{"body": "x"}] * 2, overfill=True)
             self.assertEqual(root("QUEUE_SHOW", queue="oversubscribed")["queue_infos"][0]["ready"], ready)
 
+    def test_a_prepare_overfills_only_subscribers_that_its_user_consumes(self):
+        token = new_user("preparer")["secret"]
+        root("TOPIC_CREATE", topic="overprepared")
+        root("QUEUE_CREATE", queue="prepared-for", attributes={"max_messages": 1})
+        root("TOPIC_SUBSCRIBE", topic="overprepared", queue="prepared-for")
+        root("SEND", queue="prepared-for", entries=[{"body": "x"}])
+        for name, permission, status in ("overprepared", "send", "QueueFull"), ("prepared-for", "receive", "OK"):
+            grant("preparer", name, permission)
+            reply = api("TOPIC_PREPARE", token, topic="overprepared", send={"body": "x"}, overfill=True)
+            self.assertEqual(reply[0], status)
+
 
 class Tenant(unittest.TestCase):
     """The user `a` manages the names that self.a gives. Those of self.b are another tenant's."""

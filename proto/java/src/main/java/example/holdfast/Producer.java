@@ -314,7 +314,8 @@ final class Producer {
         Wire.TopicPrepareReply reply;
         try {
             reply = whole(deadline -> session.call(n -> {
-                var request = new Wire.TopicPrepareRequest().topic(topic).send(entry).reserve(Allowance.isInHandler());
+                var request = new Wire.TopicPrepareRequest().topic(topic).send(entry);
+                request.reserve(Allowance.isInHandler()).overfill(Allowance.isInHandler());
                 return n == null ? request : request.session(n.session()).epoch(n.epoch()).sequence(n.sequence());
             }, deadline));
         } catch (RuntimeException e) {

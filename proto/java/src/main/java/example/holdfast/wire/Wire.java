@@ -5681,6 +5681,11 @@ public final class Wire {
         public boolean reserve() { return reserve == null ? false : reserve; }
         public TopicPrepareRequest reserve(boolean value) { reserve = value; return this; }
 
+        Boolean overfill;
+        /** For workers: exceed max_messages and max_bytes of a full subscriber. Ignored below cluster level 8. */
+        public boolean overfill() { return overfill == null ? false : overfill; }
+        public TopicPrepareRequest overfill(boolean value) { overfill = value; return this; }
+
         @Override public int operation() { return 87; }
         @Override public TopicPrepareReply newReply() { return new TopicPrepareReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -5689,7 +5694,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {topic, send, checkAfter, session, epoch, sequence, checker, history, reserve});
+            out.begin(new Object[] {topic, send, checkAfter, session, epoch, sequence, checker, history, reserve,
+                overfill});
             out.text(45, topic);
             out.record(123, send);
             out.duration(451, checkAfter);
@@ -5699,6 +5705,7 @@ public final class Wire {
             out.text(563, checker);
             out.bool(353, history);
             out.bool(674, reserve);
+            out.bool(675, overfill);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -5712,6 +5719,7 @@ public final class Wire {
                 case 563 -> checker = in.text();
                 case 353 -> history = in.bool();
                 case 674 -> reserve = in.bool();
+                case 675 -> overfill = in.bool();
                 default -> in.skip();
             }
         }
