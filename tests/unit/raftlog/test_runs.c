@@ -319,7 +319,8 @@ static void agree_with_the_model(struct fixture *f, enum store_tree tree)
     }
     assert_int_equal(f->had_filters, !tree_has_counts(tree));
     assert_int_equal(f->had_tombstones, tree_has_tombstones(tree));
-    assert_in_range(f->most_runs, RUNS_MERGED, 4 * RUNS_MERGED);
+    /* Each of four tiers can collect RUNS_MERGED runs, and new ones arrive during a merge. */
+    assert_in_range(f->most_runs, RUNS_MERGED, 5 * RUNS_MERGED);
     walk(f, 0, KEYS / 8, 8);
     for (uint32_t n = 0; n < KEYS; n++) {
         forget(f, n);
