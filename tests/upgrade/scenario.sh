@@ -455,12 +455,18 @@ if [ "$level" -ge 2 ]; then
         # Waiting retries that are changed by a part of their error, and a rule that is run at once.
         hf queue create bounced retry=fixed retry_initial=1h retry_max=1h
         for i in 1 2 3; do hf send bounced "$i" --key bounced; done
-        # shellcheck disable=SC2016 # The worker's shell expands it.
-        hf worker bounced --until-empty -- sh -c 'echo "no mailbox $(cat)" >&2; exit 1'
+        for i in 1 2 3; do hf fail bounced "$(take bounced)" --reason "no mailbox $i"; done
         hf failed park bounced --error 'mailbox 1'
         hf failed retry bounced --retrying --error 'mailbox 2'
         hf recur set bounced report body --every 1d
         hf recur run bounced report
+        # An idle worker checks for work with a receive and a release. Its queue's counts thus vary, so the queue is deleted.
+        hf queue create worked retry=fixed retry_initial=1h retry_max=1h
+        hf send worked job
+        hf worker worked --until-empty -- sh -c 'echo "no mailbox" >&2; exit 1'
+        hf failed park worked --error mailbox
+        hf stats worked --json | grep '"parked":1,' >/dev/null
+        hf queue delete worked --force
         # A budget, a history with a result and progress, and bundles that are closed, cancelled and finished.
         hf policy set 'imports*' --max-total-bytes 1GiB
         hf queue create imports keep_finished=300d
