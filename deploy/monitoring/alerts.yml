@@ -246,8 +246,10 @@ groups:
             {{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}:
             {{ $value }} prepared messages of topic {{ $labels.topic }} are undecided after their last check
       - alert: HoldfastUnreadIsDeleted
+        # Celery's control commands and events are meant to expire, as they do whenever a worker or Flower is killed.
         expr: >-
-          max by (job, namespace, queue) (holdfast_queue_first_deletion_seconds) > 0
+          max by (job, namespace, queue)
+          (holdfast_queue_first_deletion_seconds{queue!~".*[.]pidbox|(.*/)?celeryev[.].*"}) > 0
           and max by (job, namespace, queue) (holdfast_queue_first_deletion_seconds) - time() < 86400
         labels: {severity: warning}
         annotations:

@@ -272,3 +272,17 @@ tests:
         exp_alerts:
           - exp_labels: {job: prod, severity: warning, user: shop, token: web}
             exp_annotations: {summary: "prod: the token web of user shop expires in 3d 0h 0m 0s"}
+  - name: retention will delete a job, and the control commands and events of killed Celery processes
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_queue_first_deletion_seconds{job="prod", instance="a", queue="shop/celery"}', values: "300x2"}
+      - {series: 'holdfast_queue_first_deletion_seconds{job="prod", instance="a", queue="shop/w1:40pod.celery.pidbox"}', values: "300x2"}
+      - {series: 'holdfast_queue_first_deletion_seconds{job="prod", instance="a", queue="shop/e3ed7d0a.reply.celery.pidbox"}', values: "300x2"}
+      - {series: 'holdfast_queue_first_deletion_seconds{job="prod", instance="a", queue="shop/celeryev.e3ed7d0a"}', values: "300x2"}
+      - {series: 'holdfast_queue_first_deletion_seconds{job="prod", instance="a", queue="celeryev.e3ed7d0a"}', values: "300x2"}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: HoldfastUnreadIsDeleted
+        exp_alerts:
+          - exp_labels: {job: prod, severity: warning, queue: shop/celery}
+            exp_annotations: {summary: "prod: retention will delete unprocessed messages from queue shop/celery within a day"}
