@@ -99,6 +99,30 @@ def test_revoking_fails_a_chord_and_does_not_alarm_a_worker(app, programs, queue
     assert programs.notes() == ["kept", "running"] and "not confirmed" not in worker.log()
 
 
+RECORD_WITH_DJANGO = """
+from celery.signals import task_revoked
+from django.db import connection
+
+@task_revoked.connect
+def record(request, **_):
+    connection.cursor().execute("SELECT 1")
+    note(request.args[0])
+"""
+
+
+def test_a_worker_reports_revoked_tasks_after_a_restart_of_djangos_database(app, programs, postgres):
+    """The receiver uses Django's connection in the worker's main process, as django-celery-results does."""
+    (programs.folder / "site_settings.py").write_text(f"DATABASES = {{'default': {postgres.django!r}}}")
+    (programs.folder / "settings").write_text(RECORD_WITH_DJANGO)
+    programs.variables["DJANGO_SETTINGS_MODULE"] = "site_settings"
+    start_workers(programs, "prefork")
+    app.send_task("note", ["before"], countdown=600).revoke()
+    programs.notes(1)
+    postgres.control("restart")
+    app.send_task("note", ["after"], countdown=600).revoke()
+    assert programs.notes(2) == ["before", "after"]
+
+
 @pytest.mark.parametrize(("late", "queues"), [(False, "celery"), (True, "celery"), (True, "celery,other")])
 def test_a_task_costs_one_log_entry(app, programs, queue, client, late, queues):
     (programs.folder / "settings").write_text(f"app.conf.update(task_acks_late={late}, worker_prefetch_multiplier=1)")

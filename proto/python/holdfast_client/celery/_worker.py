@@ -7,6 +7,7 @@ queues. It leases a new one by its version, which only one worker can do, report
 
 import logging
 import re
+import sys
 import time
 import weakref
 from collections.abc import Iterator
@@ -184,6 +185,7 @@ class Reporter(bootsteps.StartStopStep):
         store = not request.ignore_result or bool(task and task.store_errors_even_if_ignored)
         send_event = partial(events.send, uuid=request.id, name=name) if events else lambda *_, **__: None
         try:
+            _close_django_connections()
             if error is None:
                 log.info("Discarding revoked task: %s[%s]", name, request.id)
                 how = {"terminated": False, "signum": None, "expired": False}
@@ -214,6 +216,12 @@ class Reporter(bootsteps.StartStopStep):
             kwargs=body["kwargs"],
             hostname=check.hostname,
         )
+
+
+def _close_django_connections() -> None:
+    """Celery does this only around tasks, so in the main process a broken connection would never be replaced."""
+    if (db := sys.modules.get("django.db")) and sys.modules["django.conf"].settings.configured:
+        db.connections.close_all()
 
 
 def _raised(error: Exception) -> Any:
