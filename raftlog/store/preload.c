@@ -49,6 +49,7 @@ struct preload {
     struct op_buffer freed;  /* Of struct freed_value, whose pages are dropped. */
     struct page_set garbage; /* Further pages to drop (free_list.h). */
     bool reads_free_list;
+    bool is_cold; /* See preloads_set_cold. */
     /* The message that was added last, or 0, and the offset of its range in `ranges`. */
     uint64_t last_message_id;
     size_t last_message_at;
@@ -63,6 +64,7 @@ struct reader {
     struct page_set pages;
     uint64_t message_leaf; /* The leaf of messages that was collected last. */
     uint64_t kept_leaf;    /* The last one that was passed to page_keep. */
+    bool keeps_leaves;
 };
 
 static bool is_one_key(const struct preload_range *range)
@@ -189,6 +191,7 @@ struct preload *preload_new(struct store *s)
         free_list_take(s, &p->garbage);
         p->reads_free_list = s->free_list.has_changed;
         s->free_list.has_changed = false;
+        p->is_cold = s->free_list.is_watched;
         p->since_id = s->pages.last_id;
         p->next = s->preloads;
         s->preloads = p;
@@ -365,8 +368,8 @@ static void collect_table(struct reader *r, unsigned table,
             add_near_leaves(r, range, c);
         }
         /* A leaf of ids serves many more lookups than the leaves of messages that would push it out. */
-        if (values && range->tree != TREE_DUE && c.leaf != r->kept_leaf &&
-            preload_is_one_id(range)) {
+        if (values && r->keeps_leaves && range->tree != TREE_DUE &&
+            c.leaf != r->kept_leaf && preload_is_one_id(range)) {
             r->kept_leaf = c.leaf;
             page_keep(&r->file, c.leaf);
         }
@@ -468,7 +471,7 @@ static void tend_free_pages(struct reader *r, struct preload *p)
 
 void preload_run(struct preload *p)
 {
-    struct reader r = {.view = NULL};
+    struct reader r = {.keeps_leaves = p->is_cold};
 
     CHECK(pthread_mutex_lock(&p->lock) == 0);
     if (p->store != NULL && filed_page_view_open(p->store, &r.view) == HF_OK) {

@@ -46,7 +46,8 @@ bool preload_forget_searches(struct store *s, enum store_tree tree, struct slice
 /* False if store_forget_oldest reads no record of this tree. */
 bool preload_oldest_is_read(struct store *s, enum store_tree tree);
 
-/* Say whether the state is being read from disk. Preloads then also drop freed pages (free_list.h). */
+/* Say whether the state is being read from disk. Preloads then also drop freed pages (free_list.h),
+ * and ask the kernel to keep the leaves of ids. */
 void preloads_set_cold(struct store *s, bool is_cold);
 
 /* On the event loop: create an empty preload. Returns NULL if memory is short. */

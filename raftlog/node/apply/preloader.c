@@ -9,8 +9,6 @@
 #include <sys/resource.h>
 
 #define AHEAD_ENTRIES 32U
-#define READS_DISK_MS 10000
-#define FAULTED_MS    1000
 #define PAGE_BLOCKS   ((long)STORE_PAGE / 512) /* getrusage counts blocks of 512 bytes. */
 
 static void start_workers(struct raftlog *r);
@@ -180,10 +178,7 @@ static void on_work_done(uv_work_t *work, int status)
             requests->loaded = w->ticket - 1;
         }
     }
-    if (worker->pages_read > 0) {
-        p->pages_read += worker->pages_read;
-        p->reads_disk_until_ms = node_mono(r) + READS_DISK_MS;
-    }
+    p->pages_read += worker->pages_read;
     preloader_tick(r, node_mono(r));
     start_workers(r);
     release_delayed(r);
@@ -209,24 +204,14 @@ static void start_workers(struct raftlog *r)
     }
 }
 
-/* Decide whether the state is being read from disk. Needless preloads halve the speed of
- * applying, so only a major page fault of the event loop switches them on. Such a fault may be in
- * the program's own code, so it does that only for a moment, unless preloading has only just
- * stopped. Preloads stay on for as long as they really read from disk. */
 void preloader_tick(struct raftlog *r, int64_t now_ms)
 {
     struct preloader *p = &r->preloader;
-    const long faults = thread_usage().ru_majflt;
+    const struct disk_totals totals = {.loop_faults = thread_usage().ru_majflt,
+                                       .pages_preloaded = p->pages_read,
+                                       .ranges_examined = p->plan.requests.examined};
 
-    if (faults != p->loop_faults) {
-        const int64_t stopped_ms = now_ms - p->reads_disk_until_ms;
-        const bool too_soon = stopped_ms >= 0 && stopped_ms < READS_DISK_MS;
-
-        p->loop_faults = faults;
-        p->reads_disk_until_ms = MAX(p->reads_disk_until_ms,
-                                     now_ms + (too_soon ? READS_DISK_MS : FAULTED_MS));
-    }
-    p->plan.reads_disk = now_ms < p->reads_disk_until_ms;
+    p->plan.reads_disk = disk_gauge_update(&p->disk_gauge, &totals, now_ms);
     requests_tick(&p->plan.requests, now_ms);
     if (node_may(r, MAY_USE_LOG) && !PLANTED(waiting_entries_kept)) {
         driver_trim_waiting(

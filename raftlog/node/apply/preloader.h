@@ -14,6 +14,7 @@
 
 #include "raftlog/machine/preload/plan.h"
 #include "raftlog/node/apply/delayed.h"
+#include "raftlog/node/apply/disk_gauge.h"
 
 #include <uv.h>
 
@@ -43,8 +44,7 @@ struct preloader {
     uint64_t entry_index; /* The entry that is applied next. */
     struct preload_wait entry_wait;
     uint64_t requested_index; /* The last entry whose records were requested ahead. */
-    long loop_faults;         /* Major page faults, at the last tick. */
-    int64_t reads_disk_until_ms;
+    struct disk_gauge disk_gauge;
 };
 
 /* The rest of raftlog_propose, on a node that may propose. */

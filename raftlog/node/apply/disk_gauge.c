@@ -1,0 +1,40 @@
+/* disk_gauge.c: see disk_gauge.h. */
+#include "raftlog/node/apply/disk_gauge.h"
+
+#include <sys/param.h>
+
+#define READS_DISK_MS 10000
+#define FAULTED_MS    1000
+/* Examining a range takes 1 to 2 µs, so this spends at most 3 % of a core on it. */
+#define RANGES_PER_MS 16
+/* This many ranges take about as long as one read from a network disk. */
+#define RANGES_PER_PAGE 256
+/* A node at full speed uses this up within READS_DISK_MS. */
+#define CREDIT_MAX (1 << 20)
+
+bool disk_gauge_update(struct disk_gauge *g, const struct disk_totals *totals,
+                       int64_t now_ms)
+{
+    const int64_t faults = totals->loop_faults - g->seen.loop_faults;
+    const int64_t pages = totals->pages_preloaded - g->seen.pages_preloaded;
+    const int64_t earned =
+        RANGES_PER_MS * (now_ms - g->seen_ms) + RANGES_PER_PAGE * (faults + pages);
+    const int64_t spent =
+        g->reads_disk ? totals->ranges_examined - g->seen.ranges_examined : 0;
+
+    if (pages > 0) {
+        g->until_ms = now_ms + READS_DISK_MS;
+    }
+    if (faults > 0) {
+        const int64_t stopped_ms = now_ms - g->until_ms;
+        const bool too_soon = stopped_ms >= 0 && stopped_ms < READS_DISK_MS;
+
+        g->until_ms =
+            MAX(g->until_ms, now_ms + (too_soon ? READS_DISK_MS : FAULTED_MS));
+    }
+    g->credit = MIN(g->credit + earned - spent, CREDIT_MAX);
+    g->seen = *totals;
+    g->seen_ms = now_ms;
+    g->reads_disk = now_ms < g->until_ms && g->credit > 0;
+    return g->reads_disk;
+}
