@@ -41,7 +41,7 @@ static void note_examined(struct examination *x, const struct queue *q, uint32_t
 {
     const uint32_t hash = hash_of(slice_of(q->name, q->name_len), op);
 
-    if (x->reads.ticket == 0) {
+    if (x->reads.ticket == 0 && !x->plan->reads_disk) {
         x->plan->cached[hash % PLAN_CACHED_QUEUES] =
             (struct cached_queue){hash, x->plan->requests.epoch};
     }

@@ -38,7 +38,7 @@ struct cached_queue {
 /* A zeroed struct is ready for use. */
 struct preload_plan {
     struct preload_requests requests;
-    bool reads_disk; /* Set by the owner: the state was read from disk lately. */
+    bool reads_disk; /* Set by the owner: much of the state is being read from disk. */
     struct preload_stream streams[PLAN_STREAMS];
     struct cached_queue cached[PLAN_CACHED_QUEUES];
 };

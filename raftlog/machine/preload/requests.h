@@ -19,7 +19,7 @@ struct preload_requests {
     int64_t epoch_began_ms;
     uint32_t epoch_ranges;
     uint64_t epoch_bytes;
-    int64_t examined; /* All ranges so far, also those that needed no request. */
+    int64_t ids_examined; /* So far, including those that needed no request. */
 };
 
 /* Request a range of about `bytes`, unless that was done lately. Returns the ticket of its preload,

@@ -45,7 +45,7 @@ bool walk_load(struct walk *w, const struct preload_range *range, uint64_t bytes
     struct reads *r = w->reads;
     uint64_t ticket;
 
-    r->requests->examined++;
+    r->requests->ids_examined += preload_is_one_id(range);
     if (!preload_is_useful(r->m->store, range)) {
         return true;
     }

@@ -3,14 +3,15 @@
 
 #include <sys/param.h>
 
+/* For how long a preload's read from disk counts as recent, and a single fault. */
 #define READS_DISK_MS 10000
 #define FAULTED_MS    1000
-/* Examining a range takes 1 to 2 µs, so this spends at most 3 % of a core on it. */
-#define RANGES_PER_MS 16
-/* This many ranges take about as long as one read from a network disk. */
-#define RANGES_PER_PAGE 256
+/* Examining an id takes about 2 µs, so the credit for time costs 2 % of a core. */
+#define IDS_PER_MS 10
+/* This many take about as long as one read from a network disk. */
+#define IDS_PER_PAGE 128
 /* A node at full speed uses this up within READS_DISK_MS. */
-#define CREDIT_MAX (1 << 20)
+#define CREDIT_MAX (1 << 19)
 
 bool disk_gauge_update(struct disk_gauge *g, const struct disk_totals *totals,
                        int64_t now_ms)
@@ -18,9 +19,9 @@ bool disk_gauge_update(struct disk_gauge *g, const struct disk_totals *totals,
     const int64_t faults = totals->loop_faults - g->seen.loop_faults;
     const int64_t pages = totals->pages_preloaded - g->seen.pages_preloaded;
     const int64_t earned =
-        RANGES_PER_MS * (now_ms - g->seen_ms) + RANGES_PER_PAGE * (faults + pages);
+        IDS_PER_MS * (now_ms - g->seen_ms) + IDS_PER_PAGE * (faults + pages);
     const int64_t spent =
-        g->reads_disk ? totals->ranges_examined - g->seen.ranges_examined : 0;
+        g->reads_disk ? totals->ids_examined - g->seen.ids_examined : 0;
 
     if (pages > 0) {
         g->until_ms = now_ms + READS_DISK_MS;

@@ -1,13 +1,12 @@
-/* disk_gauge.h: decide whether the state counts as being read from disk.
+/* disk_gauge.h: decide whether every command is examined for preloads (machine/preload/plan.h).
  *
- * While it does, every command is examined for preloads (machine/preload/plan.h), which makes applying
- * up to twice as costly. So only a major page fault of the event loop switches that on. Such a fault may
- * be in the program's own code, so it does that only for a moment, unless preloading has only just
- * stopped. Preloading stays on for as long as it really reads from disk.
+ * That makes applying up to twice as costly, so two conditions must hold:
  *
- * A kernel that reclaims idle pages makes a few reads necessary even with ample memory. On a busy node,
- * waiting for those costs less than examining everything. So each examined range uses up credit, which
- * time and reads from disk replenish. */
+ * - The node has read from disk lately. A major page fault of the event loop may be in the program's
+ *   own code, so it counts only for a moment, unless the last such period has only just ended.
+ * - The reads are worth the work. A kernel that reclaims idle pages makes a few reads necessary even
+ *   with ample memory, and a busy node loses less by waiting for those. So the examination of each id,
+ *   such as a key or a dedup id, uses up credit, which time and reads from disk replenish. */
 #ifndef HF_RAFTLOG_DISK_GAUGE_H
 #define HF_RAFTLOG_DISK_GAUGE_H
 
@@ -18,16 +17,15 @@
 struct disk_totals {
     int64_t loop_faults;     /* Major page faults of the event loop. */
     int64_t pages_preloaded; /* Pages that finished preloads had to read from disk. */
-    int64_t ranges_examined;
+    int64_t ids_examined;
 };
 
 /* A zeroed struct is ready for use. */
 struct disk_gauge {
     struct disk_totals seen;
     int64_t seen_ms;
-    int64_t until_ms;
-    int64_t
-        credit; /* In ranges. It is negative after an examination that exceeded it. */
+    int64_t until_ms; /* The first condition holds until then. */
+    int64_t credit;   /* In ids. It can be negative. */
     bool reads_disk;
 };
 

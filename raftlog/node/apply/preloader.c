@@ -209,7 +209,7 @@ void preloader_tick(struct raftlog *r, int64_t now_ms)
     struct preloader *p = &r->preloader;
     const struct disk_totals totals = {.loop_faults = thread_usage().ru_majflt,
                                        .pages_preloaded = p->pages_read,
-                                       .ranges_examined = p->plan.requests.examined};
+                                       .ids_examined = p->plan.requests.ids_examined};
 
     p->plan.reads_disk = disk_gauge_update(&p->disk_gauge, &totals, now_ms);
     requests_tick(&p->plan.requests, now_ms);

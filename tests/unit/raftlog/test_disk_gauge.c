@@ -4,8 +4,8 @@
 
 #define TICK_MS          10
 #define TICKS_PER_SECOND (1000 / TICK_MS)
-#define BUSY             2000 /* ranges in a tick */
-#define QUIET            100
+#define BUSY             1000 /* ids in a tick */
+#define QUIET            50
 
 struct node {
     struct disk_gauge gauge;
@@ -15,7 +15,7 @@ struct node {
 
 /* Returns the percentage of the ticks in which the gauge was on. While it is off, the event loop
  * itself reads the missing pages. */
-static int64_t run(struct node *n, int64_t seconds, int64_t ranges_per_tick,
+static int64_t run(struct node *n, int64_t seconds, int64_t ids_per_tick,
                    int64_t pages_per_second)
 {
     int64_t on = 0;
@@ -26,7 +26,7 @@ static int64_t run(struct node *n, int64_t seconds, int64_t ranges_per_tick,
 
         if (n->gauge.reads_disk) {
             n->totals.pages_preloaded += pages;
-            n->totals.ranges_examined += ranges_per_tick;
+            n->totals.ids_examined += ids_per_tick;
         } else {
             n->totals.loop_faults += pages;
         }
