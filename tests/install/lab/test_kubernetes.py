@@ -334,6 +334,22 @@ class OldChart(Installation):
 class FirstHour(Installation):
     """The installation's permission to create a cluster has not expired yet."""
 
+    values = None
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        """A backup is due before any pod has a machine, so it meets the admin pod at their unbound claim."""
+        super().setUpClass()
+        sh("kubectl cordon m1 m2 m3; helm install holdfast deploy/kubernetes/chart")
+        sh("kubectl create job early --from=cronjob/holdfast-backup")
+        sh("until [ $(kubectl get pods -o name | grep -cE 'early|admin') = 2 ]; do sleep 1; done")
+        sh("kubectl uncordon m1 m2 m3; kubectl rollout status statefulset/holdfast-admin")
+        await_health()
+
+    def test_a_backup_during_the_installation(self) -> None:
+        sh("kubectl wait --for=condition=Complete --timeout=10m job/early")
+        sh("admin sh -c 'holdfast cluster check-backup /backups/*day'")
+
     def test_lost_volumes(self) -> None:
         sh("admin holdfast queue create kept; admin holdfast send kept first")
         # A rollback creates the Job again.
