@@ -2167,6 +2167,8 @@ struct op_queue_info {
     uint64_t runs; /* the same */
     uint64_t run_ms; /* the same */
     const uint64_t *run_buckets; /* the same; borrowed from the queue, see run_time.h */
+    uint64_t acks_done; /* for the metrics; not on the wire either */
+    uint64_t acks_failed; /* the same */
 };
 
 struct op_queue_list_reply {

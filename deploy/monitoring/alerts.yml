@@ -158,10 +158,13 @@ groups:
             {{ $value }} queue(s), topic(s) or feature(s) are frozen
       - alert: HoldfastJobsFailing
         # Without max_failures such jobs are retried for ever, and never become dead letters or an old backlog.
+        # The part after `or` is for workers that ack their failed jobs, as Celery's do.
         expr: >-
           max by (job, namespace, queue) (delta(holdfast_queue_failed_total{queue!~"drill/.*"}[15m])) >= 3
           and on (job, namespace, queue) holdfast_queue_messages{state=~"ready|leased|scheduled"} > 0
           unless on (job, namespace, queue) delta(holdfast_queue_acked_total[5m]) > 0
+          or max by (job, namespace, queue) (increase(holdfast_queue_acks_failed_total[10m])) >= 3
+          unless on (job, namespace, queue) increase(holdfast_queue_acks_done_total[10m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

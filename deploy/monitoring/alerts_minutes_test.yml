@@ -241,6 +241,25 @@ tests:
           - exp_labels: {job: prod, severity: warning, queue: mail}
             exp_annotations: {summary: "prod: jobs of queue mail keep failing, and none succeeds"}
       - {eval_time: 23m, alertname: HoldfastJobsFailing, exp_alerts: []}
+  - name: a worker acks every job as failed, beside a queue whose last jobs failed and a node that restarts
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_queue_acks_failed_total{job="prod", instance="a", queue="celery"}', values: "0+40x20 800x10"}
+      - {series: 'holdfast_queue_acks_done_total{job="prod", instance="a", queue="celery"}', values: "9x20 39x10"}
+      - {series: 'holdfast_queue_acks_failed_total{job="prod", instance="b", queue="celery"}', values: "0+40x7 0+40x22"}
+      - {series: 'holdfast_queue_acks_done_total{job="prod", instance="b", queue="celery"}', values: "9x7 0x22"}
+      - {series: 'holdfast_queue_acks_failed_total{job="prod", instance="a", queue="nightly"}', values: "0 0 5x28"}
+      - {series: 'holdfast_queue_acks_done_total{job="prod", instance="a", queue="nightly"}', values: "0 99x29"}
+      - {series: 'holdfast_queue_acks_failed_total{job="staging", instance="s", queue="celery"}', values: "0+40x30"}
+      - {series: 'holdfast_queue_acks_done_total{job="staging", instance="s", queue="celery"}', values: "0+1x30"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: HoldfastJobsFailing, exp_alerts: []}
+      - eval_time: 11m
+        alertname: HoldfastJobsFailing
+        exp_alerts:
+          - exp_labels: {job: prod, severity: warning, queue: celery}
+            exp_annotations: {summary: "prod: jobs of queue celery keep failing, and none succeeds"}
+      - {eval_time: 22m, alertname: HoldfastJobsFailing, exp_alerts: []}
   - name: jobs run for long in a queue of short jobs, in a new queue, and in one of long jobs
     interval: 1m
     input_series:

@@ -223,6 +223,7 @@ struct queue {
     struct charge booked;                 /* What those budgets have counted for it. */
     int64_t timers_retry_ms; /* routing/timers.h; it only tells the leader when to fire */
     uint64_t empty_receives; /* answered by this node, since the state was loaded */
+    uint64_t acks_done, acks_failed; /* by their meaning, since the state was loaded */
     uint64_t run_ms; /* The sum of its jobs' run times, since the state was loaded. */
     uint64_t run_buckets[RUN_BUCKETS];
     int64_t warned_ms; /* when oldest.c last told that messages go by their age; 0 = never */

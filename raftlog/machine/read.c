@@ -309,6 +309,8 @@ void read_figures(struct machine *m, const struct queue *q, int64_t now_ms, bool
     info->received = q->received;
     info->redelivered = q->redelivered;
     info->empty_receives = q->empty_receives;
+    info->acks_done = q->acks_done;
+    info->acks_failed = q->acks_failed;
     info->run_ms = q->run_ms;
     info->run_buckets = q->run_buckets;
     info->runs = 0;

@@ -33,6 +33,21 @@ class Jobs(Scene):
         self.await_sample("holdfast_queue_acked_total", lambda acks: acks == 3)
         self.ends_quietly()
 
+    def test_every_job_is_acked_as_failed(self) -> None:
+        def run_job(**ack: str) -> None:
+            holdfast("send mail job")
+            (message,) = api("receive", queues=["mail"], wait="20s")["messages"]
+            api("settle", queue="mail", kind="ack", entries=[{"receipt": message["receipt"], **ack}])
+
+        repair = self.repeat(lambda: run_job(means="failed"), 0.2)
+        self.await_sample("holdfast_queue_acks_failed_total", lambda acks: acks >= 3)
+        self.watch(12 * MINUTE, 8)
+        self.fires("HoldfastJobsFailing", queue="mail")
+        repair()
+        run_job()
+        self.await_sample("holdfast_queue_acks_done_total")
+        self.ends_quietly()
+
     def test_one_job_hangs_under_a_renewed_lease_while_others_succeed(self) -> None:
         Path("job").write_text('[ "$(cat)" != hang ] || until [ -e repaired ]; do sleep 0.2; done\n')
         holdfast("queue set mail lease=3s", "send mail hang")
