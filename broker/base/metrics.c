@@ -222,7 +222,7 @@ static void text_queues(const struct op_queue_list_reply *queues, struct op_buff
         {"queue_acked_total", "counter", "Acks of a queue",
          offsetof(struct op_queue_info, acked_total)},
         {"queue_acks_done_total", "counter",
-         "Acks that reported a success, since this node loaded its state",
+         "Acks that reported a success or no outcome, since this node loaded its state",
          offsetof(struct op_queue_info, acks_done)},
         {"queue_acks_failed_total", "counter",
          "Acks that reported a job's final failure, as Celery's do, since this node loaded its state",

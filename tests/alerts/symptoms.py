@@ -44,8 +44,9 @@ class Jobs(Scene):
         self.watch(12 * MINUTE, 8)
         self.fires("HoldfastJobsFailing", queue="mail")
         repair()
+        run_job(means="unreported")
         run_job()
-        self.await_sample("holdfast_queue_acks_done_total")
+        self.await_sample("holdfast_queue_acks_done_total", lambda acks: acks == 2)
         self.ends_quietly()
 
     def test_one_job_hangs_under_a_renewed_lease_while_others_succeed(self) -> None:

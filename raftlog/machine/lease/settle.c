@@ -150,7 +150,7 @@ static void ack(struct settling *s, uint64_t id, struct hold *h,
     acked_keep(s->m, s->q, id, &h->slot);
     gone_acked(s->m, id, h->slot.epoch);
     s->q->acked_total++;
-    s->q->acks_done += s->entry->means == 0;
+    s->q->acks_done += s->entry->means == 0 || s->entry->means == ACK_MEANS_UNREPORTED;
     s->q->acks_failed += s->entry->means == ACK_MEANS_FAILED;
     r->state = MESSAGE_DELETED;
 }
