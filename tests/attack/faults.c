@@ -2,6 +2,7 @@
 #include "tests/attack/faults.h"
 
 #include "proto/check.h"
+#include "raftlog/node/propose/voter_clocks.h"
 #include "tests/lib/probe.h"
 #include "tests/lib/rot.h"
 
@@ -167,6 +168,9 @@ static void start_node(struct nemesis *n, int node)
 {
     if (!runs(n, node)) {
         node_start(n->c, node);
+        if (n->clock_right_ms[node] == INT64_MAX) {
+            n->clock_right_ms[node] = probe_mono_ms() + VOTER_CLOCKS_FRESH_MS;
+        }
     }
 }
 
@@ -250,7 +254,19 @@ static void member_restore(struct nemesis *n)
     }
 }
 
-/* Start it again with a wall clock that is wrong by up to an hour. */
+/* The cluster's date follows a majority of wrong clocks, but the judge needs dates that never go
+ * back. The lasting fault `clocks` has that case. */
+static bool may_skew(const struct nemesis *n, int node)
+{
+    int wrong = 1;
+
+    for (int i = 1; i <= n->c->count; i++) {
+        wrong += i != node && n->clock_right_ms[i] > probe_mono_ms();
+    }
+    return 2 * wrong < n->c->count;
+}
+
+/* Start it again with a wall clock that is wrong by up to an hour, if most clocks stay right. */
 static void skew_node(struct nemesis *n, int node)
 {
     static const int seconds[] = {2, 10, 60, 3600};
@@ -259,6 +275,10 @@ static void skew_node(struct nemesis *n, int node)
 
     kill_node(n, node);
     snprintf(offset, sizeof offset, "%c%ds", below(n, 2) == 0 ? '+' : '-', by);
+    if (!may_skew(n, node)) {
+        start_node(n, node);
+        return;
+    }
     setenv("LD_PRELOAD", n->skew_library, 1);
     setenv("FAKETIME", offset, 1);
     setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1", 1);
@@ -266,6 +286,7 @@ static void skew_node(struct nemesis *n, int node)
     unsetenv("LD_PRELOAD");
     unsetenv("FAKETIME");
     unsetenv("FAKETIME_DONT_FAKE_MONOTONIC");
+    n->clock_right_ms[node] = INT64_MAX;
     n->skewed = true;
 }
 

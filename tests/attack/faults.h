@@ -74,6 +74,8 @@ struct nemesis {
     bool skewed;              /* some clock was wrong */
     bool troubled;            /* FAULT_ANY has begun */
     bool no_space[CLUSTER_NODES + 1]; /* this node may exit with 1 */
+    /* From when no node remembers this one's wrong clock; INT64_MAX while it has one. */
+    int64_t clock_right_ms[CLUSTER_NODES + 1];
     uint64_t counts[FAULTS];
     uint64_t refills_interrupted;
 };
