@@ -48,6 +48,7 @@ struct host {
     uint64_t look_ns;
     uint64_t starts;
     bool again; /* to be started when the one that ends has ended */
+    bool may_discard;
 };
 
 static struct {
@@ -222,6 +223,11 @@ void host_supervise(void)
     hosts.supervised = true;
 }
 
+void host_allow_discard(unsigned host)
+{
+    hosts.hosts[host].may_discard = true;
+}
+
 unsigned host_restarts(void)
 {
     return hosts.restarts;
@@ -230,10 +236,11 @@ unsigned host_restarts(void)
 static void on_fatal(void *ctx, const char *what, const char *why, const char *remedy)
 {
     struct process *p = ctx;
+    const bool discards = strstr(why, "no room to catch up") != NULL;
 
     loop_kill(p->loop);
-    if (hosts.supervised &&
-        (strcmp(what, "the disk is full") == 0 || strstr(why, "no room to catch up") != NULL)) {
+    if ((hosts.supervised && (discards || strcmp(what, "the disk is full") == 0)) ||
+        (discards && hosts.hosts[p->number].may_discard)) {
         hosts.restarts++;
         clockwork_after(RESTART_MS, restart, &hosts.hosts[p->number]);
     } else if (!disk_failed(p->number)) {

@@ -45,7 +45,9 @@ void host_wipe(unsigned host);
 void host_term(unsigned host);
 /* From now on, a node may end for lack of room, and is started again as a service manager would. */
 void host_supervise(void);
-/* How often that has happened. */
+/* The same for one node, and only if it discards its state to make room for a snapshot. */
+void host_allow_discard(unsigned host);
+/* How often a node has been started again in these ways. */
 unsigned host_restarts(void);
 /* Leadership goes from it to this one; 0 = to whoever is most up to date. */
 void host_hand_over(unsigned host, unsigned heir);

@@ -193,7 +193,13 @@ static uint64_t remove_half(void)
     uint64_t purged;
 
     if ((s->hazards & REFILL) != 0) {
-        (void)wipe_follower();
+        const unsigned follower = wipe_follower();
+
+        /* A full leader keeps little log, so the follower may need a second snapshot. That has no
+         * room beside the first. */
+        if (s->limit == BY_DISK) {
+            host_allow_discard(follower);
+        }
     }
     if ((s->hazards & SLOW_READERS) != 0) {
         begin_slow_readers();
