@@ -177,7 +177,7 @@ static bool check_floor(struct lookahead *l, struct floor_sweep *w)
 {
     struct store *s = l->store;
     uint8_t room[FLOOR_KEY_BYTES];
-    const struct slice prefix = slice_of(room + 1, STORE_PREFIX_BYTES);
+    struct slice prefix;
     struct slice key;
     uint32_t queue;
 
@@ -190,6 +190,7 @@ static bool check_floor(struct lookahead *l, struct floor_sweep *w)
     }
     queue = bytes_get_u32(key.data + 1);
     (void)floor_key(room, l->tree, queue);
+    prefix = slice_of(room + 1, STORE_PREFIX_BYTES);
     lookahead_add(l, tables_of(s, l->tree), prefix, 0);
     if (patience_waits(&w->patience, lookahead_request(l))) {
         return false;
