@@ -21,7 +21,7 @@ add_check(scripts ${CMAKE_CURRENT_SOURCE_DIR}/scripts.sh)
 set_property(TEST check_new_files_analyzed check_new_files_long check_clang APPEND PROPERTY LABELS slow)
 # Also the programs that no test runs, such as the benchmarks.
 add_layer_test(checks check_build "${CMAKE_COMMAND};--build;${CMAKE_BINARY_DIR}" slow)
-add_layer_test(checks check_debug_build "${CMAKE_CURRENT_SOURCE_DIR}/debug_build.sh;${CMAKE_BINARY_DIR}/debug" slow)
+add_layer_test(checks check_debug_build "${CMAKE_CURRENT_SOURCE_DIR}/debug_build.sh;${CMAKE_BINARY_DIR}" slow)
 set_tests_properties(check_build check_debug_build PROPERTIES RUN_SERIAL ON)
 
 # Every static library of the product, except the client library, which is a copy of proto.
