@@ -156,11 +156,13 @@ static void pass_on(struct held *ended, const struct hf_error *error,
 static int begin_settling(struct held *h, struct hf_error *error);
 
 /* The receive was asked again under its attempt, after a lost connection: then the leader
- * takes back no delivery, and the message has to be released like any other. */
+ * takes back no delivery, and the message has to be released like any other. If the release was
+ * itself a retry, that rejection arrives as an unknown outcome. */
 static bool release_plainly(struct held *h, const struct hf_settle_result *result)
 {
     if ((h->state == HELD_BEGUN && !h->untouched) || h->plainly || result == NULL ||
-        result->error.status != HF_E_STALE_RECEIPT ||
+        (result->error.status != HF_E_STALE_RECEIPT &&
+         result->error.status != HF_E_UNKNOWN_OUTCOME) ||
         result->error.message_state != HF_MESSAGE_LEASED) {
         return false;
     }

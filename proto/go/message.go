@@ -181,7 +181,8 @@ func (c *Client) settleWithOffer(
 		if call.doubt && key.kind != wire.SettleAck && key.kind != wire.SettleExtend {
 			if r.GivenBack && (key.kind != wire.SettleReject || r.State == wire.MessageParked) {
 				err = nil
-			} else if hasStatus(err, wire.StatusStaleReceipt, wire.StatusMessageNotFound) {
+			} else if hasStatus(err, wire.StatusStaleReceipt, wire.StatusMessageNotFound) &&
+				!needsPlainRelease(key.untouched, err) {
 				err = unknownOutcome(err)
 			}
 		}

@@ -107,9 +107,7 @@ func (w *worker) settleAnswered(j *job, result *settled) {
 		w.end(j, *result)
 		return
 	}
-	// The cluster does not take back a delivery that it has repeated after a lost connection.
-	if j.outcome.untouched && hasStatus(result.err, wire.StatusStaleReceipt) &&
-		asError(result.err).MessageState == wire.MessageLeased {
+	if needsPlainRelease(j.outcome.untouched, result.err) {
 		j.outcome.untouched = false
 		w.settle(j, j.outcome)
 		return
@@ -166,4 +164,10 @@ func (w *worker) detachNext(j *job) *job {
 	j.next = nil
 	w.followers--
 	return next
+}
+
+// needsPlainRelease reports whether an untouched release has left its message leased. The cluster does not take back a
+// delivery that it has repeated after a lost connection.
+func needsPlainRelease(untouched bool, err error) bool {
+	return untouched && hasStatus(err, wire.StatusStaleReceipt) && asError(err).MessageState == wire.MessageLeased
 }

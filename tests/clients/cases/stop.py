@@ -3,8 +3,10 @@
 import signal
 
 from support import PATIENCE, until
+from cases.worker import has_messages
 from context import LEASE_MS, case
 from driver import body_of, message
+from proxy import CUT
 
 
 def subscribed(t):
@@ -85,6 +87,33 @@ def stop_past_the_grace_period(t):
     client.result(work)
     t.expect_stats(ready=3, failed=0)
     close(t, client)
+
+
+@case("ahead")
+def stop_releases_a_repeated_delivery_after_a_lost_release(t):
+    """The cluster rejects `untouched` for a repeated delivery. That rejection is clear, even if it answers a retry."""
+
+    def deliveries():
+        return [passing for passing in list(t.network.passed) if has_messages(passing)]
+
+    def cut_after_the_grace_period(_):
+        client.next("cancelled")
+        return CUT
+
+    t.create()
+    t.put("running")
+    client = t.driver()
+    work = client.start("work", queue=t.queue, concurrency=1, ahead=1, grace_ms=1)
+    received = client.begun()
+    t.network.once(has_messages, CUT)
+    t.put("waiting")
+    until(lambda: len(deliveries()) == 3, "the repeated delivery")
+    cut = t.network.once(lambda passing: passing.frame.fields.get("untouched"), cut_after_the_grace_period)
+    client.do("stop")
+    until(cut.is_set, "the release")
+    client.finish(received, "error", reason="cancelled")
+    client.result(work)
+    t.expect_stats(ready=2, leased=0, failed=0)
 
 
 @case()

@@ -443,9 +443,7 @@ final class Jobs {
 
     private void answered(Job job, Outcome outcome, Settler.Result result) {
         HoldfastException error = result.error();
-        // The cluster does not take back a delivery that it has repeated after a lost connection.
-        if (outcome.untouched() && Errors.has(error, Status.STALE_RECEIPT)
-                && error.detail().messageState() == Wire.MessageState.LEASED) {
+        if (Settler.needsPlainRelease(outcome.untouched(), error)) {
             settle(job, new Outcome(outcome.kind(), outcome.delay(), null, false, outcome.backoff()));
             return;
         }

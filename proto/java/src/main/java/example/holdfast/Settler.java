@@ -61,6 +61,15 @@ final class Settler {
         return entry.reason().length() + entry.result().length;
     }
 
+    /**
+     * Whether an untouched release has left its message leased. The cluster does not take back a delivery that it has
+     * repeated after a lost connection.
+     */
+    static boolean needsPlainRelease(boolean untouched, HoldfastException error) {
+        return untouched && Errors.has(error, Status.STALE_RECEIPT)
+                && error.detail().messageState() == Wire.MessageState.LEASED;
+    }
+
     private List<Result> request(Key key, List<Wire.SettleEntry> entries, long deadline) {
         return request(key, entries, deadline, Credit.Offer.none());
     }
@@ -87,7 +96,7 @@ final class Settler {
                 Holdfast.LOG.log(Level.WARNING, "the results of jobs in " + key.queue
                         + " are not stored, because the queue keeps no history: set its keep_finished");
             }
-            return results.stream().map(result -> interpret(result, key.kind, call)).toList();
+            return results.stream().map(result -> interpret(result, key, call)).toList();
         } catch (HoldfastException e) {
             offer.uncertain = call.doubt;
             if (entries.size() > 1 && Errors.blamesOneEntry(e)) {
@@ -97,13 +106,15 @@ final class Settler {
         }
     }
 
-    private static Result interpret(Wire.SettleResult result, Wire.SettleKind kind, Call<?> call) {
+    private static Result interpret(Wire.SettleResult result, Key key, Call<?> call) {
+        Wire.SettleKind kind = key.kind;
         HoldfastException error = Errors.ofEntry(result.status(), result);
         // An ack or an extension can be repeated. Any other retry finds its own receipt used up.
         if (call.doubt && kind != Wire.SettleKind.ACK && kind != Wire.SettleKind.EXTEND) {
             if (result.givenBack() && (kind != Wire.SettleKind.REJECT || result.state() == Wire.MessageState.PARKED)) {
                 error = null;
-            } else if (Errors.has(error, Status.STALE_RECEIPT, Status.MESSAGE_NOT_FOUND)) {
+            } else if (Errors.has(error, Status.STALE_RECEIPT, Status.MESSAGE_NOT_FOUND)
+                    && !needsPlainRelease(key.untouched, error)) {
                 error = Errors.unknownOutcome(error);
             }
         }
