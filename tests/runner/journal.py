@@ -92,7 +92,7 @@ class Journal:
         return "".join("\t".join(row) + "\n" for row in rows)
 
     def save(self) -> None:
-        new = self.path.with_suffix(".new")
+        new = self.path.with_suffix(f".new{os.getpid()}")  # another call may be saving too
         with new.open("w") as file:
             file.write(self.table(list(self.entries)))
             file.flush()
