@@ -4,12 +4,15 @@ import os
 import socket
 import time
 from contextlib import suppress
+from functools import partial
 
 import pytest
 from conftest import await_stats, kill_leader
 from holdfast_client import QueueNotFound
+from holdfast_client._core.call import Call
 from holdfast_client.celery import Transport
 from holdfast_client.celery._names import Broker
+from holdfast_client.celery._prefetch import Prefetch
 from kombu import Connection, Exchange, Queue
 from kombu.exceptions import OperationalError
 from support import PATIENCE, local_cluster, until
@@ -251,6 +254,24 @@ def test_the_order_of_queues(connect, order, expected):
     for name in expected:
         assert (message := take()).payload == name
         message.ack()
+
+
+def test_a_repeated_receive_releases_what_no_longer_fits(connect, client, prefix, monkeypatch):
+    """The cluster rejects an untouched release of a delivery that it has repeated."""
+    answered = Prefetch._answered
+
+    def lose_the_reply_and_shrink(prefetch, attempt, *arguments):
+        monkeypatch.setattr(Prefetch, "_answered", answered)
+        lost = prefetch._calls[attempt]
+        again = Call(lost.request, partial(answered, prefetch, attempt, *arguments[:-1]), lost.deadline)
+        again.in_doubt, prefetch._calls[attempt], prefetch._limit = True, again, 1
+        prefetch._dispatcher.start(again)
+
+    connection = connect()
+    publish(connection, "aa")
+    monkeypatch.setattr(Prefetch, "_answered", lose_the_reply_and_shrink)
+    consume(connection, "ab", 2)()
+    await_stats(client.queue(f"{prefix}/a"), leased=1, ready=1, received=2, failed=0)
 
 
 @pytest.mark.slow

@@ -64,13 +64,13 @@ class Engine:
         self.dispatcher.close()
         self.close(then)
 
-    def release(self, outcome: Outcome) -> None:
+    def release(self, reply: Reply) -> None:
         """Give back the messages of a receive that nobody waits for."""
-        for message in outcome.fields.get(Field.MESSAGES, ()) if isinstance(outcome, Reply) else ():
+        for message in reply.fields.get(Field.MESSAGES, ()):
             fields = {
                 Field.QUEUE: message[Field.QUEUE],
                 Field.KIND: SettleKind.RELEASE,
-                Field.UNTOUCHED: True,
+                Field.UNTOUCHED: not reply.repeated,  # The cluster does not take back a repeated delivery.
                 Field.ENTRIES: [{Field.RECEIPT: message[Field.RECEIPT]}],
             }
             self.start(Request(Op.SETTLE, fields), ignore)

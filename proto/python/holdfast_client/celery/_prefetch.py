@@ -108,7 +108,7 @@ class Prefetch:
     def _deliver(self, feeds: dict[str, "Feed"], reply: Reply) -> None:
         self._empty_parts = self._failures = 0
         messages, room = reply.fields[Field.MESSAGES], max(self._room(), 0)
-        self._engine.release(Reply({Field.MESSAGES: messages[room:]}))
+        self._engine.release(Reply({Field.MESSAGES: messages[room:]}, repeated=reply.repeated))
         for queue, batch in groupby(messages[:room], lambda message: message[Field.QUEUE]):
             feeds[queue].worker.deliver(list(batch), reply)
             if self._take_turns and feeds[queue] in self._feeds:
