@@ -110,8 +110,8 @@ static void a_restart_does_not_prolong_a_quarantine(void **state)
 {
     static struct failure_file file;
     static struct avoid avoid;
-    int64_t wall_ms = 1000;
-    const struct clock_source clock = {.wall_ms = read_clock, .ctx = &wall_ms};
+    static int64_t wall_ms = 1000;
+    static const struct clock_source clock = {.wall_ms = read_clock, .ctx = &wall_ms};
     struct failure f = failure_at(5, 0);
     char dir[FOLDER_BYTES];
 
