@@ -20,6 +20,7 @@
 #define STORED_BYTES (512 * MIB)
 #define DISK_BYTES   (1600 * MIB)
 #define FREE_BYTES   (300 * MIB)
+#define STOP_BYTES   (64 * MIB) /* the default of disk-stop-bytes */
 #define MEMORY_BYTES (512 * MIB)
 
 static struct {
@@ -318,6 +319,17 @@ static uint64_t advised_bytes(int node)
     return mib * MIB;
 }
 
+/* A node can be ready before it has applied the log, and again before it notices that its disk is
+ * full. It stays up only if it still has room when all nodes have the same state. */
+static bool stays_up(int node)
+{
+    char digests[2048];
+
+    return node_ready(scene.cluster, node) &&
+           cluster_digests(scene.cluster, digests, sizeof digests) &&
+           image_free(&scene.images[node]) >= STOP_BYTES;
+}
+
 /* Each node may stop once more, and then gets exactly the space that it asks for. */
 static void start_and_follow_advice(void)
 {
@@ -341,7 +353,7 @@ static void start_and_follow_advice(void)
             assert_int_equal(mount("", scene.images[i].mount, "", MS_REMOUNT, size), 0);
             node_start(scene.cluster, i);
         }
-        ready = node_ready(scene.cluster, i) ? ready + 1 : 0;
+        ready = stays_up(i) ? ready + 1 : 0;
         probe_pause(100);
     }
 }
