@@ -250,7 +250,7 @@ struct raftlog {
     bool serving;
     uint64_t serving_term;
     bool opening; /* `serving`, but the owner is not told yet: see level_comes_first */
-    int64_t opening_ms;
+    int64_t opening_ms; /* When this node last began to serve as the leader. */
     int64_t outage_ms;
     struct roster_entry status_members[RAFTLOG_PEERS_MAX]; /* lent by raftlog_status */
     uint64_t leader_seen; /* what the driver said when leader_id was last found out */

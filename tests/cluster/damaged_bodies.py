@@ -14,6 +14,7 @@ import random
 import re
 import shutil
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -232,6 +233,15 @@ class Quick(unittest.TestCase):
             must("send inline sound")
             self.assertEqual(rows("receive inline")[0]["body"], "sound")
             self.assertFalse(any(node.has_failed() for node in s.nodes))
+
+    def test_a_new_leader_waits_before_it_lets_a_node_discard_its_state(self):
+        """The former leader may just have told another node to do that, and that node still counts as alive."""
+        with scene() as s:
+            s.damage({s.nodes[0]: ["inline"]}, leader=s.nodes[0])
+            before_handover = time.monotonic()
+            cli("receive inline --wait 1s")
+            until(s.nodes[0].refills, "the former leader discards its state", interval=0.1)
+            self.assertGreater(time.monotonic() - before_handover, 5)
 
     def test_a_lost_message_ends_no_leader_and_holds_up_no_other_message(self):
         with scene() as s:

@@ -74,6 +74,9 @@
 #define REPORT_SHRINKS    64u
 #define REPORT_DISK_FULL  128u
 
+/* For this long, a node that was told to discard its state may still count as alive. */
+#define DISMISSAL_MS (NODE_REPORT_MS + NODE_ALIVE_MS)
+
 static struct peer_report *report_place(struct raftlog *r, uint64_t raft_id)
 {
     struct peer_report *best = &r->reports[0];
@@ -153,7 +156,7 @@ static bool is_not_needed(struct raftlog *r, uint64_t raft_id,
     }
     /* The last node that was told so may have wiped its disk, and still count as alive. */
     if (r->dismissed_id != 0 && r->dismissed_id != raft_id &&
-        node_mono(r) - r->dismissed_ms <= NODE_REPORT_MS + NODE_ALIVE_MS) {
+        node_mono(r) - r->dismissed_ms <= DISMISSAL_MS) {
         return false;
     }
     m = driver_membership(r->driver);
@@ -194,6 +197,13 @@ static bool may_refill_repaired(const struct raftlog *r, const struct peer_repor
            !repair_is_pending(r);
 }
 
+/* A new leader does not know whom the former one has just dismissed, so it waits before it dismisses
+ * a node that may still vote. Otherwise two of three nodes could discard their states together. */
+static bool has_led_long_enough(const struct raftlog *r)
+{
+    return node_mono(r) - r->opening_ms > DISMISSAL_MS;
+}
+
 static uint8_t flags_for(struct raftlog *r, const struct peer_link *l)
 {
     uint64_t raft_id = peer_link_raft_id(l);
@@ -206,7 +216,7 @@ static uint8_t flags_for(struct raftlog *r, const struct peer_link *l)
 
     switch (verdict_of(l)) {
     case WITNESS_SOUND:
-        if (p == NULL ||
+        if (p == NULL || !has_led_long_enough(r) ||
             !(p->damaged || may_refill_repaired(r, p) || outgrown_may_refill(r, p))) {
             return flags;
         }
