@@ -17,6 +17,7 @@ import sys
 import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
 from bugs_cluster import CORRECTED, cli, temporary_cluster
@@ -268,6 +269,29 @@ class Rare(unittest.TestCase):
                 self.assertIsNone(s.back_up(node))
             s.cluster.start(s.nodes[2:])
             s.await_refills(s.nodes[:2])
+            s.check_bodies()
+
+    def test_a_repaired_node_keeps_its_state_while_the_third_node_is_rolled_back(self):
+        with scene() as s:
+            leader, repaired, old = s.nodes
+            s.cluster.kill([old], gracefully=True)
+            shutil.copytree(old.data, "copy")
+            s.start([old])
+            s.damage({repaired: ["inline"]}, leader=leader)
+            s.cluster.kill([old], gracefully=True)
+            shutil.rmtree(old.data)
+            shutil.move("copy", old.data)
+            with mock.patch.object(s.cluster, "flags", (*s.cluster.flags, "--auto-rejoin", "no")):
+                s.cluster.start([old])
+            until(lambda: "is older than what this node reported" in old.log(), "the old disk is noticed")
+            self.assertIsNone(s.back_up(repaired))
+            until(lambda: "(1 repaired" in repaired.log(), "the repair")
+            end = time.monotonic() + 10  # The leader has several occasions to dismiss the repaired node.
+            while time.monotonic() < end:
+                cli("receive filler --wait 500ms")
+                self.assertEqual(repaired.refills(), 0)
+            s.cluster.restart([old], CORRECTED)
+            s.await_refills([old, repaired])
             s.check_bodies()
 
     def test_a_group_waits_for_the_repair_of_its_first_message(self):

@@ -140,6 +140,19 @@ static enum witness_verdict verdict_of(const struct peer_link *l)
     return verdict == NULL ? WITNESS_SOUND : *verdict;
 }
 
+/* Whether a voter confirms entries. A damaged or halted one does, but not one that is rolled back. */
+static bool confirms_entries(struct raftlog *r, uint64_t raft_id)
+{
+    const struct peer_link *l = peer_net_find(r->net, PURPOSE_RAFT, raft_id);
+    const struct peer_report *p = report_of(r, raft_id);
+
+    if (raft_id == r->raft_id) {
+        return true;
+    }
+    return l != NULL && verdict_of(l) == WITNESS_SOUND && node_alive(r, raft_id) &&
+           p != NULL && !p->outgrown.lacks_room;
+}
+
 /* This node leads, so it has all that is confirmed, and a majority of the voters
  * answers without that one. Nothing is taken from a refused one since a while. */
 static bool is_not_needed(struct raftlog *r, uint64_t raft_id,
@@ -162,12 +175,9 @@ static bool is_not_needed(struct raftlog *r, uint64_t raft_id,
     m = driver_membership(r->driver);
     for (i = 0; i < m->count; i++) {
         if (m->members[i].role == MEMBER_VOTER) {
-            const struct peer_report *p = report_of(r, m->members[i].raft_id);
-
             voters++;
             alive += m->members[i].raft_id != raft_id &&
-                     node_alive(r, m->members[i].raft_id) &&
-                     (p == NULL || !p->outgrown.lacks_room);
+                     confirms_entries(r, m->members[i].raft_id);
         }
     }
     return alive > voters / 2;
@@ -201,7 +211,8 @@ static bool may_refill_repaired(const struct raftlog *r, const struct peer_repor
  * a node that may still vote. Otherwise two of three nodes could discard their states together. */
 static bool has_led_long_enough(const struct raftlog *r)
 {
-    return node_mono(r) - r->opening_ms > DISMISSAL_MS;
+    return raftlog_serving(r) && r->serving_term == driver_term(r->driver) &&
+           node_mono(r) - r->opening_ms > DISMISSAL_MS;
 }
 
 static uint8_t flags_for(struct raftlog *r, const struct peer_link *l)
