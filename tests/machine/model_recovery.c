@@ -46,17 +46,21 @@ void draw_recover(struct episode *e, struct op_request *q)
 static bool store_one(struct model *m, const struct op_recover *op, uint32_t i,
                       const struct op_send_result *got)
 {
-    const struct op_publish_result held = {.error = got->error,
-                                           .topic_message_id = got->id,
-                                           .duplicate = got->duplicate,
-                                           .due_ms = got->due_ms};
+    struct op_publish_result held = {.error = got->error,
+                                     .topic_message_id = got->id,
+                                     .duplicate = got->duplicate,
+                                     .due_ms = got->due_ms};
     struct op_send_entry e = op->entries[i];
     bool accepted = false;
     int queue;
 
     if (op->route_when_due) {
-        return model_hold_timer(m, &m->topics[op->queue.data[1] - '0'], &e, &held,
-                                &accepted);
+        struct model_topic *t = &m->topics[op->queue.data[1] - '0'];
+        const struct op_publish_result *first = model_first_publish(m, t, &e);
+
+        /* The result of a RECOVER has no field for the number of queues. */
+        held.queues = first != NULL ? first->queues : 0;
+        return model_hold_timer(m, t, &e, &held, &accepted);
     }
     queue = model_queue_of(m, op->queue);
     if (m->queues[queue].config.on_full != 0 &&

@@ -110,6 +110,9 @@ static void store_entries(struct machine *m, const struct apply *a)
         if (op->route_when_due) {
             match_ahead_select(&m->match_ahead, reply->count - 1);
             publish_hold(m, q, &audience, &e, result);
+            if (result->state != MESSAGE_SCHEDULED) {
+                result->due_ms = 0; /* It repeats a publish that had no due time. */
+            }
         } else if (q->config.value[QUEUE_on_full] != FULL_REFUSES &&
                    admit(m, q, &arrival) != ADMIT_YES) {
             (void)refuse(&m->arena, &result->error, HF_E_QUEUE_FULL, "queue",
