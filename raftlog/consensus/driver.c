@@ -479,9 +479,10 @@ int64_t driver_quorum_age_ms(const struct driver *d)
     return followed < 0 ? INT64_MAX : now - followed;
 }
 
-bool driver_has_answered(const struct driver *d, uint64_t raft_id, int64_t ms)
+bool driver_has_answered(const struct driver *d, uint64_t raft_id)
 {
-    return followers_answered_within(&d->followers, raft_id, driver_now_ms(d), ms);
+    return followers_answered_within(&d->followers, raft_id, driver_now_ms(d),
+                                     d->config.election_ms);
 }
 
 bool driver_may_read(const struct driver *d, int64_t since_ms)

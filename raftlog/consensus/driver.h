@@ -250,8 +250,8 @@ bool driver_serving(const struct driver *d);
 /* ms since a majority of voters was last heard in this term (leader); INT64_MAX
  * otherwise. */
 int64_t driver_quorum_age_ms(const struct driver *d);
-/* On a leader: whether this follower has answered within the last `ms` of this term. */
-bool driver_has_answered(const struct driver *d, uint64_t raft_id, int64_t ms);
+/* On a leader: whether this follower has answered in this term, within the election timeout. */
+bool driver_has_answered(const struct driver *d, uint64_t raft_id);
 /* May a read that came at since_ms (mono_ms) be answered from the applied state? Only a
  * leader's, when nobody can have led after it then: a majority is known to have
  * followed it after that moment, or so lately that none of them votes for another one

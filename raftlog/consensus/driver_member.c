@@ -133,9 +133,7 @@ static bool has_live_majority(const struct driver *d, const struct membership *m
         uint64_t id = m->members[i].raft_id;
 
         alive += m->members[i].role == MEMBER_VOTER &&
-                 (id == d->config.raft_id ||
-                  followers_answered_within(&d->followers, id, driver_now_ms(d),
-                                            d->config.election_ms));
+                 (id == d->config.raft_id || driver_has_answered(d, id));
     }
     return alive > membership_voters(m) / 2;
 }
@@ -269,8 +267,7 @@ static uint64_t choose_transferee(const struct driver *d)
         uint64_t match = core_match(d->core, id);
 
         if (d->membership.members[i].role != MEMBER_VOTER || id == d->config.raft_id ||
-            !followers_answered_within(&d->followers, id, driver_now_ms(d),
-                                       d->config.election_ms)) {
+            !driver_has_answered(d, id)) {
             continue;
         }
         if (best == 0 || match > best_match) {

@@ -149,8 +149,9 @@ static bool confirms_entries(struct raftlog *r, uint64_t raft_id)
     if (raft_id == r->raft_id) {
         return true;
     }
-    return driver_has_answered(r->driver, raft_id, NODE_ALIVE_MS) && l != NULL &&
-           verdict_of(l) == WITNESS_SOUND && p != NULL && !p->outgrown.lacks_room;
+    return node_alive(r, raft_id) && driver_has_answered(r->driver, raft_id) &&
+           l != NULL && verdict_of(l) == WITNESS_SOUND && p != NULL &&
+           !p->outgrown.lacks_room;
 }
 
 /* This node leads, so it has all that is confirmed, and a majority of the voters
