@@ -147,6 +147,10 @@ public class Day {
     }
 
     public static void main(String[] arguments) throws Exception {
+        Thread.setDefaultUncaughtExceptionHandler((thread, thrown) -> {
+            thrown.printStackTrace();
+            Runtime.getRuntime().halt(1); // The client's threads would keep the process alive.
+        });
         MNSClient client = new CloudAccount(arguments[1], arguments[2], arguments[0]).getMNSClient();
         QueueMeta meta = new QueueMeta();
         meta.setQueueName("day-java");

@@ -122,6 +122,10 @@ public class Day {
                 System.out.println("half");
             }
         }
+    }
+
+    /** Call this before the leader is killed: the client does not repeat a recall whose outcome is unknown. */
+    static void recall(ClientServiceProvider provider, Producer producer) throws Exception {
         Message never = provider.newMessageBuilder().setTopic(TOPIC).setBody("never".getBytes(StandardCharsets.UTF_8))
             .setDeliveryTimestamp(System.currentTimeMillis() + 3_600_000).build();
         SendReceipt receipt = producer.send(never);
@@ -129,6 +133,10 @@ public class Day {
     }
 
     public static void main(String[] args) throws Exception {
+        Thread.setDefaultUncaughtExceptionHandler((thread, thrown) -> {
+            thrown.printStackTrace();
+            Runtime.getRuntime().halt(1); // The client's threads would keep the process alive.
+        });
         ClientServiceProvider provider = ClientServiceProvider.loadService();
         ClientConfigurationBuilder builder = ClientConfiguration.newBuilder().setEndpoints(args[0]);
         if (args.length > 1) {
@@ -148,6 +156,7 @@ public class Day {
         Thread fetcher = new Thread(() -> fetch(simple));
         fetcher.setDaemon(true);
         fetcher.start();
+        recall(provider, producer);
         send(provider, producer, new Random(1));
         long end = System.currentTimeMillis() + PATIENCE_MS;
         while (wrong == null && (pushed.size() < MESSAGES || fetched.size() < MESSAGES)) {
