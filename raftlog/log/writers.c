@@ -49,14 +49,17 @@ struct writers {
     int status;
 };
 
-/* A time in the past fires at once. */
+/* The timer is relative, because libfaketime shifts an absolute one with the wall clock.
+ * For a time in the past it waits for 1 ns, because 0 would disarm it. */
 static void start_timer(const struct writers *ws)
 {
-    const struct itimerspec at = {
-        .it_value = {.tv_sec = (time_t)(ws->overlap_ns / SECOND_NS),
-                     .tv_nsec = (long)(ws->overlap_ns % SECOND_NS)}};
+    const uint64_t now_ns = uv_hrtime();
+    const uint64_t wait_ns = ws->overlap_ns > now_ns ? ws->overlap_ns - now_ns : 1;
+    const struct itimerspec wait = {
+        .it_value = {.tv_sec = (time_t)(wait_ns / SECOND_NS),
+                     .tv_nsec = (long)(wait_ns % SECOND_NS)}};
 
-    CHECK(timerfd_settime(ws->timer_fd, TFD_TIMER_ABSTIME, &at, NULL) == 0);
+    CHECK(timerfd_settime(ws->timer_fd, 0, &wait, NULL) == 0);
 }
 
 /* ---- the threads ---- */
