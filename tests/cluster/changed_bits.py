@@ -107,8 +107,8 @@ class Rejected(Exception):
 
 
 def attempt(call, *arguments, **options):
-    """A damaged leader may reject anything, and a lost leader leaves the outcome unknown."""
-    with contextlib.suppress(holdfast.HoldfastError, Rejected):
+    """A damaged leader may reject anything or return a date that overflows. A lost one leaves the outcome unknown."""
+    with contextlib.suppress(holdfast.HoldfastError, Rejected, OverflowError):
         return call(*arguments, **options)
 
 
