@@ -1,10 +1,13 @@
 /* ambush.c: see ambush.h. */
 #include "tests/whole/ambush.h"
 #include "tests/whole/damage.h"
+#include "tests/whole/disk.h"
 #include "tests/whole/ledger.h"
 
 #include "raftlog/node/node.h"
 #include "tests/lib/probe.h"
+
+#define BUSY_PAUSE_MS 15
 
 /* The fault that waits for the next permission to discard a state. */
 static struct fault *waiting;
@@ -77,4 +80,86 @@ void ambush_delay_permission(struct fault *f)
     } else {
         fault_await(take_away(f, other_follower(f->host), f->lasts_ms + 2000));
     }
+}
+
+/* Damage a message on one follower and let it notice. It will ask to discard its state. */
+static void damage_follower(unsigned host)
+{
+    fault_damage_next_message(1U << host);
+    damage_verify(host);
+}
+
+/* The node's vote commits entries that the other followers get only a moment later. */
+void ambush_beside_slow_disks(struct fault *f)
+{
+    const unsigned victim = other_follower(f->host);
+
+    if (!fault_may_damage_bodies()) {
+        return;
+    }
+    ledger_pace(BUSY_PAUSE_MS);
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        if (host != victim && host != host_leader()) {
+            disk_delay(host, 1 + chance_below(&f->chance, scene.election_ms / 2), 0);
+        }
+    }
+    damage_follower(victim);
+    probe_pause(DISCARD_TURN_MS + f->lasts_ms);
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        disk_delay(host, 0, 0);
+    }
+}
+
+/* The node holds the last sound copy of a message, and no other node knows that yet. */
+void ambush_hide_damage(struct fault *f)
+{
+    const unsigned victim = other_follower(f->host);
+
+    if (fault_may_damage_bodies()) {
+        fault_damage_next_message(~(1U << victim));
+        damage_follower(victim);
+    }
+}
+
+/* One node does not hear how far the disk gets after its copy, and leads when the copy is back. */
+void ambush_roll_back_unseen(struct fault *f)
+{
+    const unsigned victim = other_follower(f->host);
+    const unsigned stranger = other_follower(victim);
+
+    if (!fault_take_data(victim, HARM_LOST)) {
+        return;
+    }
+    fault_cut_links(victim, 1U << stranger, 1U << stranger, true);
+    damage_take_copy(victim);
+    ledger_pace(BUSY_PAUSE_MS);
+    probe_pause(1500 + (int)chance_below(&f->chance, 2000));
+    host_hold(victim, true);
+    host_kill(victim, false);
+    fault_cut_links(victim, 1U << stranger, 1U << stranger, false);
+    if (host_leader() != 0) {
+        host_hand_over(host_leader(), stranger);
+    }
+    f->host = victim;
+    fault_put_copy_back(f);
+    host_hold(victim, false);
+}
+
+/* A follower asks to discard its state, and a second one goes away, while the leader sleeps. */
+void ambush_sleep_before_permission(struct fault *f)
+{
+    const unsigned leader = host_leader();
+    const unsigned victim = other_follower(f->host);
+    const struct task *absence;
+
+    if (leader == 0 || !fault_may_damage_bodies()) {
+        return;
+    }
+    damage_follower(victim);
+    probe_pause((int)chance_below(&f->chance, 3000));
+    f->host = leader;
+    f->lasts_ms += DISCARD_TURN_MS;
+    absence = take_away(f, other_follower(victim), f->lasts_ms + 3000);
+    fault_sleep_one(f);
+    fault_await(absence);
 }

@@ -6,5 +6,9 @@
 
 void ambush_beside_absence(struct fault *f);
 void ambush_delay_permission(struct fault *f);
+void ambush_beside_slow_disks(struct fault *f);
+void ambush_hide_damage(struct fault *f);
+void ambush_roll_back_unseen(struct fault *f);
+void ambush_sleep_before_permission(struct fault *f);
 
 #endif

@@ -36,15 +36,27 @@ static const struct kind kinds[] = {
     {"a delayed permission", ambush_delay_permission, 300, true},
 };
 
+/* Other faults often spoil the moment of an ambush, so these have the last round to themselves. */
+static const struct kind last_kinds[] = {
+    {"damage beside slow disks", ambush_beside_slow_disks, 0, true},
+    {"damage beside hidden damage", ambush_hide_damage, 0, true},
+    {"an older copy that the leader cannot notice", ambush_roll_back_unseen, 0, true},
+    {"a sleep before a permission", ambush_sleep_before_permission, 0, true},
+    {"damage beside an absent node", ambush_beside_absence, 0, true},
+    {"a delayed permission", ambush_delay_permission, 0, true},
+};
+
 #define KINDS (sizeof kinds / sizeof *kinds)
 
-static void inflict_faults(const struct kind *const *used, size_t used_count)
+static void inflict_faults(const struct kind *const *used, size_t used_count,
+                           bool is_alone)
 {
     static const int lengths_ms[] = {1000, 8000, 20000};
     static const int gaps_ms[] = {500, 3000, 8000};
     static const int pauses_ms[] = {0, 0, 15, 200, 1000};
     struct chance *c = &scene.chance;
-    const int64_t count = 1 + chance_below(c, chance_is(c, 300) ? 2 : FAULTS_MAX);
+    const int64_t count =
+        is_alone ? 1 : 1 + chance_below(c, chance_is(c, 300) ? 2 : FAULTS_MAX);
     const int gap_ms = PICK(c, gaps_ms);
     struct task *tasks[FAULTS_MAX];
 
@@ -118,6 +130,14 @@ static void judge_round(void)
     exact_compare(scene.nodes, "after the faults");
 }
 
+static void run_round(const struct kind *const *used, size_t used_count, bool is_alone)
+{
+    memset(scene.harms, 0, sizeof scene.harms);
+    scene.has_restored = scene.has_moved_time = false;
+    inflict_faults(used, used_count, is_alone);
+    judge_round();
+}
+
 void disaster_draw(struct host_options *o)
 {
     static const uint32_t elections_ms[] = {300, 300, 1000, 1000, 2000, 5000, 10000};
@@ -159,9 +179,10 @@ void disaster_conduct(const struct run_options *o, struct cluster *c, struct ver
     caller_done(&caller);
     probe_pause((int)chance_below(&scene.chance, 10000));
     for (int round = 0; round < ROUNDS && verdict_count(v) == 0; round++) {
-        memset(scene.harms, 0, sizeof scene.harms);
-        scene.has_restored = scene.has_moved_time = false;
-        inflict_faults(used, used_count);
-        judge_round();
+        run_round(used, used_count, false);
+    }
+    if (scene.nodes > 2 && verdict_count(v) == 0) {
+        used[0] = &PICK(&scene.chance, last_kinds);
+        run_round(used, 1, true);
     }
 }

@@ -207,7 +207,7 @@ void fault_sleep_one(struct fault *f)
 /* ---- data ---- */
 
 /* A node with a damaged body may be told to discard its state at any moment, so it counts too. */
-static bool take_data(unsigned host, enum harm harm)
+bool fault_take_data(unsigned host, enum harm harm)
 {
     unsigned harmed = 1;
 
@@ -285,7 +285,7 @@ void fault_damage_index(struct fault *f)
     struct caller caller;
     struct sent sent;
 
-    if (!take_data(f->host, HARM_INDEX)) {
+    if (!fault_take_data(f->host, HARM_INDEX)) {
         return;
     }
     (void)snprintf(id, sizeof id, "%" PRIu64, chance_draw(&f->chance));
@@ -304,7 +304,7 @@ void fault_damage_index(struct fault *f)
 
 void fault_lose_disk(struct fault *f)
 {
-    if (!take_data(f->host, HARM_LOST)) {
+    if (!fault_take_data(f->host, HARM_LOST)) {
         return;
     }
     damage_take_copy(
@@ -331,19 +331,10 @@ static bool others_have_passed(unsigned host)
     return host_leader() != 0 && passed > scene.nodes / 2;
 }
 
-void fault_roll_back(struct fault *f)
+void fault_put_copy_back(struct fault *f)
 {
     const int64_t end = clockwork_now() + PATIENCE_OF_FAULT_MS;
 
-    if (!take_data(f->host, HARM_LOST)) {
-        return;
-    }
-    if (!damage_has_copy(f->host) || chance_is(&f->chance, 600)) {
-        damage_take_copy(f->host);
-        probe_pause((int)chance_below(&f->chance, 3000));
-    }
-    host_hold(f->host, true);
-    host_kill(f->host, false);
     probe_pause(f->lasts_ms);
     while (!others_have_passed(f->host) && clockwork_now() < end) {
         probe_pause(1 + (int)chance_below(&f->chance, 3000));
@@ -352,12 +343,26 @@ void fault_roll_back(struct fault *f)
         say(f, "is in place");
         damage_put_copy_back(f->host);
     }
+}
+
+void fault_roll_back(struct fault *f)
+{
+    if (!fault_take_data(f->host, HARM_LOST)) {
+        return;
+    }
+    if (!damage_has_copy(f->host) || chance_is(&f->chance, 600)) {
+        damage_take_copy(f->host);
+        probe_pause((int)chance_below(&f->chance, 3000));
+    }
+    host_hold(f->host, true);
+    host_kill(f->host, false);
+    fault_put_copy_back(f);
     host_hold(f->host, false);
 }
 
 void fault_break_state(struct fault *f)
 {
-    if (take_data(f->host, HARM_LOST)) {
+    if (fault_take_data(f->host, HARM_LOST)) {
         host_spoil_state(f->host, true);
         fault_kill(f);
     }

@@ -70,8 +70,13 @@ void fault_roll_back(struct fault *f);
 void fault_break_state(struct fault *f);
 void fault_fail_to_load(struct fault *f);
 void fault_restore(struct fault *f);
+
+/* Steps of those faults. The first two return whether the cluster can survive the harm. */
+bool fault_take_data(unsigned host, enum harm harm);
 bool fault_may_damage_bodies(void);
 /* Damage a message that is still sound everywhere, on all of these hosts but the last copy's. */
 void fault_damage_next_message(unsigned hosts);
+/* The node is stopped. Put its older copy back, once the others no longer depend on its disk. */
+void fault_put_copy_back(struct fault *f);
 
 #endif
