@@ -352,13 +352,16 @@ static void hear_time(struct raftlog *r, struct peer_report *p, struct slice pay
                          (int64_t)bytes_get_u64(payload.data + 78), now, &late_ms)) {
             return;
         }
-        p->wall_ms = (int64_t)bytes_get_u64(payload.data + 94) + late_ms - now;
+        p->wall_ms = travel_correct((int64_t)bytes_get_u64(payload.data + 94) - now,
+                                    late_ms, p->wall_ms);
         p->wall_heard_ms = now;
         report_clocks(r);
     }
     /* The leader's word counts; whoever has just started takes anybody's. */
     if (cluster_ms > 0 && (p->raft_id == r->leader_id || !r->time.known)) {
-        cluster_time_told(&r->time, cluster_ms + late_ms,
+        const int64_t own_ms = cluster_time_now(&r->time, node_wall(r), now);
+
+        cluster_time_told(&r->time, travel_correct(cluster_ms, late_ms, own_ms),
                           (payload.data[1] & REPORT_SETTLED) != 0, now);
     }
 }

@@ -4,6 +4,8 @@
 #include "proto/check.h"
 #include "proto/planted.h"
 
+#include <sys/param.h>
+
 /* If all reports seem late for this long, the sender's monotonic clock has stood still, as when
  * its machine slept. The measurement then starts again. */
 #define TRAVEL_LATE_MS 8000
@@ -29,6 +31,11 @@ bool travel_hear(struct travel *t, uint64_t run, int64_t sent_mono_ms, int64_t m
     t->late_ms = 0;
     *late_ms = fastest_ms - distance_ms;
     return true;
+}
+
+int64_t travel_correct(int64_t reported_ms, int64_t late_ms, int64_t expected_ms)
+{
+    return MIN(MAX(reported_ms, expected_ms), reported_ms + late_ms);
 }
 
 static void sort(int64_t *clocks_ms, uint32_t count)

@@ -43,6 +43,11 @@ struct travel {
 bool travel_hear(struct travel *t, uint64_t run, int64_t sent_mono_ms, int64_t mono_ms,
                  int64_t *late_ms);
 
+/* The present value of a clock that such a report has given. The report may only seem late, because
+ * the sender's monotonic clock has stood still for a moment. So the delay is added only as far as
+ * `expected_ms`, which is what this node had derived from the earlier reports. */
+int64_t travel_correct(int64_t reported_ms, int64_t late_ms, int64_t expected_ms);
+
 /* A range of wall clocks, each as an offset from this node's monotonic clock. */
 struct clock_range {
     int64_t low_ms;  /* a majority's clocks have reached it; INT64_MIN: not known */

@@ -143,12 +143,16 @@ static void hear(const struct said *s)
         !travel_hear(&n->travel[s->from], s->run, s->mono_ms, now, &late_ms)) {
         return;
     }
-    n->wall_ms[s->from] = s->wall_ms + late_ms - now;
+    n->wall_ms[s->from] =
+        travel_correct(s->wall_ms - now, late_ms, n->wall_ms[s->from]);
     n->heard_ms[s->from] = now;
     look(n);
     if (s->to != w.leader && s->cluster_ms != 0 &&
         ((s->leads && s->from == w.leader) || !n->time.known)) {
-        cluster_time_told(&n->time, s->cluster_ms + late_ms, s->settled, now);
+        const int64_t own_ms = cluster_time_now(&n->time, wall_of(n), now);
+
+        cluster_time_told(&n->time, travel_correct(s->cluster_ms, late_ms, own_ms),
+                          s->settled, now);
     }
 }
 

@@ -263,6 +263,15 @@ static void a_late_report_does_not_set_back(void **state)
     assert_int_equal(late_ms, 0);
 }
 
+static void a_short_sleep_of_the_sender_sets_nothing_forward(void **state)
+{
+    (void)state;
+    assert_int_equal(travel_correct(5000, 1500, 5000), 5000); /* It has slept. */
+    assert_int_equal(travel_correct(5000, 1500, 6500), 6500); /* The report was late. */
+    assert_int_equal(travel_correct(5000, 1500, 9000), 6500);
+    assert_int_equal(travel_correct(5000, 1500, 1000), 5000);
+}
+
 /* One wrong clock of three or more does not count; of two nobody knows which it is, so
  * both count. */
 static void the_clock_in_the_middle_counts(void **state)
@@ -439,6 +448,7 @@ int main(void)
         cmocka_unit_test(a_second_term_goes_on_from_the_first),
         cmocka_unit_test(the_first_term_begins_with_most_clocks),
         cmocka_unit_test(a_late_report_does_not_set_back),
+        cmocka_unit_test(a_short_sleep_of_the_sender_sets_nothing_forward),
         cmocka_unit_test(the_clock_in_the_middle_counts),
         cmocka_unit_test(it_steps_when_most_clocks_agree),
         cmocka_unit_test(a_step_that_is_not_committed_is_none),
