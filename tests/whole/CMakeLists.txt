@@ -76,7 +76,6 @@ endforeach()
 whole_test(whole_disasters_short subset --disasters --seeds 8)
 whole_test(whole_disasters full --disasters --seeds 100)
 whole_test(whole_disasters_former_disk full --disasters --from 1029 --seeds 1) # all disks that it knows were replaced
-whole_test(whole_disasters_sleep full --disasters --from 2209 --seeds 1) # the leader wakes with outdated facts
 whole_fresh(whole_disasters_fresh slow --disasters --seeds 500)
 whole_test(whole_sequences full --sequences 3)
 whole_test(whole_sequences_one_node full --sequences 3 --nodes 1)

@@ -145,20 +145,23 @@ void ambush_roll_back_unseen(struct fault *f)
     host_hold(victim, false);
 }
 
-/* A follower asks to discard its state, and a second one goes away, while the leader sleeps. */
+/* The request of a node that cannot load its state reaches the leader as it wakes, and another
+ * follower has gone meanwhile. */
 void ambush_sleep_before_permission(struct fault *f)
 {
     const unsigned leader = host_leader();
     const unsigned victim = other_follower(f->host);
     const struct task *absence;
 
-    if (leader == 0 || !fault_may_damage_bodies()) {
+    if (leader == 0 || !fault_take_data(victim, HARM_LOST)) {
         return;
     }
-    damage_follower(victim);
-    probe_pause((int)chance_below(&f->chance, 3000));
+    host_spoil_state(victim, true);
+    host_kill(victim, false);
+    host_start(victim);
+    probe_pause((int)chance_below(&f->chance, 1200));
     f->host = leader;
-    f->lasts_ms += DISCARD_TURN_MS;
+    f->lasts_ms += 2 * DISCARD_TURN_MS;
     absence = take_away(f, other_follower(victim), f->lasts_ms + 3000);
     fault_sleep_one(f);
     fault_await(absence);
