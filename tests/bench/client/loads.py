@@ -1,87 +1,55 @@
-"""The loads, and the measurement of one. README.md has the method."""
+"""The load programs, their settings, and what each is told to do. README.md has the method."""
 
-import contextlib
-import os
-import select
-import subprocess
-import time
 from typing import NamedTuple
-
-from peer.host import PATIENCE_SECONDS, Failure, cpu_seconds
-
-HELD = 1024  # by the worker of a load of lives
-POLL_SECONDS = 0.1
 
 
 class Load(NamedTuple):
     name: str
-    warm_up: float = 0.5  # seconds
-    concurrency: int = 0  # 0 for lives
-    backlog_per_second: int = 0  # of jobs: about as many as it can handle, since filling the queue takes time
-    on_redis: bool = False
+    program: str  # as `prepare` names it
+    server: str = "holdfast"  # a key of servers.SYNCED
+    warm_up: float = 0.3  # seconds
+    language: str = ""  # the table of its jobs; without one it runs only lives
+    senders: int = 0
+    slots: int = 0
+    backlog_per_second: int = 0  # about as many jobs as it can handle, since filling the queue takes time
+    control: bool = False  # the client and the nodes are those of --control
 
 
-BENCH = Load("bench")
-TABLES = {  # the other rows are compared with the first
-    "Lives": [BENCH, Load("go"), Load("java", 4), Load("node", 1.5), Load("python"), Load("asyncio")],
-    "Jobs in Python": [
-        Load("dramatiq", 0.5, 8, 3000, on_redis=True),
-        Load("python", 0.5, 8, 15_000),
-        Load("asyncio", 0.5, 8, 15_000),
-    ],
-    "Jobs in Node.js": [Load("bullmq", 1.5, 100, 10_000, on_redis=True), Load("node", 1.5, 100, 40_000)],
-}
+class Task(NamedTuple):
+    mode: str  # the first argument of a load program
+    concurrency: int = 0  # senders or slots
 
 
-class Sample(NamedTuple):
-    """CPU time is per message."""
-
-    rate: float
-    load_cpu_us: float
-    servers_cpu_us: float
-
-
-class Reading(NamedTuple):
-    handled: int
-    time: float
-    load_cpu: float
-    servers_cpu: float
-
-
-def read(program: subprocess.Popen[bytes], servers: list[int]) -> Reading:
-    assert program.stdin and program.stdout
-    with contextlib.suppress(BrokenPipeError):
-        program.stdin.write(b"\n")
-    if not select.select([program.stdout], [], [], PATIENCE_SECONDS)[0] or not (line := program.stdout.readline()):
-        raise Failure("the load ended, or does not respond")
-    return Reading(int(line), time.monotonic(), cpu_seconds([program.pid]), cpu_seconds(servers))
+LOADS = [  # in each table, the other rows are compared with the first
+    Load("bench", ""),
+    Load("java", "java", warm_up=4),
+    Load("river", "river", "postgres", 0.3, "Go", 64, 100, 20_000),
+    Load("go", "go", "holdfast", 0.3, "Go", 64, 100, 60_000),
+    Load("bullmq", "bullmq", "redis", 1, "Node.js", 64, 100, 20_000),
+    Load("bullmq-everysec", "bullmq", "redis-everysec", 1, "Node.js", 64, 100, 20_000),
+    Load("node", "node", "holdfast", 1, "Node.js", 64, 100, 45_000),
+    Load("dramatiq", "dramatiq", "redis", 0.3, "Python", 8, 8, 10_000),
+    Load("python", "python", "holdfast", 0.3, "Python", 8, 8, 35_000),
+    Load("asyncio", "asyncio", "holdfast", 0.3, "Python", 8, 8, 25_000),
+]
+MEASUREMENTS = ["lives", "send", "sends", "jobs", "start", "senders"]
+LIVES = Task("lives")
+KINDS_OF_SEND = {"plain": "plain", "sends": "with a key and a dedup id"}  # by their mode
 
 
-def run(load: Load, command: list[str], env: dict[str, str], servers: list[int], seconds: int) -> tuple[Sample, int]:
-    """Returns the figures, and the number of handler calls since the start. `servers` are process groups."""
-    backlog = round(load.backlog_per_second * (load.warm_up + seconds), -3)
-    arguments = ["jobs", "load", f"{backlog:.0f}", str(load.concurrency)] if backlog else ["lives", "load"]
-    pipe = subprocess.PIPE
-    with subprocess.Popen(
-        command + arguments, bufsize=0, env=os.environ | env, stdin=pipe, stdout=pipe, start_new_session=True
-    ) as program:
-        try:
-            deadline = time.monotonic() + PATIENCE_SECONDS
-            while read(program, servers).handled == 0:
-                if time.monotonic() > deadline:
-                    raise Failure("no message was handled")
-                time.sleep(POLL_SECONDS)
-            time.sleep(load.warm_up)
-            first = last = read(program, servers)
-            while last.time - first.time < seconds:
-                time.sleep(POLL_SECONDS if backlog else seconds)
-                reading = read(program, servers)
-                if backlog and reading.handled >= backlog:
-                    break
-                last = reading
-        finally:
-            program.kill()
-    handled, took, load_cpu, servers_cpu = (after - before for before, after in zip(first, last, strict=True))
-    if handled == 0:
-        raise Failure("nothing was handled after the warm-up; if the queue was empty by then, raise --seconds")
-    return Sample(handled / took, load_cpu * 1e6 / handled, servers_cpu * 1e6 / handled), last.handled
+def comparison_tasks(load: Load) -> dict[str, Task]:
+    """The measurements in which a client runs beside its peer."""
+    return {
+        "send": Task("sends", 1),
+        "sends": Task("sends", load.senders),
+        "jobs": Task("jobs", load.slots),
+        "start": Task("start", load.slots),
+    }
+
+
+def tasks_of(load: Load, measurement: str, senders: list[int]) -> list[Task]:
+    if measurement == "lives":
+        return [LIVES] if load.server == "holdfast" else []
+    if measurement == "senders":
+        return [Task(mode, number) for number in senders for mode in KINDS_OF_SEND] if load.program == "go" else []
+    return [comparison_tasks(load)[measurement]] if load.language else []

@@ -175,6 +175,10 @@ class Postgres(Server):
     def sql(self, statement: str) -> str:
         return self.run("psql", *self.client, "-At", "-c", statement, "postgres")
 
+
+class Table(Postgres):
+    """A server with one table, and a load on it."""
+
     def pgbench(self, *words: object) -> str:
         script = ["-n", "-M", "prepared", "-f", self.folder / "load.sql"]
         return self.run("pgbench", *self.client, *script, *words, "postgres")
@@ -192,7 +196,7 @@ def number_after(label: str, report: str) -> float:
     return float(report.partition(label)[2].split()[0])
 
 
-class TimeoutTable(Postgres):
+class TimeoutTable(Table):
     """A send and a cancel are one transaction each, as in Holdfast."""
 
     def fill(self) -> None:
@@ -216,7 +220,7 @@ class TimeoutTable(Postgres):
         return {"rate": number_after("tps = ", self.pgbench("-c", 32, "-T", self.options.seconds))}
 
 
-class JobTable(Postgres):
+class JobTable(Table):
     """Two connections each insert, claim and finish a batch, and then delete expired jobs. Each step is a commit.
 
     A finished job loses its body, as in Holdfast. The server makes up the ids and bodies, which favours it.

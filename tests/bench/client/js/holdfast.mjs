@@ -1,8 +1,8 @@
-// The load through the JavaScript client.
+// The loads through the JavaScript client.
 
 import { setTimeout } from "node:timers/promises";
 import { Client } from "holdfast-client";
-import { concurrency, count, counts, job, mode, queueName, total } from "./common.mjs";
+import { concurrency, handle, mode, progress, queueName, run } from "./common.mjs";
 
 const SENDERS = 32;
 const HELD = 1024;
@@ -10,33 +10,36 @@ const UNHANDLED = 4096;
 const PAUSE_MS = 2;
 const queue = new Client().queue(queueName);
 let gate = Promise.resolve();
+let sent = 0;
 
-async function send(batch) {
+async function sendBatch(batch) {
   const error = (await queue.sendBatch(batch)).find((result) => result instanceof Error);
   if (error) {
     throw error;
   }
-  counts.sent += batch.length;
+  sent += batch.length;
 }
 
-async function keepSending() {
-  const batch = Array(32).fill({ body: Buffer.from(job) });
+async function keepSendingBatches() {
+  const batch = Array(32).fill({ body: Buffer.alloc(100, "x") });
   for (;;) {
     gate = gate.then(async () => {
-      while (counts.sent > counts.handled + UNHANDLED) {
+      while (sent > progress.counted + UNHANDLED) {
         await setTimeout(PAUSE_MS);
       }
     });
     await gate;
-    await send(batch);
+    await sendBatch(batch);
   }
 }
 
 if (mode === "lives") {
-  await Promise.all([queue.work(count, { concurrency: HELD }).done, ...Array.from({ length: SENDERS }, keepSending)]);
+  const senders = Array.from({ length: SENDERS }, keepSendingBatches);
+  await Promise.all([queue.work(handle, { concurrency: HELD }).done, ...senders]);
 } else {
-  while (counts.sent < total) {
-    await send(Array(1000).fill({ json: job }));
-  }
-  await queue.work((message) => count(message.json()), { concurrency }).done;
+  await run({
+    send: (job) => queue.sendJson(job, { key: job.id, dedupId: job.id }),
+    sendMany: (jobs) => sendBatch(jobs.map((job) => ({ json: job, key: job.id, dedupId: job.id }))),
+    work: () => queue.work((message) => handle(message.json()), { concurrency }),
+  });
 }

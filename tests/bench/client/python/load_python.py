@@ -1,32 +1,54 @@
-"""The load through the blocking Python client."""
+"""The loads through the blocking Python client."""
 
 import threading
 import time
 
 import holdfast_client as holdfast
-from common import BATCH, CONCURRENCY, COUNT, HELD, JOB, MODE, PAUSE, QUEUE, SENDERS, UNHANDLED, Counts, check
+from common import (
+    BATCH,
+    CONCURRENCY,
+    HELD,
+    MODE,
+    PAUSE,
+    PREFETCH,
+    QUEUE,
+    SENDERS,
+    UNHANDLED,
+    Job,
+    Progress,
+    check,
+    count,
+    handle,
+    run,
+)
 
 queue = holdfast.Client().queue(QUEUE)
 gate = threading.Lock()
 
 
-def send():
+def keep_sending_batches() -> None:
     while True:
         with gate:
-            while Counts.sent > Counts.handled + UNHANDLED:
+            while Progress.sent > Progress.counted + UNHANDLED:
                 time.sleep(PAUSE)
         check(queue.send_batch(BATCH))
 
 
-def count(_):
-    Counts.handled += 1
+def send(job: Job) -> None:
+    queue.send(json=job, key=job["id"], dedup_id=job["id"])
+
+
+def send_many(jobs: list[Job]) -> None:
+    check(queue.send_batch([holdfast.Outgoing(json=job, key=job["id"], dedup_id=job["id"]) for job in jobs]))
+
+
+def work() -> None:
+    queue.work(lambda message: handle(message.json()), concurrency=CONCURRENCY, ahead=PREFETCH - CONCURRENCY)
 
 
 if MODE == "lives":
     for _ in range(SENDERS):
-        threading.Thread(target=send, daemon=True).start()
+        threading.Thread(target=keep_sending_batches, daemon=True).start()
     queue.work(count, concurrency=8, ahead=HELD - 8)
 else:
-    while Counts.sent < COUNT:
-        check(queue.send_batch([holdfast.Outgoing(json=JOB)] * 1000))
-    queue.work(lambda message: count(message.json()), concurrency=CONCURRENCY, ahead=CONCURRENCY)
+    run(send, send_many, work)
