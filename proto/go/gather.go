@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,11 +14,14 @@ import (
 // While this many requests with one key are outstanding, further entries collect for the next one.
 const flightsPerKey = 4
 
-// A gatherer lets concurrent callers with the same key share a request. Nobody waits for company.
+// A gatherer lets concurrent callers with the same key share a request. It waits for no caller that
+// is not ready to run.
 type gatherer[K comparable, E, R any] struct {
 	client *Client
 	// request returns one result for each entry, or an error for all.
 	request func(ctx context.Context, g *gate, key K, entries []E) ([]R, error)
+	// callers counts the goroutines in do, including those that have their result but have not run yet.
+	callers atomic.Int32
 
 	mu    sync.Mutex
 	lanes map[K]*lane[E, R]
@@ -71,6 +75,8 @@ func (g *gate) isShut() bool { return g.state.Load() == gateShut }
 
 // do returns the result for one entry of about the given size. The entry may be read after do returns.
 func (g *gatherer[K, E, R]) do(ctx context.Context, key K, entry E, bytes int) (result R, err error) {
+	g.callers.Add(1)
+	defer g.callers.Add(-1)
 	deadline, _ := ctx.Deadline()
 	for ctx.Err() == nil {
 		f, index := g.join(key, entry, bytes, deadline)
@@ -157,6 +163,11 @@ func (g *gatherer[K, E, R]) send(key K, l *lane[E, R]) {
 }
 
 func (g *gatherer[K, E, R]) next(key K, l *lane[E, R]) *flight[E, R] {
+	// The callers that one response has woken often call again at once. If the first of them took a request
+	// for itself, the others would wait for a second commit.
+	if g.callers.Load() > 1 {
+		runtime.Gosched()
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(l.waiting) == 0 {
