@@ -126,7 +126,14 @@ class Mailbox:
     def post(self, function: Callable[[], object]) -> None:
         """Takes no lock, so a signal handler may call it. Does nothing once the loop is closed."""
         self._functions.append(function)
-        if not self._awake:
+        self.wake()
+
+    def put(self, function: Callable[[], object]) -> None:
+        """Like `post`, but the function waits for the next `post` or `wake`."""
+        self._functions.append(function)
+
+    def wake(self) -> None:
+        if self._functions and not self._awake:
             try:
                 self._awake = True
                 self._loop.call_soon_threadsafe(self.drain)

@@ -9,21 +9,17 @@ import sys
 import threading
 import weakref
 from functools import partial
-from queue import Empty
-from typing import Any
 
-from ._core.call import Call, Outcome, Request
+from ._core.call import Outcome, Request
 from ._core.engine import Engine
-from ._core.producer import Send
-from ._core.repeat import unknown
+from ._handover import Handover
 from ._io import LoopHost
 from ._reserve import note_handler
 from ._settings import Redirection, Settings
 from ._spec import Limit
-from ._threads import Inbox, Join, inbox, original, patched, start_thread
-from .errors import Closed, Timeout
+from ._threads import Join, original, start_thread
+from .errors import Closed
 
-WAIT_STEP = 0.5
 ENGINE_SLACK = 2.0  # seconds beyond its time limit for which a caller waits for the engine to end a call
 CLOSE_WAIT = 5.0
 
@@ -48,6 +44,8 @@ class EngineThread:
         self.host = LoopHost(self.loop, settings.redirected(self.redirection))
         self.engine = Engine(self.host, self.host.settings)
         self.mailbox = self.host.mailbox
+        self.resuming: set[Handover] = set()
+        """The callers that have their outcomes, but have not run since."""
         self._join: Join | None = None
 
     @property
@@ -99,31 +97,6 @@ def close_engines() -> None:
         thread.close()
 
 
-class _Calls:
-    """Requests for whose outcomes a thread waits. The methods run on the engine's thread."""
-
-    def __init__(self, requests: list[Request]) -> None:
-        self.finished: Inbox[list[Outcome]] = inbox(patched("socket"))
-        self._requests, self._open = requests, len(requests)
-        self._outcomes: list[Any] = [None] * len(requests)
-        self._started: list[Call | Send] = []
-
-    def start(self, engine: Engine) -> None:
-        for index, request in enumerate(self._requests):
-            self._started.append(engine.start(request, partial(self._done, index)))
-
-    def abandon(self, engine: Engine) -> None:
-        for call in self._started:
-            engine.abandon(call)
-
-    def _done(self, index: int, outcome: Outcome) -> None:
-        self._outcomes[index] = outcome
-        self._open -= 1
-        if not self._open:
-            self._started = []  # or a cycle would keep the bodies until the next collection
-            self.finished.put(self._outcomes)
-
-
 class ThreadRunner:
     """Blocking calls, from any thread. The engine starts at the first call, and again in a forked child."""
 
@@ -166,24 +139,20 @@ class ThreadRunner:
         return [outcome for batch in batches for outcome in self._call(batch)]
 
     def _call(self, requests: list[Request]) -> list[Outcome]:
-        calls = _Calls(requests)
         limit = self.settings.timeout + requests[0].wait() + ENGINE_SLACK
-        with self._lock():  # so that the calls reach the engine before a close does
-            if thread := self._thread_for_call():
-                thread.mailbox.post(partial(calls.start, thread.engine))
-        if thread is None:
-            return [EngineThread(self.settings).call_once(request) for request in requests]
+        handover = None
         try:
-            # The engine ends the calls in time, unless it is blocked. Counting steps omits a stop of the process.
-            while limit > 0:
-                try:
-                    return calls.finished.get(timeout=WAIT_STEP)
-                except Empty:
-                    limit -= WAIT_STEP
-            raise unknown(Timeout("the client's background thread is blocked"))
+            with self._lock():  # so that the calls reach the engine before a close does
+                if thread := self._thread_for_call():
+                    handover = Handover(requests, thread.engine, thread.mailbox, thread.resuming)
+                    handover.submit()
+            if handover:
+                return handover.wait(limit)
         except BaseException:  # also KeyboardInterrupt
-            thread.mailbox.post(partial(calls.abandon, thread.engine))
+            if handover:
+                handover.abandon()
             raise
+        return [EngineThread(self.settings).call_once(request) for request in requests]
 
     def _thread_for_call(self) -> EngineThread | None:
         """None if the interpreter is exiting, or cannot start a thread."""

@@ -125,6 +125,48 @@ def test_a_call_ends_although_the_engine_is_blocked(holdfast, jobs):
         release.set()
 
 
+# The signal handler runs inside a send, and calls `then` when the outcome of that send has arrived.
+SIGNAL_IN_A_SEND = """
+from support import until
+engine, began = client._runner.thread(), threading.Event()
+
+def on_signal(*_):
+    began.set()
+    until(lambda: engine.resuming)
+    then()
+
+def interrupt():
+    holding.set()
+    until(lambda: engine.mailbox._functions)
+    signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+    began.wait()
+    engine.loop.call_soon(engine.mailbox.drain)
+
+signal.signal(signal.SIGUSR1, on_signal)
+holding = threading.Event()
+engine.mailbox.post(interrupt)
+holding.wait()
+"""
+
+
+def test_a_caller_that_cannot_resume_does_not_block_other_calls(jobs, run):
+    run(SIGNAL_IN_A_SEND + "then = lambda: jobs.send('inner')\njobs.send('outer')").ends()
+    assert [message.text() for message in jobs.receive(max=3)] == ["outer", "inner"]
+
+
+def test_no_call_waits_for_a_caller_that_was_interrupted(jobs, run):
+    source = """
+def then():
+    raise KeyboardInterrupt
+try:
+    jobs.send("x")
+except KeyboardInterrupt:
+    until(lambda: not engine.resuming)
+    print("forgotten")
+"""
+    assert run(SIGNAL_IN_A_SEND + source).ends() == ["forgotten"]
+
+
 def test_exit_stops_a_background_worker_gracefully(jobs, run):
     jobs.send_batch(["x", "prefetched"])
     source = "jobs.worker(handle, ahead=1)\nbegan.wait()"
