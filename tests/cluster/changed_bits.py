@@ -27,6 +27,7 @@ import threading
 import time
 import traceback
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path += [str(Path(__file__).resolve().parents[2] / path) for path in ("tests/lib", "proto/python")]
@@ -108,7 +109,7 @@ class Rejected(Exception):
 
 def attempt(call, *arguments, **options):
     """A damaged leader may reject anything or return a date that overflows. A lost one leaves the outcome unknown."""
-    with contextlib.suppress(holdfast.HoldfastError, Rejected, OverflowError):
+    with contextlib.suppress(holdfast.HoldfastError, Rejected):
         return call(*arguments, **options)
 
 
@@ -198,13 +199,13 @@ def placing_orders(ledger):
                 if sent and number % 2 == 0:
                     attempt(ledger.end, f"order {number}", lambda sent=sent: orders.cancel(id=sent.id))
 
-    thread = threading.Thread(target=place)
-    thread.start()
-    try:
-        yield
-    finally:
-        done.set()
-        thread.join()
+    with ThreadPoolExecutor(1) as pool:
+        placing = pool.submit(place)
+        try:
+            yield
+        finally:
+            done.set()
+        placing.result()
 
 
 def state_of(node):

@@ -53,7 +53,7 @@ class HandlersAbandoned(HoldfastError):
 
 
 class TimeOutOfRange(HoldfastError, OverflowError):
-    """A reply has a time that a `datetime` cannot represent. The call itself has succeeded."""
+    """A reply has a time or a duration that Python cannot represent. The call itself has succeeded."""
 
     @property
     def status(self) -> str:

@@ -61,9 +61,21 @@ def to_datetime(ms: int) -> datetime:
     try:
         return _EPOCH + ms * _MILLISECOND
     except OverflowError:
-        from ._error import TimeOutOfRange  # That module imports this one.
+        raise _out_of_range(f"the time {ms} (Unix ms), which is not in the years 1 to 9999") from None
 
-        raise TimeOutOfRange(f"the cluster sent the time {ms} (Unix ms), which is not in the years 1 to 9999") from None
+
+@lru_cache(maxsize=16)  # most durations are 0
+def to_timedelta(ms: int) -> timedelta:
+    try:
+        return ms * _MILLISECOND
+    except OverflowError:
+        raise _out_of_range(f"a duration of {ms} ms, which is too long for a timedelta") from None
+
+
+def _out_of_range(what: str) -> Exception:
+    from ._error import TimeOutOfRange  # That module imports this one.
+
+    return TimeOutOfRange(f"the cluster sent {what}")
 
 
 def pack(value: object) -> bytes:

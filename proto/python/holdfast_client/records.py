@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Literal, Self, TypedDict
 
-from ._values import Duration, Fields, OpenEnum, milliseconds, to_datetime, unix_ms
+from ._values import Duration, Fields, OpenEnum, milliseconds, to_datetime, to_timedelta, unix_ms
 
 
 class MessageState(OpenEnum):
@@ -412,14 +412,14 @@ class Error:
             element=fields.get(50, ""),
             low=fields.get(51),
             high=fields.get(52),
-            retry_after=timedelta(milliseconds=fields.get(53, 0)),
+            retry_after=to_timedelta(fields.get(53, 0)),
             leader=fields.get(54, ""),
             leader_id=fields.get(55, 0),
             message_state=MessageState(fields.get(56, 0)),
             gone=GoneReason(fields.get(57, 0)),
             moved_to=fields.get(58, ""),
             item=fields.get(59),
-            attempt_window=timedelta(milliseconds=fields.get(617, 0)),
+            attempt_window=to_timedelta(fields.get(617, 0)),
         )
 
 
@@ -475,9 +475,9 @@ class SendEntry:
             dedup_id=fields.get(8),
             retry_policy=fields.get(9),
             priority=fields.get(10),
-            delay=timedelta(milliseconds=fields[11]) if 11 in fields else None,
+            delay=to_timedelta(fields[11]) if 11 in fields else None,
             deliver_at=to_datetime(fields[12]) if 12 in fields else None,
-            ttl=timedelta(milliseconds=fields[13]) if 13 in fields else None,
+            ttl=to_timedelta(fields[13]) if 13 in fields else None,
             rank=fields.get(127),
             counted_bytes=fields.get(250),
             partition=fields.get(560),
@@ -549,7 +549,7 @@ class SettleEntry:
     def decode(cls, fields: Fields) -> Self:
         return cls(
             receipt=fields.get(24, b""),
-            delay=timedelta(milliseconds=fields[11]) if 11 in fields else None,
+            delay=to_timedelta(fields[11]) if 11 in fields else None,
             reason=fields.get(25),
             rank=fields.get(127),
             result=fields.get(343),
@@ -1188,7 +1188,7 @@ class QueueInfo:
             parked=fields.get(74, 0),
             acked=fields.get(75, 0),
             bytes=fields.get(76, 0),
-            oldest_ready=timedelta(milliseconds=fields.get(77, 0)),
+            oldest_ready=to_timedelta(fields.get(77, 0)),
             overdue=fields.get(78, 0),
             sent=fields.get(79, 0),
             received=fields.get(80, 0),
@@ -1306,7 +1306,7 @@ class Sample:
             scheduled=fields.get(73, 0),
             parked=fields.get(74, 0),
             overdue=fields.get(78, 0),
-            oldest_ready=timedelta(milliseconds=fields.get(77, 0)),
+            oldest_ready=to_timedelta(fields.get(77, 0)),
             sent=fields.get(79, 0),
             received=fields.get(80, 0),
             acked_total=fields.get(81, 0),
@@ -1438,14 +1438,14 @@ class SendResult:
             element=fields.get(50, ""),
             low=fields.get(51),
             high=fields.get(52),
-            retry_after=timedelta(milliseconds=fields.get(53, 0)),
+            retry_after=to_timedelta(fields.get(53, 0)),
             leader=fields.get(54, ""),
             leader_id=fields.get(55, 0),
             message_state=MessageState(fields.get(56, 0)),
             gone=GoneReason(fields.get(57, 0)),
             moved_to=fields.get(58, ""),
             item=fields.get(59),
-            attempt_window=timedelta(milliseconds=fields.get(617, 0)),
+            attempt_window=to_timedelta(fields.get(617, 0)),
         )
 
 
@@ -1683,14 +1683,14 @@ class SettleResult:
             element=fields.get(50, ""),
             low=fields.get(51),
             high=fields.get(52),
-            retry_after=timedelta(milliseconds=fields.get(53, 0)),
+            retry_after=to_timedelta(fields.get(53, 0)),
             leader=fields.get(54, ""),
             leader_id=fields.get(55, 0),
             message_state=MessageState(fields.get(56, 0)),
             gone=GoneReason(fields.get(57, 0)),
             moved_to=fields.get(58, ""),
             item=fields.get(59),
-            attempt_window=timedelta(milliseconds=fields.get(617, 0)),
+            attempt_window=to_timedelta(fields.get(617, 0)),
         )
 
 
@@ -1781,7 +1781,7 @@ class ScheduleCountReply:
     def decode(cls, fields: Fields) -> Self:
         return cls(
             total=fields.get(132, 0),
-            bucket=timedelta(milliseconds=fields.get(129, 0)),
+            bucket=to_timedelta(fields.get(129, 0)),
             buckets=[Bucket.decode(item) for item in fields.get(130, [])],
             more=fields.get(84, False),
         )
@@ -1935,14 +1935,14 @@ class PublishResult:
             element=fields.get(50, ""),
             low=fields.get(51),
             high=fields.get(52),
-            retry_after=timedelta(milliseconds=fields.get(53, 0)),
+            retry_after=to_timedelta(fields.get(53, 0)),
             leader=fields.get(54, ""),
             leader_id=fields.get(55, 0),
             message_state=MessageState(fields.get(56, 0)),
             gone=GoneReason(fields.get(57, 0)),
             moved_to=fields.get(58, ""),
             item=fields.get(59),
-            attempt_window=timedelta(milliseconds=fields.get(617, 0)),
+            attempt_window=to_timedelta(fields.get(617, 0)),
         )
 
 
@@ -2175,18 +2175,18 @@ class TopicInfo:
             undecided=fields.get(456, 0),
             parked=fields.get(74, 0),
             bytes=fields.get(76, 0),
-            check_after=timedelta(milliseconds=fields.get(451, 0)),
-            check_interval=timedelta(milliseconds=fields.get(452, 0)),
+            check_after=to_timedelta(fields.get(451, 0)),
+            check_interval=to_timedelta(fields.get(452, 0)),
             check_max=fields.get(453, 0),
             max_held=fields.get(454, 0),
             access=TopicAccess(fields.get(559, 0)),
             frozen_at=to_datetime(fields[645]) if fields.get(645) else None,
             frozen_reason=fields.get(646, ""),
-            keep=timedelta(milliseconds=fields.get(950, 0)),
-            absent_after=timedelta(milliseconds=fields.get(951, 0)),
+            keep=to_timedelta(fields.get(950, 0)),
+            absent_after=to_timedelta(fields.get(951, 0)),
             history_messages=fields.get(953, 0),
             history_bytes=fields.get(352, 0),
-            dedup_window=timedelta(milliseconds=fields.get(457, 0)),
+            dedup_window=to_timedelta(fields.get(457, 0)),
         )
 
 
@@ -2320,7 +2320,7 @@ class RecurInfo:
         return cls(
             key=fields.get(41, ""),
             template=SendEntry.decode(fields[155]) if fields.get(155) else None,
-            every=timedelta(milliseconds=fields.get(156, 0)),
+            every=to_timedelta(fields.get(156, 0)),
             cron=fields.get(157, ""),
             zone=fields.get(158, ""),
             catch_up=RecurCatchUp(fields.get(159, 0)),
@@ -2443,7 +2443,7 @@ class GroupInfo:
             leased=fields.get(72, 0),
             retrying=fields.get(558, 0),
             parked=fields.get(74, 0),
-            oldest_ready=timedelta(milliseconds=fields.get(77, 0)),
+            oldest_ready=to_timedelta(fields.get(77, 0)),
             rate_limited_until=to_datetime(fields[440]) if fields.get(440) else None,
         )
 
@@ -2830,9 +2830,9 @@ class ExplainReply:
             user=fields.get(172, ""),
             moved_to=fields.get(58, ""),
             last_error=fields.get(98, ""),
-            run_time=timedelta(milliseconds=fields.get(303, 0)),
-            earlier_run_time=timedelta(milliseconds=fields.get(304, 0)),
-            backlog_time=timedelta(milliseconds=fields.get(305, 0)),
+            run_time=to_timedelta(fields.get(303, 0)),
+            earlier_run_time=to_timedelta(fields.get(304, 0)),
+            backlog_time=to_timedelta(fields.get(305, 0)),
             job_state=JobState(fields.get(904, 0)),
             cursor=fields.get(30, b""),
             searched=fields.get(703, 0),

@@ -67,7 +67,7 @@ def conversions(member: Member) -> tuple[str, str, str]:
     if member.field.unit == "time":
         return "datetime", "unix_ms({})", "to_datetime({})"
     if member.field.unit == "duration":
-        return "timedelta", "milliseconds({})", "timedelta(milliseconds={})"
+        return "timedelta", "milliseconds({})", "to_timedelta({})"
     if member.type == "id":
         return "str", "bytes.fromhex({})", "{}.hex()"
     return PLAIN[member.type][0], "{}", "{}"
@@ -144,7 +144,7 @@ def records_file(spec: Spec, attributes: list[QueueAttribute]) -> Output:
     imports = (
         "import builtins\nfrom dataclasses import dataclass\nfrom datetime import datetime, timedelta\n"
         "from typing import Any, Literal, Self, TypedDict\n\n"
-        "from ._values import Duration, Fields, OpenEnum, milliseconds, to_datetime, unix_ms\n"
+        "from ._values import Duration, Fields, OpenEnum, milliseconds, to_datetime, to_timedelta, unix_ms\n"
     )
     in_requests = {record.name for op in spec.operations if op.request for record in op.request.walk()}
     # The fields of a request are the arguments of its operation, so only its parts need classes.

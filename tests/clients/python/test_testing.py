@@ -210,3 +210,8 @@ def test_a_time_that_python_cannot_represent_is_an_error_of_the_client(ms):
     with pytest.raises(hf.HoldfastError, match=str(ms)) as caught:
         hf.records.SendEntry.decode({12: ms})
     assert isinstance(caught.value, OverflowError)  # which programs may catch
+
+
+def test_a_duration_that_python_cannot_represent_is_an_error_of_the_client():
+    with pytest.raises(hf.TimeOutOfRange, match=str(2**62)):
+        hf.records.QueueInfo.decode({77: 2**62})

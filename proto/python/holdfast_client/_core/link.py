@@ -102,7 +102,7 @@ class Link:
                     status = NotLeader.code  # The node closes the connection, so the request gets a new login.
                 outcome = rejection(status, fields) if status else Reply(fields, cluster_ms)
                 more = not status and Field.MORE in fields
-            except (ValueError, TypeError, AttributeError) as error:
+            except (ValueError, TypeError, AttributeError, OverflowError) as error:
                 return self.fail(ProtocolError(f"cannot decode a reply: {error!r}"))
             del buffer[:end]
             if request_id == 0 and isinstance(outcome, HoldfastError):
