@@ -240,7 +240,10 @@ void fault_damage_next_message(unsigned hosts)
     unsigned copies = 0;
 
     for (unsigned host = 1; host <= scene.nodes; host++) {
-        copies += scene.harms[host] != HARM_LOST;
+        /* A node that is damaged already may have discarded its state, or have the permission. */
+        const bool is_unsafe = hosts == ~(1U << host) && scene.harms[host] == HARM_BODY;
+
+        copies += scene.harms[host] != HARM_LOST && !is_unsafe;
     }
     for (unsigned host = 1; host <= scene.nodes && copies > 1; host++) {
         if ((hosts >> host & 1) != 0 && scene.harms[host] != HARM_LOST &&
