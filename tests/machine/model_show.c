@@ -1,6 +1,35 @@
 /* model_show.c: what can be looked at: messages as they are shown, lists, schedules. */
 #include "tests/machine/model_inside.h"
 
+static bool check_numbers(struct model *m, const struct model_message *msg,
+                          const struct op_message *got)
+{
+    const struct {
+        const char *name;
+        int64_t got, expected;
+    } numbers[] = {
+        {"deliveries", got->deliveries, msg->deliveries},
+        {"failures", got->failures, msg->failures},
+        {"crashes", got->crashes, msg->crashes},
+        {"rank", got->has_rank ? got->rank : got->priority, msg->priority},
+        {"priority", got->priority, model_priority(msg)},
+        {"state", got->state, msg->state},
+        {"first_received_at", got->first_received_at, msg->first_received_ms},
+        {"redriven_at", got->redriven_at, msg->redriven_ms},
+        {"sent_at", got->sent_at, msg->sent_ms},
+        {"retry", got->retry, msg->retry},
+    };
+
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        if (numbers[i].got != numbers[i].expected) {
+            return model_differ(m, "message %llu shows %s %lld, should be %lld",
+                                (unsigned long long)msg->id, numbers[i].name,
+                                (long long)numbers[i].got, (long long)numbers[i].expected);
+        }
+    }
+    return true;
+}
+
 bool model_check_delivery(struct model *m, const struct model_message *msg,
                           const struct op_message *got)
 {
@@ -15,29 +44,13 @@ bool model_check_delivery(struct model *m, const struct model_message *msg,
         return model_differ(m, "the body of message %llu is not the one sent",
                             (unsigned long long)msg->id);
     }
-    if (got->deliveries != msg->deliveries || got->failures != msg->failures ||
-        (got->has_rank ? got->rank : got->priority) != msg->priority ||
-        got->priority != model_priority(msg) || got->state != msg->state ||
-        got->first_received_at != msg->first_received_ms ||
-        got->redriven_at != msg->redriven_ms ||
-        got->sent_at != msg->sent_ms || got->retry != msg->retry) {
-        return model_differ(
-            m,
-            "message %llu shows deliveries %u failures %u state %d first "
-            "%lld, should be "
-            "%u %u %d %lld",
-            (unsigned long long)msg->id, got->deliveries, got->failures,
-            (int)got->state, (long long)got->first_received_at, msg->deliveries,
-            msg->failures, (int)msg->state, (long long)msg->first_received_ms);
+    if (!check_numbers(m, msg, got)) {
+        return false;
     }
     if (!slice_equal(got->group, slice_text(model_groups[model_is_ordered(msg) ? msg->group : msg->own_group]))) {
         return model_differ(m, "message %llu shows group %.*s, should be %s",
                             (unsigned long long)msg->id, (int)got->group.len,
                             (const char *)got->group.data, model_groups[msg->group]);
-    }
-    if (got->crashes != msg->crashes) {
-        return model_differ(m, "message %llu shows %u crashes, should be %u",
-                            (unsigned long long)msg->id, got->crashes, msg->crashes);
     }
     if (got->next_visible_at != msg->due_ms) {
         return model_differ(m, "message %llu shows %lld, should be %lld",

@@ -305,13 +305,11 @@ void chain_tick(struct raftlog *r)
     if (chain_is_undecided(r) && !c->is_logged) {
         c->is_logged = true;
         node_note(r, RAFTLOG_ERROR,
-                  "at entry %" PRIu64
-                  " or before, this node and another one have come to "
-                  "different outcomes, and no majority shows which state is damaged: "
-                  "start or "
-                  "upgrade all voters, and wipe none; if all of them run this version, "
-                  "keep their "
-                  "data directories and report this as a bug",
+                  "at entry %" PRIu64 " or before, this node and another one have come "
+                  "to different outcomes, and no majority shows which state is "
+                  "damaged: start or upgrade all voters, and wipe none; if all of them "
+                  "run this version, keep their data directories and report this as a "
+                  "bug",
                   c->dispute.index);
     }
 }
