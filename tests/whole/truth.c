@@ -22,6 +22,8 @@ static struct {
     int64_t ahead_ms[PERIODS_MAX]; /* Since the start of each period. */
     bool one_clock_decides;
     bool time_was_hidden;
+    bool all_have_stopped; /* Since there last was a leader. */
+    bool right_clocks_were_few;
 } truth;
 
 static unsigned wrong_clocks(void)
@@ -32,6 +34,25 @@ static unsigned wrong_clocks(void)
         count += truth.error_ms[host] != 0;
     }
     return count;
+}
+
+/* After a stop of all nodes, a clock that is not running cannot outvote one that is behind. */
+static void look_at_restart(void)
+{
+    unsigned running = 0;
+    unsigned behind = 0;
+
+    for (unsigned host = 1; host <= truth.nodes; host++) {
+        running += host_log(host) != NULL;
+        behind += host_log(host) != NULL && truth.error_ms[host] < 0;
+    }
+    if (host_leader() == 0) {
+        truth.all_have_stopped |= running == 0;
+        truth.right_clocks_were_few = behind > 0 && running - behind <= truth.nodes / 2;
+    } else if (truth.all_have_stopped) {
+        truth.time_was_hidden |= truth.right_clocks_were_few;
+        truth.all_have_stopped = false;
+    }
 }
 
 static void look(void)
@@ -46,6 +67,7 @@ static void look(void)
             MAX(truth.ahead_ms[period], errors_ms[truth.nodes - deciding]);
     }
     truth.time_was_hidden |= wrong_clocks() >= MIN(deciding, 2) && host_leader() == 0;
+    look_at_restart();
 }
 
 static void on_look(void *ctx)
@@ -114,6 +136,7 @@ int64_t truth_ahead_ms(unsigned since_period)
 
 bool truth_time_was_hidden(void)
 {
+    look_at_restart();
     return truth.time_was_hidden;
 }
 
