@@ -39,6 +39,15 @@ function inMilliseconds({ initial, max, steps, ...rest }) {
 }
 
 /**
+ * Completes a message. V8 takes ten times as long for `{ ...options, body }`.
+ * @template {object} Options
+ * @template {object} Content
+ * @param {Options} options A copy of the caller's.
+ * @param {Content} content
+ */
+const withContent = (options, content) => Object.assign(options, content);
+
+/**
  * The message as an entry of SEND.
  * @param {api.Outgoing<unknown>} message
  * @returns {Fields}
@@ -65,7 +74,7 @@ function toEntry(message) {
     if (typeof key !== "string") {
       throw invalid("key", "a string", key);
     }
-    entry.keys = [key].concat(entry.keys ?? []);
+    entry.keys = entry.keys === undefined || entry.keys === null ? [key] : [key].concat(entry.keys);
   }
   if (bundle !== undefined && bundle !== null) {
     if (typeof bundle.name !== "string" || typeof bundle.queue !== "string") {
@@ -127,4 +136,4 @@ function produce(engine, op, fields, messages, signal) {
   });
 }
 
-module.exports = { stringify, toEntry, hooked, produce };
+module.exports = { stringify, withContent, toEntry, hooked, produce };

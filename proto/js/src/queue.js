@@ -9,7 +9,7 @@ const { HoldfastError } = require("./error.js");
 const jobs = require("./jobs.js");
 const { Message } = require("./message.js");
 const { modify } = require("./modify.js");
-const { produce, toEntry } = require("./outgoing.js");
+const { produce, toEntry, withContent } = require("./outgoing.js");
 const { choose, invalid, milliseconds } = require("./values.js");
 const { Worker } = require("./worker.js");
 
@@ -87,12 +87,12 @@ class Queue {
 
   /** @type {api.Queue<T>["send"]} */
   async send(body, { signal, ...options } = {}) {
-    return sendResult((await this.#produce([{ ...options, body }], signal))[0]);
+    return sendResult((await this.#produce([withContent(options, { body })], signal))[0]);
   }
 
   /** @type {api.Queue<T>["sendJson"]} */
   async sendJson(json, { signal, ...options } = {}) {
-    return sendResult((await this.#produce([{ ...options, json }], signal))[0]);
+    return sendResult((await this.#produce([withContent(options, { json })], signal))[0]);
   }
 
   /** @type {api.Queue<T>["sendBatch"]} */

@@ -3,7 +3,7 @@
 const { Decision, ModifyKind } = require("../generated/enums.js");
 const { Op } = require("../generated/spec.js");
 const { modify } = require("./modify.js");
-const { hooked, produce, toEntry } = require("./outgoing.js");
+const { hooked, produce, toEntry, withContent } = require("./outgoing.js");
 const { handlersRoom } = require("./reserve.js");
 
 /** @import * as api from "../types/index.js" */
@@ -35,12 +35,12 @@ class Topic {
 
   /** @type {api.Topic<T>["publish"]} */
   async publish(body, { signal, ...options } = {}) {
-    return this.#publish({ ...options, body }, signal);
+    return this.#publish(withContent(options, { body }), signal);
   }
 
   /** @type {api.Topic<T>["publishJson"]} */
   async publishJson(json, { signal, ...options } = {}) {
-    return this.#publish({ ...options, json }, signal);
+    return this.#publish(withContent(options, { json }), signal);
   }
 
   /** @type {api.Topic<T>["publishWhenDue"]} */
