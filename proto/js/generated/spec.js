@@ -7,23 +7,40 @@
 /** @param {any} value */
 const present = (value) => Boolean(value) && value.length !== 0;
 
+/** In the table of a reply: the function that creates a record whose fields are all absent. */
+const BLANK = Symbol("blank");
+
 /** @type {Table} */
-const noFields = {};
+const noFields = { [BLANK]: () => ({}) };
 
 /** @type {Table} */
 const errorRecord = {
   message: { number: 49, type: "text" },
   element: { number: 50, type: "text" },
-  low: { number: 51, type: "int", staysAbsent: true },
-  high: { number: 52, type: "int", staysAbsent: true },
+  low: { number: 51, type: "int" },
+  high: { number: 52, type: "int" },
   retryAfter: { number: 53, type: "duration" },
   leader: { number: 54, type: "text" },
   leaderId: { number: 55, type: "uint" },
   messageState: { number: 56, type: "uint" },
   gone: { number: 57, type: "uint" },
   movedTo: { number: 58, type: "text" },
-  item: { number: 59, type: "int", staysAbsent: true },
+  item: { number: 59, type: "int" },
   attemptWindow: { number: 617, type: "duration" },
+  [BLANK]: () => ({
+    message: "",
+    element: "",
+    low: undefined,
+    high: undefined,
+    retryAfter: 0,
+    leader: "",
+    leaderId: 0,
+    messageState: 0,
+    gone: 0,
+    movedTo: "",
+    item: undefined,
+    attemptWindow: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -102,7 +119,7 @@ const queueListRecord = {
   prefix: { number: 32, type: "text" },
   after: { number: 33, type: "text" },
   limit: { number: 31, type: "uint" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
 };
 
 /** @type {Table} */
@@ -115,7 +132,7 @@ const queueDeleteRecord = {
 const queuePurgeRecord = {
   queue: { number: 1, type: "text" },
   states: { number: 138, type: "uint" },
-  before: { number: 139, type: "time", staysAbsent: true },
+  before: { number: 139, type: "time" },
   cursor: { number: 30, type: "bytes" },
   history: { number: 353, type: "bool" },
 };
@@ -124,7 +141,7 @@ const queuePurgeRecord = {
 const pauseRecord = {
   queue: { number: 1, type: "text" },
   mode: { number: 133, type: "uint" },
-  until: { number: 134, type: "time", staysAbsent: true },
+  until: { number: 134, type: "time" },
   reason: { number: 25, type: "text" },
 };
 
@@ -167,14 +184,32 @@ const sendEntryRecord = {
   dedupId: { number: 8, type: "text" },
   retryPolicy: { number: 9, type: "map" },
   priority: { number: 10, type: "uint" },
-  delay: { number: 11, type: "duration", staysAbsent: true },
-  deliverAt: { number: 12, type: "time", staysAbsent: true },
-  ttl: { number: 13, type: "duration", staysAbsent: true },
-  rank: { number: 127, type: "int", staysAbsent: true },
+  delay: { number: 11, type: "duration" },
+  deliverAt: { number: 12, type: "time" },
+  ttl: { number: 13, type: "duration" },
+  rank: { number: 127, type: "int" },
   countedBytes: { number: 250, type: "uint" },
   partition: { number: 560, type: "uint" },
   bundle: { number: 356, type: "text" },
   bundleQueue: { number: 357, type: "text" },
+  [BLANK]: () => ({
+    body: Buffer.alloc(0),
+    attributes: {},
+    tag: "",
+    keys: [],
+    group: "",
+    dedupId: "",
+    retryPolicy: {},
+    priority: 0,
+    delay: undefined,
+    deliverAt: undefined,
+    ttl: undefined,
+    rank: undefined,
+    countedBytes: 0,
+    partition: 0,
+    bundle: "",
+    bundleQueue: "",
+  }),
 };
 
 /** @type {Table} */
@@ -195,7 +230,7 @@ const receiveRecord = {
   queues: { number: 17, type: "texts" },
   max: { number: 18, type: "uint" },
   wait: { number: 19, type: "duration" },
-  lease: { number: 20, type: "duration", staysAbsent: true },
+  lease: { number: 20, type: "duration" },
   attempt: { number: 21, type: "bytes" },
   filter: { number: 22, type: "text" },
   session: { number: 14, type: "bytes" },
@@ -214,9 +249,9 @@ const receiveRecord = {
 /** @type {Table} */
 const settleEntryRecord = {
   receipt: { number: 24, type: "hex" },
-  delay: { number: 11, type: "duration", staysAbsent: true },
+  delay: { number: 11, type: "duration" },
   reason: { number: 25, type: "text" },
-  rank: { number: 127, type: "int", staysAbsent: true },
+  rank: { number: 127, type: "int" },
   result: { number: 343, type: "bytes" },
   progress: { number: 344, type: "text" },
   means: { number: 900, type: "uint" },
@@ -239,7 +274,7 @@ const settleRecord = {
 /** @type {Table} */
 const kickRecord = {
   queue: { number: 1, type: "text" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   count: { number: 28, type: "uint" },
 };
 
@@ -249,8 +284,8 @@ const peekRecord = {
   state: { number: 29, type: "uint" },
   cursor: { number: 30, type: "bytes" },
   limit: { number: 31, type: "uint" },
-  from: { number: 43, type: "time", staysAbsent: true },
-  to: { number: 44, type: "time", staysAbsent: true },
+  from: { number: 43, type: "time" },
+  to: { number: 44, type: "time" },
   retry: { number: 92, type: "bool" },
   group: { number: 7, type: "text" },
 };
@@ -266,16 +301,16 @@ const statsRecord = {
 const modifyRecord = {
   queue: { number: 1, type: "text" },
   kind: { number: 23, type: "uint" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   key: { number: 41, type: "text" },
-  deliverAt: { number: 12, type: "time", staysAbsent: true },
-  delay: { number: 11, type: "duration", staysAbsent: true },
+  deliverAt: { number: 12, type: "time" },
+  delay: { number: 11, type: "duration" },
   priority: { number: 10, type: "uint" },
   includeReady: { number: 126, type: "bool" },
   revoke: { number: 128, type: "bool" },
   ifVersion: { number: 42, type: "uint" },
   cursor: { number: 30, type: "bytes" },
-  lease: { number: 20, type: "duration", staysAbsent: true },
+  lease: { number: 20, type: "duration" },
   consumer: { number: 97, type: "text" },
   includeReturned: { number: 262, type: "bool" },
   attempt: { number: 21, type: "bytes" },
@@ -284,7 +319,7 @@ const modifyRecord = {
 /** @type {Table} */
 const getRecord = {
   queue: { number: 1, type: "text" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   key: { number: 41, type: "text" },
   cursor: { number: 30, type: "bytes" },
   limit: { number: 31, type: "uint" },
@@ -295,13 +330,13 @@ const getRecord = {
 const scheduleCountRecord = {
   queue: { number: 1, type: "text" },
   bucket: { number: 129, type: "duration" },
-  from: { number: 43, type: "time", staysAbsent: true },
-  to: { number: 44, type: "time", staysAbsent: true },
+  from: { number: 43, type: "time" },
+  to: { number: 44, type: "time" },
 };
 
 /** @type {Table} */
 const cancelRecord = {
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   key: { number: 41, type: "text" },
   includeReady: { number: 126, type: "bool" },
   revoke: { number: 128, type: "bool" },
@@ -312,9 +347,9 @@ const cancelRecord = {
 const txItemRecord = {
   queue: { number: 1, type: "text" },
   kind: { number: 23, type: "uint" },
-  settle: { number: 122, type: "fields", staysAbsent: true, record: settleEntryRecord },
-  send: { number: 123, type: "fields", staysAbsent: true, record: sendEntryRecord },
-  cancel: { number: 124, type: "fields", staysAbsent: true, record: cancelRecord },
+  settle: { number: 122, type: "fields", record: settleEntryRecord },
+  send: { number: 123, type: "fields", record: sendEntryRecord },
+  cancel: { number: 124, type: "fields", record: cancelRecord },
 };
 
 /** @type {Table} */
@@ -329,17 +364,17 @@ const txRecord = {
 const heartbeatRecord = {
   session: { number: 14, type: "bytes" },
   queues: { number: 17, type: "texts" },
-  lease: { number: 20, type: "duration", staysAbsent: true },
+  lease: { number: 20, type: "duration" },
   attempt: { number: 21, type: "bytes" },
 };
 
 /** @type {Table} */
 const replayRecord = {
   queue: { number: 1, type: "text" },
-  from: { number: 43, type: "time", staysAbsent: true },
-  to: { number: 44, type: "time", staysAbsent: true },
-  id: { number: 27, type: "hex", staysAbsent: true },
-  dueFrom: { number: 481, type: "time", staysAbsent: true },
+  from: { number: 43, type: "time" },
+  to: { number: 44, type: "time" },
+  id: { number: 27, type: "hex" },
+  dueFrom: { number: 481, type: "time" },
   cursor: { number: 30, type: "bytes" },
 };
 
@@ -360,7 +395,7 @@ const publishRecord = {
 const subscribeRecord = {
   queue: { number: 1, type: "text" },
   credit: { number: 46, type: "uint" },
-  lease: { number: 20, type: "duration", staysAbsent: true },
+  lease: { number: 20, type: "duration" },
   filter: { number: 22, type: "text" },
   session: { number: 14, type: "bytes" },
   attempt: { number: 21, type: "bytes" },
@@ -386,7 +421,7 @@ const unsubscribeRecord = {
 /** @type {Table} */
 const reclaimRecord = {
   queue: { number: 1, type: "text" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   consumer: { number: 97, type: "text" },
   cursor: { number: 30, type: "bytes" },
 };
@@ -402,7 +437,7 @@ const topicSkipRecord = {
 const topicHistoryRecord = {
   topic: { number: 45, type: "text" },
   keep: { number: 950, type: "duration" },
-  absentAfter: { number: 951, type: "duration", staysAbsent: true },
+  absentAfter: { number: 951, type: "duration" },
 };
 
 /** @type {Table} */
@@ -446,7 +481,7 @@ const backupReadRecord = {
 const logReadRecord = {
   logIndex: { number: 640, type: "uint" },
   max: { number: 18, type: "uint" },
-  archivedAt: { number: 641, type: "time", staysAbsent: true },
+  archivedAt: { number: 641, type: "time" },
   backedUp: { number: 649, type: "bool" },
 };
 
@@ -532,14 +567,14 @@ const topicLabelRecord = {
 const recurSetRecord = {
   queue: { number: 1, type: "text" },
   key: { number: 41, type: "text" },
-  template: { number: 155, type: "fields", staysAbsent: true, record: sendEntryRecord },
+  template: { number: 155, type: "fields", record: sendEntryRecord },
   every: { number: 156, type: "duration" },
   cron: { number: 157, type: "text" },
   zone: { number: 158, type: "text" },
   zoneData: { number: 210, type: "bytes" },
   catchUp: { number: 159, type: "uint" },
   overlap: { number: 160, type: "uint" },
-  until: { number: 134, type: "time", staysAbsent: true },
+  until: { number: 134, type: "time" },
   count: { number: 28, type: "uint" },
 };
 
@@ -627,7 +662,7 @@ const tokenCreateRecord = {
   user: { number: 172, type: "text" },
   name: { number: 70, type: "text" },
   hash: { number: 181, type: "bytes" },
-  expiresAt: { number: 61, type: "time", staysAbsent: true },
+  expiresAt: { number: 61, type: "time" },
 };
 
 /** @type {Table} */
@@ -702,7 +737,7 @@ const pushControlRecord = {
   queue: { number: 1, type: "text" },
   kind: { number: 23, type: "uint" },
   version: { number: 64, type: "uint" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   httpStatus: { number: 404, type: "uint" },
   count: { number: 28, type: "uint" },
   retryAfter: { number: 53, type: "duration" },
@@ -738,8 +773,8 @@ const pushReportRecord = {
 /** @type {Table} */
 const topicPrepareRecord = {
   topic: { number: 45, type: "text" },
-  send: { number: 123, type: "fields", staysAbsent: true, record: sendEntryRecord },
-  checkAfter: { number: 451, type: "duration", staysAbsent: true },
+  send: { number: 123, type: "fields", record: sendEntryRecord },
+  checkAfter: { number: 451, type: "duration" },
   session: { number: 14, type: "bytes" },
   epoch: { number: 15, type: "uint" },
   sequence: { number: 16, type: "uint" },
@@ -752,7 +787,7 @@ const topicPrepareRecord = {
 /** @type {Table} */
 const topicDecideRecord = {
   topic: { number: 45, type: "text" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   kind: { number: 23, type: "uint" },
 };
 
@@ -770,22 +805,22 @@ const topicCheckRecord = {
 const topicPeekRecord = {
   topic: { number: 45, type: "text" },
   prepared: { number: 455, type: "bool" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   key: { number: 41, type: "text" },
   cursor: { number: 30, type: "bytes" },
   limit: { number: 31, type: "uint" },
-  from: { number: 43, type: "time", staysAbsent: true },
-  to: { number: 44, type: "time", staysAbsent: true },
+  from: { number: 43, type: "time" },
+  to: { number: 44, type: "time" },
 };
 
 /** @type {Table} */
 const topicModifyRecord = {
   topic: { number: 45, type: "text" },
   kind: { number: 23, type: "uint" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   key: { number: 41, type: "text" },
-  deliverAt: { number: 12, type: "time", staysAbsent: true },
-  delay: { number: 11, type: "duration", staysAbsent: true },
+  deliverAt: { number: 12, type: "time" },
+  delay: { number: 11, type: "duration" },
   ifVersion: { number: 42, type: "uint" },
   cursor: { number: 30, type: "bytes" },
   attempt: { number: 21, type: "bytes" },
@@ -794,10 +829,10 @@ const topicModifyRecord = {
 /** @type {Table} */
 const topicSetRecord = {
   topic: { number: 45, type: "text" },
-  checkAfter: { number: 451, type: "duration", staysAbsent: true },
+  checkAfter: { number: 451, type: "duration" },
   checkInterval: { number: 452, type: "duration" },
   checkMax: { number: 453, type: "uint" },
-  maxHeld: { number: 454, type: "int", staysAbsent: true },
+  maxHeld: { number: 454, type: "int" },
   access: { number: 559, type: "uint" },
   dedupWindow: { number: 457, type: "duration" },
 };
@@ -805,7 +840,7 @@ const topicSetRecord = {
 /** @type {Table} */
 const explainRecord = {
   queue: { number: 1, type: "text" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   key: { number: 41, type: "text" },
   cursor: { number: 30, type: "bytes" },
 };
@@ -826,7 +861,7 @@ const failedListRecord = {
 
 /** @type {Table} */
 const failedEntryRecord = {
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
 };
 
 /** @type {Table} */
@@ -920,8 +955,8 @@ const topicSearchRecord = {
   queue: { number: 1, type: "text" },
   key: { number: 41, type: "text" },
   producerId: { number: 702, type: "text" },
-  from: { number: 43, type: "time", staysAbsent: true },
-  to: { number: 44, type: "time", staysAbsent: true },
+  from: { number: 43, type: "time" },
+  to: { number: 44, type: "time" },
   cursor: { number: 30, type: "bytes" },
   limit: { number: 31, type: "uint" },
 };
@@ -956,14 +991,14 @@ const recoverRecord = {
 /** @type {Table} */
 const jobStatusRecord = {
   queue: { number: 1, type: "text" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   key: { number: 41, type: "text" },
 };
 
 /** @type {Table} */
 const jobWaitRecord = {
   queue: { number: 1, type: "text" },
-  id: { number: 27, type: "hex", staysAbsent: true },
+  id: { number: 27, type: "hex" },
   key: { number: 41, type: "text" },
   wait: { number: 19, type: "duration" },
 };
@@ -973,7 +1008,7 @@ const jobListRecord = {
   queue: { number: 1, type: "text" },
   key: { number: 41, type: "text" },
   state: { number: 29, type: "uint" },
-  before: { number: 139, type: "time", staysAbsent: true },
+  before: { number: 139, type: "time" },
   cursor: { number: 30, type: "bytes" },
   limit: { number: 31, type: "uint" },
 };
@@ -991,7 +1026,7 @@ const bundleOpenRecord = {
 const bundleCloseRecord = {
   queue: { number: 1, type: "text" },
   bundle: { number: 356, type: "text" },
-  finalJob: { number: 361, type: "fields", staysAbsent: true, record: sendEntryRecord },
+  finalJob: { number: 361, type: "fields", record: sendEntryRecord },
   reserve: { number: 674, type: "bool" },
 };
 
@@ -1006,7 +1041,7 @@ const bundleShowRecord = {
   queue: { number: 1, type: "text" },
   bundle: { number: 356, type: "text" },
   limit: { number: 31, type: "uint" },
-  deadAfter: { number: 906, type: "hex", staysAbsent: true },
+  deadAfter: { number: 906, type: "hex" },
 };
 
 /** @type {Table} */
@@ -1039,6 +1074,17 @@ const helloReplyRecord = {
   frameBytesMax: { number: 67, type: "uint" },
   auth: { number: 167, type: "text" },
   clusterId: { number: 211, type: "uint" },
+  [BLANK]: () => ({
+    version: 0,
+    server: "",
+    node: 0,
+    leader: "",
+    leaderId: 0,
+    term: 0,
+    frameBytesMax: 0,
+    auth: "",
+    clusterId: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -1051,11 +1097,21 @@ const memberRecord = {
   reachable: { number: 117, type: "bool" },
   condition: { number: 577, type: "uint" },
   security: { number: 680, type: "uint" },
+  [BLANK]: () => ({
+    node: 0,
+    role: 0,
+    peerAddress: "",
+    clientAddress: "",
+    match: 0,
+    reachable: false,
+    condition: 0,
+    security: 0,
+  }),
 };
 
 /** @type {Table} */
 const nodeSampleRecord = {
-  clusterMs: { number: 111, type: "time", staysAbsent: true },
+  clusterMs: { number: 111, type: "time" },
   memory: { number: 226, type: "uint" },
   diskFree: { number: 216, type: "uint" },
   count: { number: 28, type: "uint" },
@@ -1076,6 +1132,29 @@ const nodeSampleRecord = {
   memoryQueues: { number: 245, type: "uint" },
   memoryBuffers: { number: 246, type: "uint" },
   memoryMapped: { number: 247, type: "uint" },
+  [BLANK]: () => ({
+    clusterMs: undefined,
+    memory: 0,
+    diskFree: 0,
+    count: 0,
+    total: 0,
+    bytesIn: 0,
+    bytesOut: 0,
+    diskRead: 0,
+    diskWritten: 0,
+    syncs: 0,
+    cpuMs: 0,
+    queuesMade: 0,
+    queuesDeleted: 0,
+    syncUs: 0,
+    peerIn: 0,
+    peerOut: 0,
+    unrouted: 0,
+    memoryLog: 0,
+    memoryQueues: 0,
+    memoryBuffers: 0,
+    memoryMapped: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -1093,7 +1172,7 @@ const nodeStatusReplyRecord = {
   firstIndex: { number: 108, type: "uint" },
   digestIndex: { number: 109, type: "uint" },
   digest: { number: 110, type: "uint" },
-  clusterMs: { number: 111, type: "time", staysAbsent: true },
+  clusterMs: { number: 111, type: "time" },
   members: { number: 112, type: "maps", record: memberRecord },
   clusterId: { number: 211, type: "uint" },
   diskFree: { number: 216, type: "uint" },
@@ -1104,19 +1183,58 @@ const nodeStatusReplyRecord = {
   refillSeconds: { number: 333, type: "uint" },
   level: { number: 220, type: "uint" },
   levelHighest: { number: 221, type: "uint" },
-  startedAt: { number: 153, type: "time", staysAbsent: true },
+  startedAt: { number: 153, type: "time" },
   memory: { number: 226, type: "uint" },
   count: { number: 28, type: "uint" },
   files: { number: 206, type: "uint" },
   limit: { number: 31, type: "uint" },
   samples: { number: 227, type: "maps", record: nodeSampleRecord },
   bytes: { number: 76, type: "uint" },
-  archivedAt: { number: 641, type: "time", staysAbsent: true },
+  archivedAt: { number: 641, type: "time" },
   failure: { number: 660, type: "text" },
   failedEntry: { number: 661, type: "uint" },
   failedCommand: { number: 662, type: "uint" },
   advice: { number: 663, type: "text" },
   problem: { number: 668, type: "text" },
+  [BLANK]: () => ({
+    node: 0,
+    leader: "",
+    leaderId: 0,
+    term: 0,
+    cluster: "",
+    program: "",
+    nodeState: "",
+    applied: 0,
+    commit: 0,
+    lastIndex: 0,
+    firstIndex: 0,
+    digestIndex: 0,
+    digest: 0,
+    clusterMs: undefined,
+    members: [],
+    clusterId: 0,
+    diskFree: 0,
+    diskLow: "",
+    refillBytes: 0,
+    refillTotal: 0,
+    refillRate: 0,
+    refillSeconds: 0,
+    level: 0,
+    levelHighest: 0,
+    startedAt: undefined,
+    memory: 0,
+    count: 0,
+    files: 0,
+    limit: 0,
+    samples: [],
+    bytes: 0,
+    archivedAt: undefined,
+    failure: "",
+    failedEntry: 0,
+    failedCommand: 0,
+    advice: "",
+    problem: "",
+  }),
 };
 
 /** @type {Table} */
@@ -1124,6 +1242,11 @@ const authReplyRecord = {
   payload: { number: 169, type: "bytes" },
   done: { number: 170, type: "bool" },
   user: { number: 172, type: "text" },
+  [BLANK]: () => ({
+    payload: Buffer.alloc(0),
+    done: false,
+    user: "",
+  }),
 };
 
 /** @type {Table} */
@@ -1135,6 +1258,15 @@ const connectionUseRecord = {
   held: { number: 191, type: "uint" },
   credit: { number: 46, type: "uint" },
   active: { number: 199, type: "bool" },
+  [BLANK]: () => ({
+    queue: "",
+    topic: "",
+    sent: 0,
+    received: 0,
+    held: 0,
+    credit: 0,
+    active: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1143,24 +1275,44 @@ const connectionInfoRecord = {
   actor: { number: 39, type: "text" },
   user: { number: 172, type: "text" },
   clientAddress: { number: 115, type: "text" },
-  createdAt: { number: 144, type: "time", staysAbsent: true },
-  usedAt: { number: 189, type: "time", staysAbsent: true },
+  createdAt: { number: 144, type: "time" },
+  usedAt: { number: 189, type: "time" },
   uses: { number: 190, type: "maps", record: connectionUseRecord },
   tls: { number: 203, type: "text" },
   mechanism: { number: 168, type: "text" },
   bytesIn: { number: 204, type: "uint" },
   bytesOut: { number: 205, type: "uint" },
+  [BLANK]: () => ({
+    connection: 0,
+    actor: "",
+    user: "",
+    clientAddress: "",
+    createdAt: undefined,
+    usedAt: undefined,
+    uses: [],
+    tls: "",
+    mechanism: "",
+    bytesIn: 0,
+    bytesOut: 0,
+  }),
 };
 
 /** @type {Table} */
 const connectionListReplyRecord = {
   connections: { number: 188, type: "maps", record: connectionInfoRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    connections: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
 const queueCreateReplyRecord = {
   existed: { number: 68, type: "bool" },
+  [BLANK]: () => ({
+    existed: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1181,24 +1333,24 @@ const queueInfoRecord = {
   failed: { number: 82, type: "uint" },
   deadLettered: { number: 83, type: "uint" },
   paused: { number: 135, type: "uint" },
-  pausedUntil: { number: 136, type: "time", staysAbsent: true },
+  pausedUntil: { number: 136, type: "time" },
   pauseReason: { number: 137, type: "text" },
   expired: { number: 200, type: "uint" },
   purged: { number: 201, type: "uint" },
   ackedBytes: { number: 202, type: "uint" },
   labels: { number: 230, type: "map" },
-  createdAt: { number: 144, type: "time", staysAbsent: true },
-  changedAt: { number: 231, type: "time", staysAbsent: true },
-  firstDeletion: { number: 186, type: "time", staysAbsent: true },
+  createdAt: { number: 144, type: "time" },
+  changedAt: { number: 231, type: "time" },
+  firstDeletion: { number: 186, type: "time" },
   score: { number: 197, type: "uint" },
   displaced: { number: 239, type: "uint" },
-  rateLimitedUntil: { number: 440, type: "time", staysAbsent: true },
+  rateLimitedUntil: { number: 440, type: "time" },
   rateLimitedMs: { number: 441, type: "uint" },
   rateLimitedGroups: { number: 442, type: "uint" },
   dead: { number: 499, type: "uint" },
   deadHeld: { number: 500, type: "uint" },
   retrying: { number: 558, type: "uint" },
-  frozenAt: { number: 645, type: "time", staysAbsent: true },
+  frozenAt: { number: 645, type: "time" },
   frozenReason: { number: 646, type: "text" },
   finished: { number: 351, type: "uint" },
   historyBytes: { number: 352, type: "uint" },
@@ -1206,12 +1358,59 @@ const queueInfoRecord = {
   stuckBundles: { number: 907, type: "uint" },
   lag: { number: 954, type: "uint" },
   mayRest: { number: 955, type: "bool" },
+  [BLANK]: () => ({
+    attributes: {},
+    name: "",
+    ready: 0,
+    leased: 0,
+    scheduled: 0,
+    parked: 0,
+    acked: 0,
+    bytes: 0,
+    oldestReady: 0,
+    overdue: 0,
+    sent: 0,
+    received: 0,
+    ackedTotal: 0,
+    failed: 0,
+    deadLettered: 0,
+    paused: 0,
+    pausedUntil: undefined,
+    pauseReason: "",
+    expired: 0,
+    purged: 0,
+    ackedBytes: 0,
+    labels: {},
+    createdAt: undefined,
+    changedAt: undefined,
+    firstDeletion: undefined,
+    score: 0,
+    displaced: 0,
+    rateLimitedUntil: undefined,
+    rateLimitedMs: 0,
+    rateLimitedGroups: 0,
+    dead: 0,
+    deadHeld: 0,
+    retrying: 0,
+    frozenAt: undefined,
+    frozenReason: "",
+    finished: 0,
+    historyBytes: 0,
+    activeBundles: 0,
+    stuckBundles: 0,
+    lag: 0,
+    mayRest: false,
+  }),
 };
 
 /** @type {Table} */
 const queueListReplyRecord = {
   queueInfos: { number: 69, type: "maps", record: queueInfoRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    queueInfos: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1220,11 +1419,17 @@ const countReplyRecord = {
   more: { number: 84, type: "bool" },
   cursor: { number: 30, type: "bytes" },
   skipped: { number: 165, type: "uint" },
+  [BLANK]: () => ({
+    count: 0,
+    more: false,
+    cursor: Buffer.alloc(0),
+    skipped: 0,
+  }),
 };
 
 /** @type {Table} */
 const sampleRecord = {
-  clusterMs: { number: 111, type: "time", staysAbsent: true },
+  clusterMs: { number: 111, type: "time" },
   ready: { number: 71, type: "uint" },
   leased: { number: 72, type: "uint" },
   scheduled: { number: 73, type: "uint" },
@@ -1241,12 +1446,35 @@ const sampleRecord = {
   emptyReceives: { number: 240, type: "uint" },
   runs: { number: 301, type: "uint" },
   runMs: { number: 302, type: "uint" },
+  [BLANK]: () => ({
+    clusterMs: undefined,
+    ready: 0,
+    leased: 0,
+    scheduled: 0,
+    parked: 0,
+    overdue: 0,
+    oldestReady: 0,
+    sent: 0,
+    received: 0,
+    ackedTotal: 0,
+    failed: 0,
+    deadLettered: 0,
+    redelivered: 0,
+    displaced: 0,
+    emptyReceives: 0,
+    runs: 0,
+    runMs: 0,
+  }),
 };
 
 /** @type {Table} */
 const queueHistoryReplyRecord = {
   samples: { number: 227, type: "maps", record: sampleRecord },
   total: { number: 132, type: "uint" },
+  [BLANK]: () => ({
+    samples: [],
+    total: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -1255,45 +1483,82 @@ const priorityCountRecord = {
   count: { number: 28, type: "uint" },
   bytes: { number: 76, type: "uint" },
   received: { number: 80, type: "uint" },
+  [BLANK]: () => ({
+    priority: 0,
+    count: 0,
+    bytes: 0,
+    received: 0,
+  }),
 };
 
 /** @type {Table} */
 const queueContentsReplyRecord = {
   priorities: { number: 195, type: "maps", record: priorityCountRecord },
   cursor: { number: 30, type: "bytes" },
+  [BLANK]: () => ({
+    priorities: [],
+    cursor: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
 const sessionOpenReplyRecord = {
   epoch: { number: 15, type: "uint" },
   nextSequence: { number: 85, type: "uint" },
+  [BLANK]: () => ({
+    epoch: 0,
+    nextSequence: 0,
+  }),
 };
 
 /** @type {Table} */
 const sendResultRecord = {
   id: { number: 27, type: "hex" },
   state: { number: 29, type: "uint" },
-  due: { number: 87, type: "time", staysAbsent: true },
+  due: { number: 87, type: "time" },
   duplicate: { number: 88, type: "bool" },
   replaced: { number: 119, type: "bool" },
   status: { number: 48, type: "uint" },
   message: { number: 49, type: "text" },
   element: { number: 50, type: "text" },
-  low: { number: 51, type: "int", staysAbsent: true },
-  high: { number: 52, type: "int", staysAbsent: true },
+  low: { number: 51, type: "int" },
+  high: { number: 52, type: "int" },
   retryAfter: { number: 53, type: "duration" },
   leader: { number: 54, type: "text" },
   leaderId: { number: 55, type: "uint" },
   messageState: { number: 56, type: "uint" },
   gone: { number: 57, type: "uint" },
   movedTo: { number: 58, type: "text" },
-  item: { number: 59, type: "int", staysAbsent: true },
+  item: { number: 59, type: "int" },
   attemptWindow: { number: 617, type: "duration" },
+  [BLANK]: () => ({
+    id: "",
+    state: 0,
+    due: undefined,
+    duplicate: false,
+    replaced: false,
+    status: 0,
+    message: "",
+    element: "",
+    low: undefined,
+    high: undefined,
+    retryAfter: 0,
+    leader: "",
+    leaderId: 0,
+    messageState: 0,
+    gone: 0,
+    movedTo: "",
+    item: undefined,
+    attemptWindow: 0,
+  }),
 };
 
 /** @type {Table} */
 const sendReplyRecord = {
   results: { number: 86, type: "maps", record: sendResultRecord },
+  [BLANK]: () => ({
+    results: [],
+  }),
 };
 
 /** @type {Table} */
@@ -1304,9 +1569,20 @@ const deadLetterRecord = {
   failures: { number: 91, type: "uint" },
   consumer: { number: 97, type: "text" },
   lastError: { number: 98, type: "text" },
-  deadLetteredAt: { number: 164, type: "time", staysAbsent: true },
-  firstReceivedAt: { number: 94, type: "time", staysAbsent: true },
+  deadLetteredAt: { number: 164, type: "time" },
+  firstReceivedAt: { number: 94, type: "time" },
   crashes: { number: 740, type: "uint" },
+  [BLANK]: () => ({
+    queue: "",
+    reason: "",
+    deliveries: 0,
+    failures: 0,
+    consumer: "",
+    lastError: "",
+    deadLetteredAt: undefined,
+    firstReceivedAt: undefined,
+    crashes: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -1325,25 +1601,60 @@ const messageRecord = {
   failures: { number: 91, type: "uint" },
   retry: { number: 92, type: "bool" },
   lastTry: { number: 551, type: "bool" },
-  sentAt: { number: 93, type: "time", staysAbsent: true },
-  firstReceivedAt: { number: 94, type: "time", staysAbsent: true },
-  nextVisibleAt: { number: 95, type: "time", staysAbsent: true },
-  leasedSince: { number: 96, type: "time", staysAbsent: true },
+  sentAt: { number: 93, type: "time" },
+  firstReceivedAt: { number: 94, type: "time" },
+  nextVisibleAt: { number: 95, type: "time" },
+  leasedSince: { number: 96, type: "time" },
   consumer: { number: 97, type: "text" },
   lastError: { number: 98, type: "text" },
   version: { number: 64, type: "uint" },
   topicMessageId: { number: 60, type: "hex" },
-  expiresAt: { number: 61, type: "time", staysAbsent: true },
-  ackedAt: { number: 63, type: "time", staysAbsent: true },
+  expiresAt: { number: 61, type: "time" },
+  ackedAt: { number: 63, type: "time" },
   follows: { number: 218, type: "bool" },
   deadLetters: { number: 62, type: "maps", record: deadLetterRecord },
-  rank: { number: 127, type: "int", staysAbsent: true },
+  rank: { number: 127, type: "int" },
   notice: { number: 300, type: "map" },
-  redrivenAt: { number: 249, type: "time", staysAbsent: true },
+  redrivenAt: { number: 249, type: "time" },
   suspect: { number: 553, type: "uint" },
   bundle: { number: 356, type: "text" },
   bundleQueue: { number: 357, type: "text" },
   crashes: { number: 740, type: "uint" },
+  [BLANK]: () => ({
+    queue: "",
+    body: Buffer.alloc(0),
+    attributes: {},
+    tag: "",
+    keys: [],
+    group: "",
+    priority: 0,
+    receipt: "",
+    id: "",
+    state: 0,
+    deliveries: 0,
+    failures: 0,
+    retry: false,
+    lastTry: false,
+    sentAt: undefined,
+    firstReceivedAt: undefined,
+    nextVisibleAt: undefined,
+    leasedSince: undefined,
+    consumer: "",
+    lastError: "",
+    version: 0,
+    topicMessageId: "",
+    expiresAt: undefined,
+    ackedAt: undefined,
+    follows: false,
+    deadLetters: [],
+    rank: undefined,
+    notice: {},
+    redrivenAt: undefined,
+    suspect: 0,
+    bundle: "",
+    bundleQueue: "",
+    crashes: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -1351,12 +1662,17 @@ const receiveReplyRecord = {
   messages: { number: 89, type: "maps", record: messageRecord },
   cursor: { number: 30, type: "bytes" },
   probe: { number: 401, type: "bool" },
+  [BLANK]: () => ({
+    messages: [],
+    cursor: Buffer.alloc(0),
+    probe: false,
+  }),
 };
 
 /** @type {Table} */
 const settleResultRecord = {
   state: { number: 29, type: "uint" },
-  nextVisibleAt: { number: 95, type: "time", staysAbsent: true },
+  nextVisibleAt: { number: 95, type: "time" },
   late: { number: 99, type: "bool" },
   already: { number: 100, type: "bool" },
   capped: { number: 101, type: "bool" },
@@ -1365,29 +1681,55 @@ const settleResultRecord = {
   status: { number: 48, type: "uint" },
   message: { number: 49, type: "text" },
   element: { number: 50, type: "text" },
-  low: { number: 51, type: "int", staysAbsent: true },
-  high: { number: 52, type: "int", staysAbsent: true },
+  low: { number: 51, type: "int" },
+  high: { number: 52, type: "int" },
   retryAfter: { number: 53, type: "duration" },
   leader: { number: 54, type: "text" },
   leaderId: { number: 55, type: "uint" },
   messageState: { number: 56, type: "uint" },
   gone: { number: 57, type: "uint" },
   movedTo: { number: 58, type: "text" },
-  item: { number: 59, type: "int", staysAbsent: true },
+  item: { number: 59, type: "int" },
   attemptWindow: { number: 617, type: "duration" },
+  [BLANK]: () => ({
+    state: 0,
+    nextVisibleAt: undefined,
+    late: false,
+    already: false,
+    capped: false,
+    givenBack: false,
+    resultDropped: false,
+    status: 0,
+    message: "",
+    element: "",
+    low: undefined,
+    high: undefined,
+    retryAfter: 0,
+    leader: "",
+    leaderId: 0,
+    messageState: 0,
+    gone: 0,
+    movedTo: "",
+    item: undefined,
+    attemptWindow: 0,
+  }),
 };
 
 /** @type {Table} */
 const settleReplyRecord = {
   results: { number: 86, type: "maps", record: settleResultRecord },
   credit: { number: 46, type: "uint" },
+  [BLANK]: () => ({
+    results: [],
+    credit: 0,
+  }),
 };
 
 /** @type {Table} */
 const modifyReplyRecord = {
   stateBefore: { number: 118, type: "uint" },
   state: { number: 29, type: "uint" },
-  due: { number: 87, type: "time", staysAbsent: true },
+  due: { number: 87, type: "time" },
   version: { number: 64, type: "uint" },
   id: { number: 27, type: "hex" },
   count: { number: 28, type: "uint" },
@@ -1396,12 +1738,29 @@ const modifyReplyRecord = {
   receipt: { number: 24, type: "hex" },
   skipped: { number: 165, type: "uint" },
   explanation: { number: 490, type: "text" },
+  [BLANK]: () => ({
+    stateBefore: 0,
+    state: 0,
+    due: undefined,
+    version: 0,
+    id: "",
+    count: 0,
+    more: false,
+    cursor: Buffer.alloc(0),
+    receipt: "",
+    skipped: 0,
+    explanation: "",
+  }),
 };
 
 /** @type {Table} */
 const bucketRecord = {
-  start: { number: 131, type: "time", staysAbsent: true },
+  start: { number: 131, type: "time" },
   count: { number: 28, type: "uint" },
+  [BLANK]: () => ({
+    start: undefined,
+    count: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -1410,6 +1769,12 @@ const scheduleCountReplyRecord = {
   bucket: { number: 129, type: "duration" },
   buckets: { number: 130, type: "maps", record: bucketRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    total: 0,
+    bucket: 0,
+    buckets: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1417,8 +1782,8 @@ const txResultRecord = {
   id: { number: 27, type: "hex" },
   stateBefore: { number: 118, type: "uint" },
   state: { number: 29, type: "uint" },
-  due: { number: 87, type: "time", staysAbsent: true },
-  nextVisibleAt: { number: 95, type: "time", staysAbsent: true },
+  due: { number: 87, type: "time" },
+  nextVisibleAt: { number: 95, type: "time" },
   duplicate: { number: 88, type: "bool" },
   replaced: { number: 119, type: "bool" },
   late: { number: 99, type: "bool" },
@@ -1426,11 +1791,28 @@ const txResultRecord = {
   capped: { number: 101, type: "bool" },
   count: { number: 28, type: "uint" },
   skipped: { number: 165, type: "uint" },
+  [BLANK]: () => ({
+    id: "",
+    stateBefore: 0,
+    state: 0,
+    due: undefined,
+    nextVisibleAt: undefined,
+    duplicate: false,
+    replaced: false,
+    late: false,
+    already: false,
+    capped: false,
+    count: 0,
+    skipped: 0,
+  }),
 };
 
 /** @type {Table} */
 const txReplyRecord = {
   results: { number: 86, type: "maps", record: txResultRecord },
+  [BLANK]: () => ({
+    results: [],
+  }),
 };
 
 /** @type {Table} */
@@ -1439,14 +1821,26 @@ const lostRecord = {
   receipt: { number: 24, type: "hex" },
   id: { number: 27, type: "hex" },
   gone: { number: 57, type: "uint" },
+  [BLANK]: () => ({
+    queue: "",
+    receipt: "",
+    id: "",
+    gone: 0,
+  }),
 };
 
 /** @type {Table} */
 const heartbeatReplyRecord = {
   extended: { number: 166, type: "uint" },
-  nextVisibleAt: { number: 95, type: "time", staysAbsent: true },
+  nextVisibleAt: { number: 95, type: "time" },
   lost: { number: 125, type: "maps", record: lostRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    extended: 0,
+    nextVisibleAt: undefined,
+    lost: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1454,30 +1848,55 @@ const publishResultRecord = {
   topicMessageId: { number: 60, type: "hex" },
   count: { number: 28, type: "uint" },
   duplicate: { number: 88, type: "bool" },
-  due: { number: 87, type: "time", staysAbsent: true },
+  due: { number: 87, type: "time" },
   status: { number: 48, type: "uint" },
   message: { number: 49, type: "text" },
   element: { number: 50, type: "text" },
-  low: { number: 51, type: "int", staysAbsent: true },
-  high: { number: 52, type: "int", staysAbsent: true },
+  low: { number: 51, type: "int" },
+  high: { number: 52, type: "int" },
   retryAfter: { number: 53, type: "duration" },
   leader: { number: 54, type: "text" },
   leaderId: { number: 55, type: "uint" },
   messageState: { number: 56, type: "uint" },
   gone: { number: 57, type: "uint" },
   movedTo: { number: 58, type: "text" },
-  item: { number: 59, type: "int", staysAbsent: true },
+  item: { number: 59, type: "int" },
   attemptWindow: { number: 617, type: "duration" },
+  [BLANK]: () => ({
+    topicMessageId: "",
+    count: 0,
+    duplicate: false,
+    due: undefined,
+    status: 0,
+    message: "",
+    element: "",
+    low: undefined,
+    high: undefined,
+    retryAfter: 0,
+    leader: "",
+    leaderId: 0,
+    messageState: 0,
+    gone: 0,
+    movedTo: "",
+    item: undefined,
+    attemptWindow: 0,
+  }),
 };
 
 /** @type {Table} */
 const publishReplyRecord = {
   results: { number: 86, type: "maps", record: publishResultRecord },
+  [BLANK]: () => ({
+    results: [],
+  }),
 };
 
 /** @type {Table} */
 const cancelledJobRecord = {
   id: { number: 27, type: "hex" },
+  [BLANK]: () => ({
+    id: "",
+  }),
 };
 
 /** @type {Table} */
@@ -1488,6 +1907,14 @@ const subscribeReplyRecord = {
   probe: { number: 401, type: "bool" },
   rateLimited: { number: 556, type: "bool" },
   cancelled: { number: 349, type: "maps", record: cancelledJobRecord },
+  [BLANK]: () => ({
+    messages: [],
+    more: false,
+    ended: Buffer.alloc(0),
+    probe: false,
+    rateLimited: false,
+    cancelled: [],
+  }),
 };
 
 /** @type {Table} */
@@ -1497,7 +1924,15 @@ const backupReplyRecord = {
   clusterId: { number: 211, type: "uint" },
   applied: { number: 105, type: "uint" },
   term: { number: 66, type: "uint" },
-  clusterMs: { number: 111, type: "time", staysAbsent: true },
+  clusterMs: { number: 111, type: "time" },
+  [BLANK]: () => ({
+    backup: 0,
+    node: 0,
+    clusterId: 0,
+    applied: 0,
+    term: 0,
+    clusterMs: undefined,
+  }),
 };
 
 /** @type {Table} */
@@ -1506,6 +1941,12 @@ const backupReadReplyRecord = {
   bytes: { number: 76, type: "uint" },
   digest: { number: 110, type: "uint" },
   data: { number: 215, type: "bytes" },
+  [BLANK]: () => ({
+    done: false,
+    bytes: 0,
+    digest: 0,
+    data: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
@@ -1515,11 +1956,21 @@ const logReadReplyRecord = {
   commit: { number: 106, type: "uint" },
   term: { number: 66, type: "uint" },
   data: { number: 215, type: "bytes" },
+  [BLANK]: () => ({
+    clusterId: 0,
+    firstIndex: 0,
+    commit: 0,
+    term: 0,
+    data: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
 const existedReplyRecord = {
   existed: { number: 68, type: "bool" },
+  [BLANK]: () => ({
+    existed: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1531,12 +1982,21 @@ const subscriptionRecord = {
   where: { number: 480, type: "text" },
   skippable: { number: 278, type: "bool" },
   skipped: { number: 165, type: "uint" },
+  [BLANK]: () => ({
+    queue: "",
+    filter: "",
+    labels: {},
+    fallback: false,
+    where: "",
+    skippable: false,
+    skipped: 0,
+  }),
 };
 
 /** @type {Table} */
 const topicInfoRecord = {
   name: { number: 70, type: "text" },
-  createdAt: { number: 144, type: "time", staysAbsent: true },
+  createdAt: { number: 144, type: "time" },
   published: { number: 143, type: "uint" },
   subscribers: { number: 142, type: "uint" },
   subscriptions: { number: 141, type: "maps", record: subscriptionRecord },
@@ -1551,19 +2011,48 @@ const topicInfoRecord = {
   checkMax: { number: 453, type: "uint" },
   maxHeld: { number: 454, type: "int" },
   access: { number: 559, type: "uint" },
-  frozenAt: { number: 645, type: "time", staysAbsent: true },
+  frozenAt: { number: 645, type: "time" },
   frozenReason: { number: 646, type: "text" },
   keep: { number: 950, type: "duration" },
   absentAfter: { number: 951, type: "duration" },
   historyMessages: { number: 953, type: "uint" },
   historyBytes: { number: 352, type: "uint" },
   dedupWindow: { number: 457, type: "duration" },
+  [BLANK]: () => ({
+    name: "",
+    createdAt: undefined,
+    published: 0,
+    subscribers: 0,
+    subscriptions: [],
+    labels: {},
+    unrouted: 0,
+    scheduled: 0,
+    undecided: 0,
+    parked: 0,
+    bytes: 0,
+    checkAfter: 0,
+    checkInterval: 0,
+    checkMax: 0,
+    maxHeld: 0,
+    access: 0,
+    frozenAt: undefined,
+    frozenReason: "",
+    keep: 0,
+    absentAfter: 0,
+    historyMessages: 0,
+    historyBytes: 0,
+    dedupWindow: 0,
+  }),
 };
 
 /** @type {Table} */
 const topicListReplyRecord = {
   topics: { number: 140, type: "maps", record: topicInfoRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    topics: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1580,43 +2069,86 @@ const redriveInfoRecord = {
   failed: { number: 82, type: "uint" },
   rate: { number: 146, type: "uint" },
   limit: { number: 31, type: "uint" },
-  startedAt: { number: 153, type: "time", staysAbsent: true },
-  endedAt: { number: 154, type: "time", staysAbsent: true },
+  startedAt: { number: 153, type: "time" },
+  endedAt: { number: 154, type: "time" },
   lastError: { number: 98, type: "text" },
+  [BLANK]: () => ({
+    redrive: 0,
+    source: "",
+    target: "",
+    filter: "",
+    state: 0,
+    dryRun: false,
+    whole: false,
+    matched: 0,
+    moved: 0,
+    failed: 0,
+    rate: 0,
+    limit: 0,
+    startedAt: undefined,
+    endedAt: undefined,
+    lastError: "",
+  }),
 };
 
 /** @type {Table} */
 const redriveListReplyRecord = {
   redrives: { number: 149, type: "maps", record: redriveInfoRecord },
+  [BLANK]: () => ({
+    redrives: [],
+  }),
 };
 
 /** @type {Table} */
 const recurSetReplyRecord = {
   existed: { number: 68, type: "bool" },
-  due: { number: 87, type: "time", staysAbsent: true },
+  due: { number: 87, type: "time" },
+  [BLANK]: () => ({
+    existed: false,
+    due: undefined,
+  }),
 };
 
 /** @type {Table} */
 const recurInfoRecord = {
   key: { number: 41, type: "text" },
-  template: { number: 155, type: "fields", staysAbsent: true, record: sendEntryRecord },
+  template: { number: 155, type: "fields", record: sendEntryRecord },
   every: { number: 156, type: "duration" },
   cron: { number: 157, type: "text" },
   zone: { number: 158, type: "text" },
   catchUp: { number: 159, type: "uint" },
   overlap: { number: 160, type: "uint" },
-  until: { number: 134, type: "time", staysAbsent: true },
+  until: { number: 134, type: "time" },
   count: { number: 28, type: "uint" },
   fired: { number: 162, type: "uint" },
   skipped: { number: 165, type: "uint" },
-  lastFiredAt: { number: 163, type: "time", staysAbsent: true },
-  due: { number: 87, type: "time", staysAbsent: true },
+  lastFiredAt: { number: 163, type: "time" },
+  due: { number: 87, type: "time" },
+  [BLANK]: () => ({
+    key: "",
+    template: undefined,
+    every: 0,
+    cron: "",
+    zone: "",
+    catchUp: 0,
+    overlap: 0,
+    until: undefined,
+    count: 0,
+    fired: 0,
+    skipped: 0,
+    lastFiredAt: undefined,
+    due: undefined,
+  }),
 };
 
 /** @type {Table} */
 const recurListReplyRecord = {
   recurs: { number: 161, type: "maps", record: recurInfoRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    recurs: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1624,6 +2156,11 @@ const policySetReplyRecord = {
   count: { number: 28, type: "uint" },
   skipped: { number: 165, type: "uint" },
   after: { number: 33, type: "text" },
+  [BLANK]: () => ({
+    count: 0,
+    skipped: 0,
+    after: "",
+  }),
 };
 
 /** @type {Table} */
@@ -1638,11 +2175,26 @@ const policyInfoRecord = {
   totalQueues: { number: 255, type: "uint" },
   expendableBytes: { number: 930, type: "uint" },
   backlogBytes: { number: 931, type: "uint" },
+  [BLANK]: () => ({
+    pattern: "",
+    attributes: {},
+    limit: 0,
+    priority: 0,
+    override: false,
+    maxTotalBytes: 0,
+    totalBytes: 0,
+    totalQueues: 0,
+    expendableBytes: 0,
+    backlogBytes: 0,
+  }),
 };
 
 /** @type {Table} */
 const policyListReplyRecord = {
   policies: { number: 233, type: "maps", record: policyInfoRecord },
+  [BLANK]: () => ({
+    policies: [],
+  }),
 };
 
 /** @type {Table} */
@@ -1653,7 +2205,16 @@ const groupInfoRecord = {
   retrying: { number: 558, type: "uint" },
   parked: { number: 74, type: "uint" },
   oldestReady: { number: 77, type: "duration" },
-  rateLimitedUntil: { number: 440, type: "time", staysAbsent: true },
+  rateLimitedUntil: { number: 440, type: "time" },
+  [BLANK]: () => ({
+    group: "",
+    ready: 0,
+    leased: 0,
+    retrying: 0,
+    parked: 0,
+    oldestReady: 0,
+    rateLimitedUntil: undefined,
+  }),
 };
 
 /** @type {Table} */
@@ -1661,6 +2222,11 @@ const queueGroupsReplyRecord = {
   groups: { number: 780, type: "maps", record: groupInfoRecord },
   total: { number: 132, type: "uint" },
   cursor: { number: 30, type: "bytes" },
+  [BLANK]: () => ({
+    groups: [],
+    total: 0,
+    cursor: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
@@ -1668,40 +2234,69 @@ const userInfoRecord = {
   user: { number: 172, type: "text" },
   password: { number: 179, type: "bool" },
   disabled: { number: 178, type: "bool" },
-  createdAt: { number: 144, type: "time", staysAbsent: true },
+  createdAt: { number: 144, type: "time" },
   limit: { number: 31, type: "uint" },
-  tokenExpiresAt: { number: 985, type: "time", staysAbsent: true },
+  tokenExpiresAt: { number: 985, type: "time" },
+  [BLANK]: () => ({
+    user: "",
+    password: false,
+    disabled: false,
+    createdAt: undefined,
+    limit: 0,
+    tokenExpiresAt: undefined,
+  }),
 };
 
 /** @type {Table} */
 const userListReplyRecord = {
   users: { number: 173, type: "maps", record: userInfoRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    users: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
 const tokenInfoRecord = {
   name: { number: 70, type: "text" },
-  createdAt: { number: 144, type: "time", staysAbsent: true },
-  expiresAt: { number: 61, type: "time", staysAbsent: true },
+  createdAt: { number: 144, type: "time" },
+  expiresAt: { number: 61, type: "time" },
+  [BLANK]: () => ({
+    name: "",
+    createdAt: undefined,
+    expiresAt: undefined,
+  }),
 };
 
 /** @type {Table} */
 const tokenListReplyRecord = {
   tokens: { number: 180, type: "maps", record: tokenInfoRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    tokens: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
 const grantInfoRecord = {
   scope: { number: 182, type: "text" },
   rights: { number: 183, type: "uint" },
+  [BLANK]: () => ({
+    scope: "",
+    rights: 0,
+  }),
 };
 
 /** @type {Table} */
 const grantListReplyRecord = {
   grants: { number: 184, type: "maps", record: grantInfoRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    grants: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1710,12 +2305,22 @@ const dependentRecord = {
   source: { number: 150, type: "text" },
   target: { number: 145, type: "text" },
   redrive: { number: 148, type: "uint" },
+  [BLANK]: () => ({
+    kind: 0,
+    source: "",
+    target: "",
+    redrive: 0,
+  }),
 };
 
 /** @type {Table} */
 const grantDependentsReplyRecord = {
   dependents: { number: 342, type: "maps", record: dependentRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    dependents: [],
+    more: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1724,12 +2329,22 @@ const pushSetReplyRecord = {
   existed: { number: 68, type: "bool" },
   changed: { number: 403, type: "bool" },
   salt: { number: 174, type: "bytes" },
+  [BLANK]: () => ({
+    version: 0,
+    existed: false,
+    changed: false,
+    salt: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
 const pushControlReplyRecord = {
   state: { number: 29, type: "uint" },
-  until: { number: 134, type: "time", staysAbsent: true },
+  until: { number: 134, type: "time" },
+  [BLANK]: () => ({
+    state: 0,
+    until: undefined,
+  }),
 };
 
 /** @type {Table} */
@@ -1738,6 +2353,12 @@ const pushGatewayRecord = {
   active: { number: 199, type: "bool" },
   reason: { number: 25, type: "text" },
   secret: { number: 417, type: "text" },
+  [BLANK]: () => ({
+    name: "",
+    active: false,
+    reason: "",
+    secret: "",
+  }),
 };
 
 /** @type {Table} */
@@ -1747,20 +2368,41 @@ const pushTargetRecord = {
   attributes: { number: 4, type: "map" },
   salt: { number: 174, type: "bytes" },
   previousSalt: { number: 408, type: "bytes" },
-  previousUntil: { number: 409, type: "time", staysAbsent: true },
+  previousUntil: { number: 409, type: "time" },
   maxInflight: { number: 410, type: "uint" },
   state: { number: 29, type: "uint" },
-  until: { number: 134, type: "time", staysAbsent: true },
-  since: { number: 411, type: "time", staysAbsent: true },
+  until: { number: 134, type: "time" },
+  since: { number: 411, type: "time" },
   holds: { number: 412, type: "uint" },
   window: { number: 413, type: "uint" },
   lastError: { number: 98, type: "text" },
-  lastErrorAt: { number: 414, type: "time", staysAbsent: true },
+  lastErrorAt: { number: 414, type: "time" },
   gateway: { number: 405, type: "text" },
-  createdAt: { number: 144, type: "time", staysAbsent: true },
-  changedAt: { number: 231, type: "time", staysAbsent: true },
+  createdAt: { number: 144, type: "time" },
+  changedAt: { number: 231, type: "time" },
   servedBy: { number: 415, type: "uint" },
   gateways: { number: 416, type: "maps", record: pushGatewayRecord },
+  [BLANK]: () => ({
+    queue: "",
+    version: 0,
+    attributes: {},
+    salt: Buffer.alloc(0),
+    previousSalt: Buffer.alloc(0),
+    previousUntil: undefined,
+    maxInflight: 0,
+    state: 0,
+    until: undefined,
+    since: undefined,
+    holds: 0,
+    window: 0,
+    lastError: "",
+    lastErrorAt: undefined,
+    gateway: "",
+    createdAt: undefined,
+    changedAt: undefined,
+    servedBy: 0,
+    gateways: [],
+  }),
 };
 
 /** @type {Table} */
@@ -1769,18 +2411,32 @@ const pushListReplyRecord = {
   more: { number: 84, type: "bool" },
   version: { number: 64, type: "uint" },
   unchanged: { number: 407, type: "bool" },
+  [BLANK]: () => ({
+    targets: [],
+    more: false,
+    version: 0,
+    unchanged: false,
+  }),
 };
 
 /** @type {Table} */
 const topicPrepareReplyRecord = {
   id: { number: 27, type: "hex" },
   duplicate: { number: 88, type: "bool" },
+  [BLANK]: () => ({
+    id: "",
+    duplicate: false,
+  }),
 };
 
 /** @type {Table} */
 const topicDecideReplyRecord = {
   count: { number: 28, type: "uint" },
   already: { number: 100, type: "bool" },
+  [BLANK]: () => ({
+    count: 0,
+    already: false,
+  }),
 };
 
 /** @type {Table} */
@@ -1788,7 +2444,7 @@ const explainReplyRecord = {
   reason: { number: 25, type: "text" },
   explanation: { number: 490, type: "text" },
   id: { number: 27, type: "hex" },
-  until: { number: 134, type: "time", staysAbsent: true },
+  until: { number: 134, type: "time" },
   ahead: { number: 491, type: "uint" },
   behind: { number: 492, type: "hex" },
   consumer: { number: 97, type: "text" },
@@ -1801,6 +2457,24 @@ const explainReplyRecord = {
   jobState: { number: 904, type: "uint" },
   cursor: { number: 30, type: "bytes" },
   searched: { number: 703, type: "uint" },
+  [BLANK]: () => ({
+    reason: "",
+    explanation: "",
+    id: "",
+    until: undefined,
+    ahead: 0,
+    behind: "",
+    consumer: "",
+    user: "",
+    movedTo: "",
+    lastError: "",
+    runTime: 0,
+    earlierRunTime: 0,
+    backlogTime: 0,
+    jobState: 0,
+    cursor: Buffer.alloc(0),
+    searched: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -1809,8 +2483,16 @@ const errorCountRecord = {
   summary: { number: 496, type: "text" },
   lastError: { number: 98, type: "text" },
   count: { number: 28, type: "uint" },
-  failedAt: { number: 497, type: "time", staysAbsent: true },
-  firstFailedAt: { number: 741, type: "time", staysAbsent: true },
+  failedAt: { number: 497, type: "time" },
+  firstFailedAt: { number: 741, type: "time" },
+  [BLANK]: () => ({
+    errorId: Buffer.alloc(0),
+    summary: "",
+    lastError: "",
+    count: 0,
+    failedAt: undefined,
+    firstFailedAt: undefined,
+  }),
 };
 
 /** @type {Table} */
@@ -1818,6 +2500,11 @@ const failedListReplyRecord = {
   messages: { number: 89, type: "maps", record: messageRecord },
   errors: { number: 495, type: "maps", record: errorCountRecord },
   cursor: { number: 30, type: "bytes" },
+  [BLANK]: () => ({
+    messages: [],
+    errors: [],
+    cursor: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
@@ -1827,6 +2514,13 @@ const failedReplyRecord = {
   explanation: { number: 490, type: "text" },
   cursor: { number: 30, type: "bytes" },
   missing: { number: 742, type: "uint" },
+  [BLANK]: () => ({
+    count: 0,
+    skipped: 0,
+    explanation: "",
+    cursor: Buffer.alloc(0),
+    missing: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -1835,11 +2529,20 @@ const clusterRecoverReplyRecord = {
   failedEntry: { number: 661, type: "uint" },
   failedCommand: { number: 662, type: "uint" },
   advice: { number: 663, type: "text" },
+  [BLANK]: () => ({
+    failure: "",
+    failedEntry: 0,
+    failedCommand: 0,
+    advice: "",
+  }),
 };
 
 /** @type {Table} */
 const recurRunReplyRecord = {
   id: { number: 27, type: "hex" },
+  [BLANK]: () => ({
+    id: "",
+  }),
 };
 
 /** @type {Table} */
@@ -1848,7 +2551,14 @@ const topicSearchReplyRecord = {
   cursor: { number: 30, type: "bytes" },
   searched: { number: 703, type: "uint" },
   historyMessages: { number: 953, type: "uint" },
-  since: { number: 411, type: "time", staysAbsent: true },
+  since: { number: 411, type: "time" },
+  [BLANK]: () => ({
+    messages: [],
+    cursor: Buffer.alloc(0),
+    searched: 0,
+    historyMessages: 0,
+    since: undefined,
+  }),
 };
 
 /** @type {Table} */
@@ -1856,15 +2566,27 @@ const frozenInfoRecord = {
   queue: { number: 1, type: "text" },
   topic: { number: 45, type: "text" },
   feature: { number: 643, type: "text" },
-  frozenAt: { number: 645, type: "time", staysAbsent: true },
+  frozenAt: { number: 645, type: "time" },
   frozenReason: { number: 646, type: "text" },
   explanation: { number: 490, type: "text" },
+  [BLANK]: () => ({
+    queue: "",
+    topic: "",
+    feature: "",
+    frozenAt: undefined,
+    frozenReason: "",
+    explanation: "",
+  }),
 };
 
 /** @type {Table} */
 const frozenListReplyRecord = {
   frozen: { number: 644, type: "maps", record: frozenInfoRecord },
   cursor: { number: 30, type: "bytes" },
+  [BLANK]: () => ({
+    frozen: [],
+    cursor: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
@@ -1872,6 +2594,11 @@ const frozenExportReplyRecord = {
   messages: { number: 89, type: "maps", record: messageRecord },
   skipped: { number: 165, type: "uint" },
   cursor: { number: 30, type: "bytes" },
+  [BLANK]: () => ({
+    messages: [],
+    skipped: 0,
+    cursor: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
@@ -1881,15 +2608,29 @@ const recoverReplyRecord = {
   offset: { number: 214, type: "uint" },
   done: { number: 170, type: "bool" },
   results: { number: 86, type: "maps", record: sendResultRecord },
+  [BLANK]: () => ({
+    epoch: 0,
+    total: 0,
+    offset: 0,
+    done: false,
+    results: [],
+  }),
 };
 
 /** @type {Table} */
 const jobAttemptRecord = {
   outcome: { number: 355, type: "uint" },
-  startedAt: { number: 153, type: "time", staysAbsent: true },
-  endedAt: { number: 154, type: "time", staysAbsent: true },
+  startedAt: { number: 153, type: "time" },
+  endedAt: { number: 154, type: "time" },
   consumer: { number: 97, type: "text" },
   lastError: { number: 98, type: "text" },
+  [BLANK]: () => ({
+    outcome: 0,
+    startedAt: undefined,
+    endedAt: undefined,
+    consumer: "",
+    lastError: "",
+  }),
 };
 
 /** @type {Table} */
@@ -1899,11 +2640,11 @@ const jobRecord = {
   reason: { number: 25, type: "text" },
   movedTo: { number: 58, type: "text" },
   keys: { number: 6, type: "texts" },
-  sentAt: { number: 93, type: "time", staysAbsent: true },
-  due: { number: 87, type: "time", staysAbsent: true },
-  startedAt: { number: 153, type: "time", staysAbsent: true },
-  endedAt: { number: 154, type: "time", staysAbsent: true },
-  keptUntil: { number: 354, type: "time", staysAbsent: true },
+  sentAt: { number: 93, type: "time" },
+  due: { number: 87, type: "time" },
+  startedAt: { number: 153, type: "time" },
+  endedAt: { number: 154, type: "time" },
+  keptUntil: { number: 354, type: "time" },
   consumer: { number: 97, type: "text" },
   deliveries: { number: 90, type: "uint" },
   failures: { number: 91, type: "uint" },
@@ -1911,17 +2652,43 @@ const jobRecord = {
   attempts: { number: 347, type: "maps", record: jobAttemptRecord },
   progress: { number: 344, type: "text" },
   result: { number: 343, type: "bytes" },
+  [BLANK]: () => ({
+    id: "",
+    state: 0,
+    reason: "",
+    movedTo: "",
+    keys: [],
+    sentAt: undefined,
+    due: undefined,
+    startedAt: undefined,
+    endedAt: undefined,
+    keptUntil: undefined,
+    consumer: "",
+    deliveries: 0,
+    failures: 0,
+    lastError: "",
+    attempts: [],
+    progress: "",
+    result: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
 const jobReplyRecord = {
-  job: { number: 345, type: "fields", staysAbsent: true, record: jobRecord },
+  job: { number: 345, type: "fields", record: jobRecord },
+  [BLANK]: () => ({
+    job: undefined,
+  }),
 };
 
 /** @type {Table} */
 const jobListReplyRecord = {
   jobs: { number: 346, type: "maps", record: jobRecord },
   cursor: { number: 30, type: "bytes" },
+  [BLANK]: () => ({
+    jobs: [],
+    cursor: Buffer.alloc(0),
+  }),
 };
 
 /** @type {Table} */
@@ -1934,15 +2701,34 @@ const bundleInfoRecord = {
   succeeded: { number: 366, type: "uint" },
   dead: { number: 499, type: "uint" },
   removed: { number: 367, type: "uint" },
-  createdAt: { number: 144, type: "time", staysAbsent: true },
-  expiresAt: { number: 61, type: "time", staysAbsent: true },
-  closedAt: { number: 368, type: "time", staysAbsent: true },
-  endedAt: { number: 154, type: "time", staysAbsent: true },
+  createdAt: { number: 144, type: "time" },
+  expiresAt: { number: 61, type: "time" },
+  closedAt: { number: 368, type: "time" },
+  endedAt: { number: 154, type: "time" },
   finalId: { number: 369, type: "hex" },
   requireSuccess: { number: 901, type: "bool" },
   stuck: { number: 902, type: "bool" },
   duplicates: { number: 903, type: "uint" },
   jobState: { number: 904, type: "uint" },
+  [BLANK]: () => ({
+    bundle: "",
+    state: 0,
+    onDead: 0,
+    total: 0,
+    pending: 0,
+    succeeded: 0,
+    dead: 0,
+    removed: 0,
+    createdAt: undefined,
+    expiresAt: undefined,
+    closedAt: undefined,
+    endedAt: undefined,
+    finalId: "",
+    requireSuccess: false,
+    stuck: false,
+    duplicates: 0,
+    jobState: 0,
+  }),
 };
 
 /** @type {Table} */
@@ -1951,19 +2737,34 @@ const bundlePartRecord = {
   queue: { number: 1, type: "text" },
   isDead: { number: 371, type: "bool" },
   diedIn: { number: 905, type: "text" },
+  [BLANK]: () => ({
+    id: "",
+    queue: "",
+    isDead: false,
+    diedIn: "",
+  }),
 };
 
 /** @type {Table} */
 const bundleReplyRecord = {
-  bundleInfo: { number: 362, type: "fields", staysAbsent: true, record: bundleInfoRecord },
+  bundleInfo: { number: 362, type: "fields", record: bundleInfoRecord },
   existed: { number: 68, type: "bool" },
   parts: { number: 364, type: "maps", record: bundlePartRecord },
+  [BLANK]: () => ({
+    bundleInfo: undefined,
+    existed: false,
+    parts: [],
+  }),
 };
 
 /** @type {Table} */
 const bundleListReplyRecord = {
   bundles: { number: 363, type: "maps", record: bundleInfoRecord },
   more: { number: 84, type: "bool" },
+  [BLANK]: () => ({
+    bundles: [],
+    more: false,
+  }),
 };
 
 const Op = {
@@ -2973,6 +3774,7 @@ const repeatIsCertain = ({ op, fields }, status) => {
 };
 
 module.exports = {
+  BLANK,
   errorRecord,
   helloRecord,
   nodeStatusRecord,

@@ -11,6 +11,7 @@ const { nextTick, setImmediate } = require("./timers.js");
  * @typedef {{ type: "redirect", settings: import("./settings.js").Settings } | { worker: number } & (
  *   | { type: "start", policy: import("./policy.js").Policy, slots: SharedArrayBuffer }
  *   | { type: "returned", receipt: string, ending: Ending }
+ *   | { type: "succeeded", receipts: string[] }
  *   | { type: "progress", receipt: string, text: string }
  *   | { type: "paused", receipt: string, pause: number }
  *   | { type: "responded" }
@@ -27,8 +28,23 @@ const { nextTick, setImmediate } = require("./timers.js");
  */
 
 /**
+ * Adds a notice to those that wait. Successes share one, because each object is costly to clone.
+ * @param {(Command | Report)[]} waiting
+ * @param {Command | Report} notice
+ */
+function append(waiting, notice) {
+  const last = waiting.at(-1);
+  if (notice.type === "succeeded" && last?.type === "succeeded" && last.worker === notice.worker) {
+    last.receipts.push(...notice.receipts);
+  } else {
+    waiting.push(notice);
+  }
+}
+
+/**
  * Returns the function that sends a notice.
- * @template Incoming, Outgoing
+ * @template Incoming
+ * @template {Command | Report} Outgoing
  * @param {import("node:worker_threads").MessagePort | import("node:worker_threads").Worker} port
  * @param {(notice: Incoming) => void} receive
  * @returns {(notice: Outgoing, urgency?: Urgency) => void}
@@ -45,13 +61,14 @@ function openChannel(port, receive) {
     }
   };
   return (notice, urgency = "soon") => {
-    waiting.push(notice);
+    const isFirst = waiting.length === 0;
+    append(waiting, notice);
     if (urgency === "now") {
       flush();
     } else if (urgency === "soon" && !urgent) {
       urgent = true;
       nextTick(flush);
-    } else if (waiting.length === 1) {
+    } else if (isFirst) {
       setImmediate(flush);
     }
   };

@@ -5,31 +5,22 @@
 const { isDate, isUint8Array } = require("#platform").types;
 const { Packr } = require("#platform").msgpackr;
 const { InvalidArgument } = require("../generated/errors.js");
+const { BLANK } = require("../generated/spec.js");
 const { invalid, milliseconds } = require("./values.js");
 
+/** @import { Reader } from "./reader.js" */
 /**
  * @typedef {Record<string, any>} Fields
- * @typedef {{ number: number, type: string, staysAbsent?: boolean, record?: Table }} Member
- * @typedef {Record<string, Member>} Table
+ * @typedef {{ number: number, type: string, record?: Table }} Member
+ * @typedef {Record<string, Member> & { [BLANK]?: () => Fields }} Table
  * @typedef {object} Type
  * @property {string} expected
  * @property {(value: any) => boolean} accepts
  * @property {(value: any, name: string, record: Table) => unknown} [encode]
- * @property {(value: any, record: Table) => unknown} [decode]
- * @property {() => unknown} [zero] The value of a field that a reply leaves out.
+ * @property {(reader: Reader, record: Table) => unknown} [decode] Without it, the value stays as msgpack has it.
  */
 
-const msgpack = new Packr({
-  mapsAsObjects: false,
-  useRecords: false,
-  int64AsType: /** @type {any} */ ("auto"), // msgpackr's types lack this value
-});
-
-/**
- * Copies bytes, so that a small body does not keep its whole frame in memory.
- * @param {unknown} value
- */
-const detach = (value) => (isUint8Array(value) ? Buffer.from(value) : value);
+const msgpack = new Packr({ useRecords: false });
 
 /** @param {unknown} value */
 const isText = (value) => typeof value === "string";
@@ -50,7 +41,8 @@ const exact = (value) => (Number.isSafeInteger(value) && Math.abs(value) >= 2 **
  */
 function encodeMap(values, name) {
   const map = new Map();
-  for (const [key, value] of Object.entries(values)) {
+  for (const key of Object.keys(values)) {
+    const value = values[key];
     const plain = ["string", "number", "boolean"].includes(typeof value) || value === null || isInteger(value);
     if (plain || isUint8Array(value) || (Array.isArray(value) && value.every(isInteger))) {
       map.set(key, Array.isArray(value) ? value.map(exact) : exact(value));
@@ -61,8 +53,37 @@ function encodeMap(values, name) {
   return map;
 }
 
+/** @param {Reader} reader */
+function decodeMap(reader) {
+  /** @type {Fields} */
+  const values = {};
+  for (let left = reader.map(); left > 0; left--) {
+    const name = reader.value();
+    const value = reader.value();
+    if (name in values) {
+      // An assignment to an inherited name, such as __proto__, might not create a property.
+      Object.defineProperty(values, name, { value, enumerable: true, writable: true, configurable: true });
+    } else {
+      values[name] = value;
+    }
+  }
+  return values;
+}
+
+/**
+ * @param {Reader} reader
+ * @param {() => unknown} decodeItem
+ */
+function decodeList(reader, decodeItem) {
+  const items = [];
+  for (let left = reader.array(); left > 0; left--) {
+    items.push(decodeItem());
+  }
+  return items;
+}
+
 /** @type {Type} */
-const integer = { expected: "an integer", accepts: isInteger, encode: exact, zero: () => 0 };
+const integer = { expected: "an integer", accepts: isInteger, encode: exact };
 
 /** @type {Record<string, Type>} */
 const TYPES = {
@@ -73,46 +94,45 @@ const TYPES = {
     expected: "a valid Date",
     accepts: (value) => isDate(value) && !Number.isNaN(value.getTime()),
     encode: (value) => exact(value.getTime()),
-    decode: (value) => new Date(Number(value)),
+    decode: (reader) => new Date(Number(reader.value())),
   },
-  bool: { expected: "a boolean", accepts: (value) => typeof value === "boolean", zero: () => false },
-  text: { expected: "a string", accepts: isText, zero: () => "" },
-  bytes: { expected: "a Uint8Array", accepts: isUint8Array, decode: detach, zero: () => Buffer.alloc(0) },
+  bool: { expected: "a boolean", accepts: (value) => typeof value === "boolean" },
+  text: { expected: "a string", accepts: isText },
+  bytes: { expected: "a Uint8Array", accepts: isUint8Array },
   hex: {
     expected: "a string of hex digits",
     // SQS shows an id with the hyphens of a UUID.
-    accepts: (value) => isText(value) && /^([0-9a-f]{2}-?)*$/i.test(value),
+    accepts: (value) => isText(value) && /^(?:[0-9a-f]{2}-?)*$/i.test(value),
     encode: (value) => Buffer.from(value.replaceAll("-", ""), "hex"),
-    decode: (value) => value.toString("hex"),
-    zero: () => "",
+    decode: (reader) => reader.hex(),
   },
   texts: {
     expected: "an array of strings",
     accepts: (value) => Array.isArray(value) && value.every(isText),
-    zero: () => [],
   },
   map: {
     expected: "a plain object",
     accepts: isObject,
     encode: encodeMap,
-    decode: (/** @type {Map<string, unknown>} */ map) =>
-      Object.fromEntries(Array.from(map, ([name, value]) => [name, detach(value)])),
-    zero: () => ({}),
+    decode: decodeMap,
   },
   fields: {
     expected: "an object",
     accepts: isObject,
     encode: (value, _, record) => encode(record, value),
-    decode: (value, record) => decode(record, value),
+    decode: (reader, record) => decode(record, reader),
   },
   maps: {
     expected: "an array of objects",
     accepts: (value) => Array.isArray(value) && value.every(isObject),
     encode: (/** @type {Fields[]} */ items, _, record) => items.map((item) => encode(record, item)),
-    decode: (/** @type {Map<number, unknown>[]} */ items, record) => items.map((item) => decode(record, item)),
-    zero: () => [],
+    decode: (reader, record) => decodeList(reader, () => decode(record, reader)),
   },
-  undecoded: { expected: "an array of maps", accepts: Array.isArray, zero: () => [] },
+  undecoded: {
+    expected: "an array of maps",
+    accepts: Array.isArray,
+    decode: (reader) => decodeList(reader, () => reader.undecoded()),
+  },
 };
 
 /**
@@ -142,48 +162,47 @@ function encode(table, fields) {
 }
 
 /**
- * What `decode` needs of a table. Copying a blank record is much faster than adding its fields one by one.
+ * The members of a table, indexed by their numbers.
  * @param {Table} table
  */
 function planDecoding(table) {
-  const members = Object.entries(table).map(([name, { number, type, record, staysAbsent }]) => {
-    const zero = staysAbsent ? undefined : TYPES[type].zero;
-    return { name, number, record: /** @type {Table} */ (record), convert: TYPES[type].decode, zero };
-  });
-  return {
-    byNumber: new Map(members.map((member) => [member.number, member])),
-    blank: Object.fromEntries(members.map(({ name, zero }) => [name, zero?.()])),
-    mutable: members.filter(({ zero }) => typeof zero?.() === "object"), // records must not share these zeros
-  };
+  const plan = [];
+  for (const [name, { number, type, record }] of Object.entries(table)) {
+    plan[number] = { name, record: /** @type {Table} */ (record), read: TYPES[type].decode };
+  }
+  return plan;
 }
 
 /** @type {WeakMap<Table, ReturnType<typeof planDecoding>>} */
 const plans = new WeakMap();
 
 /**
+ * A record whose fields are all absent.
+ * @param {Table} table That of a reply.
+ */
+const blank = (table) => /** @type {() => Fields} */ (table[BLANK])();
+
+/**
  * @param {Table} table
- * @param {Map<number, unknown>} map
+ * @param {Reader} reader
  * @returns {Fields}
  */
-function decode(table, map) {
+function decode(table, reader) {
   let plan = plans.get(table);
   if (!plan) {
     plan = planDecoding(table);
     plans.set(table, plan);
   }
-  const fields = { ...plan.blank };
-  map.forEach((value, number) => {
-    const member = plan.byNumber.get(number);
-    if (member && value !== undefined && value !== null) {
-      fields[member.name] = member.convert ? member.convert(value, member.record) : value;
-    }
-  });
-  for (const { name, zero } of plan.mutable) {
-    if (fields[name] === plan.blank[name]) {
-      fields[name] = zero?.();
+  const fields = blank(table);
+  for (let left = reader.map(); left > 0; left--) {
+    const member = plan[reader.value()];
+    if (!member) {
+      reader.skip();
+    } else if (!reader.skipNil()) {
+      fields[member.name] = member.read ? member.read(reader, member.record) : reader.value();
     }
   }
   return fields;
 }
 
-module.exports = { msgpack, isObject, encode, decode };
+module.exports = { msgpack, isObject, encode, blank, decode };

@@ -4,8 +4,8 @@
 
 const { writeSync } = require("node:fs");
 const { parentPort, workerData } = require("node:worker_threads");
+const { SettleKind } = require("../generated/enums.js");
 const { openChannel } = require("./channel.js");
-const { msgpack } = require("./codec.js");
 const { Consumer } = require("./core/consumer.js");
 const { Dispatcher } = require("./core/dispatcher.js");
 const { Turns } = require("./core/isolation.js");
@@ -43,19 +43,19 @@ function logBlocked(policy) {
 }
 
 /**
- * Messages that start together cross threads as one msgpack array, which is much cheaper than cloning objects.
+ * Messages that start together cross threads as the node has encoded them, which is much cheaper than cloning objects.
  * @param {Command & { type: "start" }} command
  * @returns {import("./core/consumer.js").Executor}
  */
 function remoteExecutor({ worker, policy, slots }) {
-  /** @type {Map<number, unknown>[]} */
+  /** @type {Buffer[]} */
   const starting = [];
   /** @type {number[]} */
   const tickets = [];
   const flush = () => {
     if (starting.length > 0) {
-      // A copy, or all of msgpackr's buffer would be cloned.
-      const packedMessages = new Uint8Array(msgpack.pack(starting.splice(0)));
+      // A copy, or all of Node's pool of buffers might be cloned.
+      const packedMessages = new Uint8Array(Buffer.concat(starting.splice(0)));
       report({ worker, type: "run", packedMessages, tickets: tickets.splice(0) });
     }
   };
@@ -93,6 +93,10 @@ function obey(command) {
     consumer.start();
   } else if (command.type === "returned") {
     consumers.get(worker)?.returned(command.receipt, command.ending);
+  } else if (command.type === "succeeded") {
+    for (const receipt of command.receipts) {
+      consumers.get(worker)?.returned(receipt, { kind: SettleKind.ACK });
+    }
   } else if (command.type === "progress") {
     consumers.get(worker)?.progressed(command.receipt, command.text);
   } else if (command.type === "paused") {

@@ -5,12 +5,13 @@
 const { isGeneratorFunction, isGeneratorObject } = require("#platform").types;
 const { SettleKind } = require("../generated/enums.js");
 const { messageRecord } = require("../generated/spec.js");
-const { decode, msgpack } = require("./codec.js");
+const { decode } = require("./codec.js");
 const { rejection } = require("./core/call.js");
 const { Delivery } = require("./delivery.js");
 const { HandlersAbandoned } = require("./error.js");
 const { Message } = require("./message.js");
 const { resolvePolicy } = require("./policy.js");
+const { Reader } = require("./reader.js");
 const { Allowance, currentAllowance } = require("./reserve.js");
 const { Progress, Slots } = require("./slots.js");
 const { performance, setImmediate } = require("./timers.js");
@@ -40,10 +41,10 @@ function logError(error, message) {
  */
 const abortError = (text, cause) => Object.assign(new Error(text, { cause }), { name: "AbortError" });
 
-/** @param {unknown} result What a handler has returned. */
-function checkResult(result) {
+/** @param {unknown} result What a handler has returned. It is passed on, unless it is a verdict or a mistake. */
+function checked(result) {
   if (typeof result !== "object") {
-    return;
+    return result;
   }
   if (isVerdict(result)) {
     throw result;
@@ -51,6 +52,7 @@ function checkResult(result) {
   if (isGeneratorObject(result)) {
     throw new TypeError(`the handler returned a generator: ${GENERATOR}`);
   }
+  return result;
 }
 
 /** @implements {api.Worker} */
@@ -112,11 +114,11 @@ class Worker {
   /** @param {import("./channel.js").Report} report */
   #receive(report) {
     if (report.type === "run") {
-      const messages = msgpack.unpack(asBuffer(report.packedMessages));
-      for (const [index, ticket] of report.tickets.entries()) {
+      const reader = new Reader(asBuffer(report.packedMessages));
+      for (const ticket of report.tickets) {
         // Each has an immediate of its own, so that a handler that blocks has ended before the next one begins.
         this.#queuedStarts++;
-        setImmediate(this.#run, decode(messageRecord, messages[index]), ticket);
+        setImmediate(this.#run, decode(messageRecord, reader), ticket);
       }
     } else if (report.type === "cancel") {
       this.#cancel(report.receipt, report.reason);
@@ -157,17 +159,17 @@ class Worker {
     const allowance = new Allowance(message.queue, (pause) => {
       this.#thread.send({ worker: this.#id, type: "paused", receipt, pause }, "now");
     });
-    const handle = async () => {
-      const result = await currentAllowance.run(allowance, this.#handler, message);
-      checkResult(result);
-      return result;
-    };
+    const handle = () => currentAllowance.run(allowance, this.#handler, message);
     const begunAt = this.#queuedStarts > 0 ? performance.now() : 0;
     this.#running.set(receipt, { message, delivery, allowance });
     /** @type {import("./core/consumer.js").Verdict} */
     let verdict;
     try {
-      await (hooks ? hooks.handling(message, handle) : handle());
+      if (hooks) {
+        await hooks.handling(message, async () => checked(await handle()));
+      } else {
+        checked(await handle());
+      }
       verdict = delivery.wasStopped
         ? { kind: SettleKind.RELEASE }
         : { kind: SettleKind.ACK, jobResult: delivery.jobResult };
@@ -188,11 +190,14 @@ class Worker {
       !verdict.jobResult &&
       !delivery.result &&
       this.#slots.change(ticket, Progress.RUNNING, Progress.SUCCEEDED);
-    const mayWait = succeeded && this.#queuedStarts > 0 && performance.now() - begunAt < QUICK;
-    const ending = delivery.result ? { result: delivery.result } : verdict;
-    // For that reason, a result must leave before another handler can block this thread.
-    const urgency = verdict.jobResult ? "now" : mayWait ? "mayWait" : "soon";
-    this.#thread.send({ worker: this.#id, type: "returned", receipt, ending }, urgency);
+    if (succeeded) {
+      const mayWait = this.#queuedStarts > 0 && performance.now() - begunAt < QUICK;
+      this.#thread.send({ worker: this.#id, type: "succeeded", receipts: [receipt] }, mayWait ? "mayWait" : "soon");
+    } else {
+      // For that reason, a result must leave before another handler can block this thread.
+      const ending = delivery.result ? { result: delivery.result } : verdict;
+      this.#thread.send({ worker: this.#id, type: "returned", receipt, ending }, verdict.jobResult ? "now" : "soon");
+    }
   };
 
   /**

@@ -25,6 +25,19 @@ TYPES = {
     "time": ("Date", "Date"),
     "duration": ("Duration", "number"),
 }
+# For each type of src/codec.js: the value of a field that a reply leaves out.
+ZEROS = {
+    "uint": "0",
+    "int": "0",
+    "duration": "0",
+    "bool": "false",
+    "text": '""',
+    "hex": '""',
+    "bytes": "Buffer.alloc(0)",
+    "texts": "[]",
+    "maps": "[]",
+    "map": "{}",
+}
 # The integers of replies that can exceed 2^53 in practice. Counters cannot.
 WIDE = {"digest", "cluster_id", "backup", "rank", "low", "high"}
 
@@ -67,13 +80,26 @@ def table_name(record: Record | None) -> str:
     return f"{lower_camel(record.name)}Record" if record else "noFields"
 
 
-def table(record: Record) -> str:
+def within(tops: Iterable[Record | None]) -> dict[str, Record]:
+    """These records and all that they contain, by name."""
+    return {record.name: record for top in tops if top for record in top.walk()}
+
+
+def blank(record: Record) -> str:
+    """A literal is many times faster than a copy of an object with so many fields."""
+    lines = (
+        f"    {lower_camel(member.name)}: {'undefined' if stays_absent(member) else ZEROS[codec_type(member)]},\n"
+        for member in members(record)
+    )
+    return f"  [BLANK]: () => ({{\n{''.join(lines)}  }}),\n"
+
+
+def table(record: Record, in_reply: bool) -> str:
     text = f"/** @type {{Table}} */\nexport const {table_name(record)} = {{\n"
     for member in members(record):
         text += f'  {lower_camel(member.name)}: {{ number: {member.field.number}, type: "{codec_type(member)}"'
-        text += ", staysAbsent: true" * stays_absent(member)
         text += f", record: {table_name(member.record)} }},\n" if member.record else " },\n"
-    return text + "};\n"
+    return text + (blank(record) if in_reply else "") + "};\n"
 
 
 def condition(test: Condition) -> str:
@@ -117,11 +143,14 @@ def spec_file(spec: Spec, attributes: list[QueueAttribute], limits: Limits) -> O
         return f"export const {name} = {brackets[0]}\n{''.join(lines)}{brackets[1]};\n"
 
     public = (op.name for op in spec.operations if op.name not in INTERNAL)
+    replies = within([spec.error, *(op.reply for op in spec.operations)])
     parts = [
         '/** @import { Fields, Table } from "../src/codec.js" */\n',
         "/** @param {any} value */\nconst present = (value) => Boolean(value) && value.length !== 0;\n",
-        "/** @type {Table} */\nconst noFields = {};\n",
-        *map(table, spec.records),
+        "/** In the table of a reply: the function that creates a record whose fields are all absent. */\n"
+        'export const BLANK = Symbol("blank");\n',
+        "/** @type {Table} */\nconst noFields = { [BLANK]: () => ({}) };\n",
+        *(table(record, record.name in replies) for record in spec.records),
         constant("Op", map(operation, spec.operations)),
         constant("publicOperations", (f"  {lower_camel(name)}: Op.{name},\n" for name in public)),
         constant("Limit", (f"  {name}: {limits.values['LIMIT_' + name]},\n" for name in LIMITS)),
@@ -188,15 +217,12 @@ def attribute_line(attribute: QueueAttribute) -> str:
 
 
 def records_file(spec: Spec, attributes: list[QueueAttribute]) -> Output:
-    def within(tops: Iterable[Record | None]) -> Iterable[Record]:
-        return {record.name: record for top in tops if top for record in top.walk()}.values()
-
     operations = [op for op in spec.operations if op.name not in INTERNAL]
     parts = [
         'import type { Attributes, Duration } from "../types/values.js";\n',
         f"export interface QueueAttributes {{\n{''.join(map(attribute_line, attributes))}}}\n",
-        *(interface(record, True) for record in within(op.request for op in operations)),
-        *(interface(record, False) for record in within([spec.error, *(op.reply for op in operations)])),
+        *(interface(record, True) for record in within(op.request for op in operations).values()),
+        *(interface(record, False) for record in within([spec.error, *(op.reply for op in operations)]).values()),
         f"export interface Ops {{\n{''.join(map(method, operations))}}}\n",
     ]
     return js_file("records.d.ts", parts)

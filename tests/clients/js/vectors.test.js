@@ -4,10 +4,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import * as exported from "holdfast-client";
+import { Packr } from "msgpackr";
 import { errorRecord, Op } from "./node_modules/holdfast-client/generated/spec.js";
-import { decode, msgpack } from "./node_modules/holdfast-client/src/codec.js";
+import { decode } from "./node_modules/holdfast-client/src/codec.js";
 import { rejection } from "./node_modules/holdfast-client/src/core/call.js";
 import { encodeFrame } from "./node_modules/holdfast-client/src/core/frames.js";
+import { Reader } from "./node_modules/holdfast-client/src/reader.js";
 
 // JSON.parse would round the long integers.
 const vectors = readFileSync(`${process.env.HOLDFAST_SOURCE}/proto/spec/vectors.jsonl`, "utf8")
@@ -17,7 +19,17 @@ const vectors = readFileSync(`${process.env.HOLDFAST_SOURCE}/proto/spec/vectors.
 
 const holdfast = { ...exported };
 const bytes = (hex) => Buffer.from(hex, "hex");
+const msgpack = new Packr({ mapsAsObjects: false, useRecords: false, int64AsType: "auto" });
 const unpack = (hex) => msgpack.unpack(bytes(hex));
+
+/** Decodes the fields of a reply, which follow its id, status and stamp. */
+function decodeReply(table, hex) {
+  const reader = new Reader(bytes(hex));
+  for (let left = reader.array(); left > 1; left--) {
+    reader.skip();
+  }
+  return decode(table, reader);
+}
 
 /** A vector's `fields` as the names and values that users see. */
 function userValues(table, fields) {
@@ -83,14 +95,48 @@ test("requests", () => {
 test("replies", () => {
   for (const vector of select(({ kind, status }) => kind === "reply" && status === "OK")) {
     const { reply } = Op[vector.op];
-    assertHas(decode(reply, unpack(vector.bytes)[3]), userValues(reply, vector.fields), vector.op);
+    assertHas(decodeReply(reply, vector.bytes), userValues(reply, vector.fields), vector.op);
   }
+});
+
+test("the reader agrees with msgpackr on each form of a value, and rejects one that is cut short", () => {
+  const integers = ["00", "7f", "e0", "ff", "ccff", "cdffff", "ceffffffff", "d080", "d07f", "d18000", "d280000000"];
+  const longs = [0n, 2n ** 32n, 2n ** 53n - 1n, 2n ** 53n, 2n ** 53n + 1n, 2n ** 63n]
+    .flatMap((long) => [long, -long])
+    .map((long) => BigInt.asUintN(64, long).toString(16).padStart(16, "0"))
+    .flatMap((digits) => [`cf${digits}`, `d3${digits}`]);
+  const scalars = ["c0", "c2", "c3", "ca3fc00000", "cbc00921fb54442d18", ...integers, ...longs];
+  const strings = ["a2", "d902", "da0002", "db00000002", "c402", "c50002", "c600000002"].map((head) => `${head}c3a9`);
+  const containers = ["92", "dc0002", "dd00000002", "81", "de0001", "df00000001"].map((head) => `${head}a1619180`);
+  for (const hex of [...scalars, ...strings, ...containers, "a0", "c400", "90", "80"]) {
+    const reader = new Reader(bytes(`${hex}${hex}2a`));
+    assert.deepEqual([reader.value(), reader.undecoded(), reader.value()], [unpack(hex), bytes(hex), 42], hex);
+    for (let size = 0; size < hex.length; size += 2) {
+      assert.throws(() => new Reader(bytes(hex.slice(0, size))).value(), RangeError, hex);
+      assert.throws(() => new Reader(bytes(hex.slice(0, size))).skip(), RangeError, hex);
+    }
+  }
+});
+
+test("a reply may have unknown fields and nils, and records share no default", () => {
+  const { reply } = Op.RECEIVE;
+  const { messages } = reply;
+  const message = new Map([
+    [65535, [new Map([["nested", [1, "two"]]])]],
+    [messages.record.keys.number, null],
+    [messages.record.tag.number, "tag"],
+  ]);
+  const packed = msgpack.pack(new Map([[messages.number, [message, message]]]));
+  const [first, second] = decode(reply, new Reader(packed)).messages;
+  assert.deepEqual([first.tag, first.keys, first.attributes, first.sentAt], ["tag", [], {}, undefined]);
+  assert.deepEqual(second, first);
+  assert.ok(first.keys !== second.keys && first.attributes !== second.attributes);
 });
 
 test("errors", () => {
   for (const vector of select(({ kind, status }) => kind === "reply" && status !== "OK")) {
-    const [, status, , fields] = unpack(vector.bytes);
-    const error = rejection(status, decode(errorRecord, fields));
+    const [, status] = unpack(vector.bytes);
+    const error = rejection(status, decodeReply(errorRecord, vector.bytes));
     assert.ok(error instanceof holdfast[vector.status] && error.name === vector.status, vector.status);
     assertHas(error.details, userValues(errorRecord, vector.fields), vector.status);
   }

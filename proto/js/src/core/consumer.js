@@ -7,9 +7,10 @@
 "use strict";
 
 const { GoneReason, MessageState, SettleKind } = require("../../generated/enums.js");
-const { Limit, messageRecord } = require("../../generated/spec.js");
+const { BLANK, Limit, messageRecord } = require("../../generated/spec.js");
 const { decode } = require("../codec.js");
 const { HoldfastError } = require("../error.js");
+const { Reader } = require("../reader.js");
 const { Progress } = require("../slots.js");
 const { resultsDropped } = require("../values.js");
 const { after, EXCUSED } = require("./call.js");
@@ -27,7 +28,7 @@ const { Subscription } = require("./subscription.js");
  * @typedef {Verdict | { result: Fields }} Ending `result` is that of a handler that settled its message itself.
  *
  * @typedef {object} Job Its times are those of `performance.now()`.
- * @property {Map<number, unknown>} [undecoded] Until the handler has begun.
+ * @property {Buffer} [undecoded] Until the handler has begun.
  * @property {Fields} message The fields of `LEASE_FIELDS`.
  * @property {"waiting" | "running" | "settling" | "ended"} state
  * @property {number} lease
@@ -49,7 +50,7 @@ const { Subscription } = require("./subscription.js");
  *
  * @typedef {object} Executor Runs the handlers on another thread, and reports each to `returned`.
  * @property {import("../slots.js").Slots} slots
- * @property {(message: Map<number, unknown>, ticket: number) => void} run
+ * @property {(message: Buffer, ticket: number) => void} run
  * @property {(receipt: string, reason: Cancellation) => void} cancel
  * @property {(what: string, error: HoldfastError) => void} warn
  * @property {(id: string) => void} isolates This message is about to run alone.
@@ -57,11 +58,27 @@ const { Subscription } = require("./subscription.js");
  * @property {(error?: HoldfastError | "abandoned") => void} ended The worker has stopped, or could not start.
  */
 
-const LEASE_FIELDS = Object.fromEntries(
-  "id receipt nextVisibleAt leasedSince follows suspect deliveries failures lastTry"
-    .split(" ")
-    .map((name) => [name, messageRecord[name]]),
-);
+const blankLease = () => ({
+  id: "",
+  receipt: "",
+  nextVisibleAt: undefined,
+  leasedSince: undefined,
+  follows: false,
+  suspect: 0,
+  deliveries: 0,
+  failures: 0,
+  lastTry: false,
+});
+/** What this thread decodes of a message. Times stay numbers. */
+const LEASE_FIELDS = {
+  ...Object.fromEntries(
+    Object.keys(blankLease()).map((name) => {
+      const { number, type } = messageRecord[name];
+      return [name, { number, type: type === "time" ? "int" : type }];
+    }),
+  ),
+  [BLANK]: blankLease,
+};
 const LEASE_TICK = 100;
 const MIN_TICK = 5;
 const PROGRESS_INTERVAL = 1000; // between the renewals that are sent early to report progress
@@ -232,7 +249,7 @@ class Consumer {
     /** @type {Job | undefined} */
     let previous;
     for (const undecoded of fields.messages) {
-      const message = decode(LEASE_FIELDS, undecoded);
+      const message = decode(LEASE_FIELDS, new Reader(undecoded));
       let job = this.#jobs.get(message.receipt);
       if (!job) {
         const expiresAt = message.nextVisibleAt - clockOffset;
@@ -457,6 +474,9 @@ class Consumer {
   }
 
   #watch() {
+    // V8 links each outgrown table of a Map to the next. Once one of them is in the old generation, all later ones and
+    // their jobs survive until a full collection. A new Map breaks that chain.
+    this.#jobs = new Map(this.#jobs);
     const now = performance.now();
     for (const job of this.#jobs.values()) {
       if (job.state === "running") {

@@ -4,8 +4,9 @@
 
 const { AuthFailed, Closed, IoError, NotLeader, ProtocolError } = require("../../generated/errors.js");
 const { errorRecord, Op } = require("../../generated/spec.js");
-const { decode, msgpack } = require("../codec.js");
+const { decode } = require("../codec.js");
 const { HoldfastError } = require("../error.js");
+const { Reader } = require("../reader.js");
 const { performance, queueMicrotask } = require("../timers.js");
 const { describe } = require("../values.js");
 const { Admission } = require("./admission.js");
@@ -133,11 +134,15 @@ class Link {
 
   /** @param {Buffer} message */
   #decode(message) {
-    const [id, status, [, , stamp], map] = msgpack.unpack(message);
+    const reader = new Reader(message);
+    reader.array();
+    const id = reader.value();
+    const status = reader.value();
+    const [, , stamp] = reader.value();
     if (status !== 0) {
       // The node closes the connection of a login that has ended, so the request gets a new login.
       const code = status === AuthFailed.code && this.hasTokenFile ? NotLeader.code : status;
-      return { id, outcome: rejection(code, decode(errorRecord, map)) };
+      return { id, outcome: rejection(code, decode(errorRecord, reader)) };
     }
     const pending = this.#pending.get(id);
     if (!pending) {
@@ -146,7 +151,7 @@ class Link {
     // The reply was stamped between its request and now. The estimate moves only as far as that requires, so a reply
     // that has waited in the socket does not pass for a fresh one.
     this.#clockOffset = Math.min(Math.max(this.#clockOffset, stamp - performance.now()), stamp - pending.sentAt);
-    return { id, outcome: { fields: decode(pending.reply, map), clockOffset: this.#clockOffset } };
+    return { id, outcome: { fields: decode(pending.reply, reader), clockOffset: this.#clockOffset } };
   }
 }
 

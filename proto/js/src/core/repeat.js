@@ -8,7 +8,7 @@ const { randomBytes } = require("#platform").crypto;
 const { ModifyKind } = require("../../generated/enums.js");
 const { InvalidArgument, SequenceTooOld, UnknownOutcome } = require("../../generated/errors.js");
 const { Op, repeatIsCertain, repeatSucceeded } = require("../../generated/spec.js");
-const { decode } = require("../codec.js");
+const { blank } = require("../codec.js");
 
 /** @import { HoldfastError } from "../error.js" */
 /** @import { Operation, Outcome, Request } from "./call.js" */
@@ -53,7 +53,7 @@ function judge(request, error, span) {
     return error;
   }
   if (repeatSucceeded(request, error.code, error.details.gone ?? 0)) {
-    return { fields: decode(request.op.reply, new Map()), clockOffset: 0, repeated: true };
+    return { fields: blank(request.op.reply), clockOffset: 0, repeated: true };
   }
   const certain = repeatIsCertain(request, error.code) && error.category !== "fatal" && !isSessionGone(error);
   return certain ? error : unknownOutcome(error);
