@@ -16,14 +16,9 @@
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-jdbc</artifactId></dependency>
     <dependency><groupId>com.h2database</groupId><artifactId>h2</artifactId></dependency>
     <dependency><groupId>org.springframework.boot</groupId><artifactId>spring-boot-starter-test</artifactId></dependency>
-    <!-- Surefire fetches these only when it finds a test. -->
-    <dependency><groupId>org.junit.platform</groupId><artifactId>junit-platform-launcher</artifactId></dependency>
-    <dependency>
-      <groupId>org.apache.maven.surefire</groupId><artifactId>surefire-junit-platform</artifactId>
-      <version>${maven-surefire-plugin.version}</version>
-    </dependency>
   </dependencies>
   <build>
+    <testSourceDirectory>.</testSourceDirectory>
     <plugins>
       <plugin><groupId>org.springframework.boot</groupId><artifactId>spring-boot-maven-plugin</artifactId></plugin>
     </plugins>
