@@ -21,6 +21,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** The helpers for an application's tests. */
@@ -52,6 +53,18 @@ class SharedNodeTest {
         jobs.send(Outgoing.text("part").partOf(bundle).delay(HOUR));
         bundle.close(Outgoing.text("final"));
         node.client().ops().pause(new Wire.PauseRequest().queue("jobs").mode(Wire.PauseMode.BOTH));
+    }
+
+    /** The handler returns between the drain's limit of a minute and the interrupt, so it leaves the queue idle. */
+    @Test
+    @EnabledIfEnvironmentVariable(named = "HOLDFAST_LONG", matches = ".+")
+    void aDrainFailsIfItsHandlerReturnsTooLate(TestNode node) {
+        APPLICATION.queue("jobs").send(Outgoing.text("slow"));
+        var failure = assertThrows(AssertionError.class, () -> node.drain("jobs", message -> {
+            Thread.sleep(75_000);
+            message.ack();
+        }));
+        assertEquals("the queue jobs did not drain", failure.getMessage());
     }
 
     @Test

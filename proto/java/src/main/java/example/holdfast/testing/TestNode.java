@@ -117,7 +117,8 @@ public final class TestNode implements AutoCloseable {
 
     /**
      * Runs a worker until the queue has no ready or leased messages. The handler runs on the calling thread, and so
-     * inside the test's database transaction. Its exceptions are ignored.
+     * inside the test's database transaction. Its exceptions are ignored. After a minute the drain fails, but only
+     * once the handler has returned.
      */
     public void drain(String queue, Handler handler) throws InterruptedException {
         drain(queue, handler, () -> false);
@@ -184,21 +185,22 @@ public final class TestNode implements AutoCloseable {
     private void drain(String queue, Handler handler, BooleanSupplier abort) throws InterruptedException {
         BlockingQueue<Runnable> tasks = new LinkedBlockingQueue<>();
         Worker worker = TestAccess.startOn(client.queue(queue).worker(handler), tasks::add);
-        // A stop interrupts a handler that hangs.
-        var late = new CompletableFuture<Boolean>().completeOnTimeout(true, PATIENCE.toSeconds(), TimeUnit.SECONDS);
-        late.thenRun(worker::stop);
+        // This thread may be in a handler when the time is up, so another one looks at the queue then. The stop
+        // interrupts a handler that hangs.
+        var timer = new CompletableFuture<Void>().completeOnTimeout(null, PATIENCE.toSeconds(), TimeUnit.SECONDS);
+        CompletableFuture<Boolean> late = timer.thenRun(worker::stop).thenApplyAsync(stopped -> isBusy(queue));
         try (worker) {
-            while (isBusy(queue) && !abort.getAsBoolean()) {
-                if (late.isDone()) {
-                    throw new AssertionError("the queue " + queue + " did not drain");
-                }
+            while (!late.isDone() && isBusy(queue) && !abort.getAsBoolean()) {
                 Runnable task = tasks.poll(2, TimeUnit.MILLISECONDS);
                 if (task != null) {
                     task.run();
                 }
             }
+            if (late.getNow(false)) {
+                throw new AssertionError("the queue " + queue + " did not drain");
+            }
         } finally {
-            late.cancel(false);
+            timer.cancel(false);
         }
         worker.await();
     }
