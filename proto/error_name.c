@@ -81,8 +81,8 @@ static bool is_exception(struct slice line)
     while (last > 0 && name.data[last - 1] != '.') {
         last--;
     }
-    return begins_with(line, "Exception in thread ") || ends_with(name, "Error") ||
-           ends_with(name, "Exception") ||
+    return begins_with(line, "Exception in thread ") || begins_with(line, "panic: ") ||
+           ends_with(name, "Error") || ends_with(name, "Exception") ||
            (last > 0 && last < name.len && is_capital(name.data[last]) &&
             name.len + 1 < line.len);
 }
@@ -164,11 +164,27 @@ static void read_line(struct reading *r, struct slice line)
     }
 }
 
+/* A line of a log, such as "INFO: start", has the form of an exception too. */
+static bool may_be_exception(struct slice line)
+{
+    static const char *const levels[] = {"DEBUG", "INFO",    "WARN",  "WARNING",
+                                         "ERROR", "Warning", "debug", "info",
+                                         "warn",  "warning", "error"};
+    const struct slice name = class_of(line);
+
+    for (size_t i = 0; i < sizeof levels / sizeof levels[0]; i++) {
+        if (slice_equal(name, slice_text(levels[i]))) {
+            return false;
+        }
+    }
+    return name.len > 0;
+}
+
 /* Whatever the lines before the cut have named in a Python traceback is only a cause. */
 static void read_cut(struct reading *r)
 {
     if (r->is_python) {
-        r->exception = class_of(r->first).len > 0 ? r->first : (struct slice){0};
+        r->exception = may_be_exception(r->first) ? r->first : (struct slice){0};
         r->after_frame = false;
         r->after_cut = true;
     }
@@ -183,6 +199,17 @@ static bool repeats(struct slice exception, struct slice cause)
     }
     message = error_text_head(message, DETAIL_BYTES);
     return memmem(exception.data, exception.len, message.data, message.len) != NULL;
+}
+
+/* Whether the lines after the exception may be a command's output. That is so if other output
+ * precedes it, and in the error with which Node.js reports the stderr of a child process. */
+static bool ends_with_output(const struct reading *r)
+{
+    const struct slice message = rest_from(r->exception, class_of(r->exception).len);
+
+    return begins_with(message, ": Command failed") ||
+           (r->cause.len == 0 && !slice_equal(r->first, r->exception) &&
+            !begins_python(r->first));
 }
 
 struct error_name error_name_of(struct slice text)
@@ -212,9 +239,11 @@ struct error_name error_name_of(struct slice text)
     name.exception = r.exception;
     if (r.cause.len > 0 && !repeats(r.exception, r.cause)) {
         name.detail = r.cause;
-        name.has_cause = true;
-    } else if (ends_with(r.exception, ":") && !slice_equal(r.last, r.exception)) {
+        name.kind = DETAIL_CAUSE;
+    } else if (!slice_equal(r.last, r.exception) &&
+               (ends_with(r.exception, ":") || ends_with_output(&r))) {
         name.detail = r.last;
+        name.kind = ends_with(r.exception, ":") ? DETAIL_REST : DETAIL_OUTPUT;
     }
     return name;
 }
@@ -235,13 +264,15 @@ static uint32_t write_part(struct slice part, bool masked, uint8_t *at)
 struct slice error_name_write(struct error_name name, bool masked,
                               uint8_t room[ERROR_NAME_BYTES])
 {
+    static const char *const joints[] = {[DETAIL_CAUSE] = "; caused by ",
+                                         [DETAIL_OUTPUT] = " ... ",
+                                         [DETAIL_REST] = " "};
     uint32_t len = write_part(name.exception, masked, room);
 
     if (name.detail.len > 0) {
         struct slice detail;
 
-        len += write_part(slice_text(name.has_cause ? "; caused by " : " "), false,
-                          room + len);
+        len += write_part(slice_text(joints[name.kind]), false, room + len);
         detail = slice_of(room + len, write_part(name.detail, masked, room + len));
         len += error_text_head(detail, DETAIL_BYTES).len;
     }

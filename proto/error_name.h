@@ -2,7 +2,9 @@
  *
  * An error is named after its exception: the first line of it, whatever follows. Programs often
  * wrap different errors in one exception with a fixed text, so the name also has the root cause.
- * A text without a stack trace, such as a command's stderr, is named after its last line.
+ * A text without a stack trace, such as a command's stderr, is named after its last line. A command
+ * may also log an exception, go on, and fail for another reason. Its later lines cannot be told from
+ * those of the exception, so its name has both. That may split a group, but never merges two.
  *
  * The clients put the exception first, and then a line "caused by ..." for each cause, because a
  * long text loses its middle. Commands select by these names, so a change needs a cluster level.
@@ -15,13 +17,17 @@
 
 #define ERROR_NAME_BYTES (2U * LIMIT_ERROR + 16U)
 
-/* Both are parts of the error's text. */
+enum error_detail {
+    DETAIL_CAUSE,  /* The root cause. */
+    DETAIL_OUTPUT, /* The last line of a command's output. */
+    DETAIL_REST /* The last line of an exception whose first only introduces the others. */
+};
+
+/* Both texts are parts of the error's text. */
 struct error_name {
     struct slice exception;
-    /* The root cause. Without one, the last line of an exception whose first line only introduces
-     * the others. Empty if it would add nothing. */
-    struct slice detail;
-    bool has_cause;
+    struct slice detail; /* It is empty if it would add nothing. */
+    enum error_detail kind;
 };
 
 struct error_name error_name_of(struct slice text);

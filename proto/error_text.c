@@ -96,7 +96,10 @@ struct slice error_text_line(struct slice text)
 
 struct slice error_text_summary(struct slice text)
 {
-    return error_text_head(error_name_of(text).exception, ERROR_TEXT_SUMMARY);
+    const struct error_name name = error_name_of(text);
+
+    return error_text_head(name.kind == DETAIL_OUTPUT ? name.detail : name.exception,
+                           ERROR_TEXT_SUMMARY);
 }
 
 /* ---- masking; <ctype.h> is not used, because it depends on the locale ---- */

@@ -27,7 +27,8 @@ bool error_text_begins_trace(struct slice line);
 /* The last line of `text` that is not indented, or the last before such a trace. It names an error
  * that has no exception (error_name.h). */
 struct slice error_text_line(struct slice text);
-/* At most ERROR_TEXT_SUMMARY bytes of the line that names the error. */
+/* At most ERROR_TEXT_SUMMARY bytes of the line that names the error. Of a command's output, that is
+ * the last line. */
 struct slice error_text_summary(struct slice text);
 
 /* A line with `*` in place of its numbers, ids and addresses, so that similar errors are equal.

@@ -129,8 +129,10 @@ static void an_error_is_named_after_its_exception(void **state)
         {"", ""},
         {"  indented\n", "  indented"},
         {"IOError: retrying\ncurl: (7) refused\n", "curl: (*) refused"},
-        {"INFO: start\n" TRACEBACK "httpx.E: Client error '404 Not Found'\nFor more: x",
+        {TRACEBACK "httpx.E: Client error '404 Not Found'\nFor more: x",
          "httpx.E: Client error '404 Not Found'"},
+        {"a.E: first\n" TRACEBACK "a.E: first\nsecond", "a.E: first"},
+        {"INFO: start\n" TRACEBACK "KeyError: 'x'", "KeyError: 'x'"},
         {TRACEBACK "KeyError: 'x'\n\nDuring handling:\n\n" TRACEBACK
                    "Declined: no\nfunds",
          "Declined: no"},
@@ -172,6 +174,34 @@ static void an_error_is_named_after_its_exception(void **state)
     }
 }
 
+/* In each text, an earlier line looks like the reason for the failure, but may not be. */
+static void the_end_of_a_commands_output_is_part_of_the_name(void **state)
+{
+    static const char *const rows[][3] = {
+        {"ERROR:root:cache miss\n" TRACEBACK "KeyError: 'x'\nmail server is down",
+         "KeyError: 'x' ... mail server is down", "mail server is down"},
+        {"INFO: start\n" TRACEBACK "httpx.E: Client error '404 Not Found'\nFor more: x",
+         "httpx.E: Client error '404 Not Found' ... For more: x", "For more: x"},
+        {"INFO: start\n" TRACEBACK "KeyError: 'x'" ERROR_TEXT_MARK "ing\nno order 17",
+         "no order *", "no order 17"},
+        {"Error: cache is cold\npanic: nil map\n\ngoroutine 1 [running]:\nmain.main()",
+         "panic: nil map", "panic: nil map"},
+        {"Error: Command failed: convert a\nversion 6\nDisk full\n\n    at f "
+         "(a.js:1:1)",
+         "Error: Command failed: convert a ... Disk full", "Disk full"},
+    };
+    uint8_t room[ERROR_NAME_BYTES + 1];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct slice text = slice_text(rows[i][0]);
+
+        room[error_name_write(error_name_of(text), true, room).len] = 0;
+        assert_string_equal((const char *)room, rows[i][1]);
+        assert_true(slice_equal(error_text_summary(text), slice_text(rows[i][2])));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +209,7 @@ int main(void)
         cmocka_unit_test(the_line_names_the_exception),
         cmocka_unit_test(what_varies_is_masked),
         cmocka_unit_test(an_error_is_named_after_its_exception),
+        cmocka_unit_test(the_end_of_a_commands_output_is_part_of_the_name),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

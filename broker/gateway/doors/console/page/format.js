@@ -71,7 +71,8 @@ export function indented(text) {
   });
 }
 
-const EXCEPTION = /^(Exception in thread |[\w.$]*(Error|Exception)(:|$| \[)|[\w.$]+\.[A-Z][\w$]*: )/;
+const TRACEBACK = "Traceback (most recent call last):";
+const EXCEPTION = /^(Exception in thread |panic: |[\w.$]*(Error|Exception)(:|$| \[)|[\w.$]+\.[A-Z][\w$]*: )/;
 
 function pythonException(error) {
   const tail = error
@@ -79,17 +80,26 @@ function pythonException(error) {
     .at(-1)
     .replace(/^ *\| /gm, "");
   const afterFrames = [...tail.matchAll(/^ {2}File ".*\n(?: .*\n)*(\S.*)/gm)].at(-1)?.[1];
-  return afterFrames ?? error.match(/^[\w.]+(: .*|$)/m)?.[0];
+  return afterFrames ?? error.match(/^(?!(debug|info|warn|warning|error):)[\w.]+(: .*|$)/im)?.[0];
 }
+
+/** Whether the lines after the exception may be a command's output. */
+const endsWithOutput = ([first, ...rest], exception) =>
+  /^[\w.$]+: Command failed/.test(exception) ||
+  (first.trimEnd() !== exception.trimEnd() &&
+    !first.endsWith(TRACEBACK) &&
+    !exception.endsWith(":") &&
+    !rest.some((line) => /^[Cc]aused by/.test(line)));
 
 /** The first line of an error's exception, or else its last unindented line: see proto/error_name.h. */
 export function errorLine(error = "") {
   const lines = error.split(/\r?\n/);
   const trace = lines.findIndex((line) => /^(\s+at |goroutine \d|[Cc]aused by)/.test(line));
   const before = lines.slice(0, trace > 0 ? trace : undefined);
-  const line =
-    (error.includes("Traceback (most recent call last):") && pythonException(lines.join("\n"))) ||
-    (trace > 0 && before.findLast((one) => EXCEPTION.test(one))) ||
-    (before.findLast((one) => /^\S/.test(one)) ?? error.trim());
+  const exception =
+    (error.includes(TRACEBACK) && pythonException(lines.join("\n"))) ||
+    (trace > 0 && before.findLast((one) => EXCEPTION.test(one)));
+  const last = before.findLast((one) => /^\S/.test(one)) ?? error.trim();
+  const line = exception && !endsWithOutput(lines, exception) ? exception : last;
   return line.length > 200 ? `${line.slice(0, 200)}…` : line;
 }
