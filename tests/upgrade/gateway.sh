@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # The HTTP API of this tree in front of a node of a release: it rejects the fields that the node would skip.
+# The CLI must work with that node too. Then the node is upgraded, and its advice must hold at both levels.
 #
 # usage: HOLDFAST_RELEASE=VERSION HOLDFAST_RELEASE_LEVEL=N tests/upgrade/gateway.sh BUILD
 #
@@ -60,3 +61,46 @@ HOLDFAST_CLUSTER=$(cluster addresses)
 "$build/holdfast" export >"$work/export.json"
 ! grep check_ "$work/export.json" || exit 1
 "$build/holdfast" apply "$work/export.json" --check
+
+[ "$HOLDFAST_RELEASE_LEVEL" = 9 ] || exit 0
+old=$build/released/$HOLDFAST_RELEASE/holdfast new=$build/holdfast
+
+# says PATTERN COMMAND...
+says()
+{
+    local output
+    output=$("${@:2}")
+    grep -qE "$1" <<<"$output" || { echo "gateway: ${*:2} does not say '$1': $output" >&2; exit 1; }
+}
+
+# A consumed message, in a history that takes a search more than one step.
+"$new" topic create orders
+"$new" group create orders mail
+"$new" publish orders first --key order-1
+"$new" receive orders:mail --ack
+seq 1100 | "$new" publish orders --lines >/dev/null
+says ' 1100 skipped' "$new" group reset orders mail --to "$(date -ud tomorrow +%FT%TZ)" --skip-older
+
+# Both jobs log the same exception, go on, and fail for different reasons.
+"$new" queue create chores max_failures=1
+printf '%s\n' 'no such customer' 'mail server is down' | "$new" send chores --lines
+"$old" worker chores --until-empty -- python3 -c 'import logging, sys
+try: {}["cache"]
+except KeyError: logging.exception("cache miss")
+sys.exit(input())' 2>/dev/null
+
+cluster stop
+ln -sf "$build/holdfastd" "$work/programs"
+cluster start >/dev/null
+says 'level 9 of' "$new" cluster status
+says 'not complete.*from release 0.9.0 on' "$old" explain orders:mail --key absent
+says 'not in the topic.s history' "$new" explain orders:mail --key absent
+says 'Once the cluster is at level 10' "$old" explain orders:mail --key order-1
+
+"$new" cluster upgrade
+read -ra advice < <("$old" explain orders:mail --key order-1 | sed -n "s/.*run 'holdfast \(.*\)'.*/\1/p")
+"$old" "${advice[@]}"
+says first "$old" receive orders:mail
+error=$("$old" failed list chores | awk '/no such customer/ {print $2}')
+says '^1 deleted' "$old" failed delete chores --error "$error"
+says '^1 retried' "$old" failed retry chores --error 'mail server is down'

@@ -17,6 +17,7 @@
 #include "raftlog/machine/pause.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/routing/backfill_copy.h"
 #include "raftlog/machine/routing/search.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
@@ -534,6 +535,7 @@ static bool explain_by_search(struct explaining *x, const struct op_explain *op)
     out->visited = s.visited;
     out->topic = backfill_whole_topic(x->m, x->q);
     out->has_history = s.parts[SEARCH_HISTORY].queue != NULL;
+    out->can_replay = backfill_copy_source(x->m, x->q) != NULL;
     out->history_since_ms = search_history_since_ms(&s);
     return true;
 }
