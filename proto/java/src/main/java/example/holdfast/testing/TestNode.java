@@ -188,7 +188,8 @@ public final class TestNode implements AutoCloseable {
         // This thread may be in a handler when the time is up, so another one looks at the queue then. The stop
         // interrupts a handler that hangs.
         var timer = new CompletableFuture<Void>().completeOnTimeout(null, PATIENCE.toSeconds(), TimeUnit.SECONDS);
-        CompletableFuture<Boolean> late = timer.thenRun(worker::stop).thenApplyAsync(stopped -> isBusy(queue));
+        CompletableFuture<Boolean> late = timer.thenApplyAsync(timeIsUp -> isBusy(queue));
+        late.whenComplete((wasBusy, error) -> worker.stop());
         try (worker) {
             while (!late.isDone() && isBusy(queue) && !abort.getAsBoolean()) {
                 Runnable task = tasks.poll(2, TimeUnit.MILLISECONDS);
