@@ -24,6 +24,7 @@ static void begin_waiting(struct raftlog *r, const char *part, const char *why)
     (void)snprintf(r->unloadable.why, sizeof r->unloadable.why, "%s", why);
     r->unloadable.part = part;
     r->unloadable.until_ms = node_mono(r) + ANSWER_MS;
+    discard_notice_sleep(r);
     r->config.bootstrap = false;
     node_set_trust(r, NODE_DIVERGED);
 }

@@ -10,9 +10,7 @@
 _Static_assert(DISCARD_TURN_MS >= DISCARD_VALID_MS + NODE_ALIVE_MS,
                "a node that got a permission may count as alive for this long");
 
-/* ---- the leader ---- */
-
-static void notice_sleep(struct raftlog *r)
+void discard_notice_sleep(struct raftlog *r)
 {
     const int64_t lead_ms = node_wall(r) - node_mono(r);
 
@@ -23,9 +21,11 @@ static void notice_sleep(struct raftlog *r)
     r->discard.wall_lead_ms = lead_ms;
 }
 
+/* ---- the leader ---- */
+
 void discard_second(struct raftlog *r)
 {
-    notice_sleep(r);
+    discard_notice_sleep(r);
     r->discard.commits[1] = r->discard.commits[0];
     r->discard.commits[0] = driver_commit(r->driver);
 }
@@ -73,7 +73,7 @@ static uint64_t permit(struct raftlog *r, uint64_t raft_id, enum discard_cause c
     if (cause == DISCARD_NONE || !node_leads(r)) {
         return 0;
     }
-    notice_sleep(r);
+    discard_notice_sleep(r);
     v.woke_ms = r->discard.woke_ms;
     v.refused_ms = disk != NULL ? disk->refused_ms : 0;
     v.is_verified = p != NULL && r->compare.verified_ms >= p->wants_refill_ms;
@@ -173,13 +173,17 @@ void discard_hear_permission(struct raftlog *r,
                              const struct discard_permission *permission)
 {
     const enum discard_cause cause = own_cause(r);
+    struct discard_permission heard = *permission;
     struct discard_log own = {0};
 
+    discard_notice_sleep(r);
+    heard.spans_sleep =
+        r->discard.woke_ms != 0 && node_mono(r) - r->discard.woke_ms <= heard.age_ms;
     if (r->driver != NULL) {
         own =
             (struct discard_log){driver_term(r->driver), driver_last_index(r->driver)};
     }
-    switch (discard_action_for(cause, permission, own)) {
+    switch (discard_action_for(cause, &heard, own)) {
     case DISCARD_NOW:
         discard_state(r, cause);
         break;

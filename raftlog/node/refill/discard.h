@@ -24,6 +24,9 @@ struct discard {
     int64_t woke_ms; /* When that last grew by a jump; 0 = never. */
 };
 
+/* Compare the two clocks, to learn whether the machine has slept since the last call. */
+void discard_notice_sleep(struct raftlog *r);
+
 /* ---- the leader ---- */
 
 /* Each second, before the reports. */
@@ -31,7 +34,7 @@ void discard_second(struct raftlog *r);
 /* If the node at the other end of this link may discard its state, for the cause that it has
  * reported, returns the last entry that the others keep. Otherwise returns 0. */
 uint64_t discard_permit(struct raftlog *r, const struct peer_link *l);
-/* Whether a member may that knocks, because it cannot load its state. */
+/* The same for a member that knocks because it cannot load its state. */
 bool discard_permit_unloadable(struct raftlog *r, uint64_t raft_id);
 
 /* ---- the node ---- */

@@ -140,8 +140,11 @@ enum discard_action discard_action_for(enum discard_cause cause,
                                        const struct discard_permission *permission,
                                        struct discard_log own)
 {
-    if (cause == DISCARD_NONE || (permission->age_ms > DISCARD_VALID_MS &&
-                                  !PLANTED(discard_after_old_permission))) {
+    const bool has_expired =
+        permission->age_ms > DISCARD_VALID_MS || permission->spans_sleep;
+
+    if (cause == DISCARD_NONE ||
+        (has_expired && !PLANTED(discard_after_old_permission))) {
         return DISCARD_IGNORE;
     }
     /* The term and the log of such a disk say nothing about what it has confirmed. */

@@ -84,11 +84,13 @@ bool discard_takes_turn(enum discard_cause cause);
 /* ---- the node ---- */
 
 struct discard_permission {
-    int64_t
-        age_ms; /* Since the node sent the newest report or knock that the leader had. */
+    /* Since the node sent the newest report or knock that the leader had. */
+    int64_t age_ms;
+    /* The node's machine may have slept in that time, which age_ms does not count. */
+    bool spans_sleep;
     uint64_t term; /* Of the leader. */
-    uint64_t
-        kept_index; /* See discard_kept_index. A leader before release 0.9.0 sends none: 0. */
+    /* See discard_kept_index. A leader before release 0.9.0 sends none: 0. */
+    uint64_t kept_index;
 };
 
 /* The end of the node's own log. A node that cannot load its state has all zeros. */

@@ -101,9 +101,10 @@ static enum discard_action action(enum discard_cause cause,
 
 static void a_node_discards_only_what_its_permission_covers(void **state)
 {
-    const struct discard_permission fresh = {DISCARD_VALID_MS, 7, COMMIT};
-    const struct discard_permission expired = {DISCARD_VALID_MS + 1, 7, COMMIT};
-    const struct discard_permission of_older_release = {0, 7, 0};
+    const struct discard_permission fresh = {DISCARD_VALID_MS, false, 7, COMMIT};
+    const struct discard_permission expired = {DISCARD_VALID_MS + 1, false, 7, COMMIT};
+    const struct discard_permission before_sleep = {0, true, 7, COMMIT};
+    const struct discard_permission of_older_release = {0, false, 7, 0};
 
     (void)state;
     assert_int_equal(action(DISCARD_DIVERGED, fresh, 7, COMMIT), DISCARD_NOW);
@@ -117,6 +118,7 @@ static void a_node_discards_only_what_its_permission_covers(void **state)
     for (enum discard_cause cause = DISCARD_ROLLED_BACK; cause < DISCARD_CAUSES;
          cause++) {
         assert_int_equal(action(cause, expired, 7, COMMIT), DISCARD_IGNORE);
+        assert_int_equal(action(cause, before_sleep, 7, COMMIT), DISCARD_IGNORE);
         assert_non_null(discard_texts_of(cause)->remedy);
     }
 }
