@@ -3,6 +3,7 @@
 #include "tests/whole/damage.h"
 #include "tests/whole/disk.h"
 #include "tests/whole/ledger.h"
+#include "tests/whole/truth.h"
 
 #include "raftlog/node/node.h"
 #include "tests/lib/probe.h"
@@ -12,17 +13,24 @@
 /* The fault that waits for the next permission to discard a state. */
 static struct fault *waiting;
 
+static struct fault *further_fault(struct fault *cause, unsigned host, int lasts_ms)
+{
+    struct fault *f = clockwork_alloc(sizeof *f);
+
+    f->chance = chance_of(chance_draw(&cause->chance), 'f');
+    f->host = host;
+    f->lasts_ms = lasts_ms;
+    return f;
+}
+
 static struct task *take_away(struct fault *cause, unsigned host, int lasts_ms)
 {
     static const struct kind ways[] = {{"a kill", fault_kill, 0, false},
                                        {"a frozen process", fault_freeze, 0, false},
                                        {"a partition", fault_partition, 0, true}};
-    struct fault *f = clockwork_alloc(sizeof *f);
+    struct fault *f = further_fault(cause, host, lasts_ms);
 
-    f->chance = chance_of(chance_draw(&cause->chance), 'f');
     f->kind = &PICK(&f->chance, ways);
-    f->host = host;
-    f->lasts_ms = lasts_ms;
     return fault_start(f);
 }
 
@@ -165,4 +173,20 @@ void ambush_sleep_before_permission(struct fault *f)
     absence = take_away(f, other_follower(victim), f->lasts_ms + 3000);
     fault_sleep_one(f);
     fault_await(absence);
+}
+
+/* The cause ends while no node runs, so none of them sees that. */
+void ambush_outlast_wrong_clocks(struct fault *f)
+{
+    static const struct kind kind = {"an error of clocks", fault_wrong_clocks, 0,
+                                     false};
+    struct fault *error = further_fault(f, f->host, f->lasts_ms + 5000);
+    const struct task *task;
+
+    error->kind = &kind;
+    task = fault_start(error);
+    probe_pause(f->lasts_ms);
+    f->lasts_ms = MINUTE_MS;
+    fault_stop_all(f);
+    fault_await(task);
 }

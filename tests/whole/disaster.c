@@ -46,6 +46,9 @@ static const struct kind last_kinds[] = {
     {"a delayed permission", ambush_delay_permission, 0, true},
 };
 
+static const struct kind last_kind_of_one = {"an outage that outlasts wrong clocks",
+                                             ambush_outlast_wrong_clocks, 0, false};
+
 #define KINDS (sizeof kinds / sizeof *kinds)
 
 static void inflict_faults(const struct kind *const *used, size_t used_count,
@@ -181,8 +184,9 @@ void disaster_conduct(const struct run_options *o, struct cluster *c, struct ver
     for (int round = 0; round < ROUNDS && verdict_count(v) == 0; round++) {
         run_round(used, used_count, false);
     }
-    if (scene.nodes > 2 && verdict_count(v) == 0) {
-        used[0] = &PICK(&scene.chance, last_kinds);
+    if (verdict_count(v) == 0) {
+        used[0] =
+            scene.nodes > 2 ? &PICK(&scene.chance, last_kinds) : &last_kind_of_one;
         run_round(used, 1, true);
     }
 }
