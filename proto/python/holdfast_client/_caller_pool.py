@@ -12,9 +12,9 @@ from queue import Empty
 from ._core.job import Job
 from ._error import HoldfastError
 from ._executor import raise_first_error, restore_signals, start_together
-from ._signals import Override
-from ._thread_pool import ThreadPool, call_handler
-from ._threads import patched
+from ._signals import Override, raised_by_a_signal_handler
+from ._thread_pool import JOIN_WAIT, ThreadPool, call_handler
+from ._threads import patched, start_thread
 from ._verdict import verdict
 
 POLL = 0.002
@@ -36,19 +36,19 @@ class CallerPool(ThreadPool):
 
     def run_while(self, is_busy: Callable[[], bool], timeout: float) -> None:
         """Raises `TimeoutError` if a handler was still running at the end of `timeout`."""
-        self._late = threading.Event()
-        timer = threading.Timer(min(timeout, threading.TIMEOUT_MAX), self._time_is_up)
+        self._late, finished = threading.Event(), threading.Event()
         self._idents.add(threading.get_ident())
         token = on_test_thread.set(True)
         start_together([self])
-        timer.start()
+        # Not a `threading.Timer`, because the test may have mocked that class or `Thread`.
+        join_timer = start_thread(partial(self._stop_after, timeout, finished), "holdfast-drain")
         try:
             with self._interruptions():
                 while is_busy() and not self.error:
                     self._run_next()
         finally:
-            timer.cancel()
-            timer.join()
+            finished.set()
+            join_timer(JOIN_WAIT)
             on_test_thread.reset(token)
             self._idents.clear()
             self.stop()
@@ -65,9 +65,10 @@ class CallerPool(ThreadPool):
     def _add_thread(self) -> None:
         """The caller of `run_while` is the only thread."""
 
-    def _time_is_up(self) -> None:
-        self._late.set()
-        self.stop()
+    def _stop_after(self, timeout: float, finished: threading.Event) -> None:
+        if not finished.wait(min(timeout, threading.TIMEOUT_MAX)):
+            self._late.set()
+            self.stop()
 
     @contextmanager
     def _interruptions(self) -> Iterator[None]:
@@ -102,7 +103,8 @@ class CallerPool(ThreadPool):
                 outcome = verdict(message, error)
         finally:
             self.io.mailbox.post(partial(self._returned, job, outcome))
-        if isinstance(error, KeyboardInterrupt):
+        # What a signal raises, such as the failure of pytest-timeout, is meant for the test.
+        if error is not None and (isinstance(error, KeyboardInterrupt) or raised_by_a_signal_handler(error)):
             raise error
         if self._late.is_set():
             raise TimeoutError(f"the handler of {self.policy.queue} was still running at the end of the timeout")

@@ -2,8 +2,10 @@
 
 import asyncio
 import os
+import signal
 import threading
 import time
+from unittest import mock
 
 import holdfast_client as hf
 import pytest
@@ -133,6 +135,25 @@ def test_ctrl_c_in_a_handler_ends_drain(holdfast, jobs):
     jobs.send("x")
     with pytest.raises(KeyboardInterrupt):
         holdfast.drain("jobs", handle)
+
+
+def test_a_time_limit_of_the_test_ends_drain_inside_a_handler(holdfast, jobs):
+    """pytest-timeout raises its failure from a signal handler."""
+    previous = signal.signal(signal.SIGUSR1, lambda *_: pytest.fail("the test took too long"))
+    jobs.send("x")
+    try:
+        with pytest.raises(pytest.fail.Exception, match="too long"):
+            holdfast.drain("jobs", lambda _: signal.raise_signal(signal.SIGUSR1))
+    finally:
+        signal.signal(signal.SIGUSR1, previous)
+
+
+@pytest.mark.parametrize("name", ["Thread", "Timer"])
+def test_drain_works_while_the_test_mocks_the_threads_of_its_handler(holdfast, jobs, name):
+    jobs.send("x")
+    with mock.patch.object(threading, name) as mocked:
+        holdfast.drain("jobs", lambda _: mocked().start(), strict=True)
+    mocked.assert_called_once_with()
 
 
 def test_a_reset_leaves_nothing_but_the_definitions(holdfast):
