@@ -245,6 +245,8 @@ class Lookups(unittest.TestCase):
             api("queue-create", queue=queue)
             if subscription:
                 api("topic-subscribe", topic=self.topic, queue=queue, **subscription)
+                # The history's latest messages count as ready until the filter has skipped them.
+                until(lambda queue=queue: count(queue, "ready") == 0)
             self.assertIn("must be a consumer group", failure("group", "resend", self.topic, name, unique))
             self.assertEqual(api("replay", queue=queue, id=kept)["status"], "InvalidArgument")
             self.assertEqual((count(queue, "ready"), self.reason(unique, queue=queue)), (0, "unknown"))
