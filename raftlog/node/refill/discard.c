@@ -79,8 +79,10 @@ static uint64_t permit(struct raftlog *r, uint64_t raft_id, enum discard_cause c
     v.is_verified = p != NULL && r->compare.verified_ms >= p->wants_refill_ms;
     v.state_fits = p != NULL && r->config.auto_rejoin && outgrown_state_fits(r, p);
     v.is_followed = raftlog_is_followed(r);
-    /* A leader sends reports between its election and the moment at which it notes the time. */
-    v.led_ms = r->serving_term == driver_term(r->driver) ? v.now_ms - r->opening_ms : 0;
+    /* A leader can send a report before it notes that it serves, also again in the same term. */
+    if (r->serving && r->serving_term == driver_term(r->driver)) {
+        v.led_ms = v.now_ms - r->opening_ms;
+    }
     v.lacks_message = repair_is_pending(r);
     v.commit = driver_commit(r->driver);
     v.earlier_commit = r->discard.commits[1];
