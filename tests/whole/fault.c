@@ -235,15 +235,22 @@ bool fault_may_damage_bodies(void)
            scene.next_message + scene.nodes < LEDGER_OLD_MESSAGES;
 }
 
+/* Whether this node's copy of a message is certain to survive, if all of `hosts` lose theirs. */
+static bool keeps_copy(unsigned host, unsigned hosts)
+{
+    /* A node that is damaged already may have discarded its state, or have the permission. */
+    if (scene.harms[host] == HARM_BODY) {
+        return hosts != ~(1U << host) && discards_log_of(host).index != 0;
+    }
+    return scene.harms[host] != HARM_LOST;
+}
+
 void fault_damage_next_message(unsigned hosts)
 {
     unsigned copies = 0;
 
     for (unsigned host = 1; host <= scene.nodes; host++) {
-        /* A node that is damaged already may have discarded its state, or have the permission. */
-        const bool is_unsafe = hosts == ~(1U << host) && scene.harms[host] == HARM_BODY;
-
-        copies += scene.harms[host] != HARM_LOST && !is_unsafe;
+        copies += keeps_copy(host, hosts);
     }
     for (unsigned host = 1; host <= scene.nodes && copies > 1; host++) {
         if ((hosts >> host & 1) != 0 && scene.harms[host] != HARM_LOST &&
