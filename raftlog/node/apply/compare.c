@@ -72,11 +72,6 @@ void compare_judge(struct raftlog *r)
     if (r->driver == NULL || r->compare.index == 0 || node_is_damaged(r)) {
         return;
     }
-    /* A damaged message explains a different digest, and a repair keeps the node serving. If such
-     * nodes stopped instead, one damaged message on each would stop the cluster for good. */
-    if (r->compare.saw_damage && !repair_is_stuck(r)) {
-        return;
-    }
     m = driver_membership(r->driver);
     for (i = 0; i < m->count; i++) {
         const struct peer_report *p = report_of(r, m->members[i].raft_id);
@@ -97,6 +92,12 @@ void compare_judge(struct raftlog *r)
         value = p->digest;
         is_verified |= repair_is_known_to(r, p->raft_id);
         others++;
+    }
+    /* A damaged message explains a different digest, and a repair keeps the node serving. If such
+     * nodes stopped instead, one damaged message on each would stop the cluster for good. The repair
+     * may wait for absent nodes, and is given up only if the others' release cannot answer. */
+    if (r->compare.saw_damage && (is_verified || !repair_is_stuck(r))) {
+        return;
     }
     if (others > voters / 2) {
         char how[128];
