@@ -7,6 +7,7 @@
 #include "tests/whole/truth.h"
 
 #include "proto/check.h"
+#include "raftlog/node/node.h"
 #include "tests/lib/probe.h"
 
 #define ROUNDS     3
@@ -79,11 +80,50 @@ static void inflict_faults(const struct kind *const *used, size_t used_count,
     }
 }
 
+/* The two nodes that contradict each other refill nobody, and the third cannot catch up from the log. */
+static bool third_node_cannot_judge(void)
+{
+    const struct raftlog *leader = host_leader() != 0 ? host_log(host_leader()) : NULL;
+
+    if (leader == NULL || !chain_is_undecided(leader)) {
+        return false;
+    }
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        const struct raftlog *r = host_log(host);
+
+        if (r != NULL && r->driver != NULL &&
+            driver_last_index(r->driver) < driver_first_index(leader->driver)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The operator's step for that case, from "Damaged indexes" in docs/operations/damage.md. */
+static void stop_suspect_for_a_while(void)
+{
+    for (unsigned host = 1; host <= scene.nodes; host++) {
+        if (scene.harms[host] == HARM_INDEX) {
+            host_hold(host, true);
+            host_kill(host, false);
+            probe_pause(PATIENCE_OF_FAULT_MS + 4 * scene.election_ms);
+            host_hold(host, false);
+        }
+    }
+}
+
 static bool await_whole(void)
 {
-    const int64_t end = clockwork_now() + WHOLE_MS + 20LL * scene.election_ms;
+    const int64_t patience_ms = WHOLE_MS + 20LL * scene.election_ms;
+    int64_t end = clockwork_now() + patience_ms;
+    bool operator_has_acted = false;
 
     while (!host_all_whole() && verdict_count(scene.verdict) == 0) {
+        if (clockwork_now() > end && !operator_has_acted && third_node_cannot_judge()) {
+            stop_suspect_for_a_while();
+            operator_has_acted = true;
+            end = clockwork_now() + patience_ms;
+        }
         if (clockwork_now() > end) {
             violation(scene.verdict, "the cluster does not become whole by itself");
             host_describe(scene.options.out);

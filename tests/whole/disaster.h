@@ -4,7 +4,8 @@
  * by older copies, and states cannot be loaded. These faults overlap with kills, outages of the
  * whole cluster, partitions, changes of the leader and restores. Each seed uses only some kinds,
  * so that their rare combinations are frequent in it. When the faults of a round are over, the
- * cluster must become whole without an operator. ledger.h judges the messages and the time, and
+ * cluster must become whole without an operator, except in one case for which the manual has a
+ * step. ledger.h judges the messages and the time, and
  * discards.h each state that a node discards.
  *
  * The faults stay within what a cluster can survive: they take the data of only a minority of the

@@ -23,7 +23,6 @@ static struct {
     bool one_clock_decides;
     bool time_was_hidden;
     bool all_have_stopped; /* Since there last was a leader. */
-    bool right_clocks_were_few;
 } truth;
 
 static unsigned wrong_clocks(void)
@@ -36,23 +35,19 @@ static unsigned wrong_clocks(void)
     return count;
 }
 
-/* After a stop of all nodes, a clock that is not running cannot outvote one that is behind. */
+/* After a stop of all nodes, cluster time resumes from the earliest clock of the first majority. */
 static void look_at_restart(void)
 {
     unsigned running = 0;
-    unsigned behind = 0;
+    bool one_is_behind = false;
 
     for (unsigned host = 1; host <= truth.nodes; host++) {
         running += host_log(host) != NULL;
-        behind += host_log(host) != NULL && truth.error_ms[host] < 0;
+        one_is_behind |= host_log(host) != NULL && truth.error_ms[host] < 0;
     }
-    if (host_leader() == 0) {
-        truth.all_have_stopped |= running == 0;
-        truth.right_clocks_were_few = behind > 0 && running - behind <= truth.nodes / 2;
-    } else if (truth.all_have_stopped) {
-        truth.time_was_hidden |= truth.right_clocks_were_few;
-        truth.all_have_stopped = false;
-    }
+    truth.all_have_stopped =
+        host_leader() == 0 && (truth.all_have_stopped || running == 0);
+    truth.time_was_hidden |= truth.all_have_stopped && one_is_behind;
 }
 
 static void look(void)
@@ -136,7 +131,6 @@ int64_t truth_ahead_ms(unsigned since_period)
 
 bool truth_time_was_hidden(void)
 {
-    look_at_restart();
     return truth.time_was_hidden;
 }
 

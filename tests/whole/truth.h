@@ -31,8 +31,8 @@ unsigned truth_period(void);
  * and everything that waits then ages by that much: see "Known limits". */
 int64_t truth_ahead_ms(unsigned since_period);
 /* Whether real time may have passed that no node could measure: the machines slept, there was
- * no leader while several clocks, or the only one, were wrong, or all nodes started again without a
- * majority of right clocks. Cluster time may then be behind, and catch up later. */
+ * no leader while several clocks, or the only one, were wrong, or all nodes started again while a
+ * clock was behind. Cluster time may then be behind, and catch up later. */
 bool truth_time_was_hidden(void);
 /* The clocks have been right, and the cluster whole, for a minute. */
 void truth_settled(void);
