@@ -6,6 +6,8 @@
 /* Long enough for the leader's next report. If the cluster turns out to need this node, the pause
  * stalls it for this long. */
 #define PAUSE_MS (2 * NODE_SECOND_MS)
+/* A shorter sleep is not noticed, and makes a permission hold for that much longer. */
+#define SLEEP_MIN_MS 200
 
 _Static_assert(DISCARD_TURN_MS >= DISCARD_VALID_MS + NODE_ALIVE_MS,
                "a node that got a permission may count as alive for this long");
@@ -15,7 +17,7 @@ void discard_notice_sleep(struct raftlog *r)
     const int64_t lead_ms = node_wall(r) - node_mono(r);
 
     if (r->discard.wall_lead_ms != 0 &&
-        lead_ms - r->discard.wall_lead_ms > NODE_SECOND_MS) {
+        lead_ms - r->discard.wall_lead_ms > SLEEP_MIN_MS) {
         r->discard.woke_ms = node_mono(r);
     }
     r->discard.wall_lead_ms = lead_ms;
