@@ -14,6 +14,13 @@ import (
 // While this many requests with one key are outstanding, further entries collect for the next one.
 const flightsPerKey = 4
 
+const (
+	// The time slice of Go's scheduler. A yield that takes this long has waited for goroutines that compute.
+	slowYield = 10 * time.Millisecond
+	// After a slow yield, the senders do not yield for this many times as long as it took.
+	yieldPauseFactor = 20
+)
+
 // A gatherer lets concurrent callers with the same key share a request. It waits for no caller that
 // is not ready to run.
 type gatherer[K comparable, E, R any] struct {
@@ -22,6 +29,8 @@ type gatherer[K comparable, E, R any] struct {
 	request func(ctx context.Context, g *gate, key K, entries []E) ([]R, error)
 	// callers counts the goroutines in do, including those that have their result but have not run yet.
 	callers atomic.Int32
+	// yieldsAfter is the end of the pause after the last slow yield, or nil.
+	yieldsAfter atomic.Pointer[time.Time]
 
 	mu    sync.Mutex
 	lanes map[K]*lane[E, R]
@@ -162,12 +171,26 @@ func (g *gatherer[K, E, R]) send(key K, l *lane[E, R]) {
 	}
 }
 
-func (g *gatherer[K, E, R]) next(key K, l *lane[E, R]) *flight[E, R] {
-	// The callers that one response has woken often call again at once. If the first of them took a request
-	// for itself, the others would wait for a second commit.
-	if g.callers.Load() > 1 {
-		runtime.Gosched()
+// yieldToCallers lets the callers that one response has woken run, because they often call again at once. If the
+// first of them took a request for itself, the others would wait for a second commit. But while the program keeps all
+// processors busy, a yield waits for whole time slices, and costs more than that commit.
+func (g *gatherer[K, E, R]) yieldToCallers() {
+	if g.callers.Load() <= 1 {
+		return
 	}
+	began := time.Now()
+	if after := g.yieldsAfter.Load(); after != nil && began.Before(*after) {
+		return
+	}
+	runtime.Gosched()
+	if took := time.Since(began); took >= slowYield {
+		after := began.Add(yieldPauseFactor * took)
+		g.yieldsAfter.Store(&after)
+	}
+}
+
+func (g *gatherer[K, E, R]) next(key K, l *lane[E, R]) *flight[E, R] {
+	g.yieldToCallers()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(l.waiting) == 0 {
