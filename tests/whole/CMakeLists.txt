@@ -25,7 +25,7 @@ target_link_libraries(whole PRIVATE $<TARGET_FILE:clients> $<TARGET_FILE:daemon>
                       Threads::Threads m)
 set(wrapped read poll socket close connect setsockopt getsockopt getpeername send recv clock_gettime getrandom
     getrusage pthread_create pthread_timedjoin_np repack_begin requests_take store_set_runs machine_open unlink
-    raftlog_date_offset_ms discard_permit)
+    raftlog_date_offset_ms discard_permit driver_close)
 list(TRANSFORM wrapped PREPEND -Wl,--wrap=)
 target_link_options(whole PRIVATE ${wrapped})
 

@@ -176,7 +176,7 @@ static void judge_round(void)
 static void run_round(const struct kind *const *used, size_t used_count, bool is_alone)
 {
     memset(scene.harms, 0, sizeof scene.harms);
-    scene.has_restored = scene.has_moved_time = false;
+    scene.has_shared_damage = scene.has_restored = scene.has_moved_time = false;
     inflict_faults(used, used_count, is_alone);
     judge_round();
 }

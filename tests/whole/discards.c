@@ -93,6 +93,22 @@ void discards_note_end(unsigned host)
     look_at(host);
 }
 
+void __real_driver_close(struct driver *d);
+void __wrap_driver_close(struct driver *d);
+
+/* A node that stops in order may have stored entries since the last look. */
+void __wrap_driver_close(struct driver *d)
+{
+    for (unsigned host = 1; host <= discards.nodes; host++) {
+        const struct raftlog *r = host_log(host);
+
+        if (r != NULL && r->driver == d) {
+            discards.hosts[host].log = log_up_to(r, driver_progress(d).stored);
+        }
+    }
+    __real_driver_close(d);
+}
+
 struct disk_log discards_log_of(unsigned host)
 {
     look_at(host);

@@ -259,6 +259,7 @@ void fault_damage_next_message(unsigned hosts)
             copies--;
         }
     }
+    scene.has_shared_damage |= (hosts & (hosts - 1)) != 0;
     scene.next_message++;
 }
 
@@ -383,7 +384,7 @@ void fault_fail_to_load(struct fault *f)
 {
     const unsigned hosts = draw_hosts(f);
 
-    if (scene.has_restored) {
+    if (scene.has_restored || scene.has_shared_damage) {
         return;
     }
     for (unsigned host = 1; host <= scene.nodes; host++) {

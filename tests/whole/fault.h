@@ -38,6 +38,7 @@ struct scene {
     unsigned next_message;
     /* The rest is about the present round. */
     enum harm harms[HOSTS_MAX + 1];
+    bool has_shared_damage; /* Several nodes have lost the same message. */
     bool has_restored;
     bool has_moved_time;
 };
