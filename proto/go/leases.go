@@ -215,6 +215,8 @@ func (w *worker) extend(jobs []*job, isolation wire.Isolation) {
 		if j.renewing = false; progress[i] != nil {
 			j.nextProgressAt = sentAt.Add(progressInterval)
 		}
+		// The handler's own request may have ended the lease, and its response may still be on its way.
+		settlesItself := j.message.ownSettles.Load() > 0
 		switch {
 		case j.settling || j.message.ending.Load() != nil:
 		case result.err == nil:
@@ -226,8 +228,8 @@ func (w *worker) extend(jobs []*job, isolation wire.Isolation) {
 			j.capped = true
 		case jobWasCancelled(result.err):
 			w.lose(j, ErrCancelled)
-		case hasStatus(result.err, wire.StatusStaleReceipt, wire.StatusMessageNotFound, wire.StatusQueueNotFound,
-			wire.StatusReceiptMalformed):
+		case !settlesItself && hasStatus(result.err, wire.StatusStaleReceipt, wire.StatusMessageNotFound,
+			wire.StatusQueueNotFound, wire.StatusReceiptMalformed):
 			w.lose(j, ErrLeaseLost)
 		default:
 			j.message.unsentProgress.CompareAndSwap(nil, progress[i])

@@ -18,6 +18,8 @@ type Message struct {
 
 	client *Client
 	ending atomic.Pointer[settled] // set once the delivery is settled
+	// ownSettles counts the handler's own requests that may end the delivery. It falls only after they have set ending.
+	ownSettles atomic.Int32
 
 	result         atomic.Pointer[[]byte]
 	unsentProgress atomic.Pointer[string]
@@ -150,6 +152,8 @@ func (m *Message) settle(ctx context.Context, o outcome) settled {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, m.client.options.Timeout, errClientTimeout)
 	defer cancel()
+	m.ownSettles.Add(1)
+	defer m.ownSettles.Add(-1)
 	entry := o.entry(m)
 	result, err := m.client.settles.do(ctx, o.key(m.Queue), entry, settleBytes(entry))
 	if err != nil {

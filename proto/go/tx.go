@@ -64,6 +64,8 @@ func (c *Client) Tx(ctx context.Context, steps ...TxItem) (results []wire.TxResu
 	items := make([]wire.TxItem, len(steps))
 	for i, step := range steps {
 		if items[i] = step.item; step.message != nil {
+			step.message.ownSettles.Add(1)
+			defer step.message.ownSettles.Add(-1)
 			items[i].Settle = wire.Ptr(outcome{kind: wire.SettleAck}.entry(step.message))
 		} else if step.item.Kind == wire.TxSend {
 			entries := []wire.SendEntry{step.send.entry()}

@@ -7,7 +7,7 @@ import time
 from support import until
 from context import LEASE_MS, case
 from driver import body_of, message
-from proxy import CUT
+from proxy import CUT, DROP
 
 HOUR = 3_600_000
 HOLD_MS = max(9000, 2 * LEASE_MS)  # needs several renewals
@@ -77,6 +77,28 @@ def ack_and_send_in_one_transaction(t):
     assert fired.is_set() and t.bodies(suffix="-bills") == ["bill", "bill"]
     # A worker renews its leases after it has reconnected, but it must not settle them again.
     assert {request.fields["kind"] for request in t.network.requests("SETTLE")} <= {2}
+
+
+@case("forward")
+def renewal_that_overtakes_the_handlers_own_ack_cancels_nothing(t):
+    def hold(passing):
+        held.append(passing)
+        return DROP
+
+    def has_heard_of_the_ack(passing):
+        return passing.is_reply("SETTLE") and "gone" in passing.frame.fields["results"][0]
+
+    held = []
+    t.create(lease=LEASE_MS)
+    t.put("first", "second")
+    t.network.once(lambda p: p.is_reply("TX"), hold)
+    client, bills = t.worker(), t.create("-bills")
+    client.finish(client.begun(), "forward", to=bills, message=message("bill"))
+    until(lambda: held and any(map(has_heard_of_the_ack, list(t.network.passed))), "a rejected renewal")
+    client.do("stats", queue=t.queue)  # The worker has read that rejection by now.
+    held[0].link.to_client(held[0].frame.encode())
+    assert body_of(client.begun()) == "second"
+    assert {request.fields["kind"] for request in t.network.requests("SETTLE")} == {2}
 
 
 @case()

@@ -150,6 +150,8 @@ final class Leases {
                 Job job = batch.get(i);
                 Settler.Result result = results.get(i);
                 job.renewing = false;
+                // The handler's own request may have ended the lease, and its response may still be on its way.
+                boolean settlesItself = job.message.ownSettles.get() > 0;
                 if (!job.needsLease()) {
                     continue;
                 }
@@ -165,14 +167,14 @@ final class Leases {
                     job.capped = true;
                 } else if (Errors.jobWasCancelled(result.error())) {
                     worker.lose(job, CancelCause.CANCELLED);
-                } else if (Errors.has(result.error(), Status.STALE_RECEIPT, Status.MESSAGE_NOT_FOUND,
+                } else if (!settlesItself && Errors.has(result.error(), Status.STALE_RECEIPT, Status.MESSAGE_NOT_FOUND,
                         Status.QUEUE_NOT_FOUND, Status.RECEIPT_MALFORMED)) {
                     worker.lose(job, CancelCause.LEASE_LOST);
                 } else {
                     job.message.unsentProgress.compareAndSet(null, progress.isEmpty() ? null : progress);
                     long pause = Math.min(Math.max(job.interval / 2, 2 * Time.TICK), Wire.LIMIT_GRACE_MS / 5);
                     job.renewAt = Time.now() + pause;
-                    trouble = result.error();
+                    trouble = settlesItself ? trouble : result.error();
                 }
             }
         }

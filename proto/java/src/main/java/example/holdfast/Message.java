@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 
@@ -13,6 +14,8 @@ import java.util.stream.Stream;
 public final class Message {
     /** Set once the delivery is settled. */
     volatile Settler.Result ending;
+    /** The handler's own requests that may end this delivery. It falls only after they have set {@link #ending}. */
+    final AtomicInteger ownSettles = new AtomicInteger();
     volatile CancelCause cancelCause;
     volatile boolean cancelWasSeen;
     volatile byte[] result;
@@ -190,12 +193,17 @@ public final class Message {
 
     private void settle(Outcome outcome) {
         requireServer();
-        Settler.Result result = client.settler.settle(this, outcome);
-        if (result.error() != null) {
-            throw Errors.copy(result.error());
-        }
-        if (outcome.kind() != Wire.SettleKind.EXTEND) {
-            ending = result;
+        ownSettles.incrementAndGet();
+        try {
+            Settler.Result result = client.settler.settle(this, outcome);
+            if (result.error() != null) {
+                throw Errors.copy(result.error());
+            }
+            if (outcome.kind() != Wire.SettleKind.EXTEND) {
+                ending = result;
+            }
+        } finally {
+            ownSettles.decrementAndGet();
         }
     }
 

@@ -305,6 +305,16 @@ final class Producer {
     }
 
     List<Wire.TxResult> transact(List<TxStep> steps) {
+        List<Message> acked = steps.stream().filter(step -> step.acked != null).map(step -> step.acked).toList();
+        acked.forEach(message -> message.ownSettles.incrementAndGet());
+        try {
+            return runSteps(steps);
+        } finally {
+            acked.forEach(message -> message.ownSettles.decrementAndGet());
+        }
+    }
+
+    private List<Wire.TxResult> runSteps(List<TxStep> steps) {
         List<Wire.TxItem> items = steps.stream().map(step -> step.item.get()).toList();
         List<Consumer<Throwable>> observers = items.stream().filter(item -> item.send() != null)
                 .map(item -> caller.hooks().onSend(item.queue(), List.of(item.send()))).toList();
