@@ -246,7 +246,8 @@ class JobTable(Table):
             f" FROM (SELECT gen_random_uuid() u FROM generate_series(1, {BATCH})) ids ON CONFLICT DO NOTHING;\n"
             "WITH claimed AS (UPDATE jobs SET started = now()"
             f" WHERE id = ANY (ARRAY(SELECT id FROM jobs WHERE {ready} FOR UPDATE SKIP LOCKED)) RETURNING id, body)"
-            " SELECT array_agg(id) AS ids, encode(string_agg(body, ''), 'escape') AS bodies FROM claimed \\gset\n"
+            " SELECT coalesce(array_agg(id), '{}') AS ids,"
+            " encode(string_agg(body, ''), 'escape') AS bodies FROM claimed \\gset\n"
             "UPDATE jobs SET ended = now(), body = NULL WHERE id = ANY (:ids);\n"
             f"DELETE FROM jobs WHERE id = ANY (ARRAY(SELECT id FROM jobs WHERE {expired} FOR UPDATE SKIP LOCKED));\n"
         )
