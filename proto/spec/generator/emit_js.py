@@ -86,7 +86,7 @@ def within(tops: Iterable[Record | None]) -> dict[str, Record]:
 
 
 def blank(record: Record) -> str:
-    """A literal is many times faster than a copy of an object with so many fields."""
+    """A literal is many times faster than a copy of an object with dozens of fields."""
     lines = (
         f"    {lower_camel(member.name)}: {'undefined' if stays_absent(member) else ZEROS[codec_type(member)]},\n"
         for member in members(record)

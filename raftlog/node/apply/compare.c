@@ -95,7 +95,7 @@ void compare_judge(struct raftlog *r)
     }
     /* A damaged message explains a different digest, and a repair keeps the node serving. If such
      * nodes stopped instead, one damaged message on each would stop the cluster for good. The repair
-     * may wait for absent nodes, and is given up only if the others' release cannot answer. */
+     * may wait for absent nodes, so this node stops only if the others' release cannot answer. */
     if (r->compare.saw_damage && (is_verified || !repair_is_stuck(r))) {
         return;
     }

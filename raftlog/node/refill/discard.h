@@ -1,9 +1,9 @@
 /* discard.h: how a node discards its state. discard_rule.h decides when it may.
  *
  * The node names its cause in its reports, and the leader answers with its permission in its own
- * (report.c). A node whose state cannot be loaded asks by a knock instead (join.h). The node then
- * takes a new disk id and ends. Its next start empties the directory, and it joins again like any
- * node with an empty disk. */
+ * (report.c). A node whose state cannot be loaded asks by a request to join instead (join.h). The
+ * node then takes a new disk id and ends. Its next start empties the directory, and it joins again
+ * like any node with an empty disk. */
 #ifndef HF_RAFTLOG_DISCARD_H
 #define HF_RAFTLOG_DISCARD_H
 
@@ -34,7 +34,7 @@ void discard_second(struct raftlog *r);
 /* If the node at the other end of this link may discard its state, for the cause that it has
  * reported, returns the last entry that the others keep. Otherwise returns 0. */
 uint64_t discard_permit(struct raftlog *r, const struct peer_link *l);
-/* The same for a member that knocks because it cannot load its state. */
+/* The same for a member that asks to join because it cannot load its state. */
 bool discard_permit_unloadable(struct raftlog *r, uint64_t raft_id);
 
 /* ---- the node ---- */

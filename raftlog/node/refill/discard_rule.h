@@ -84,7 +84,7 @@ bool discard_takes_turn(enum discard_cause cause);
 /* ---- the node ---- */
 
 struct discard_permission {
-    /* Since the node sent the newest report or knock that the leader had. */
+    /* Since the node sent the newest report or request to join that the leader had. */
     int64_t age_ms;
     /* The node's machine may have slept in that time, which age_ms does not count. */
     bool spans_sleep;
