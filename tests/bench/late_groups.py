@@ -30,11 +30,11 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "doors/rocketmq"))
 from remoting_compare import ROCKETMQ_BROKER, enter_namespace, start_rocketmq
-from remoting_rules import Consumer, address, cli, count
+from remoting_rules import Consumer, address, count
 
 # isort: split
 import remoting
-from support import api, enter_temporary_folder, local_cluster, node_metrics, start_cluster, until
+from support import api, cli, enter_temporary_folder, local_cluster, node_metrics, start_cluster, until
 
 SENDS = 3000
 BATCH = 1000

@@ -8,7 +8,6 @@ usage: HOLDFAST_BUILD=build tests/cluster/read_bursts.py [TEST...]
 
 import contextlib
 import os
-import re
 import socket
 import sys
 import threading
@@ -22,7 +21,7 @@ from typing import Any
 import msgpack
 
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("lib", "clients")]
-from support import BUILD, OPENER, PATIENCE, enter_temporary_folder, local_cluster, start_cluster
+from support import BUILD, PATIENCE, enter_temporary_folder, local_cluster, metric, start_cluster
 from wire import OK, SPEC, STATUSES, Frame, read_frame
 
 Fields = dict[str, Any]
@@ -128,12 +127,6 @@ def address_of(node: int) -> tuple[str, int]:
     return host, int(port)
 
 
-def metric(node: int, name: str) -> float:
-    host, port = address_of(node)
-    with OPENER.open(f"http://{host}:{port + 2}/metrics", timeout=PATIENCE) as response:
-        return float(re.findall(f"^holdfast_{re.escape(name)} (.*)", response.read().decode(), re.MULTILINE)[0])
-
-
 def fill(c: Connection, queue: str, count: int, **entry: object) -> None:
     """Only the last message has a key."""
     c.call("QUEUE_CREATE", queue=queue, attributes={"lease": 3600000})
@@ -221,7 +214,7 @@ class Bursts(unittest.TestCase):
     def lets_sends_through(self, reader: Connection, op: str) -> bool:
         """The applied index in the responses shows whether a send was committed between two of them."""
         done = threading.Event()
-        before = metric(reader.answering, "loop_turn_cpu_seconds_sum{}")
+        before = metric("loop_turn_cpu_seconds_sum{}", reader.answering)
         with ThreadPoolExecutor(1) as pool:
             sends = pool.submit(self.send_until, done)
             try:
@@ -231,7 +224,7 @@ class Bursts(unittest.TestCase):
             sends.result()
         self.assertEqual(set(terms), {self.term})
         self.assertEqual(list(numbers), sorted(numbers))
-        cpu_seconds = metric(reader.answering, "loop_turn_cpu_seconds_sum{}") - before
+        cpu_seconds = metric("loop_turn_cpu_seconds_sum{}", reader.answering) - before
         return len(set(indexes)) > cpu_seconds // CHEAP_SECONDS
 
     def check(self, reader: Connection, operations: Iterable[str]) -> None:
@@ -239,7 +232,7 @@ class Bursts(unittest.TestCase):
         for op in operations:
             with self.subTest(op):
                 self.assertTrue(any(self.lets_sends_through(reader, op) for _ in range(ATTEMPTS)))
-        self.assertGreater(metric(reader.answering, "loop_postponed_total"), 0)
+        self.assertGreater(metric("loop_postponed_total", reader.answering), 0)
 
     def test_every_operation_is_covered(self) -> None:
         excused = [op for operations in WITHOUT_SAMPLE.values() for op in operations]

@@ -1,4 +1,4 @@
-"""What the Python tests share: one wait with one timeout, a local cluster, and further gateways.
+"""What the Python tests share: one wait with one timeout, a local cluster, the CLI, metrics, and further gateways.
 
 harness.sh puts this folder on PYTHONPATH. A test that runs without it adds the folder to sys.path.
 """
@@ -69,10 +69,31 @@ def api(operation, **fields):
             return json.load(error)
 
 
+def cli(*words):
+    """The output of the `holdfast` in PATH, which must succeed."""
+    return subprocess.check_output(["holdfast", *words], text=True)
+
+
+def rows(*words):
+    return [json.loads(line) for line in cli(*words, "--json").splitlines()]
+
+
+def metrics_of(node):
+    """`node` is the client address. A node's HTTP port is two above its client port."""
+    port = int(node.rsplit(":", 1)[1]) + 2
+    with OPENER.open(f"http://127.0.0.1:{port}/metrics", timeout=PATIENCE) as response:
+        return response.read().decode()
+
+
 def node_metrics():
-    """Those of all nodes. A node's HTTP port is two above its client port."""
-    ports = (int(node.rsplit(":", 1)[1]) + 2 for node in os.environ["HOLDFAST_CLUSTER"].split(","))
-    return "".join(OPENER.open(f"http://127.0.0.1:{port}/metrics").read().decode() for port in ports)
+    """Those of all nodes."""
+    return "".join(map(metrics_of, os.environ["HOLDFAST_CLUSTER"].split(",")))
+
+
+def metric(name, node=1):
+    """The value on the node with this number. `name` has its labels, but not the prefix `holdfast_`."""
+    lines = metrics_of(os.environ["HOLDFAST_CLUSTER"].split(",")[node - 1]).splitlines()
+    return next(float(line.rsplit(" ", 1)[1]) for line in lines if line.startswith(f"holdfast_{name} "))
 
 
 def free_address():

@@ -33,15 +33,11 @@ DEFAULT = "--proxy-login-default-user=staff"
 NO_DRAIN = "--drain-time=0"
 
 
-def holdfast(line):
-    return subprocess.check_output(["holdfast", *line.split()], text=True, timeout=support.PATIENCE)
-
-
 def add_user(user, rights, proxy_login=True):
-    holdfast(f"user create {user} --no-password")
-    holdfast(f"user grant {user} * {rights}")
+    support.cli("user", "create", user, "--no-password")
+    support.cli("user", "grant", user, "*", *rights.split())
     if proxy_login:
-        holdfast(f"user proxy-login {user} --key-secret-file key-secret")
+        support.cli("user", "proxy-login", user, "--key-secret-file", "key-secret")
 
 
 def setUpModule():
@@ -52,7 +48,7 @@ def setUpModule():
     os.environ["HOLDFAST_TOKEN"] = ROOT_TOKEN
     flags = "--auth", "yes", "--root-token-file", Path("root").resolve(), "--trusted-gateways", "127.0.0.1"
     support.start_cluster("--nodes", "1", "--", *flags)
-    holdfast("queue create mail")
+    support.cli("queue", "create", "mail")
     add_user("ann:example.org", "manage")
     add_user("staff", "view send")
     add_user("admin", "all", proxy_login=False)
@@ -185,7 +181,7 @@ class Headers(unittest.TestCase):
             add_user(user, "manage")
             code = self.sign_in(user)["code"]
             self.assertEqual(self.purge(user, code), 200)
-            holdfast(end)
+            support.cli(*end.split())
             self.assertEqual(self.purge(user, code), 401)
             self.assertEqual(self.sign_in(user)["user"], "staff")
 
@@ -197,17 +193,17 @@ class Headers(unittest.TestCase):
     def test_a_disabled_user_locks_its_person_out(self):
         add_user("di:example.org", "manage")
         code = self.sign_in("di@example.org")["code"]
-        holdfast("user disable di:example.org")
+        support.cli("user", "disable", "di:example.org")
         self.assertEqual(self.purge("di@example.org", code), 401)
         self.assert_locked_out("di@example.org")
         self.assertRegex(self.gateway.log(), r"person=di@example.org .*op=CONSOLE_SIGN_IN .*result=AccessDenied")
-        holdfast("user enable di:example.org")
+        support.cli("user", "enable", "di:example.org")
         self.assertEqual(self.sign_in("di@example.org")["user"], "di:example.org")
 
     def test_a_disabled_user_also_ends_a_session_as_the_default_user(self):
         codes = {person: self.sign_in(person)["code"] for person in ("flo@example.org", "bob@example.org")}
-        holdfast("user create flo:example.org --no-password")
-        holdfast("user disable flo:example.org")
+        support.cli("user", "create", "flo:example.org", "--no-password")
+        support.cli("user", "disable", "flo:example.org")
         self.assert_locked_out("flo@example.org")
         for path, body in (
             ("/v1/queue-list", {}),

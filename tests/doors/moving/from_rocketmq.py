@@ -30,8 +30,8 @@ from remoting_compare import (
     start_rocketmq,
     wait_for_route,
 )
-from remoting_rules import address, cli
-from support import enter_temporary_folder, start_cluster, until
+from remoting_rules import address
+from support import cli, enter_temporary_folder, start_cluster, until
 
 POISON = "3:0:0:fail"
 ROCKETMQ_TIMER_STEP_SECONDS = 1  # RocketMQ rounds a due time down to this step.

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import quote, urlencode, urlsplit
 
-from support import PATIENCE, Gateway, until
+from support import PATIENCE, Gateway, cli, until
 
 WORK, PORT = Path(os.environ["WORK"]), int(os.environ["PORT"])
 PROXIES = {"nginx": PORT + 2, "haproxy": PORT + 3}
@@ -24,10 +24,6 @@ TLS = ssl.create_default_context(cafile=WORK / "proxy.crt")
 CLIENT = "127.0.0.7"  # the proxies are at 127.0.0.1
 BOUND_S = PATIENCE
 PADDING = "x" * 12000
-
-
-def holdfast(*words):
-    return subprocess.run(["holdfast", *words], check=True, capture_output=True, text=True).stdout
 
 
 class Backend:
@@ -171,7 +167,7 @@ class AtTheRoot(Behind):
     options = "--drain-time", "12s"
 
     def test_urls_and_signatures(self):
-        holdfast("queue", "create", "orders:mail")
+        cli("queue", "create", "orders:mail")
         for port in PROXIES.values():
             with Client(port) as client:
                 self.check_queue_url(client, f"https://127.0.0.1:{port}")
@@ -191,10 +187,10 @@ class AtTheRoot(Behind):
                 client.api("queue-create", queue=name)
                 Native.send(client, name, "m")
                 client.api("receive", forged, queues=[name])
-                self.assertIn(f'"{CLIENT} mailer"', holdfast("peek", name, "--state", "leased", "--json"))
+                self.assertIn(f'"{CLIENT} mailer"', cli("peek", name, "--state", "leased", "--json"))
 
     def test_a_long_poll_whose_client_left_takes_no_message(self):
-        holdfast("queue", "create", "left", "--set", "lease=1h")
+        cli("queue", "create", "left", "--set", "lease=1h")
         for port in PROXIES.values():
             with Client(port) as client:
                 client.begin("receive", {"X-Padding": PADDING}, queues=["left"], wait="60s")
@@ -206,7 +202,7 @@ class AtTheRoot(Behind):
                 until(lambda: Native.take(client, "left"), "the message is delivered")
 
     def test_restarts_under_load_fail_no_request_and_strand_no_message(self):
-        holdfast("queue", "create", "load", "--set", "lease=1h")
+        cli("queue", "create", "load", "--set", "lease=1h")
         sent, taken, numbers = [], [], itertools.count()
         restarted, finished = threading.Event(), threading.Event()
 
@@ -247,7 +243,7 @@ class UnderAPath(Behind):
     options = "--public-url", f"https://127.0.0.1:{PROXIES['nginx']}/mq"
 
     def test_urls_and_signatures(self):
-        holdfast("queue", "create", "orders:mail")
+        cli("queue", "create", "orders:mail")
         for port in PROXIES.values():
             with Client(port, "/mq") as client:
                 self.check_queue_url(client, self.options[1])

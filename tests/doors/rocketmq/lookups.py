@@ -5,7 +5,6 @@ usage: HOLDFAST_BUILD=build tests/doors/rocketmq/lookups.py [Lookups.test_NAME].
 """
 
 import contextlib
-import json
 import os
 import random
 import re
@@ -16,14 +15,13 @@ import unittest
 import urllib.request
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "lib"))
 import frames
 import remoting
 import support
-from remoting_rules import MANUAL, Consumer, address, bodies, cli, count, logged
-from support import api, until
+from remoting_rules import MANUAL, Consumer, address, bodies, count, logged
+from support import api, cli, rows, until
 
 QUERY_MESSAGE, VIEW_MESSAGE, NOT_FOUND = 12, 33, 22
 STEP = 1024  # The messages that one request visits.
@@ -45,10 +43,6 @@ def failure(*words: str) -> str:
     done = subprocess.run(["holdfast", *words], capture_output=True, text=True, check=False)
     assert done.returncode == 1, done
     return done.stderr
-
-
-def rows(*words: str) -> list[Any]:
-    return [json.loads(line) for line in cli(*words, "--json").splitlines()]
 
 
 def consume(queue: str, kind: str = "ack", **entry: object) -> list[str]:

@@ -28,7 +28,7 @@ import frames
 import remoting
 import support
 from remoting import Connection, Frame, Record
-from support import api, until
+from support import api, cli, until
 
 MANUAL = Path(__file__).resolve().parents[3] / "docs/rocketmq.md"
 ROOT_TOKEN = "a-token-of-the-root-of-this-test"
@@ -41,10 +41,6 @@ def setUpModule() -> None:
     support.enter_temporary_folder()
     support.start_cluster("--nodes", "1")
     cli("cluster", "upgrade")
-
-
-def cli(*words: str) -> str:
-    return subprocess.check_output(["holdfast", *words], text=True)
 
 
 def address(offset: int = 3) -> str:

@@ -1,4 +1,4 @@
-"""For bugs.py: a cluster whose nodes are restarted as systemd does it, and an operator who follows its advice."""
+"""A cluster whose nodes are restarted as systemd does it, and an operator who follows its advice."""
 
 import contextlib
 import dataclasses
