@@ -1594,6 +1594,15 @@ static int check_selection(struct decode *d, uint32_t entries, struct slice erro
     check_selection((d), (op)->count, (op)->error_id, (op)->last_error, (op)->all,     \
                     (op)->tag.len + (op)->key.len + (op)->group.len > 0, (op)->cursor)
 
+static int check_retrying_kind(struct decode *d, const struct op_retrying_change *change)
+{
+    if (change->include_ready && change->kind != RETRYING_PARK) {
+        return refuse(d, HF_E_INVALID_ARGUMENT, "include_ready",
+                      "is only for park: park the messages, and then retry or delete them");
+    }
+    return CHECK_SELECTION(d, change);
+}
+
 static int check_reclaim(struct decode *d, const struct op_reclaim *reclaim)
 {
     if (reclaim->has_id == (reclaim->consumer.data != NULL)) {
@@ -1757,7 +1766,7 @@ static int check_request(struct decode *d, struct op_request *request)
         return check_error_filter(d, request->retrying_list.error_id,
                                   request->retrying_list.last_error);
     case OP_RETRYING_CHANGE:
-        return CHECK_SELECTION(d, &request->retrying_change);
+        return check_retrying_kind(d, &request->retrying_change);
     case OP_FAILED_RETRY:
         return CHECK_SELECTION(d, &request->failed_retry);
     case OP_FAILED_DELETE:

@@ -1812,6 +1812,9 @@ struct op_retrying_list {
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
+    /* then also the ready messages that have failed. One that becomes ready between
+     * two pages may be listed twice */
+    bool include_ready;
 };
 
 struct op_retrying_change {
@@ -1830,6 +1833,9 @@ struct op_retrying_change {
     struct slice tag; /* only those with this tag; 1..LIMIT_TAG bytes */
     struct slice key; /* only those that have this key; 1..LIMIT_KEY bytes */
     struct slice group; /* only those of this group; 1..LIMIT_GROUP bytes */
+    /* park only: also the ready messages that have failed. All ready ones are
+     * searched */
+    bool include_ready;
 };
 
 struct op_recur_run {

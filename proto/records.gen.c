@@ -3301,6 +3301,9 @@ static const struct field op_retrying_list_fields[] = {
     {.number = FIELD_GROUP, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
      .offset = offsetof(struct op_retrying_list, group), .low = 1, .high = LIMIT_GROUP,
      .meaning = "only those of this group"},
+    {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(10),
+     .offset = offsetof(struct op_retrying_list, include_ready), .high = 1,
+     .meaning = "then also the ready messages that have failed. One that becomes ready between two pages may be listed twice"},
 };
 
 static uint64_t op_retrying_list_present(const void *base)
@@ -3317,7 +3320,8 @@ static uint64_t op_retrying_list_present(const void *base)
            (uint64_t)(r->partial) << 6 |
            (uint64_t)(r->tag.data != NULL) << 7 |
            (uint64_t)(r->key.data != NULL) << 8 |
-           (uint64_t)(r->group.data != NULL) << 9;
+           (uint64_t)(r->group.data != NULL) << 9 |
+           (uint64_t)(r->include_ready) << 10;
 }
 
 static const struct field op_retrying_change_fields[] = {
@@ -3359,6 +3363,9 @@ static const struct field op_retrying_change_fields[] = {
     {.number = FIELD_GROUP, .kind = KIND_TEXT, .flags = FIELD_FROM_LEVEL(10),
      .offset = offsetof(struct op_retrying_change, group), .low = 1,
      .high = LIMIT_GROUP, .meaning = "only those of this group"},
+    {.number = FIELD_INCLUDE_READY, .kind = KIND_BOOL, .flags = FIELD_FROM_LEVEL(10),
+     .offset = offsetof(struct op_retrying_change, include_ready), .high = 1,
+     .meaning = "park only: also the ready messages that have failed. All ready ones are searched"},
 };
 
 static uint64_t op_retrying_change_present(const void *base)
@@ -3376,7 +3383,8 @@ static uint64_t op_retrying_change_present(const void *base)
            (uint64_t)(r->partial) << 7 |
            (uint64_t)(r->tag.data != NULL) << 8 |
            (uint64_t)(r->key.data != NULL) << 9 |
-           (uint64_t)(r->group.data != NULL) << 10;
+           (uint64_t)(r->group.data != NULL) << 10 |
+           (uint64_t)(r->include_ready) << 11;
 }
 
 static const struct field op_recur_run_fields[] = {

@@ -146,6 +146,7 @@
  *  10  release 0.9.0:
  *      crashes are counted, and delay a job; the attribute `max_crashes` (lease/suspect.h)
  *      failed messages are selected by tag, key and group, and grouped by their exception (lease/failed.h)
+ *      RETRYING_CHANGE with `include_ready` parks the ready messages that have failed
  *      the queue attribute `group_order`, and a group notes that it has a run (lease/group.h)
  *      the command QUEUE_PURGE_GROUP
  *      a REPLAY by id takes a message from the history of the group's topic (routing/backfill_copy.h)

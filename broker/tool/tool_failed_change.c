@@ -39,8 +39,10 @@ static struct op_request request_of(const struct selection *s,
     .partial = s->partial, .tag = s->tag, .key = s->key, .group = s->group,            \
     .cursor = s->cursor
     if (s->retrying) {
-        return (struct op_request){.op = OP_RETRYING_CHANGE,
-                                   .retrying_change = {FIELDS, .kind = action}};
+        return (struct op_request){
+            .op = OP_RETRYING_CHANGE,
+            .retrying_change = {FIELDS, .kind = action,
+                                .include_ready = s->include_ready}};
     }
     return action == RETRYING_RETRY
                ? (struct op_request){.op = OP_FAILED_RETRY, .failed_retry = {FIELDS}}
@@ -84,7 +86,9 @@ static int change_step(struct change *c, struct op_failed_entry *entries,
                        uint32_t count)
 {
     struct tool *t = c->selection.t;
-    const struct selection by_id = {.t = t, .retrying = c->selection.retrying};
+    const struct selection by_id = {.t = t,
+                                    .retrying = c->selection.retrying,
+                                    .include_ready = c->selection.include_ready};
     const struct op_request request = request_of(&by_id, c->action, entries, count);
     struct client_answer *answer = NULL;
     struct op_failed_reply page;
@@ -104,7 +108,8 @@ static int change_step(struct change *c, struct op_failed_entry *entries,
     if (attempts > 1) { /* The attempt without a response has retried those. */
         page.count += page.missing;
     }
-    if (attempts > 1 || (c->rate != 0 && t->word_count == 1)) {
+    /* With --include-ready, a message that has just become ready is listed twice. */
+    if (attempts > 1 || ((c->rate != 0 || by_id.include_ready) && t->word_count == 1)) {
         page.skipped -= page.missing;
     }
     add_page(c, &page);
@@ -305,6 +310,10 @@ static int change(struct tool *t, enum retrying_action action, const char *done)
         rc = report_no_match(&c.selection);
     } else if (c.count == 0 && t->word_count > 1 && !t->json) {
         rc = selection_hint_at_others(&c.selection);
+    } else if (action == RETRYING_PARK && rc == TOOL_DONE && t->word_count == 1 &&
+               !t->json) {
+        /* The messages are parked, so a failure of this request does not change the exit code. */
+        (void)selection_hint_at_others(&c.selection);
     }
     report_rest(&c);
     return rc == TOOL_DONE && c.skipped + c.left > 0 ? TOOL_REFUSED : rc;

@@ -6,7 +6,8 @@
 
 #include <inttypes.h>
 
-#define LEVEL_NARROWING 10U
+/* The fields `tag`, `key`, `group` and `include_ready` exist from this level on. */
+#define LEVEL_SELECTION 10U
 
 /* False: the value is empty or too long, and that was reported. An empty one must never select all
  * messages, because a script's variable may be unset. */
@@ -26,10 +27,12 @@ static bool read_name(struct tool *t, const char *flag, size_t longest,
 int selection_read(struct tool *t, struct selection *s)
 {
     const char *error = tool_flag(t, "error");
+    const bool include_ready = tool_flag(t, "include-ready") != NULL;
 
     *s = (struct selection){
         .t = t,
-        .retrying = tool_flag(t, "retrying") != NULL,
+        .retrying = include_ready || tool_flag(t, "retrying") != NULL,
+        .include_ready = include_ready,
         .all = tool_flag(t, "all") != NULL,
         .task = tool_flag(t, "task"),
     };
@@ -60,9 +63,9 @@ int selection_connect(const struct selection *s)
     if (client == NULL) {
         return TOOL_USAGE;
     }
-    /* An older node would skip these fields, and select too many messages. */
-    if (selection_is_narrowed(s) &&
-        client_require_level(client, LEVEL_NARROWING, &error) != HF_OK) {
+    /* An older node would skip these fields, and select other messages. */
+    if ((selection_is_narrowed(s) || s->include_ready) &&
+        client_require_level(client, LEVEL_SELECTION, &error) != HF_OK) {
         return tool_refused(s->t, s->t->words[0], &error);
     }
     return TOOL_DONE;
@@ -106,7 +109,9 @@ struct op_request selection_list_request(const struct selection *s, bool by_erro
     .tag = s->tag, .key = s->key, .group = s->group, .cursor = s->cursor,              \
     .limit = limit < LIMIT_LIST ? (uint32_t)limit : LIMIT_LIST
     return s->retrying
-               ? (struct op_request){.op = OP_RETRYING_LIST, .retrying_list = {FIELDS}}
+               ? (struct op_request){.op = OP_RETRYING_LIST,
+                                     .retrying_list = {FIELDS, .include_ready =
+                                                                   s->include_ready}}
                : (struct op_request){.op = OP_FAILED_LIST, .failed_list = {FIELDS}};
 #undef FIELDS
 }
@@ -120,6 +125,36 @@ int selection_convert_page(struct client_answer *answer)
 
 /* "No dead letters" would mislead people who ask this of the dead-letter queue, or whose failed
  * jobs still wait for a retry. */
+static void hint_beyond_dead_letters(const struct tool *t,
+                                     const struct op_queue_info *queue)
+{
+    if (queue->dead_held > 0) {
+        format_print(stderr,
+                     "holdfast: %s: %s holds dead letters of other queues (%" PRIu64
+                     "): name the queue in which they failed\n",
+                     t->command->name, t->words[0], queue->dead_held);
+    }
+    if (queue->retrying > 0) {
+        format_print(stderr,
+                     "holdfast: %s: %s has messages that wait for a retry (%" PRIu64
+                     "): add --retrying to select those\n",
+                     t->command->name, t->words[0], queue->retrying);
+    }
+}
+
+/* Retries keep becoming due during a pause, so most of them may be ready by now. */
+static void hint_beyond_retries(const struct tool *t, const struct op_queue_info *queue)
+{
+    if (queue->paused != 0 && queue->ready > 0) {
+        format_print(
+            stderr,
+            "holdfast: %s: %s also has ready messages (%" PRIu64
+            "), whose retry may be due: 'failed list' and 'failed park' select "
+            "those with --include-ready\n",
+            t->command->name, t->words[0], queue->ready);
+    }
+}
+
 int selection_hint_at_others(struct selection *s)
 {
     const struct op_request request = {.op = OP_QUEUE_SHOW,
@@ -131,20 +166,11 @@ int selection_hint_at_others(struct selection *s)
         return rc;
     }
     (void)fflush(stdout); /* a failed write shows in ferror at the end */
-    for (uint32_t i = 0; i < answer->reply.queue_list.count && !s->retrying; i++) {
-        const struct op_queue_info *queue = &answer->reply.queue_list.queues[i];
-
-        if (queue->dead_held > 0) {
-            format_print(stderr,
-                         "holdfast: %s: %s holds dead letters of other queues (%" PRIu64
-                         "): name the queue in which they failed\n",
-                         s->t->command->name, s->t->words[0], queue->dead_held);
-        }
-        if (queue->retrying > 0) {
-            format_print(stderr,
-                         "holdfast: %s: %s has messages that wait for a retry (%" PRIu64
-                         "): add --retrying to select those\n",
-                         s->t->command->name, s->t->words[0], queue->retrying);
+    for (uint32_t i = 0; i < answer->reply.queue_list.count; i++) {
+        if (!s->retrying) {
+            hint_beyond_dead_letters(s->t, &answer->reply.queue_list.queues[i]);
+        } else if (!s->include_ready) {
+            hint_beyond_retries(s->t, &answer->reply.queue_list.queues[i]);
         }
     }
     client_answer_free(answer);

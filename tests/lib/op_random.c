@@ -698,6 +698,8 @@ static void make_consistent(struct dice *r, struct arena *arena,
         break;
     case OP_RETRYING_CHANGE:
         MAKE_SELECTION(&request->retrying_change);
+        request->retrying_change.include_ready &=
+            request->retrying_change.kind == RETRYING_PARK;
         break;
     case OP_FAILED_RETRY:
         MAKE_SELECTION(&request->failed_retry);

@@ -41,11 +41,15 @@ static const char *error_of(const struct model *m, int queue,
 
 /* The same among the messages that this operation changes. A walk finds only the retries that
  * are in their index. */
-static const char *error_for(const struct model *m, enum op_code op, bool by_id,
-                             int queue, const struct model_message *msg)
+static const char *error_for(const struct model *m, const struct op_request *q,
+                             bool by_id, int queue, const struct model_message *msg)
 {
-    if (op != OP_RETRYING_CHANGE) {
+    if (q->op != OP_RETRYING_CHANGE) {
         return error_of(m, queue, msg);
+    }
+    if (msg->queue == queue && msg->state == MESSAGE_READY) {
+        return q->retrying_change.include_ready && msg->failures > 0 ? msg->error
+                                                                     : NULL;
     }
     return msg->queue == queue && msg->state == MESSAGE_SCHEDULED && msg->retry &&
                    (by_id || msg->listed)
@@ -93,7 +97,7 @@ static bool has_known_order(const struct model *m, int queue)
     return m->count <= WALKED_MAX;
 }
 
-static void draw_entries(struct episode *e, enum op_code code, int queue,
+static void draw_entries(struct episode *e, const struct op_request *q, int queue,
                          struct op_failed_retry *op)
 {
     const struct model *m = &e->model;
@@ -103,8 +107,7 @@ static void draw_entries(struct episode *e, enum op_code code, int queue,
     for (uint32_t i = 0; i < op->count; i++) {
         op->entries[i] = (struct op_failed_entry){true, {0, below(e, m->next_id + 1)}};
         for (uint32_t j = 0; queue >= 0 && j < m->count; j++) {
-            if (error_for(m, code, true, queue, &m->messages[j]) != NULL &&
-                one_in(e, 2)) {
+            if (error_for(m, q, true, queue, &m->messages[j]) != NULL && one_in(e, 2)) {
                 op->entries[i].id.low = m->messages[j].id;
             }
         }
@@ -138,6 +141,8 @@ void draw_failed(struct episode *e, struct op_request *q)
     struct op_failed_retry op = {.queue = draw_queue_name(e)};
     struct slice error = slice_text(errors[below(e, 8)]);
     uint8_t *id = arena_get(&e->rig.arena, 8);
+    const bool include_ready =
+        m->level >= 10 && q->op == OP_RETRYING_CHANGE && one_in(e, 3);
     int queue;
 
     for (int i = 0; i < MODEL_QUEUES; i++) {
@@ -145,8 +150,13 @@ void draw_failed(struct episode *e, struct op_request *q)
             op.queue = slice_text(m->queues[i].name);
         }
     }
+    if (q->op == OP_RETRYING_CHANGE) {
+        q->retrying_change =
+            (struct op_retrying_change){.include_ready = include_ready};
+    }
     for (uint32_t i = 0; q->op == OP_RETRYING_CHANGE && i < m->count; i++) {
-        if (m->messages[i].retry && one_in(e, 2)) {
+        if ((m->messages[i].retry || (include_ready && m->messages[i].failures > 0)) &&
+            one_in(e, 2)) {
             op.queue = slice_text(m->queues[m->messages[i].queue].name);
         }
     }
@@ -154,7 +164,7 @@ void draw_failed(struct episode *e, struct op_request *q)
     bytes_put_u64(id, error_text_hash(error));
     switch (has_known_order(m, queue) ? below(e, 5) : 0) {
     case 0:
-        draw_entries(e, q->op, queue, &op);
+        draw_entries(e, q, queue, &op);
         break;
     case 1:
         op.error_id = slice_of(id, 8);
@@ -176,7 +186,9 @@ void draw_failed(struct episode *e, struct op_request *q)
         q->failed_delete = (struct op_failed_delete){SELECTION_OF(&op)};
     } else {
         q->retrying_change = (struct op_retrying_change){
-            SELECTION_OF(&op), .kind = (enum retrying_action)(1 + below(e, 3))};
+            SELECTION_OF(&op), .include_ready = include_ready,
+            .kind = include_ready ? RETRYING_PARK
+                                  : (enum retrying_action)(1 + below(e, 3))};
     }
 }
 
@@ -252,10 +264,10 @@ static struct spot spot_of(const struct model_message *msg, int queue)
 {
     bool timed = msg->state == MESSAGE_LEASED || msg->state == MESSAGE_SCHEDULED;
     bool plain = msg->state == MESSAGE_READY && msg->group == 0;
-    int phase = msg->queue == queue            ? 0
-                : timed                        ? (int)msg->state
-                : msg->state == MESSAGE_PARKED ? 6
-                                               : 5 - plain;
+    int phase = msg->queue == queue && msg->state != MESSAGE_READY ? 0
+                : timed                                            ? (int)msg->state
+                : msg->state == MESSAGE_PARKED                     ? 6
+                                                                   : 5 - plain;
 
     return (struct spot){{phase, plain ? msg->priority : 0,
                           timed ? msg->due_ms : msg->position_ms, (int64_t)msg->id}};
@@ -322,7 +334,7 @@ static bool is_selected(const struct model *m, const struct op_failed_retry *op,
     return error != NULL && has_error(m, op, error, crashes) && is_narrowed_to(op, msg);
 }
 
-static struct model_message *next_selected(struct model *m, enum op_code code,
+static struct model_message *next_selected(struct model *m, const struct op_request *q,
                                            int queue, const struct op_failed_retry *op,
                                            uint64_t floor_id, struct spot *at)
 {
@@ -331,7 +343,7 @@ static struct model_message *next_selected(struct model *m, enum op_code code,
     for (uint32_t i = 0; i < m->count; i++) {
         struct model_message *msg = &m->messages[i];
 
-        if (is_selected(m, op, msg, error_for(m, code, false, queue, msg)) &&
+        if (is_selected(m, op, msg, error_for(m, q, false, queue, msg)) &&
             msg->arrival < floor_id && precedes(*at, spot_of(msg, queue)) &&
             (next == NULL || precedes(spot_of(msg, queue), spot_of(next, queue)))) {
             next = msg;
@@ -363,11 +375,11 @@ bool model_failed(struct model *m, const struct op_request *q,
     }
     for (uint32_t i = 0; i < op.count; i++) {
         msg = model_find(m, op.entries[i].id.low);
-        count += msg != NULL && error_for(m, q->op, true, queue, msg) != NULL &&
+        count += msg != NULL && error_for(m, q, true, queue, msg) != NULL &&
                  change(m, queue, msg, q);
     }
     while (op.count == 0 &&
-           (msg = next_selected(m, q->op, queue, &op, floor_id, &at)) != NULL) {
+           (msg = next_selected(m, q, queue, &op, floor_id, &at)) != NULL) {
         selected++;
         count += change(m, queue, msg, q);
     }

@@ -163,6 +163,7 @@
     {OP_RETRYING_CHANGE, 498, "all", ""}, \
     {OP_RETRYING_CHANGE, 494, "by_error", ""}, \
     {OP_RETRYING_CHANGE, 98, "by_error", ""}, \
+    {OP_RETRYING_CHANGE, 126, "include_ready", ""}, \
     {OP_RETRYING_CHANGE, 30, "continued", ""}, \
     {OP_RETRYING_CHANGE, 370, "partial", ""}, \
     {OP_RETRYING_CHANGE, 5, "tag={}", ""}, \

@@ -5393,6 +5393,9 @@ type RetryingListRequest struct {
 	Key string
 	// Group: only those of this group.
 	Group string
+	// IncludeReady: then also the ready messages that have failed. One that becomes ready between two pages may be
+	// listed twice.
+	IncludeReady bool
 }
 
 func (r *RetryingListRequest) encode(e *encoder) {
@@ -5435,6 +5438,10 @@ func (r *RetryingListRequest) encode(e *encoder) {
 		e.field(&m, 7)
 		e.text(r.Group)
 	}
+	if r.IncludeReady {
+		e.field(&m, 126)
+		e.bool(r.IncludeReady)
+	}
 	e.endRecord(m)
 }
 
@@ -5461,6 +5468,8 @@ func (r *RetryingListRequest) decode(d *decoder) {
 			r.Key = d.text()
 		case 7:
 			r.Group = d.text()
+		case 126:
+			r.IncludeReady = d.bool()
 		default:
 			d.skip()
 		}
@@ -5491,6 +5500,8 @@ type RetryingChangeRequest struct {
 	Key string
 	// Group: only those of this group.
 	Group string
+	// IncludeReady: park only: also the ready messages that have failed. All ready ones are searched.
+	IncludeReady bool
 }
 
 func (r *RetryingChangeRequest) encode(e *encoder) {
@@ -5535,6 +5546,10 @@ func (r *RetryingChangeRequest) encode(e *encoder) {
 		e.field(&m, 7)
 		e.text(r.Group)
 	}
+	if r.IncludeReady {
+		e.field(&m, 126)
+		e.bool(r.IncludeReady)
+	}
 	e.endRecord(m)
 }
 
@@ -5563,6 +5578,8 @@ func (r *RetryingChangeRequest) decode(d *decoder) {
 			r.Key = d.text()
 		case 7:
 			r.Group = d.text()
+		case 126:
+			r.IncludeReady = d.bool()
 		default:
 			d.skip()
 		}

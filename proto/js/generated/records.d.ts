@@ -1378,6 +1378,8 @@ export interface RetryingListInput {
   key?: string;
   /** only those of this group */
   group?: string;
+  /** then also the ready messages that have failed. One that becomes ready between two pages may be listed twice */
+  includeReady?: boolean;
 }
 
 export interface RetryingChangeInput {
@@ -1403,6 +1405,8 @@ export interface RetryingChangeInput {
   key?: string;
   /** only those of this group */
   group?: string;
+  /** park only: also the ready messages that have failed. All ready ones are searched */
+  includeReady?: boolean;
 }
 
 export interface RecurRunInput {

@@ -926,6 +926,7 @@ const retryingListRecord = {
   tag: { number: 5, type: "text" },
   key: { number: 41, type: "text" },
   group: { number: 7, type: "text" },
+  includeReady: { number: 126, type: "bool" },
 };
 
 /** @type {Table} */
@@ -941,6 +942,7 @@ const retryingChangeRecord = {
   tag: { number: 5, type: "text" },
   key: { number: 41, type: "text" },
   group: { number: 7, type: "text" },
+  includeReady: { number: 126, type: "bool" },
 };
 
 /** @type {Table} */

@@ -2106,6 +2106,7 @@ def retrying_list(
     tag: str | None = None,
     key: str | None = None,
     group: str | None = None,
+    include_ready: bool | None = None,
 ) -> Plan[records.FailedListReply]:
     """List the messages that wait for a retry, or count them by error. Errors are grouped, and pages are limited, as
     for FAILED_LIST."""
@@ -2129,6 +2130,8 @@ def retrying_list(
         fields[41] = key
     if group is not None:
         fields[7] = group
+    if include_ready is not None:
+        fields[126] = include_ready
     return records.FailedListReply.decode((yield Request(Op.RETRYING_LIST, fields)).fields)
 
 
@@ -2147,6 +2150,7 @@ def retrying_change(
     tag: str | None = None,
     key: str | None = None,
     group: str | None = None,
+    include_ready: bool | None = None,
 ) -> Plan[records.FailedReply]:
     """Retry now, park or delete messages that wait for a retry. They are selected as for FAILED_RETRY. A message that
     is retried now keeps its counters. One that is parked stays in its queue as a dead letter, until FAILED_RETRY or
@@ -2172,6 +2176,8 @@ def retrying_change(
         fields[41] = key
     if group is not None:
         fields[7] = group
+    if include_ready is not None:
+        fields[126] = include_ready
     return records.FailedReply.decode((yield Request(Op.RETRYING_CHANGE, fields)).fields)
 
 

@@ -14,8 +14,8 @@
 #define BYTES_PER_VISIT 512u
 #define CRASH_NAME      "lease_expired: the job crashed its worker"
 
-/* The first phase is in the queue itself, and the next five are in its dead-letter queue. The last
- * one is the whole walk of FAILED_RETRYING. */
+/* For dead letters, the first phase is in the queue itself, and the next five are in its
+ * dead-letter queue. Then come the queue's waiting retries, and its ready messages. */
 static const struct phase {
     enum message_state state;
     uint32_t bit;
@@ -29,10 +29,12 @@ static const struct phase {
     {MESSAGE_READY, GROUPED_BIT, 0, GROUPED_KEY_BYTES},
     {MESSAGE_PARKED, 0, 0, PARKED_KEY_BYTES},
     {MESSAGE_SCHEDULED, 0, LANE_SCHEDULED, DUE_KEY_BYTES},
+    {MESSAGE_READY, 0, 0, READY_KEY_BYTES},
+    {MESSAGE_READY, GROUPED_BIT, 0, GROUPED_KEY_BYTES},
 };
 
 #define PHASES         (sizeof phases / sizeof phases[0])
-#define PHASE_RETRYING (PHASES - 1)
+#define PHASE_RETRYING 6U
 
 /* The name of an error below LEVEL_ERROR_NAMES. */
 static struct slice line_of(const struct machine *m, struct slice error, bool masked,
@@ -147,6 +149,21 @@ static void note_counts(struct failed *f, uint32_t failures, uint32_t crashes,
     f->has_crashed = crashes > 0 && slice_equal(f->error, slice_text("lease_expired"));
 }
 
+/* For a message that is still in the queue in which it failed. */
+static bool is_in_set(enum failed_set set, const struct failed *f)
+{
+    switch (f->place.state) {
+    case MESSAGE_PARKED:
+        return set == FAILED_DEAD;
+    case MESSAGE_SCHEDULED:
+        return set != FAILED_DEAD && (f->slot.flags & SLOT_RETRY) != 0;
+    case MESSAGE_READY:
+        return set == FAILED_RETRYING_OR_READY && f->slot.failures > 0;
+    default:
+        return false;
+    }
+}
+
 /* Does this message, whose holder, id, slot and place are set, belong to this set of q? */
 static bool recognise(struct machine *m, const struct queue *q, enum failed_set set,
                       struct failed *f)
@@ -158,9 +175,7 @@ static bool recognise(struct machine *m, const struct queue *q, enum failed_set 
         f->at_ms = f->slot.since_ms > f->slot.position_ms ? f->slot.since_ms
                                                           : f->slot.position_ms;
         note_counts(f, f->slot.failures, f->slot.crashes, f->slot.first_received_ms);
-        return set == FAILED_DEAD ? f->place.state == MESSAGE_PARKED
-                                  : f->place.state == MESSAGE_SCHEDULED &&
-                                        (f->slot.flags & SLOT_RETRY) != 0;
+        return is_in_set(set, f);
     }
     if (set != FAILED_DEAD || f->slot.arrival == 0 ||
         !dead_letter_last(m, f->id, f->holder, &letter) || letter.queue != q->number) {
@@ -178,13 +193,16 @@ static bool recognise(struct machine *m, const struct queue *q, enum failed_set 
 
 static struct queue *holder_of(const struct failed_walk *w)
 {
-    return w->phase == 0 || w->phase == PHASE_RETRYING ? w->q : w->dead_letter_queue;
+    return w->phase == 0 || w->phase >= PHASE_RETRYING ? w->q : w->dead_letter_queue;
 }
 
 static bool has_phase(const struct failed_walk *w, uint8_t phase)
 {
     if (w->set == FAILED_RETRYING) {
         return phase == PHASE_RETRYING;
+    }
+    if (w->set == FAILED_RETRYING_OR_READY) {
+        return phase >= PHASE_RETRYING && phase < PHASES;
     }
     return phase == 0 || (phase < PHASE_RETRYING && w->dead_letter_queue != NULL);
 }
@@ -229,9 +247,9 @@ static bool resume(struct failed_walk *w, struct slice cursor)
     return true;
 }
 
-int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
-                     enum failed_set set, struct slice cursor, struct arena *arena,
-                     struct op_error *error)
+/* False: the cursor is not from such a walk. */
+static bool begin_walk(struct failed_walk *w, struct machine *m, struct queue *q,
+                       enum failed_set set, struct slice cursor)
 {
     const bool dead = set == FAILED_DEAD;
 
@@ -242,29 +260,42 @@ int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
                              .dead_letter_queue = dead ? dead_letter_queue(m, q) : NULL,
                              .began = dead ? m->next_id : (uint64_t)m->now_ms};
     begin_phase(w, dead ? 0 : PHASE_RETRYING);
-    if (cursor.len > 0 && !resume(w, cursor)) {
+    return cursor.len == 0 || resume(w, cursor);
+}
+
+int failed_walk_open(struct failed_walk *w, struct machine *m, struct queue *q,
+                     enum failed_set set, struct slice cursor, struct arena *arena,
+                     struct op_error *error)
+{
+    if (!begin_walk(w, m, q, set, cursor)) {
         return refuse(arena, error, HF_E_INVALID_ARGUMENT, "cursor",
                       "this cursor is not for the %s: start again without it",
-                      dead ? "dead letters of this queue, or its dead-letter queue has "
-                             "changed"
-                           : "retries of this queue");
+                      set == FAILED_DEAD
+                          ? "dead letters of this queue, or its dead-letter queue has "
+                            "changed"
+                          : "retries of this queue");
     }
     return HF_OK;
 }
 
-void failed_ranges(struct machine *m, struct queue *q, struct slice cursor,
-                   struct place_ranges *out)
+void failed_ranges(struct machine *m, struct queue *q, enum failed_set set,
+                   struct slice cursor, struct place_ranges *out)
 {
-    struct failed_walk w = {
-        .m = m, .q = q, .dead_letter_queue = dead_letter_queue(m, q)};
+    uint8_t room[RETRYING_KEY_BYTES];
+    struct failed_walk w;
 
-    begin_phase(&w, 0);
-    if (cursor.len > 0 && !resume(&w, cursor)) {
+    if (!begin_walk(&w, m, q, set, cursor)) {
         return;
     }
     for (; w.phase < PHASES; begin_phase(&w, (uint8_t)(w.phase + 1))) {
-        place_ranges_add(out, holder_of(&w), place_tree(phases[w.phase].state),
-                         slice_of(w.key, w.key_len));
+        const struct slice from = slice_of(w.key, w.key_len);
+
+        if (w.phase == PHASE_RETRYING) {
+            place_ranges_add(out, q, TREE_RETRYING, retrying_key_of_due(room, from));
+        } else {
+            place_ranges_add(out, holder_of(&w), place_tree(phases[w.phase].state),
+                             from);
+        }
     }
 }
 

@@ -5,7 +5,8 @@
  * which messages mostly move, so that one which becomes ready meanwhile is still met.
  *
  * The same walk can visit the messages that wait for a retry instead, along their index
- * (retrying.h). They are listed and selected by their errors just as dead letters are.
+ * (retrying.h). They are listed and selected by their errors just as dead letters are. A retry
+ * that is due has left that index, so it is searched for among all ready messages, on request.
  *
  * Cursor: u8 phase, u32 number of the dead-letter queue (0 = none), u64 `began` of the walk, then
  * the key of the next entry. */
@@ -36,7 +37,16 @@ struct failed {
 /* How many messages one request for a list visits at most. */
 uint32_t failed_list_visits(struct failed_filter filter);
 
-enum failed_set { FAILED_DEAD, FAILED_RETRYING };
+enum failed_set {
+    FAILED_DEAD,
+    FAILED_RETRYING,
+    FAILED_RETRYING_OR_READY /* Also the ready messages that have failed (level 10). */
+};
+
+static inline enum failed_set failed_retrying_set(bool include_ready)
+{
+    return include_ready ? FAILED_RETRYING_OR_READY : FAILED_RETRYING;
+}
 
 struct failed_walk {
     struct machine *m;
@@ -73,9 +83,10 @@ bool failed_walk_has_ended(const struct failed_walk *w);
 bool failed_walk_cursor(const struct failed_walk *w, struct arena *arena,
                         struct slice *out);
 
-/* List the index ranges that a walk from this cursor will read, so that they can be preloaded. */
-void failed_ranges(struct machine *m, struct queue *q, struct slice cursor,
-                   struct place_ranges *out);
+/* List the index ranges that a walk from this cursor will read, so that they can be preloaded.
+ * A range in TREE_RETRYING can only be the first. */
+void failed_ranges(struct machine *m, struct queue *q, enum failed_set set,
+                   struct slice cursor, struct place_ranges *out);
 
 /* Find a message of this set by its id, and leave the cursor of its index on it. */
 bool failed_find(struct machine *m, struct queue *q, enum failed_set set,

@@ -127,7 +127,7 @@ static const char *cancel_retry(struct machine *m, struct queue *q, struct faile
 /* As when a worker parks it: it stays in this queue, whether or not that has a dead-letter queue. */
 static const char *park(struct machine *m, struct queue *q, struct failed *f)
 {
-    place_drop(m, q, MESSAGE_SCHEDULED);
+    place_drop(m, q, f->place.state);
     f->slot.flags &= (uint16_t)~SLOT_RETRY;
     counter_renew(m, &f->slot.version);
     place_put(m, q, f->id, &f->slot, (struct place){.state = MESSAGE_PARKED});
@@ -239,7 +239,8 @@ int check_retrying_change(struct machine *m, const struct op_retrying_change *op
 {
     struct failed_walk w;
 
-    return open_walk(m, SELECTION_OF(FAILED_RETRYING, op), &w, error);
+    return open_walk(m, SELECTION_OF(failed_retrying_set(op->include_ready), op), &w,
+                     error);
 }
 
 void apply_retrying_change(struct machine *m, const struct apply *a)
@@ -249,5 +250,6 @@ void apply_retrying_change(struct machine *m, const struct apply *a)
                         : op->kind == RETRYING_PARK ? park
                                                     : cancel_retry;
 
-    change_all(m, SELECTION_OF(FAILED_RETRYING, op), change, a->reply);
+    change_all(m, SELECTION_OF(failed_retrying_set(op->include_ready), op), change,
+               a->reply);
 }

@@ -38,6 +38,13 @@ void retrying_leave(struct machine *m, struct queue *q, uint64_t id, int64_t due
     }
 }
 
+struct slice retrying_key_of_due(uint8_t key[RETRYING_KEY_BYTES], struct slice due)
+{
+    CHECK(due.len == DUE_KEY_BYTES);
+    return retrying_key(key, bytes_get_u32(due.data), bytes_get_i64(due.data + 5),
+                        bytes_get_u64(due.data + 13));
+}
+
 bool retrying_seek(struct machine *m, const struct queue *q, struct slice from,
                    struct slice *key, struct slice *value)
 {
@@ -46,9 +53,8 @@ bool retrying_seek(struct machine *m, const struct queue *q, struct slice from,
     struct slice found;
     struct slice floor;
 
-    CHECK(from.len == DUE_KEY_BYTES);
-    (void)retrying_key(start, q->number, bytes_get_i64(from.data + 5),
-                       bytes_get_u64(from.data + 13));
+    (void)retrying_key_of_due(start, from);
+    bytes_put_u32(start, q->number); /* `from` may be a client's cursor. */
     return q->retrying > 0 &&
            store_seek(m->store, TREE_RETRYING, slice_of(start, sizeof start), &found,
                       &floor) &&

@@ -23,6 +23,9 @@ void retrying_enter(struct machine *m, struct queue *q, uint64_t id,
 /* Call this when a message leaves the lane SCHEDULED. */
 void retrying_leave(struct machine *m, struct queue *q, uint64_t id, int64_t due_ms);
 
+/* The key in this index that corresponds to a key of the lane SCHEDULED. It is written to `key`. */
+struct slice retrying_key_of_due(uint8_t key[RETRYING_KEY_BYTES], struct slice due);
+
 /* Like store_seek in `due`, from a key of q's lane SCHEDULED, but passes over the delayed messages.
  * During a sweep it may stop at one of those, or at a purged one, which the caller skips. */
 bool retrying_seek(struct machine *m, const struct queue *q, struct slice from,

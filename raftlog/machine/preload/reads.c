@@ -262,7 +262,7 @@ static void walk_failed(struct walk *w, struct queue *q,
 {
     struct place_ranges ranges = {0};
 
-    failed_ranges(w->reads->m, q, cursor, &ranges);
+    failed_ranges(w->reads->m, q, FAILED_DEAD, cursor, &ranges);
     for (uint32_t i = 0; i < count && ranges.count > 0; i++) {
         /* The last range is in the dead-letter queue, if there is one. */
         w->queue = ranges.items[ranges.count - 1].queue;
@@ -374,22 +374,28 @@ static bool visit_retry(struct walk *w, struct slice key, struct slice value)
     return true;
 }
 
-/* A cursor ends with a due time and an id, as the keys of `retrying` do. */
-static void walk_retries(struct walk *w, const struct op_failed_entry *entries,
-                         uint32_t count, struct slice cursor)
+static void walk_retries(struct walk *w, struct queue *q, bool include_ready,
+                         struct slice cursor)
 {
-    uint8_t from[RETRYING_KEY_BYTES] = {0};
+    struct place_ranges ranges = {0};
 
-    for (uint32_t i = 0; i < count; i++) {
-        walk_id(w, entries[i].id.low);
+    failed_ranges(w->reads->m, q, failed_retrying_set(include_ready), cursor, &ranges);
+    for (const struct place_range *at = ranges.items; at < ranges.items + ranges.count;
+         at++) {
+        w->visit = at->tree == TREE_RETRYING ? visit_retry : NULL;
+        walk_index(w, at->tree, slice_of(at->from, at->len), 4, UINT64_MAX);
     }
-    if (cursor.len >= sizeof from) {
-        memcpy(from, cursor.data + cursor.len - sizeof from, sizeof from);
+}
+
+static void walk_retrying_change(struct walk *w, struct queue *q,
+                                 const struct op_retrying_change *op)
+{
+    w->kind = WALK_REMOVE;
+    for (uint32_t i = 0; i < op->count; i++) {
+        walk_id(w, op->entries[i].id.low);
     }
-    bytes_put_u32(from, w->queue->number);
-    if (count == 0) {
-        w->visit = visit_retry;
-        walk_index(w, TREE_RETRYING, slice_of(from, sizeof from), 4, UINT64_MAX);
+    if (op->count == 0) {
+        walk_retries(w, q, op->include_ready, op->cursor);
     }
 }
 
@@ -524,7 +530,7 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
     case OP_FAILED_LIST:
         w = failed_page_of(r, q, FAILED_FILTER_OF(&op->failed_list),
                            op->failed_list.by_error, op->failed_list.limit);
-        failed_ranges(r->m, q, op->failed_list.cursor, &ranges);
+        failed_ranges(r->m, q, FAILED_DEAD, op->failed_list.cursor, &ranges);
         break;
     case OP_PEEK:
         /* One more is read, because the cursor names the last message of the previous page. */
@@ -547,12 +553,10 @@ void reads_of_request(struct reads *r, struct queue *q, const struct op_request 
     case OP_RETRYING_LIST:
         w = failed_page_of(r, q, FAILED_FILTER_OF(&op->retrying_list),
                            op->retrying_list.by_error, op->retrying_list.limit);
-        walk_retries(&w, NULL, 0, op->retrying_list.cursor);
+        walk_retries(&w, q, op->retrying_list.include_ready, op->retrying_list.cursor);
         break;
     case OP_RETRYING_CHANGE:
-        w.kind = WALK_REMOVE;
-        walk_retries(&w, op->retrying_change.entries, op->retrying_change.count,
-                     op->retrying_change.cursor);
+        walk_retrying_change(&w, q, &op->retrying_change);
         break;
     case OP_TOPIC_PEEK:
         walk_held(r, q, &op->topic_peek);

@@ -183,7 +183,7 @@ static void retry_unique_jobs(void)
 }
 
 /* The errors are just short enough for a step to visit all messages, and are masked to be compared. */
-static void change_retries(enum retrying_action kind)
+static void change_retries(enum retrying_action kind, bool are_due)
 {
     const struct slice queue = scene_queue(slice_text("q"), "");
     struct op_settle_entry *entries;
@@ -191,23 +191,28 @@ static void change_retries(enum retrying_action kind)
     (void)scene_send(queue, LIMIT_FIRE, (struct shape){.indexed = true});
     entries = scene_lease(queue, LIMIT_FIRE, (struct op_receive){0});
     for (uint32_t i = 0; i < LIMIT_FIRE; i++) {
-        entries[i].delay = (struct optional_ms){true, 3600000};
+        entries[i].delay = (struct optional_ms){true, are_due ? 0 : 3600000};
         entries[i].reason = scene_filler(400);
     }
     scene_settle(queue, SETTLE_FAIL, entries, LIMIT_FIRE);
     scene_scatter_keys(queue);
     scene_add(REQUEST(RETRYING_CHANGE, retrying_change, .queue = queue, .kind = kind,
-                      .last_error = scene_filler(400)));
+                      .include_ready = are_due, .last_error = scene_filler(400)));
 }
 
 static void retry_now(void)
 {
-    change_retries(RETRYING_RETRY);
+    change_retries(RETRYING_RETRY, false);
 }
 
 static void delete_retries(void)
 {
-    change_retries(RETRYING_DELETE);
+    change_retries(RETRYING_DELETE, false);
+}
+
+static void park_due_retries(void)
+{
+    change_retries(RETRYING_PARK, true);
 }
 
 static void delete_dead_letters(void)
@@ -289,6 +294,7 @@ const struct scenario change_scenarios[] = {
     {OP_FAILED_RETRY, "unique jobs", retry_unique_jobs},
     {OP_RETRYING_CHANGE, "retry by error", retry_now},
     {OP_RETRYING_CHANGE, "delete by error", delete_retries},
+    {OP_RETRYING_CHANGE, "park ready ones by error", park_due_retries},
     {OP_FAILED_DELETE, "dead letters", delete_dead_letters},
     {OP_FAILED_DELETE, "large messages by id", delete_large_by_id},
     {OP_REDRIVE_START, "256 earlier redrives", start_redrives},

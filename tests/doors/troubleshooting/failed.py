@@ -136,6 +136,23 @@ class Failed(unittest.TestCase):
         self.assertEqual(cli("failed", "retry", q.name, "--retrying", "--tag", "new", "--rate", "100"), "2 retried\n")
         self.assertEqual([m["tag"] for m in q.call("RETRYING_LIST")["messages"]], ["other"])
 
+    def test_retries_that_are_due_are_listed_and_parked_on_request(self):
+        q = self.q
+        q.send()
+        q.settle("fail", reason="timeout", delay="1h")
+        q.send(tag="due")
+        q.settle("fail", reason="timeout", delay="1h")
+        self.assertEqual(cli("failed", "retry", q.name, "--retrying", "--tag", "due"), "1 retried\n")
+        q.send()
+        cli("queue", "pause", q.name, "--mode", "receive")
+        self.assertEqual([row["count"] for row in lines("failed", "list", q.name, "--include-ready")], [2])
+        done = holdfast("failed", "park", q.name, "--all")
+        self.assertEqual((done.returncode, done.stdout), (0, "1 parked\n"))
+        self.assertRegex(done.stderr, r"ready messages \(2\).*--include-ready")
+        done = holdfast("failed", "park", q.name, "--all", "--include-ready")
+        self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "1 parked\n", ""))
+        self.assertEqual((errors(q), q.stats()["ready"]), ({"timeout": 2}, 1))
+
     def test_a_redrive_names_the_parked_messages_that_it_leaves(self):
         self.q.give_up("timeout")
         self.q.give_up("timeout", "park")

@@ -27,6 +27,13 @@ static int setup_level_7(void **state)
     return 0;
 }
 
+static int setup_level_10(void **state)
+{
+    (void)setup_level_7(state);
+    rig_level(*state, 10);
+    return 0;
+}
+
 static void settle_next(struct rig *r, enum settle_kind kind, int64_t delay_ms)
 {
     struct op_receive_reply *got;
@@ -231,6 +238,43 @@ static void a_walk_retries_each_message_once(void **state)
     assert_int_equal(rig_stats(r, "q")->scheduled, 2);
 }
 
+static void a_walk_parks_the_retries_that_become_due_meanwhile(void **state)
+{
+    struct rig *r = *state;
+    struct op_request park = {.op = OP_RETRYING_CHANGE,
+                              .retrying_change = {.queue = slice_text("q"),
+                                                  .kind = RETRYING_PARK,
+                                                  .all = true,
+                                                  .include_ready = true}};
+    const struct op_failed_reply *got;
+    uint64_t parked;
+
+    for (uint32_t i = 0; i < 3 * LIMIT_FIRE; i++) {
+        char group[16];
+
+        (void)snprintf(group, sizeof group, "g%u", i);
+        put(r, i % 2 == 0 ? group : NULL, "a");
+        (void)rig_settle(r, "q", SETTLE_FAIL,
+                         rig_receive(r, "q", 1)->messages[0].receipt, HOUR_MS);
+    }
+    put(r, NULL, "n");
+    put(r, "new", "n");
+    got = &rig_apply(r, &park)->failed;
+    assert_int_equal(got->count, LIMIT_FIRE);
+    r->now_ms += HOUR_MS + 1;
+    for (parked = got->count; got->cursor.data != NULL; parked += got->count) {
+        uint8_t cursor[LIMIT_CURSOR];
+
+        park.retrying_change.cursor = slice_of(
+            memcpy(cursor, got->cursor.data, got->cursor.len), got->cursor.len);
+        (void)rig_fire_due(r);
+        got = &rig_apply(r, &park)->failed;
+    }
+    assert_int_equal(parked, 3 * LIMIT_FIRE);
+    assert_int_equal(rig_stats(r, "q")->parked, 3 * LIMIT_FIRE);
+    assert_string_equal(take(r, 10, NULL), "nn");
+}
+
 static void acks_and_failures_are_runs_and_releases_are_not(void **state)
 {
     static const enum settle_kind kinds[] = {SETTLE_RELEASE, SETTLE_FAIL, SETTLE_ACK};
@@ -267,6 +311,7 @@ int main(void)
         TEST(a_parked_job_does_not_hold_its_rule_back, 5),
         TEST(at_level_4_it_does, 4),
         TEST(a_walk_retries_each_message_once, 7),
+        TEST(a_walk_parks_the_retries_that_become_due_meanwhile, 10),
         TEST(acks_and_failures_are_runs_and_releases_are_not, 5),
     };
 

@@ -31,8 +31,12 @@ const isKept = ({ tag }) => tag !== "resize";
 const countOf = (condition) => JOBS.filter(condition).length;
 const withCommas = (number) => number.toLocaleString("en-US");
 
-/** Every fourth batch waits for a retry, and the others are dead letters, in a dead-letter queue if there is one. */
-async function failAll(attributes) {
+/**
+ * Every fourth batch is retried, and the others are dead letters, in a dead-letter queue if there is one. The retries
+ * of the first `dueBatches` of those are due, and the others wait.
+ */
+async function failAll(attributes, dueBatches = 0) {
+  const due = [];
   await call("queue-create", { queue: QUEUE, attributes });
   for (let at = 0; at < JOBS.length; at += BATCH) {
     const batch = JOBS.slice(at, at + BATCH);
@@ -47,8 +51,16 @@ async function failAll(attributes) {
       reason: traceback(ERRORS[JOBS[body].error]),
       delay: waits ? "1h" : undefined,
     }));
-    await call("settle", { queue: QUEUE, kind: waits ? "fail" : "reject", entries });
+    if (waits && due.length < dueBatches) {
+      due.push(entries.map((entry) => ({ ...entry, delay: "1ms" })));
+    } else {
+      await call("settle", { queue: QUEUE, kind: waits ? "fail" : "reject", entries });
+    }
   }
+  for (const entries of due) {
+    await call("settle", { queue: QUEUE, kind: "fail", entries });
+  }
+  await until(async () => (await stats(QUEUE)).ready === dueBatches * BATCH);
 }
 
 async function expectIn(operation, condition) {
@@ -115,10 +127,11 @@ exports.the_commands_of_the_guide_clean_up_a_bad_deploy = async () => {
     ERRORS.map((_, error) => countOf((job) => job.error === error && condition(job)))
       .filter(Boolean)
       .sort((a, b) => b - a);
-  await failAll({ max_failures: 100, max_crashes: 3 });
+  await failAll({ max_failures: 100, max_crashes: 3 }, 8);
 
   await next();
   assert.equal((await call("explain", { queue: QUEUE })).reason, "paused");
+  assert.match(await next(), /leased +0\b/);
   assert.equal(await next(), "5000 parked\n");
   const table = await next();
   assert.deepEqual(
@@ -167,11 +180,12 @@ exports.the_console_cleans_up_a_bad_deploy = async (reader) => {
       total,
     );
   await call("queue-create", { queue: "chores-dead" });
-  await failAll({ max_failures: 100, max_crashes: 3, dead_letter: "chores-dead" });
+  await failAll({ max_failures: 100, max_crashes: 3, dead_letter: "chores-dead" }, 8);
 
   await reader.open(`queue/${QUEUE}?tab=retrying`, "KeyError");
   await reader.does("Pause", {}, "Paused");
   assert.equal((await stats(QUEUE)).paused, 1);
+  await reader.sees("Resume");
   await reader.does("Park all", {}, "Parked 5,000 messages");
   await reader.press("Dead letters");
   await expectTotal(JOBS.length);
@@ -215,5 +229,20 @@ exports.the_waiting_retries_of_a_bad_deploy_return_until_the_dialog_closes = asy
   await reader.sees("The retry has stopped", "#outcome");
   const { messages } = await call("peek", { queue: QUEUE, limit: BATCH });
   assert.deepEqual([...new Set(messages.map(({ tag }) => tag))], ["invite"]);
+  await call("queue-delete", { queue: QUEUE, force: true });
+};
+
+exports.the_console_parks_a_bad_deploy_whose_retries_are_all_due = async (reader) => {
+  await failAll({}, 20);
+  await call("send", { queue: QUEUE, entries: [{ body: "new" }] });
+  await reader.open(`queue/${QUEUE}`);
+  await reader.does("Pause", {}, "Paused");
+  await reader.press("Scheduled");
+  await reader.press("Retrying");
+  await reader.sees("count as ready");
+  await reader.inspect();
+  await reader.does("Park all", {}, "Parked 5,000 messages");
+  const { ready, dead } = await stats(QUEUE);
+  assert.deepEqual([ready, dead], [1, JOBS.length]);
   await call("queue-delete", { queue: QUEUE, force: true });
 };

@@ -20,7 +20,7 @@ import { button, card, cards, facts, notice, tabBar } from "./parts.js";
 import { push, pushTrouble, rateNotice, targetOf } from "./push.js";
 import { scheduledOf } from "./queues.js";
 import { redrives } from "./redrives.js";
-import { retrying } from "./retrying.js";
+import { mayHaveDueRetries, retrying } from "./retrying.js";
 import { go, here, varied } from "./route.js";
 import { rules } from "./rules.js";
 import { settings } from "./settings.js";
@@ -152,13 +152,14 @@ function notices(one) {
 }
 
 /** The views that the user may see: name -> function of (queue, view). */
-function viewsOf({ name, parked, acked, retrying: retries, dead_held, frozen_at }, chosen, withBundles) {
+function viewsOf(queue, chosen, withBundles) {
+  const { name, parked, acked, dead_held, frozen_at } = queue;
   const reads = may("view", name) && !frozen_at;
   const all = {
     ready: reads && messages,
     groups: reads && groups,
     leased: reads && messages,
-    retrying: reads && (retries || chosen === "retrying") && retrying,
+    retrying: reads && (queue.retrying || mayHaveDueRetries(queue) || chosen === "retrying") && retrying,
     scheduled: reads && messages,
     dead: reads && failed,
     parked: reads && (parked || chosen === "parked") && messages,

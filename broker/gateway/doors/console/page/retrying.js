@@ -10,13 +10,37 @@ import { button } from "./parts.js";
 import { changeRetrying, RATE, retryAtRate } from "./retry.js";
 import { vary } from "./route.js";
 
+/** Retries keep becoming due during a pause, and then count as ready. */
+export const mayHaveDueRetries = ({ paused, ready }) => Boolean(paused && ready);
+
+async function change(queue, kind, which) {
+  const outcome = await changeRetrying(queue.name, kind, which);
+  vary({ error: "" });
+  return outcome;
+}
+
+function parkButton(queue, which, what, noun) {
+  const park = () =>
+    ask({
+      title: `Park ${what}?`,
+      text: "They are not retried any more. They stay in this queue as dead letters, until you retry or delete them.",
+      fields: [
+        {
+          name: "include_ready",
+          type: "checkbox",
+          label: "Also those whose retry is due",
+          hint: "They count as ready, and are not listed here.",
+          value: mayHaveDueRetries(queue),
+        },
+      ],
+      action: "Park",
+      act: ({ include_ready }) => change(queue, "park", { ...which, include_ready: include_ready || undefined }),
+    });
+  return button(`Park ${noun}`, park);
+}
+
 /** The buttons for the messages that `which` selects. `what` names them, and `noun` is their word in a button. */
 function buttons(queue, which, what, noun) {
-  const change = async (kind) => {
-    const outcome = await changeRetrying(queue, kind, which);
-    vary({ error: "" });
-    return outcome;
-  };
   const retryGradually = () =>
     ask({
       title: `Retry ${what}?`,
@@ -24,28 +48,21 @@ function buttons(queue, which, what, noun) {
       fields: [{ ...RATE, required: true }],
       action: "Retry",
       act: ({ rate }, progress) =>
-        retryAtRate(queue, which, { rate, retrying: true, progress }).finally(() => vary({ error: "" })),
-    });
-  const park = () =>
-    ask({
-      title: `Park ${what}?`,
-      text: "They are not retried any more. They stay in this queue as dead letters, until you retry or delete them.",
-      action: "Park",
-      act: () => change("park"),
+        retryAtRate(queue.name, which, { rate, retrying: true, progress }).finally(() => vary({ error: "" })),
     });
   const remove = () =>
     ask({
       title: `Delete ${what}?`,
       text: "They are cancelled, and will not run again.",
-      confirm: which.all && queue,
+      confirm: which.all && queue.name,
       danger: true,
       action: "Delete",
-      act: () => change("delete"),
+      act: () => change(queue, "delete", which),
     });
   return [
-    button(`Retry ${noun} now`, () => change("retry").then(done)),
+    button(`Retry ${noun} now`, () => change(queue, "retry", which).then(done)),
     button("Retry at a rate", retryGradually),
-    button(`Park ${noun}`, park),
+    parkButton(queue, which, what, noun),
     button(`Delete ${noun}`, remove, "danger"),
   ];
 }
@@ -60,18 +77,27 @@ export async function retrying(queue, view) {
       ),
     messages(queue, view),
   ]);
-  const manages = errors && may("manage", name) && !view.task;
+  const mayChange = may("manage", name) && !view.task;
+  const manages = errors && mayChange;
+  const onlyDue = mayChange && !queue.retrying && mayHaveDueRetries(queue) && !narrowing && !view.error;
   const all = `all messages of ${name} that wait for a retry (${count(queue.retrying)})`;
   return [
-    errors && groupTable(errors, view, "message", manages && ((...group) => buttons(name, ...group, "these"))),
+    errors && groupTable(errors, view, "message", manages && ((...group) => buttons(queue, ...group, "these"))),
     manages &&
       !view.error &&
       node(
         "div",
         { class: "row filters", id: "all" },
         narrowing
-          ? buttons(name, narrowing, describeCounted(errors, "", "message"), "matching")
-          : buttons(name, { all: true }, all, "all"),
+          ? buttons(queue, narrowing, describeCounted(errors, "", "message"), "matching")
+          : buttons(queue, { all: true }, all, "all"),
+      ),
+    onlyDue &&
+      node(
+        "div",
+        { class: "row filters", id: "all" },
+        "Messages whose retry is due count as ready.",
+        parkButton(queue, { all: true }, `the failed messages of ${name}`, "all"),
       ),
     list,
   ];

@@ -6716,6 +6716,14 @@ public final class Wire {
         public String group() { return group == null ? "" : group; }
         public RetryingListRequest group(String value) { group = value; return this; }
 
+        Boolean includeReady;
+        /**
+         * Then also the ready messages that have failed. One that becomes ready between two pages may be listed
+         * twice.
+         */
+        public boolean includeReady() { return includeReady == null ? false : includeReady; }
+        public RetryingListRequest includeReady(boolean value) { includeReady = value; return this; }
+
         @Override public int operation() { return 100; }
         @Override public FailedListReply newReply() { return new FailedListReply(); }
         @Override public boolean isReadOnly() { return true; }
@@ -6724,7 +6732,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit, partial, tag, key, group});
+            out.begin(new Object[] {queue, byError, errorId, lastError, cursor, limit, partial, tag, key, group,
+                includeReady});
             out.text(1, queue);
             out.bool(493, byError);
             out.bytes(494, errorId);
@@ -6735,6 +6744,7 @@ public final class Wire {
             out.text(5, tag);
             out.text(41, key);
             out.text(7, group);
+            out.bool(126, includeReady);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6749,6 +6759,7 @@ public final class Wire {
                 case 5 -> tag = in.text();
                 case 41 -> key = in.text();
                 case 7 -> group = in.text();
+                case 126 -> includeReady = in.bool();
                 default -> in.skip();
             }
         }
@@ -6811,6 +6822,11 @@ public final class Wire {
         public String group() { return group == null ? "" : group; }
         public RetryingChangeRequest group(String value) { group = value; return this; }
 
+        Boolean includeReady;
+        /** Park only: also the ready messages that have failed. All ready ones are searched. */
+        public boolean includeReady() { return includeReady == null ? false : includeReady; }
+        public RetryingChangeRequest includeReady(boolean value) { includeReady = value; return this; }
+
         @Override public int operation() { return 101; }
         @Override public FailedReply newReply() { return new FailedReply(); }
         @Override public boolean isReadOnly() { return false; }
@@ -6819,8 +6835,8 @@ public final class Wire {
         }
 
         @Override void write(Encoder out) throws IOException {
-            out.begin(new Object[] {queue, kind, entries, errorId, lastError, all, cursor, partial, tag, key,
-                group});
+            out.begin(new Object[] {queue, kind, entries, errorId, lastError, all, cursor, partial, tag, key, group,
+                includeReady});
             out.text(1, queue);
             out.unsigned(23, kind);
             out.records(2, entries);
@@ -6832,6 +6848,7 @@ public final class Wire {
             out.text(5, tag);
             out.text(41, key);
             out.text(7, group);
+            out.bool(126, includeReady);
         }
 
         @Override void read(int field, Decoder in) throws IOException {
@@ -6847,6 +6864,7 @@ public final class Wire {
                 case 5 -> tag = in.text();
                 case 41 -> key = in.text();
                 case 7 -> group = in.text();
+                case 126 -> includeReady = in.bool();
                 default -> in.skip();
             }
         }
