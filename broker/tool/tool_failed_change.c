@@ -108,8 +108,7 @@ static int change_step(struct change *c, struct op_failed_entry *entries,
     if (attempts > 1) { /* The attempt without a response has retried those. */
         page.count += page.missing;
     }
-    /* With --include-ready, a message that has just become ready is listed twice. */
-    if (attempts > 1 || ((c->rate != 0 || by_id.include_ready) && t->word_count == 1)) {
+    if (attempts > 1 || (c->rate != 0 && t->word_count == 1)) {
         page.skipped -= page.missing;
     }
     add_page(c, &page);
@@ -183,6 +182,28 @@ static int find_selected(struct selection *s, FILE *found)
     return TOOL_DONE;
 }
 
+static int compare_ids(const void *left, const void *right)
+{
+    const struct op_failed_entry *a = left;
+    const struct op_failed_entry *b = right;
+
+    return (a->id.low > b->id.low) - (a->id.low < b->id.low);
+}
+
+/* With --include-ready, a message that has just become ready is listed twice. Returns the new count. */
+static size_t remove_duplicates(struct op_failed_entry *entries, size_t count)
+{
+    size_t kept = 0;
+
+    qsort(entries, count, sizeof *entries, compare_ids);
+    for (size_t i = 0; i < count; i++) {
+        if (kept == 0 || compare_ids(&entries[kept - 1], &entries[i]) != 0) {
+            entries[kept++] = entries[i];
+        }
+    }
+    return kept;
+}
+
 /* All are found first, so that a message that fails again is not retried twice. */
 static int change_by_ids(struct change *c)
 {
@@ -206,7 +227,13 @@ static int change_by_ids(struct change *c)
         rc = tool_failed(t, "out of memory", "try again");
     }
     if (rc == TOOL_DONE) {
-        rc = change_entries(c, (void *)bytes, size / sizeof(struct op_failed_entry));
+        struct op_failed_entry *entries = (void *)bytes;
+        size_t count = size / sizeof *entries;
+
+        if (c->selection.include_ready && t->word_count == 1) {
+            count = remove_duplicates(entries, count);
+        }
+        rc = change_entries(c, entries, count);
     }
     free(bytes);
     return rc;

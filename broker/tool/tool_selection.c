@@ -145,7 +145,7 @@ static void hint_beyond_dead_letters(const struct tool *t,
 /* Retries keep becoming due during a pause, so most of them may be ready by now. */
 static void hint_beyond_retries(const struct tool *t, const struct op_queue_info *queue)
 {
-    if (queue->paused != 0 && queue->ready > 0) {
+    if ((queue->paused & PAUSE_RECEIVE) != 0 && queue->ready > 0) {
         format_print(
             stderr,
             "holdfast: %s: %s also has ready messages (%" PRIu64

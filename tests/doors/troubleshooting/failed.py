@@ -63,6 +63,9 @@ class Failed(unittest.TestCase):
         self.assertEqual(cli("peek", q.name, "--task", "mail", "--limit", "3").count("shop.mail()"), 3)
         self.assertEqual(cli("failed", "delete", q.name, "--task", "*"), "2 deleted\n")
         self.assertEqual(errors(q), {"timeout": 1})
+        receipts = [m["receipt"] for m in root("RECEIVE", queues=[q.name], max=10)["messages"]]
+        q.call("SETTLE", kind="fail", entries=[{"receipt": one, "delay": 0} for one in receipts])
+        self.assertEqual(cli("failed", "park", q.name, "--task", "shop.*", "--include-ready"), "10 parked\n")
 
     def test_a_shared_queue_is_told_apart(self):
         q = self.q

@@ -10,13 +10,21 @@ import { button } from "./parts.js";
 import { changeRetrying, RATE, retryAtRate } from "./retry.js";
 import { vary } from "./route.js";
 
+const PAUSE_RECEIVE = 1;
+
 /** Retries keep becoming due during a pause, and then count as ready. */
-export const mayHaveDueRetries = ({ paused, ready }) => Boolean(paused && ready);
+export const mayHaveDueRetries = ({ paused, ready }) => Boolean(paused & PAUSE_RECEIVE && ready);
 
 async function change(queue, kind, which) {
   const outcome = await changeRetrying(queue.name, kind, which);
   vary({ error: "" });
   return outcome;
+}
+
+/** During an upgrade, the waiting retries can still be parked. */
+async function parkWithDue(queue, which) {
+  const outcome = await change(queue, "park", { ...which, include_ready: true }).catch(when(["Unsupported"]));
+  return outcome || `${await change(queue, "park", which)} Those whose retry is due need cluster level 10.`;
 }
 
 function parkButton(queue, which, what, noun) {
@@ -34,7 +42,7 @@ function parkButton(queue, which, what, noun) {
         },
       ],
       action: "Park",
-      act: ({ include_ready }) => change(queue, "park", { ...which, include_ready: include_ready || undefined }),
+      act: ({ include_ready }) => (include_ready ? parkWithDue(queue, which) : change(queue, "park", which)),
     });
   return button(`Park ${noun}`, park);
 }
