@@ -366,12 +366,14 @@ def test_a_task_waits_unacked_when_the_reserve_is_used_up(app, programs, queue, 
     ballast = client.queue(f"{prefix}/ballast")
     ballast.create(max_message_bytes=1 << 20)
     before = until(store_bytes)
-    for _ in range(72):  # A queue without a backlog has twice the reserve of a small quota.
+    ballast_mib = 96  # A queue without a backlog may exceed a small quota by 64 MiB.
+    for _ in range(ballast_mib):
         ballast.send(bytes(1 << 20))
     result = (app.signature("note", ["began"], {"gate": "open"}) | app.signature("add", [3], immutable=True))()
     [worker] = start_workers(programs, "prefork")
     programs.notes(1)
-    with quota(client, before):
+    # The size is read again, because the data of earlier tests may have been swept meanwhile.
+    with quota(client, max(until(store_bytes) - (ballast_mib << 20), 1)):
         (programs.folder / "open").touch()
         until(lambda: re.search(rf"{result.parent.id}\] waits.*quota-bytes", worker.log()), "the rejection")
         assert queue.stats().acked_total == 0
