@@ -232,11 +232,22 @@ def lead(node):
     until(leads, f"node {node.number} leads", interval=0.1)
 
 
-def await_agreement():
+def await_agreement(damaged=None):
+    """The damaged node may keep a read in quarantine, if the record at which it failed is gone before the states are
+    compared. It then needs no refill (docs/frozen.md). Returns whether that is so."""
+    findings = []
+
     def is_whole():
-        return cli("cluster digest --timeout 3s").returncode == 0 and cli("cluster status --check").returncode == 0
+        if cli("cluster digest --timeout 3s").returncode != 0:
+            return False
+        done = cli("cluster status --check --json")
+        findings[:] = json.loads(done.stdout.splitlines()[0]).get("findings", []) if done.stdout else []
+        if done.returncode == 0 or not damaged or len(findings) != 1:
+            return done.returncode == 0
+        return findings[0].startswith(f"node {damaged.number} keeps a request in quarantine")
 
     until(is_whole, "all nodes vote and have the same state", interval=0.3)
+    return bool(findings)
 
 
 class Bench:
@@ -289,7 +300,8 @@ class Bench:
 
     def judge(self, ledger, damaged):
         """Returns the length of the window in entries, and the harm that was done in it."""
-        await_agreement()
+        if await_agreement(damaged):
+            lead(next(node for node in self.nodes if node is not damaged))
         for node in self.nodes:
             assert node is damaged or not (has_found_out(node) or node.refills()), f"node {node.number} is accused"
         with holdfast.Client() as client:
