@@ -5,7 +5,7 @@ import queue
 import subprocess
 import sys
 
-from support import BUILD, PATIENCE, ROOT, Gateway
+from support import BUILD, PATIENCE, ROOT, Gateway, until
 from cases.suspects import LIMIT_S, put_suspects
 from context import case
 from proxy import CUT
@@ -35,3 +35,19 @@ def recall_succeeds_although_its_response_is_lost(t):
         result = subprocess.run(command, env=os.environ | {"HOLDFAST_CLUSTER": addresses}, timeout=PATIENCE)
     assert was_cut.is_set(), "no recall reached the cluster"
     assert result.returncode == 0, "the recall took effect, but failed"
+
+
+@case("by name")
+def short_lease_outlasts_a_busy_connection_that_goes_silent(t):
+    t.create(lease=3000, max_failures=1)
+    t.put("running")
+    client = t.worker(1)
+    running = client.begun()
+    other = t.create(suffix="-other")
+    flood = client.start("flood", queue=other, lanes=8, count=2000)
+    until(lambda: len(t.network.requests("SEND")) > 20, "a busy connection")
+    t.network.drop_silently()
+    client.next(flood)
+    assert t.stats()["failed"] == 0, "the job has lost its lease"
+    client.finish(running)
+    t.await_stats(acked_total=1)
