@@ -41,7 +41,8 @@ def recall_succeeds_although_its_response_is_lost(t):
 def short_lease_outlasts_a_busy_connection_that_goes_silent(t):
     t.create(lease=3000, max_failures=1)
     t.put("running")
-    client = t.worker(1)
+    client = t.driver(timeout_ms=10_000)  # the libraries' default
+    client.start("work", queue=t.queue, concurrency=1)
     running = client.begun()
     other = t.create(suffix="-other")
     flood = client.start("flood", queue=other, lanes=8, count=2000)

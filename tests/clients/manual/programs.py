@@ -209,6 +209,7 @@ NOT_RUN = [
     ("docs/recipes.md", "def test_", "It is a unit test of a send; twice.py runs it once."),
     ("docs/recipes.md", "def book(", "It runs its one transaction twice itself, and install/readme.sh checks that."),
     ("docs/examples/long_job.c", "", "It kills its first worker itself, and cluster/test_examples.c checks that."),
+    ("docs/examples/move/Forward.java", "", "It needs two brokers, and doors/moving/from_rocketmq.py runs it."),
     ("docs/examples/move/forward_sqs.py", "", "It needs two brokers, and doors/moving/from_sqs.py runs it."),
     ("docs/examples/nestjs/src/orders.controller.ts", "", "It is a part of the application of orders.worker.ts."),
     ("docs/examples/spring-boot/src/main/java/shop/Shop.java", "", "It is a part of the application of Orders.java."),
