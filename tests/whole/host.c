@@ -528,7 +528,8 @@ void host_start(unsigned host)
     int rc;
 
     if (h->process != NULL) {
-        h->again = h->process->stopping || loop_killed(h->process->loop);
+        /* A process whose disk has just failed may not have noticed yet. */
+        h->again = h->process->stopping || loop_killed(h->process->loop) || disk_failed(host);
         return;
     }
     if (h->holds > 0) {
