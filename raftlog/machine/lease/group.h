@@ -153,7 +153,8 @@ uint32_t group_first_lapsed(struct machine *m, const struct queue *q, uint64_t *
                             int64_t *deadline_ms);
 
 /* May a message that is READY be leased again by who held it? This and group_admits look only
- * at the order, not at `group_rate`. */
+ * at the order, not at `group_rate`. If the result is true, a cursor that stood on the message still
+ * does, as place_drop requires. */
 bool group_allows(struct machine *m, const struct queue *q, uint64_t id);
 
 /* Would the order of its group let a SCHEDULED or PARKED message be leased if it became READY? */

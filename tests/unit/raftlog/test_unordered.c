@@ -108,6 +108,56 @@ static void the_others_are_done_four_at_a_time_while_one_job_always_fails(void *
     expect_state(r, "q", 0, 0, 1, 0);
 }
 
+/* As the workers of the client libraries do. */
+static struct op_message receive_independently(struct rig *r, int64_t lease_ms)
+{
+    struct slice queue = slice_text("q");
+    const struct op_request request = {.op = OP_RECEIVE,
+                                       .receive = {.queues = &queue,
+                                                   .queue_count = 1,
+                                                   .max = 1,
+                                                   .lease = {true, lease_ms},
+                                                   .independent = true}};
+    const struct op_reply *reply = rig_apply(r, &request);
+
+    assert_int_equal(reply->receive.count, 1);
+    return reply->receive.messages[0];
+}
+
+static void a_late_extend_leaves_the_earlier_messages_of_its_group_alone(void **state)
+{
+    struct rig *r = *state;
+    struct op_message late;
+
+    make_unordered(r, 4);
+    put_each(r, "g", "123");
+    (void)receive_independently(r, 1000);
+    late = receive_independently(r, 1000);
+    (void)receive_independently(r, MINUTE_MS);
+    r->now_ms += 2000;
+    (void)rig_fire_due(r);
+    settle(r, SETTLE_EXTEND, &late, MINUTE_MS);
+    assert_string_equal(take(r, 10, NULL), "1");
+}
+
+static void a_take_leaves_the_earlier_messages_of_its_group_alone(void **state)
+{
+    struct rig *r = *state;
+    struct op_request request = {.op = OP_MODIFY,
+                                 .modify = {.queue = slice_text("q"),
+                                            .kind = MODIFY_TAKE,
+                                            .has_id = true,
+                                            .lease = {true, MINUTE_MS}}};
+
+    make_unordered(r, 4);
+    put_each(r, "g", "12");
+    request.modify.id.low = put(r, "g", "3");
+    (void)receive_independently(r, MINUTE_MS);
+    assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
+    rig_verify(r);
+    assert_string_equal(take(r, 10, NULL), "2");
+}
+
 static void a_limit_of_one_gives_no_runs(void **state)
 {
     struct rig *r = *state;
@@ -344,6 +394,8 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(the_others_are_done_four_at_a_time_while_one_job_always_fails),
+        T(a_late_extend_leaves_the_earlier_messages_of_its_group_alone),
+        T(a_take_leaves_the_earlier_messages_of_its_group_alone),
         T(a_limit_of_one_gives_no_runs),
         T(a_job_that_crashes_holds_back_no_other),
         T(a_change_applies_to_the_backlog_in_both_directions),
