@@ -125,6 +125,7 @@ class Application:
     def __init__(self, cluster: Cluster, command: str, settings: dict[str, str], seed: int, manual: Manual) -> None:
         """A handler that cancels a timeout ignores the errors that the manual's recipe names."""
         self.manual = manual
+        self.lease_ms = LEASE_MS
         self.cluster, self.command, self.settings, self.rng = cluster, command, settings, random.Random(seed)
         self.history: list = []
         self.note = self.history.append
@@ -175,7 +176,7 @@ class Application:
 
     def attributes(self, kind: str) -> dict[str, object]:
         settings = self.settings
-        attributes = {"lease": LEASE_MS, "retry_initial": 20, **self.limits()}
+        attributes = {"lease": self.lease_ms, "retry_initial": 20, **self.limits()}
         if settings["history"] != "off":
             attributes[settings["history"]] = HOUR_MS
         if settings["history"] == "retain_acked":

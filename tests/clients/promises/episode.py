@@ -19,6 +19,10 @@ MIB = 1 << 20
 DISK_BYTES = 300 * MIB
 NEARLY_FULL_BYTES = 258 * MIB  # Nodes reject sends below 256 MiB.
 
+# The shortest lease that the manual allows if a busy connection goes silent. For shorter ones, see the row
+# short_lease_on_a_silent_connection of tests/known_faults.
+LEASE_FOR_SILENCE_MS = 10_000
+
 
 def mount_small_disks(cluster: Cluster, cleanup: contextlib.ExitStack) -> None:
     for node in cluster.nodes:
@@ -83,6 +87,8 @@ def run_episode(plan: Plan, folder: pathlib.Path, node: pathlib.Path, driver: st
     cluster = Cluster(folder, flags=["--quota-bytes", "4MiB"] if limit == "quota" else [])
     cluster.programs = dict.fromkeys(cluster.nodes, node)
     app = Application(cluster, driver, plan.settings, plan.seed, manual)
+    if "connection_forgotten" in plan.events:
+        app.lease_ms = LEASE_FOR_SILENCE_MS
     exercised, ended = Plan(plan.seed, dict(plan.settings), []), threading.Event()
     with contextlib.ExitStack() as cleanup:
         if limit == "disk":
