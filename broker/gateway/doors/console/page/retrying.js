@@ -24,7 +24,14 @@ async function change(queue, kind, which) {
 /** During an upgrade, the waiting retries can still be parked. */
 async function parkWithDue(queue, which) {
   const outcome = await change(queue, "park", { ...which, include_ready: true }).catch(when(["Unsupported"]));
-  return outcome || `${await change(queue, "park", which)} Those whose retry is due need cluster level 10.`;
+  if (outcome) {
+    return outcome;
+  }
+  const limit = "Messages whose retry is due can be parked only from cluster level 10 on.";
+  const waiting = await change(queue, "park", which).catch((error) => {
+    throw error.http === undefined ? new Error(`${error.message} ${limit}`) : error;
+  });
+  return `${waiting} ${limit}`;
 }
 
 function parkButton(queue, which, what, noun) {
