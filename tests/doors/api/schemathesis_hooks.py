@@ -27,6 +27,7 @@ UNSTATED_RULES = [
     r"^node \d+ |no member can take over|^(dead_letter|on_expire|on_full|target|redrive|epoch|sequence)$",
     r"max_delay|deliver_at must be from 0|ReceiptMalformed|retain_acked|another token has this hash",
     r"^(timeout|push_version)$",
+    r"the queue must be a consumer group of the topic",
 ]
 QUERY_RULES = r"cannot be combined|by id or by key|reschedule requires|attribute .* is given twice|it requires bundle"
 BOUND = r"must be \d+ to \d+|is longer than the maximum|must be from|must be an integer from"

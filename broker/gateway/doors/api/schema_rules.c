@@ -35,20 +35,22 @@ _Static_assert(LIMIT_LEASE_MAX_MS == 43200000, "SETTLING spells it out");
     "!kind=extend " in ".progress, "                                                   \
     "!kind=release|park " in ".rank, !kind=release|fail|reject|park " in ".reason"
 #define ONE_SUBJECT "queue topic, queue feature, topic feature, !queue !topic !feature"
+#define ONE_FORM    "tag tag_base64, group group_base64"
 #define SELECTING                                                                      \
     "entries error_id, entries last_error, entries all=true, error_id last_error, "    \
     "error_id all=true, last_error all=true, entries cursor, "                         \
-    "entries tag, entries key, entries group, "                                        \
-    "!entries !error_id !last_error !all=true !tag !key !group"
+    "entries tag, entries tag_base64, entries key, entries group, "                    \
+    "entries group_base64, !entries !error_id !last_error !all=true !tag "             \
+    "!tag_base64 !key !group !group_base64, " ONE_FORM
 
 static const struct {
     const char *record;
     const char *rules;
 } rejected[] = {
     {"op_send_entry",
-     ONE_OF("body",
-            "body_base64") ", tag tag_base64, group group_base64, delay deliver_at, "
-                           "bundle_queue !bundle"},
+     ONE_OF("body", "body_base64") ", " ONE_FORM
+                                   ", delay deliver_at, bundle_queue !bundle"},
+    {"op_settle_entry", "result result_base64"},
     {"op_noop", "body body_base64"},
     {"op_send", NUMBERED},
     {"op_publish", NUMBERED ", entries.bundle"},
@@ -85,15 +87,17 @@ static const struct {
                    "!kind=cancel include_returned=true"},
     {"op_kick", "id count"},
     {"op_explain", "id key"},
-    {"op_failed_list", "error_id last_error"},
+    {"op_failed_list", "error_id last_error, " ONE_FORM},
     {"op_failed_retry", SELECTING},
     {"op_failed_delete", SELECTING},
-    {"op_retrying_list", "error_id last_error"},
-    {"op_retrying_change", SELECTING},
+    {"op_retrying_list", "error_id last_error, " ONE_FORM},
+    {"op_retrying_change", SELECTING ", !kind=park include_ready=true"},
     {"op_freeze", ONE_SUBJECT},
     {"op_thaw", ONE_SUBJECT},
     {"op_frozen_export", ONE_OF("queue", "topic")},
-    {"op_peek", "!state=scheduled from, !state=scheduled to"},
+    {"op_peek", "!state=scheduled from, !state=scheduled to, group group_base64"},
+    {"op_queue_groups", "group group_base64"},
+    {"op_queue_purge_group", ONE_OF("group", "group_base64")},
     {"op_pause", "mode=none until"},
     {"op_replay", ONE_OF("id", "from") ", id to, id due_from"},
     {"op_reclaim", ONE_OF("id", "consumer") ", id cursor"},
