@@ -111,8 +111,10 @@ static void removed_nodes_found_none_beside_the_living(void **state)
         nodes_wait(n, nodes_role(n, nodes_leader(n), i) == NODE_VOTER);
     }
     for (uint64_t i = 1; i <= 2; i++) {
+        /* An attempt that met a change of leader may have removed it all the same. */
         nodes_wait(n, nodes_change(n, nodes_leader(n), i, &c, raftlog_member_remove) ==
-                          HF_OK);
+                              HF_OK ||
+                          nodes_role(n, nodes_leader(n), i) < 0);
     }
     stop_all(n, 1, 2);
     nodes_wipe(n, 1);

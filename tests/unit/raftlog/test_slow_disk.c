@@ -94,8 +94,8 @@ static void a_leader_whose_disk_hangs_gives_way(void **state)
     int applied;
 
     nodes_start_all(n, 3);
-    leader = nodes_leader(n);
     nodes_propose_all(n, 100, 100);
+    leader = nodes_leader(n);
     applied = n->applied;
     slow_down(&n->node[leader], 60000);
     begun = uv_hrtime();
