@@ -22,6 +22,7 @@ class Fault:
     output: str
     layer: str
     slow: bool = False
+    needs: str = ""
 
     def __post_init__(self) -> None:
         if self.kind not in KINDS:
@@ -41,6 +42,8 @@ class Fault:
             "LABELS": f"{self.layer};{'slow' if self.slow else 'full'}",
             "ENVIRONMENT": f"HOLDFAST_BUILD={build}",
         }
+        if self.needs:
+            properties["REQUIRED_FILES"] = str(build / self.needs)
         return catalog.Test(f"known_fault_{self.name}", command, ROOT, properties, expected_failure=self.output)
 
 
