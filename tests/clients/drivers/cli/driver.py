@@ -60,11 +60,15 @@ def script_for(order):
 
 def main(folder):
     worker = None
-    signal.signal(signal.SIGTERM, lambda *_: worker.terminate())
+    # On a busy machine, the worker can subscribe, and the suite can stop it, before start_worker has returned.
+    stopped_early = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: worker.terminate() if worker else stopped_early.set())
     for command in map(json.loads, sys.stdin):
         match command["do"]:
             case "work":
                 worker = start_worker(command, folder)
+                if stopped_early.is_set():
+                    worker.terminate()
                 continue
             case "ensure":
                 subprocess.run([*CLI, "queue", "ensure", command["queue"]], check=True, stdout=subprocess.DEVNULL)
