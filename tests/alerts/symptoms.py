@@ -215,6 +215,8 @@ class Stalls(Scene):
         self.ends_quietly()
 
     def test_nine_of_ten_jobs_always_fail(self) -> None:
+        # A retry keeps its position, so it is as old as its send while it waits for the busy worker.
+        self.may_fire("HoldfastBacklogAging")
         self.repeat(lambda: holdfast("send mail --lines", stdin="good\n" + "bad\n" * 9), 0.5)
         stop_worker = self.work(lambda body: {"kind": "ack" if body == "good" else "fail"})
         self.await_sample("holdfast_queue_retrying", lambda jobs: jobs >= 10)
