@@ -62,6 +62,7 @@ whole_fresh(whole_space_fresh slow --space --seeds 38)
 whole_test(whole_rates full --rates --speed usual --seeds 2)
 whole_test(whole_slow full --slow --seeds 28)
 whole_test(whole_slow_late_vote full --slow --nodes 5 --from 1798623029 --seeds 1) # two candidates, and one late voter
+whole_test(whole_slow_long_election full --slow --nodes 5 --from 1325368604 --seeds 1) # it outlasts the figures of the disks
 whole_test(whole_slow_early_hang full --slow --from 1612114890 --seeds 1) # the followers have no figures yet
 whole_test(whole_slow_reads full --slow --from 1612114987 --seeds 1) # a follower whose reads are slow
 whole_test(whole_slow_few_reads full --slow --from 1918655132 --seeds 1) # a leader with two or three slow reads a second

@@ -198,6 +198,15 @@ static bool is_impaired(enum condition condition)
     return condition != CONDITION_OK && condition != CONDITION_CATCHING_UP;
 }
 
+/* A node that has no leader soon withdraws its figures, because it counts as catching up. A slow
+ * election lasts longer than that, and needs them most, so the last known figure stands in. */
+static int64_t expected_sync_ms(const struct pace *p)
+{
+    const int64_t baseline = p->facts.baseline_ms[PACE_SYNC];
+
+    return MIN(baseline != PACE_UNKNOWN ? baseline : p->others_sync_ms, SLACK_MS_MAX);
+}
+
 static void judge(struct raftlog *r)
 {
     struct pace *p = &r->pace;
@@ -207,7 +216,7 @@ static void judge(struct raftlog *r)
     f->election_ms = r->config.election_ms;
     p->condition = pace_rule(f);
     driver_set_pace(r->driver, is_impaired(p->condition) && !PLANTED(slow_node_chosen),
-                    MIN(MAX(f->baseline_ms[PACE_SYNC], 0), SLACK_MS_MAX));
+                    expected_sync_ms(p));
     if (p->condition == f->before) {
         return;
     }
@@ -270,6 +279,7 @@ void pace_second(struct raftlog *r, int64_t now)
     struct pace *p = &r->pace;
     const bool computes = computes_long_entry(r);
     int64_t round_trip_ms = others_ms(r, PACE_WAITS);
+    int64_t sync_ms = others_ms(r, PACE_SYNC);
     int64_t turn_ms = MAX(p->turn_ms[0], p->turn_ms[1]);
     const int64_t unfinished_ms[PACE_WAITS] = {
         [PACE_SYNC] = p->sync.age_ms - turn_ms,
@@ -277,6 +287,9 @@ void pace_second(struct raftlog *r, int64_t now)
 
     if (round_trip_ms != PACE_UNKNOWN) {
         pace_meter_add(&p->meters[PACE_LINK], round_trip_ms - turn_ms);
+    }
+    if (sync_ms != PACE_UNKNOWN) {
+        p->others_sync_ms = sync_ms;
     }
     measure_page_reads(r);
     p->turn_ms[1] = p->turn_ms[0];

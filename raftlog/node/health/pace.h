@@ -60,6 +60,8 @@ struct pace {
     int64_t turn_ms[2]; /* The longest delay of a tick, in this second and the last. */
     uint64_t writes;
     int64_t written_ms;
+    /* How long a sync of the other voters took when that was last known. */
+    int64_t others_sync_ms;
     int64_t checkpoint_ms;          /* When the checkpoint began that is being timed. */
     uint64_t commits[PACE_COMMITS]; /* The commit index of each second, oldest first. */
 
