@@ -280,7 +280,7 @@ static void note_clock(struct hf_client *c, int64_t cluster_ms, int64_t written_
     } else if (!c->knows_clock || c->clock_offset_ms < least_ms ||
                PLANTED(client_believes_old_stamp)) {
         /* Cluster time has jumped ahead, so the age of the reply is a guess. */
-        c->clock_offset_ms = least_ms + c->late_ms;
+        c->clock_offset_ms = least_ms + (PLANTED(client_believes_old_stamp) ? 0 : c->late_ms);
         if (written_ms != 0 && c->clock_offset_ms > cluster_ms - written_ms) {
             c->clock_offset_ms = cluster_ms - written_ms;
         }
