@@ -34,6 +34,7 @@ from remoting_rules import address
 from support import cli, enter_temporary_folder, start_cluster, until
 
 POISON = "3:0:0:fail"
+AFTER_POISON = "3:0:0:ok"
 ROCKETMQ_TIMER_STEP_SECONDS = 1  # RocketMQ rounds a due time down to this step.
 
 
@@ -59,8 +60,10 @@ class Move:
         self.old("topic", "orders")
         wait_for_route("orders")
         self.old("consume", "old", "orders", "mail", "orderly-from-first", "*", 0)
-        self.old("send", "orders", "t", 0, POISON)
+        self.old("send", "orders", "t", 0, POISON, AFTER_POISON)
         wait_for_route("%DLQ%mail")
+        # If the consumer stopped before it had moved on, RocketMQ would deliver the dead letter again.
+        until(lambda: AFTER_POISON in self.jobs.began, "the message after the dead letter", interval=0.2)
         self.old("stop", "old")
         self.producer = Producer(lambda body: self.old("send", "orders", "t", 0, body))
         self.producer.wait_for(30)
