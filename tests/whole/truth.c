@@ -22,7 +22,7 @@ static struct {
     int64_t ahead_ms[PERIODS_MAX]; /* Since the start of each period. */
     bool one_clock_decides;
     bool time_was_hidden;
-    bool all_have_stopped; /* Since there last was a leader. */
+    bool has_stopped[HOSTS_MAX + 1]; /* Since there last was a leader. */
 } truth;
 
 static unsigned wrong_clocks(void)
@@ -35,19 +35,20 @@ static unsigned wrong_clocks(void)
     return count;
 }
 
-/* After a stop of all nodes, cluster time resumes from the earliest clock of the first majority. */
+/* Once every node has stopped, cluster time resumes from the earliest clock of the first majority.
+ * The stops need not overlap: the last node that knows the time may stop before another hears it. */
 static void look_at_restart(void)
 {
-    unsigned running = 0;
+    bool all_have_stopped = true;
     bool one_is_behind = false;
 
     for (unsigned host = 1; host <= truth.nodes; host++) {
-        running += host_log(host) != NULL;
+        truth.has_stopped[host] =
+            host_leader() == 0 && (truth.has_stopped[host] || host_log(host) == NULL);
+        all_have_stopped &= truth.has_stopped[host];
         one_is_behind |= host_log(host) != NULL && truth.error_ms[host] < 0;
     }
-    truth.all_have_stopped =
-        host_leader() == 0 && (truth.all_have_stopped || running == 0);
-    truth.time_was_hidden |= truth.all_have_stopped && one_is_behind;
+    truth.time_was_hidden |= all_have_stopped && one_is_behind;
 }
 
 static void look(void)
