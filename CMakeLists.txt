@@ -5,7 +5,7 @@
 # Thread (data races).
 cmake_minimum_required(VERSION 3.22)
 # The number of the next release: here, and nowhere else. tests/upgrade/releases has the released ones.
-project(holdfast VERSION 0.9.0 LANGUAGES C)
+project(holdfast VERSION 0.10.0 LANGUAGES C)
 
 if(NOT CMAKE_BUILD_TYPE)
     set(CMAKE_BUILD_TYPE Release CACHE STRING "Release, Debug, Sanitize or Thread" FORCE)

@@ -150,12 +150,19 @@
  *      the queue attribute `group_order`, and a group notes that it has a run (lease/group.h)
  *      the command QUEUE_PURGE_GROUP
  *      a REPLAY by id takes a message from the history of the group's topic (routing/backfill_copy.h)
+ *  11  release 0.10.0:
+ *      a message that is delivered again from a history stores its original's lengths (message.h)
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H
 
-/* The range of levels that this program supports. A release supports at least the last two. */
+/* The range of levels whose states this program opens, and whose log entries it applies. */
 #define LEVEL_LOWEST  1u
-#define LEVEL_HIGHEST 10u
+#define LEVEL_HIGHEST 11u
+
+/* The lowest level at which a node serves requests: the highest level of the previous release. A
+ * leader whose state is below it logs the raise first, and a peer whose program lacks it is
+ * rejected. So only the state machine and the store have rules for the levels below. */
+#define LEVEL_SERVED 10u
 
 #endif

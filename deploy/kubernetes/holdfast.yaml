@@ -93,7 +93,7 @@ spec:
           labelSelector: {matchLabels: {app: "holdfast"}}
       initContainers:
         - name: maintenance
-          image: "holdfast:0.9.0"
+          image: "holdfast:0.10.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -120,7 +120,7 @@ spec:
             - {name: credentials, mountPath: /etc/holdfast, readOnly: true}
       containers:
         - name: holdfastd
-          image: "holdfast:0.9.0"
+          image: "holdfast:0.10.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -213,7 +213,7 @@ spec:
           labelSelector: {matchLabels: {app: holdfast-gateway}}
       initContainers:
         - name: login # Only this container has the root token.
-          image: "holdfast:0.9.0"
+          image: "holdfast:0.10.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -248,7 +248,7 @@ spec:
           workingDir: /run/holdfast
       containers:
         - name: gateway
-          image: "holdfast:0.9.0"
+          image: "holdfast:0.10.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -315,7 +315,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: admin
-          image: "holdfast:0.9.0"
+          image: "holdfast:0.10.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -337,7 +337,7 @@ spec:
               while sleep 1h; do [ ! -d /srv/archive ] || holdfast archive verify /srv/archive; sleep 23h; done &
               wait
         - name: archiver
-          image: "holdfast:0.9.0"
+          image: "holdfast:0.10.0"
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -394,7 +394,7 @@ spec:
           restartPolicy: OnFailure
           containers:
             - name: backup
-              image: "holdfast:0.9.0"
+              image: "holdfast:0.10.0"
               securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
               env:
                 - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}

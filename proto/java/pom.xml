@@ -2,7 +2,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>example.holdfast</groupId>
   <artifactId>holdfast-client</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <description>The Java client of the Holdfast message broker</description>
 
   <properties>
