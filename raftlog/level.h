@@ -151,7 +151,7 @@
  *      the command QUEUE_PURGE_GROUP
  *      a REPLAY by id takes a message from the history of the group's topic (routing/backfill_copy.h)
  *  11  release 0.10.0:
- *      a message that is delivered again from a history stores its original's lengths (message.h)
+ *      it decides as level 10
  */
 #ifndef HF_RAFTLOG_LEVEL_H
 #define HF_RAFTLOG_LEVEL_H

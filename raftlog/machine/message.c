@@ -703,11 +703,13 @@ int message_read_as_is(struct store *s, uint64_t id, struct arena *arena, struct
         if (rc != HF_OK) {
             return rc == HF_E_MESSAGE_NOT_FOUND ? HF_E_CORRUPT : rc;
         }
-        if (!original.is_original || original.body_bytes != m->body_bytes ||
-            original.fields_bytes != m->fields_bytes) {
+        if (!original.is_original || original.body_bytes != m->body_bytes) {
             return HF_E_CORRUPT;
         }
+        /* Only the original knows the layout of its payload. The header of a copy counts the
+         * fields that apply to it, and a message that is delivered again has no ttl. */
         m->payload = original.payload;
+        m->fields_bytes = original.fields_bytes;
     }
     return rc == HF_OK ? fields_decode(m) : rc;
 }

@@ -588,6 +588,25 @@ static void one_message_of_the_history_is_replayed_from_level_10(void **state)
     (void)close_topic(state);
 }
 
+static void a_replayed_message_of_the_history_outlives_its_ttl(void **state)
+{
+    struct op_send_entry e = next_entry();
+    struct group g = join(0);
+
+    (void)state;
+    e.ttl = (struct optional_ms){true, DAY_MS};
+    MUST(PUBLISH, publish, .topic = TOPIC, .entries = &e, .count = 1, .history = true);
+    w.count++;
+    drain(&g);
+    const struct message_id id = id_in_history(0);
+
+    MUST(REPLAY, replay, .queue = slice_text(g.queue), .has_id = true, .id = id);
+    rig_verify(&w.rig);
+    pass(2 * DAY_MS);
+    g.next[0] = 0;
+    assert_int_equal(consume(&g, LIMIT_BATCH), 1);
+}
+
 static void assert_blames(const struct group *asked, const struct group *blamed)
 {
     struct op_send_entry e = next_entry();
@@ -1031,6 +1050,7 @@ int main(int argc, char **argv)
         RULE(a_message_in_progress_is_not_copied_again_with_the_history),
         cmocka_unit_test(a_blocked_key_does_not_stop_the_copying_from_level_9),
         cmocka_unit_test(one_message_of_the_history_is_replayed_from_level_10),
+        RULE(a_replayed_message_of_the_history_outlives_its_ttl),
         RULE(only_what_every_group_has_got_gives_way_to_a_budget),
         RULE(a_purge_and_an_unsubscribe_reach_a_resting_group),
         RULE(a_replay_can_end_before_the_present),
