@@ -146,8 +146,7 @@ func (o Ops) Modify(ctx context.Context, request wire.ModifyRequest) (*wire.Modi
 
 // Get: Find messages by id or key without receiving them. The messages of a key are returned in the order in
 // which they were sent, in pages as for PEEK. Fails with MessageNotFound, and the reason in gone, if there is
-// none. Counts and times are unavailable for a leased message without keys whose lease was never extended and is
-// not among the 16,384 that end first.
+// none.
 func (o Ops) Get(ctx context.Context, request wire.GetRequest) (*wire.ReceiveReply, error) {
 	return ask[wire.ReceiveReply](ctx, o.client, &request)
 }

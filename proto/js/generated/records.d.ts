@@ -3206,8 +3206,6 @@ export interface Ops {
   /**
    * Find messages by id or key without receiving them. The messages of a key are returned in the order in which
    * they were sent, in pages as for PEEK. Fails with MessageNotFound, and the reason in `gone`, if there is none.
-   * Counts and times are unavailable for a leased message without keys whose lease was never extended and is not
-   * among the 16,384 that end first.
    */
   get(request: GetInput): Promise<ReceiveReply>;
   /**

@@ -252,9 +252,7 @@ const struct api_text api_texts[OP_NUMBERS] = {
         "Messages",
         "Find messages by id or key without receiving them",
         "The messages of a key are returned in the order in which they\n"
-        "were sent, in pages as for PEEK. Fails with MessageNotFound, and the reason in `gone`, if there is none. Counts and\n"
-        "times are unavailable for a leased message without keys whose lease was never extended and is not among the 16,384\n"
-        "that end first.\n"
+        "were sent, in pages as for PEEK. Fails with MessageNotFound, and the reason in `gone`, if there is none.\n"
         "\n"
         "Permission: `view` on `queue`.\n",
     },
