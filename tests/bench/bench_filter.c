@@ -64,7 +64,8 @@ int main(int argc, char **argv)
                     stderr);
         return 2;
     }
-    rig_open_sized(&rig, 256u << 20); /* valgrind cannot map the default size */
+    rig_open_sized(&rig, LEVEL_LOWEST,
+                   256u << 20); /* valgrind cannot map the default size */
     rig_level(&rig, 4);
     subscribe_all(&rig, strcmp(argv[1], "where") == 0);
     for (unsigned long i = strtoul(argv[3], NULL, 10); i > 0; i--) {

@@ -74,7 +74,8 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "usage: bench_groups GROUPS, from 100 to %u\n", BACKLOG);
         return 2;
     }
-    rig_open_sized(&r, 1U << 30); /* valgrind cannot map the default size. */
+    rig_open_sized(&r, LEVEL_LOWEST,
+                   1U << 30); /* valgrind cannot map the default size. */
     rig_level(&r, LEVEL_HIGHEST);
     r.commit_every = 3000; /* About every ten seconds. */
     CHECK(rig_create_with(&r, "q", "group_rate", 20LL, "max_inflight_per_group", 4LL,

@@ -105,7 +105,7 @@ struct bench {
 static void bench_open(struct bench *b)
 {
     memset(b, 0, sizeof *b);
-    rig_open(&b->rig);
+    rig_open_at(&b->rig, LEVEL_LOWEST);
     b->rig.config.run_records = 0; /* as a node has it */
     rig_reopen(&b->rig);
 }

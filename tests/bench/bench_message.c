@@ -60,7 +60,8 @@ int main(int argc, char **argv)
         (void)fputs("usage: bench_message plain|limit|budget|history\n", stderr);
         return 2;
     }
-    rig_open_sized(&r, 256U << 20); /* valgrind cannot map the default size. */
+    rig_open_sized(&r, LEVEL_LOWEST,
+                   256U << 20); /* valgrind cannot map the default size. */
     rig_level(&r, LEVEL_HIGHEST);
     CHECK(rig_apply(&r, &policy)->error.status == HF_OK);
     CHECK(rig_create_with(&r, "q", "max_messages", has_limit ? 1000LL : 0LL,

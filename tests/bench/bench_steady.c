@@ -154,7 +154,8 @@ int main(int argc, char **argv)
         (void)fputs("usage: bench_steady JOBS [PERIODS [QUEUES]]\n", stderr);
         return 2;
     }
-    rig_open_sized(&rig, (64U << 20) + jobs * 4096); /* valgrind cannot map more. */
+    rig_open_sized(&rig, LEVEL_LOWEST,
+                   (64U << 20) + jobs * 4096); /* valgrind cannot map more. */
     rig.config.run_records = (uint32_t)MAX(STORE_RUN_RECORDS * scaled / FULL_JOBS, 256);
     rig_reopen(&rig);
     rig_level(&rig, LEVEL_HIGHEST);

@@ -203,7 +203,7 @@ static void look_at_episode(uint64_t seed, struct state_seeds *seeds)
         }
     }
     log = episode_log(e);
-    rig_open(&r);
+    rig_open_at(&r, LEVEL_LOWEST);
     for (uint32_t at = 0, len; at < log.len; at += len) {
         memcpy(&len, log.data + at, sizeof len);
         at += (uint32_t)sizeof len;
@@ -225,7 +225,7 @@ static void make_copies(struct state_seeds *seeds)
     static const char *const queues[] = {"q0", "q1"};
     struct rig r;
 
-    rig_open(&r);
+    rig_open_at(&r, LEVEL_LOWEST);
     CHECK(rig_apply(&r, &q)->error.status == HF_OK);
     for (int i = 0; i < 2; i++) {
         CHECK(rig_create(&r, queues[i]) == HF_OK);
@@ -252,7 +252,7 @@ static void make_sign_in(struct state_seeds *seeds)
                                                  .ttl_ms = 1000}};
     struct rig r;
 
-    rig_open(&r);
+    rig_open_at(&r, LEVEL_LOWEST);
     rig_level(&r, 4);
     CHECK(rig_apply(&r, &q)->error.status == HF_OK);
     look_at_state(&r, seeds);
@@ -267,7 +267,7 @@ static void make_push_target(struct state_seeds *seeds)
                      .attributes = slice_text("\x81\xa3url\xabhttp://host")}};
     struct rig r;
 
-    rig_open(&r);
+    rig_open_at(&r, LEVEL_LOWEST);
     rig_level(&r, 4);
     CHECK(rig_create(&r, "q0") == HF_OK);
     CHECK(rig_apply(&r, &q)->error.status == HF_OK);
@@ -282,7 +282,7 @@ static void make_group_rate(struct state_seeds *seeds)
         .op = OP_SEND, .send = {.queue = slice_text("q0"), .entries = &e, .count = 1}};
     struct rig r;
 
-    rig_open(&r);
+    rig_open_at(&r, LEVEL_LOWEST);
     rig_level(&r, 4);
     CHECK(rig_create_with(&r, "q0", "group_rate", 1ll, NULL) == HF_OK);
     CHECK(rig_apply(&r, &q)->error.status == HF_OK);
@@ -298,7 +298,7 @@ static void make_deferred(struct state_seeds *seeds)
     const uint8_t first_part[2] = {0};
     struct rig r;
 
-    rig_open(&r);
+    rig_open_at(&r, LEVEL_LOWEST);
     rig_level(&r, 7);
     store_put(machine_store(r.machine), TREE_DEFERRED, slice_of(key, sizeof key),
               slice_of(first_part, sizeof first_part));

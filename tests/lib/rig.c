@@ -56,12 +56,33 @@ void rig_remove_dir(const char *path)
     (void)rmdir(path);
 }
 
+/* The entry is the same whenever it is applied, and the test's hooks do not see it. */
+static void apply_first_raise(struct rig *r)
+{
+    uint8_t body[4];
+    const struct command raise = {.type = COMMAND_LEVEL,
+                                  .body = slice_of(body, sizeof body)};
+    struct entry_builder entry = {0};
+
+    command_pack_level(r->levels.first, body);
+    entry_reset(&entry);
+    must(entry_add(&entry, &raise), "entry", "");
+    entry_seal(&entry, RIG_START_MS);
+    must(machine_apply(r->machine, 1, 1, slice_of(entry.buffer.data, entry.buffer.len),
+                       NULL, NULL),
+         "raise", "");
+    op_buffer_done(&entry.buffer);
+}
+
 static void open_machine(struct rig *r)
 {
     char why[512] = "";
     int rc = machine_open(&r->config, &r->machine, why, sizeof why);
 
     must(rc, "open", why);
+    if (machine_applied(r->machine) == 0 && r->levels.first > LEVEL_LOWEST) {
+        apply_first_raise(r);
+    }
     r->index = machine_applied(r->machine);
     r->term = r->term == 0 ? 1 : r->term;
 }
@@ -73,11 +94,12 @@ void rig_cost_exceeded(void *ctx, const char *text)
     abort();
 }
 
-void rig_open_sized(struct rig *r, uint64_t map_bytes)
+void rig_open_sized(struct rig *r, uint32_t level, uint64_t map_bytes)
 {
     memset(r, 0, sizeof *r);
     rig_make_dir(r->dir, sizeof r->dir);
     (void)snprintf(r->state, sizeof r->state, "%s/state", r->dir);
+    r->levels.first = level;
     r->config.dir = r->state;
     r->config.map_bytes = map_bytes;
     r->config.run_records = RIG_RUN_RECORDS;
@@ -89,9 +111,14 @@ void rig_open_sized(struct rig *r, uint64_t map_bytes)
     open_machine(r);
 }
 
+void rig_open_at(struct rig *r, uint32_t level)
+{
+    rig_open_sized(r, level, 0);
+}
+
 void rig_open(struct rig *r)
 {
-    rig_open_sized(r, 0);
+    rig_open_at(r, LEVEL_HIGHEST);
 }
 
 void rig_close(struct rig *r)
@@ -242,7 +269,7 @@ int rig_apply_entry(struct rig *r, struct slice entry)
 void rig_replay(struct rig *r, const struct op_buffer *log)
 {
     struct op_buffer *kept = r->log;
-    uint64_t index = 0;
+    uint64_t index = r->levels.first > LEVEL_LOWEST ? 1 : 0;
     size_t at = 0;
 
     r->log = NULL;
@@ -317,8 +344,15 @@ void rig_level(struct rig *r, uint32_t level)
 {
     uint8_t body[4];
 
+    CHECK(level >= r->levels.first);
     command_pack_level(level, body);
     (void)apply_command(r, COMMAND_LEVEL, slice_of(body, sizeof body));
+}
+
+void rig_cross(struct rig *r, uint32_t level)
+{
+    CHECK(level > machine_level(r->machine));
+    rig_level(r, r->levels.cross_to_highest ? LEVEL_HIGHEST : level);
 }
 
 uint64_t rig_fire(struct rig *r, uint32_t queue)
@@ -626,11 +660,23 @@ void rig_verify(struct rig *r)
 
 /* ---- fixtures ---- */
 
+void rig_open_for_case(struct rig *r, void *const *state)
+{
+    const struct rig_levels *named = *state;
+
+    if (named == NULL) {
+        rig_open(r);
+        return;
+    }
+    rig_open_at(r, named->first);
+    r->levels = *named;
+}
+
 int rig_setup(void **state)
 {
     static struct rig rig;
 
-    rig_open(&rig);
+    rig_open_for_case(&rig, state);
     *state = &rig;
     return 0;
 }

@@ -4,15 +4,26 @@
  * Each call of rig_apply is an entry of its own at the next index; the reply goes
  * through the wire format and back, so that it outlives the call and what cannot be
  * sent is noticed. Everything handed out lives until the next rig_fresh. Failures of
- * the rig itself end the program. */
+ * the rig itself end the program.
+ *
+ * A rig opens at the highest level, so that tests check the rules that clusters run today. A test
+ * of an older rule names its level. */
 #ifndef HF_TESTS_LIB_RIG_H
 #define HF_TESTS_LIB_RIG_H
 
+#include "raftlog/level.h"
 #include "raftlog/machine/machine.h"
+
+/* The levels of a case. */
+struct rig_levels {
+    uint32_t first;        /* The rig opens at this level. */
+    bool cross_to_highest; /* See rig_cross. */
+};
 
 struct rig {
     struct machine *machine;
     struct machine_config config;
+    struct rig_levels levels;
     char dir[256]; /* holds the state directory, removed at the end */
     char state[280];
     struct arena arena;
@@ -41,8 +52,11 @@ struct rig {
 /* For machine_config: ends the program when a command costs more than its worst case. */
 void rig_cost_exceeded(void *ctx, const char *text);
 
+/* Open a new state at the highest level, or at the given one. Above level 1, the raise is entry 1.
+ * The rig applies it again when it reopens without a checkpoint, and `log` does not hold it. */
 void rig_open(struct rig *r);
-void rig_open_sized(struct rig *r, uint64_t map_bytes);
+void rig_open_at(struct rig *r, uint32_t level);
+void rig_open_sized(struct rig *r, uint32_t level, uint64_t map_bytes);
 void rig_done(struct rig *r);
 void rig_close(struct rig *r);  /* the machine only */
 void rig_reopen(struct rig *r); /* at the last checkpoint, as after a crash */
@@ -54,14 +68,16 @@ struct op_reply *rig_apply(struct rig *r, const struct op_request *request);
 /* The same for the bytes of a whole entry, built elsewhere. Gives the status of
  * machine_apply. */
 int rig_apply_entry(struct rig *r, struct slice entry);
-/* Apply what a log holds above the machine's index; entries are numbered from 1. */
+/* Apply what a log holds above the machine's index. The log's rig was opened at the same level. */
 void rig_replay(struct rig *r, const struct op_buffer *log);
 uint64_t rig_fire(struct rig *r, uint32_t queue);
 /* Fire whatever is due until nothing is, as a leader would. Returns how many records
  * moved. */
 uint64_t rig_fire_due(struct rig *r);
-/* Raise the level of the cluster; a new state is at level 1. */
+/* Log a raise of the level. A level below the one at which the rig opened ends the program. */
 void rig_level(struct rig *r, uint32_t level);
+/* The same for the last raise of a rig_test_from. In its second run, this raises to the highest. */
+void rig_cross(struct rig *r, uint32_t level);
 void rig_grace(struct rig *r, int64_t until_ms);
 void rig_excuse(struct rig *r, int64_t failed_ms);
 
@@ -117,5 +133,19 @@ int rig_setup(void **state);
 int rig_teardown(void **state);
 /* The same, and the state must be sound. */
 int rig_teardown_sound(void **state);
+/* For a setup with a rig of its own: open it at the level that the case names, as rig_setup does. */
+void rig_open_for_case(struct rig *r, void *const *state);
+
+/* A case of an older rule, whose rig opens at `level`. */
+#define rig_test_at(level, f, setup, teardown)                                         \
+    cmocka_unit_test_prestate_setup_teardown(f, setup, teardown,                       \
+                                             (&(struct rig_levels){level, false}))
+
+/* A case that opens at `level`, and then crosses to a newer rule with rig_cross. It runs twice, so
+ * that it checks both the level at which the rule begins and that the rule still holds today. */
+#define rig_test_from(level, f, setup, teardown)                                       \
+    rig_test_at(level, f, setup, teardown),                                            \
+        cmocka_unit_test_prestate_setup_teardown(f, setup, teardown,                   \
+                                                 (&(struct rig_levels){level, true}))
 
 #endif

@@ -356,7 +356,7 @@ void episode_preload(struct rig *r, struct slice entry)
 bool episode_follow(struct episode *e)
 {
     if (!e->has_follower) {
-        rig_open(&e->follower);
+        rig_open_at(&e->follower, LEVEL_LOWEST);
         e->follower.follower = true;
         e->follower.commit_every = 61;
         e->follower.before_apply = episode_preload;
@@ -447,7 +447,7 @@ struct episode *episode_open(void)
     struct episode *e = calloc(1, sizeof *e);
 
     CHECK(e != NULL);
-    rig_open(&e->rig);
+    rig_open_at(&e->rig, LEVEL_LOWEST);
     e->rig.log = &e->log;
     model_init(&e->model);
     model_time(&e->model, e->rig.now_ms);

@@ -150,7 +150,7 @@ static void leave_out_idle(struct script *s)
     struct rig r;
     uint32_t kept = 0;
 
-    rig_open(&r);
+    rig_open_at(&r, LEVEL_LOWEST);
     for (uint32_t i = 0; i < s->line_count; i++) {
         struct answer_seen seen;
 

@@ -54,7 +54,7 @@ static void open_at_level(uint32_t level)
 {
     memset(&w, 0, sizeof w);
     w.body_bytes = 4;
-    rig_open(&w.rig);
+    rig_open_at(&w.rig, LEVEL_LOWEST);
     rig_level(&w.rig, level);
     MUST(TOPIC_CREATE, topic_create, .topic = TOPIC);
 }

@@ -397,7 +397,7 @@ static void work_run(struct work *w, uint32_t steps, uint64_t *durable_digest)
 static void work_open(struct work *w)
 {
     memset(w, 0, sizeof *w);
-    rig_open(&w->rig);
+    rig_open_at(&w->rig, LEVEL_LOWEST);
     w->rig.log = &w->log;
     CHECK(rig_create(&w->rig, "a") == HF_OK);
     CHECK(rig_create(&w->rig, "b") == HF_OK);

@@ -234,7 +234,7 @@ static int write_log(unsigned seed, const char *path)
         perror(path);
         return 1;
     }
-    rig_open(&rig);
+    rig_open_at(&rig, LEVEL_LOWEST);
     rig.log = &log;
     walk(seed, 8);
     const bool is_written = fwrite(log.data, 1, log.len, file) == log.len;
@@ -258,7 +258,7 @@ static void a_stored_log_makes_every_move_and_keeps_its_digests(void **state)
 
     (void)state;
     assert_true(log != NULL && digests != NULL);
-    rig_open(&rig);
+    rig_open_at(&rig, LEVEL_LOWEST);
     while (fread(&len, sizeof len, 1, log) == 1) {
         assert_in_range(len, 1, sizeof entry);
         assert_int_equal(fread(entry, 1, len, log), len);
@@ -285,7 +285,7 @@ static void groups_stay_within_the_table(void **state)
     const char *given = getenv("HOLDFAST_SEED");
 
     (void)state;
-    rig_open(&rig);
+    rig_open_at(&rig, LEVEL_LOWEST);
     walk(given != NULL ? (unsigned)strtoul(given, NULL, 10) : 2, LEVEL_HIGHEST);
     rig_verify(&rig);
     rig_done(&rig);
@@ -298,7 +298,7 @@ static void verify_rejects_flags_that_the_table_lacks(void **state)
     char why[256];
 
     (void)state;
-    rig_open(&rig);
+    rig_open_at(&rig, LEVEL_LOWEST);
     rig_level(&rig, LEVEL_HIGHEST);
     ASK(TOPIC_CREATE, topic_create, .topic = TOPIC);
     assert_int_equal(rig_create(&rig, "t:a"), HF_OK);

@@ -503,7 +503,7 @@ int main(int argc, char **argv)
         }
     }
     dice_seed(&h.dice, "test_hostile", 42);
-    rig_open(&h.leader);
+    rig_open_at(&h.leader, LEVEL_LOWEST);
     h.leader.log = &h.log;
     for (uint32_t n = 0; n < commands; n++) {
         if (n == commands / 4) {
@@ -520,7 +520,7 @@ int main(int argc, char **argv)
         }
     }
     wanted = rig_digest(&h.leader);
-    rig_open(&follower);
+    rig_open_at(&follower, LEVEL_LOWEST);
     follower.follower = true;
     follower.commit_every = 11;
     rig_replay(&follower, &h.log);

@@ -198,7 +198,7 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < sizeof draw.body; i += 97) {
         draw.body[i] = (uint8_t)below(256);
     }
-    rig_open(&draw.rig);
+    rig_open_at(&draw.rig, LEVEL_LOWEST);
     draw.rig.log = &log;
     rig_level(&draw.rig, draw.level);
     create_queues();

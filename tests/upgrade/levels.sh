@@ -19,7 +19,7 @@ mkdir "$work/tree"
 git ls-files -co --exclude-standard -z | while IFS= read -r -d '' file; do
     [ ! -e "$file" ] || printf '%s\0' "$file"
 done | tar -c --null -T - | tar -x -C "$work/tree"
-mapfile -t tests < <(grep -lE 'rig_level|LEVEL_' tests/unit/*/test_*.c | sed 's|.*/\(.*\)\.c|\1|')
+mapfile -t tests < <(grep -lE 'rig_(level|open_at|test_at|test_from)|LEVEL_' tests/unit/*/test_*.c | sed 's|.*/\(.*\)\.c|\1|')
 mapfile -t places < <(grep -rnE 'level (>=|<) ([0-9]|LEVEL_)' raftlog/machine --include=*.c |
     grep -vE 'alike at level|LEVEL_LOWEST' | cut -d: -f1,2)
 [ ${#places[@]} -gt 0 ] || { echo "levels: nothing waits for a level" >&2; exit 1; }

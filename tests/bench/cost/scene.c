@@ -27,7 +27,7 @@ static void must_succeed(const struct op_error *error, enum op_code op)
 void scene_open(uint32_t level)
 {
     arena_init(&scene.arena, 1U << 30);
-    rig_open(&scene.rig);
+    rig_open_at(&scene.rig, LEVEL_LOWEST);
     scene.rig.config.run_records = 0; /* As on a node. */
     rig_reopen(&scene.rig);
     rig_level(&scene.rig, level);

@@ -372,12 +372,12 @@ struct run *run_open(uint64_t seed, uint32_t size_divisor)
     present = run;
     e = &run->episode;
     e->random = seed;
-    rig_open(&e->rig);
+    rig_open_at(&e->rig, LEVEL_LOWEST);
     e->rig.log = &e->log;
     e->rig.commit_every = ONE_OF(e, 0, 0, 97, 13);
     e->rig.before_apply = before_entry;
     e->rig.on_reply = on_reply;
-    rig_open(&e->follower);
+    rig_open_at(&e->follower, LEVEL_LOWEST);
     e->follower.config.step_size = 1; /* Each command is a step of its own. */
     rig_reopen(&e->follower);
     e->has_follower = true;

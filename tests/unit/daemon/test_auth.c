@@ -14,8 +14,7 @@ static int setup(void **state)
 {
     struct auth_config config = {.required = true, .has_root = true};
 
-    (void)state;
-    rig_open(&rig);
+    rig_open_for_case(&rig, state);
     memset(&session, 0, sizeof session);
     secret_hash(slice_text(root_token), config.root_hash);
     assert_int_equal(auth_rules_init(&rules, &config), HF_OK);
@@ -247,14 +246,13 @@ static void storing_a_token_again_keeps_its_logins(void **state)
     const char *token = "a-token-of-ann-01";
 
     (void)state;
-    rig_level(&rig, 7);
     user_with("ann", NULL, false);
     token_of("ann", token, 0);
     assert_int_equal(show_token(token, true), HF_OK);
     token_of("ann", token, 0);
     assert_false(holds());
 
-    rig_level(&rig, 8);
+    rig_cross(&rig, 8);
     assert_int_equal(show_token(token, true), HF_OK);
     token_of("ann", token, 0);
     assert_true(holds());
@@ -491,7 +489,6 @@ static void a_sign_in_stands_for_its_own_credential_until_it_expires(void **stat
     (void)state;
     user_with("ann", "secret", false);
     token_of("ann", "a token of sixteen", 0);
-    rig_level(&rig, 4);
     secret_hash(slice_text("a token of sixteen"), token);
     assert_true(machine_find_user(rig.machine, slice_text("ann"), &ann));
     assert_int_equal(show_token("a token of sixteen", true), HF_OK);
@@ -521,11 +518,10 @@ static void a_token_ends_with_its_parent_from_level_4(void **state)
 {
     (void)state;
     user_with("ann", NULL, false);
-    rig_level(&rig, 3);
     assert_int_equal(token_from("a", "secret-a", NULL), HF_OK);
     assert_int_equal(token_from("old", "secret-old", "secret-a"), HF_E_UNSUPPORTED);
     assert_int_equal(token_from("old", "secret-old", NULL), HF_OK);
-    rig_level(&rig, 4);
+    rig_cross(&rig, 4);
     assert_int_equal(token_from("b", "secret-b", "secret-a"), HF_OK);
     assert_int_equal(token_from("c", "secret-c", "secret-b"), HF_OK);
     assert_int_equal(token_from("b", "secret-b2", "secret-b"), HF_OK); /* rotates itself */
@@ -612,13 +608,14 @@ static void lists_show_what_the_user_may_see(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(the_password_opens),
         T(steps_out_of_turn_are_refused),
         T(a_password_that_changes_meanwhile_is_not_enough),
         T(nobody_is_told_who_is_there),
         T(tokens_open_while_they_last),
-        T(storing_a_token_again_keeps_its_logins),
+        FROM_LEVEL(7, storing_a_token_again_keeps_its_logins),
         T(the_root_token_may_do_everything),
         T(what_changes_ends_the_session),
         T(every_operation_wants_a_right),
@@ -627,7 +624,7 @@ int main(void)
         T(a_dead_letter_queue_is_sent_to),
         T(one_looks_after_oneself),
         T(a_sign_in_stands_for_its_own_credential_until_it_expires),
-        T(a_token_ends_with_its_parent_from_level_4),
+        FROM_LEVEL(3, a_token_ends_with_its_parent_from_level_4),
         T(lists_show_what_the_user_may_see),
     };
 

@@ -14,17 +14,6 @@
     MUST(r, FREEZE, freeze, .kind = slice_text(name), .reason = slice_text("a bug"))
 #define THAW(r, kind, name) MUST(r, THAW, thaw, .kind = slice_text(name))
 
-/* A rig at level 7 with the queues "q" and "p". */
-static inline int setup_frozen(void **state)
-{
-    if (rig_setup(state) != 0) {
-        return -1;
-    }
-    rig_level(*state, 7);
-    return rig_create(*state, "q") == HF_OK && rig_create(*state, "p") == HF_OK ? 0
-                                                                                : -1;
-}
-
 static inline struct op_reply *read_reply(struct rig *r,
                                           const struct op_request *request)
 {

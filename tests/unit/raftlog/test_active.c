@@ -13,7 +13,6 @@ static int setup(void **state)
 
     assert_int_equal(rig_setup(state), 0);
     r = *state;
-    rig_level(r, 2);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_set(r, "q", "lease", LEASE_MS), HF_OK);
     return 0;

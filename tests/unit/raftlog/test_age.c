@@ -13,11 +13,10 @@ static uint64_t send_ranked(struct rig *r, uint32_t rank)
 }
 
 /* The least urgent message is a minute older than the others. Returns its id. */
-static uint64_t fill(struct rig *r, uint32_t level)
+static uint64_t fill(struct rig *r)
 {
     uint64_t oldest;
 
-    rig_level(r, level);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     oldest = send_ranked(r, UINT32_MAX);
     r->now_ms += 60000;
@@ -50,7 +49,7 @@ static void make_full(struct rig *r)
 static void a_full_queue_loses_its_oldest_message(void **state)
 {
     struct rig *r = *state;
-    uint64_t oldest = fill(r, 4);
+    uint64_t oldest = fill(r);
 
     make_full(r);
     assert_int_equal(rig_stats(r, "q")->oldest_ready_ms, 61000);
@@ -65,7 +64,7 @@ static void a_full_queue_loses_its_oldest_message(void **state)
 static void the_retention_reaches_every_rank(void **state)
 {
     struct rig *r = *state;
-    uint64_t oldest = fill(r, 4);
+    uint64_t oldest = fill(r);
 
     assert_int_equal(rig_set(r, "q", "retention", 100000), HF_OK);
     assert_int_equal(rig_stats(r, "q")->first_deletion_ms, r->now_ms + 39000);
@@ -81,7 +80,7 @@ static void a_purge_leaves_no_age(void **state)
     struct op_request purge = {.op = OP_QUEUE_PURGE,
                                .queue_purge.queue = slice_text("q")};
 
-    (void)fill(r, 4);
+    (void)fill(r);
     assert_int_equal(rig_apply(r, &purge)->error.status, HF_OK);
     (void)send_ranked(r, 100);
     r->now_ms += 5;
@@ -92,7 +91,7 @@ static void a_purge_leaves_no_age(void **state)
 static void a_purge_by_age_looks_at_the_ranks_in_steps(void **state)
 {
     struct rig *r = *state;
-    uint64_t oldest = fill(r, 4);
+    uint64_t oldest = fill(r);
     struct op_request purge = {
         .op = OP_QUEUE_PURGE,
         .queue_purge = {.queue = slice_text("q"), .before = {true, r->now_ms - 2000}}};
@@ -115,13 +114,13 @@ static void messages_from_before_level_4_are_indexed(void **state)
     uint64_t oldest;
 
     r->log = &log;
-    oldest = fill(r, 3);
+    oldest = fill(r);
     make_full(r);
     (void)send_ranked(r, 0);
     assert_true(is_there(r, oldest));
     assert_false(is_there(r, oldest + 1));
 
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_in_range(rig_fire(r, 1), 1, LIMIT_FIRE);
     rig_verify(r);
     /* The index is half built: these messages are found both in it and by their rank. */
@@ -138,7 +137,7 @@ static void messages_from_before_level_4_are_indexed(void **state)
     (void)send_ranked(r, 0);
     assert_false(is_there(r, oldest));
 
-    rig_open(&follower);
+    rig_open_at(&follower, 3);
     rig_replay(&follower, &log);
     assert_int_equal(rig_digest(&follower), rig_digest(r));
     rig_done(&follower);
@@ -146,7 +145,8 @@ static void messages_from_before_level_4_are_indexed(void **state)
     op_buffer_done(&log);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
+#define T(f)                 cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
 
 int main(void)
 {
@@ -155,7 +155,7 @@ int main(void)
         T(the_retention_reaches_every_rank),
         T(a_purge_leaves_no_age),
         T(a_purge_by_age_looks_at_the_ranks_in_steps),
-        T(messages_from_before_level_4_are_indexed),
+        FROM_LEVEL(3, messages_from_before_level_4_are_indexed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

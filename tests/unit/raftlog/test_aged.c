@@ -33,7 +33,7 @@ static struct store *store_of(struct rig *r)
     return machine_store(r->machine);
 }
 
-static void begin(struct rig *r, uint32_t level, unsigned id_uses, bool with_worker)
+static void begin(struct rig *r, unsigned id_uses, bool with_worker)
 {
     plan = (struct preload_plan){.reads_disk = true};
     sent = 0;
@@ -42,7 +42,6 @@ static void begin(struct rig *r, uint32_t level, unsigned id_uses, bool with_wor
     has_worker = with_worker;
     r->config.run_records = RUN_RECORDS;
     rig_reopen(r);
-    rig_level(r, level);
     assert_int_equal(
         rig_create_with(r, "q", "dedup_window", PERIOD_MS, "keep_finished",
                         with_worker && (uses & AGED_KEY) != 0 ? PERIOD_MS : 0LL, NULL),
@@ -271,7 +270,7 @@ static void cancel(struct rig *r, uint64_t number)
 
 static void dedup_ids_are_cheap_to_add_find_and_forget(void **state)
 {
-    begin(*state, LEVEL_FLOORS, AGED_DEDUP, true);
+    begin(*state, AGED_DEDUP, true);
     run_jobs(*state, JOBS);
     expect_cheap_jobs(*state);
     expect_lookups(*state, send_again, SAMPLES * 3 / 2);
@@ -281,7 +280,7 @@ static void dedup_ids_are_cheap_to_add_find_and_forget(void **state)
 /* A status reads the index of keys, and the job. */
 static void finished_jobs_are_cheap_to_add_find_and_forget(void **state)
 {
-    begin(*state, LEVEL_FLOORS, AGED_KEY, true);
+    begin(*state, AGED_KEY, true);
     run_jobs(*state, JOBS);
     expect_cheap_jobs(*state);
     expect_lookups(*state, find_finished, SAMPLES * 5 / 2);
@@ -291,21 +290,21 @@ static void finished_jobs_are_cheap_to_add_find_and_forget(void **state)
 
 static void random_groups_are_cheap_to_add(void **state)
 {
-    begin(*state, LEVEL_FLOORS, AGED_GROUP, false);
+    begin(*state, AGED_GROUP, false);
     run_jobs(*state, JOBS);
     expect_cheap_jobs(*state);
 }
 
 static void random_tags_are_cheap_to_add(void **state)
 {
-    begin(*state, LEVEL_FLOORS, AGED_TAG, false);
+    begin(*state, AGED_TAG, false);
     run_jobs(*state, JOBS);
     expect_cheap_jobs(*state);
 }
 
 static void a_cancel_reads_its_key_its_message_and_its_due_time(void **state)
 {
-    begin(*state, LEVEL_FLOORS, AGED_KEY | AGED_TIMEOUT, false);
+    begin(*state, AGED_KEY | AGED_TIMEOUT, false);
     run_jobs(*state, JOBS);
     expect_lookups(*state, cancel, SAMPLES * 7 / 2);
 }
@@ -313,7 +312,7 @@ static void a_cancel_reads_its_key_its_message_and_its_due_time(void **state)
 /* It also reads the parts of the count of its minute. */
 static void a_cancel_reads_only_the_run_that_has_its_due_time(void **state)
 {
-    begin(*state, LEVEL_FLOORS, AGED_KEY | AGED_TIMEOUT, false);
+    begin(*state, AGED_KEY | AGED_TIMEOUT, false);
     has_random_delays = true;
     run_jobs(*state, JOBS);
     assert_true(store_run_count(store_of(*state), TREE_DUE) > 1);
@@ -325,7 +324,7 @@ static void a_backlog_with_random_keys_is_cheap_to_drain(void **state)
     struct rig *r = *state;
     struct counts counts;
 
-    begin(r, LEVEL_FLOORS, AGED_KEY, false);
+    begin(r, AGED_KEY, false);
     run_jobs(r, JOBS);
     restart_cold(r);
     counts = count_now();
@@ -345,7 +344,7 @@ static void a_key_that_is_used_again_gathers_few_tombstones(void **state)
 {
     struct rig *r = *state;
 
-    begin(r, LEVEL_FLOORS, AGED_KEY | AGED_TIMEOUT, false);
+    begin(r, AGED_KEY | AGED_TIMEOUT, false);
     run_jobs(r, JOBS / 5);
     for (int i = 0; i < 50; i++) {
         cancel(r, 0);
@@ -400,7 +399,7 @@ static void remembered_results_are_loaded_and_forgotten_without_faults(void **st
     struct rig *r = *state;
     struct counts counts;
 
-    begin(r, LEVEL_FLOORS, AGED_KEY, false);
+    begin(r, AGED_KEY, false);
     while (sent < JOBS / 5) {
         leave_results(r, 1000);
     }
@@ -423,11 +422,11 @@ static void an_older_state_gets_the_gains_while_it_serves(void **state)
 {
     struct rig *r = *state;
 
-    begin(r, LEVEL_ID_LAYOUT - 1, AGED_DEDUP | AGED_KEY, true);
+    begin(r, AGED_DEDUP | AGED_KEY, true);
     run_jobs(r, JOBS - JOBS / 10);
     assert_true(measure_jobs(r, JOBS / 10).bytes > 5000);
     assert_int_equal(store_filter_bytes(store_of(r)), 0);
-    rig_level(r, LEVEL_ID_LAYOUT);
+    rig_level(r, LEVEL_HIGHEST);
     assert_in_range(measure_jobs(r, JOBS / 10).bytes, 0, 1500);
     expect_lookups(r, find_unknown, SAMPLES / 10);
     r->before_apply = NULL;
@@ -447,9 +446,9 @@ static void an_older_state_gets_the_gains_while_it_serves(void **state)
 #define STEADY_JOBS (JOBS / 4) /* in one period */
 #define STEADY_MS   (PERIOD_MS / 8)
 
-static void begin_steady(struct rig *r, uint32_t level)
+static void begin_steady(struct rig *r)
 {
-    begin(r, level, AGED_DEDUP | AGED_KEY, true);
+    begin(r, AGED_DEDUP | AGED_KEY, true);
     assert_int_equal(rig_set(r, "q", "dedup_window", STEADY_MS), HF_OK);
     assert_int_equal(rig_set(r, "q", "keep_finished", STEADY_MS), HF_OK);
 }
@@ -509,7 +508,7 @@ static void the_cost_of_a_steady_load_stops_growing(void **state)
     struct steady_cost early;
     struct steady_cost late;
 
-    begin_steady(r, LEVEL_FLOORS);
+    begin_steady(r);
     run_jobs(r, 2 * STEADY_JOBS);
     early = measure_steady(r);
     late = measure_steady(r);
@@ -522,12 +521,12 @@ static void a_state_with_tombstones_becomes_as_cheap(void **state)
 {
     struct rig *r = *state;
 
-    begin_steady(r, LEVEL_FLOORS - 1);
+    begin_steady(r);
     run_jobs(r, 2 * STEADY_JOBS);
     assert_true(store_tombstone_count(store_of(r)) > 0);
     rig_checkpoint(r);
     rig_reopen(r);
-    rig_level(r, LEVEL_FLOORS);
+    rig_level(r, LEVEL_HIGHEST);
     for (uint64_t number = sent - STEADY_JOBS + BATCH; number < sent; number += 7) {
         send_again(r, number);
         find_finished(r, number);
@@ -546,7 +545,7 @@ static void an_id_is_new_just_after_its_window(void **state)
     struct rig replica;
 
     r->log = &log;
-    begin_steady(r, LEVEL_FLOORS);
+    begin_steady(r);
     for (int period = 0; period < 3; period++) {
         for (sent = 0; sent < STEADY_JOBS + BATCH;) {
             assert_int_equal(read_state(r, sent), JOB_UNKNOWN);
@@ -568,7 +567,8 @@ static void an_id_is_new_just_after_its_window(void **state)
     op_buffer_done(&log);
 }
 
-#define CASE(name) cmocka_unit_test_setup_teardown(name, rig_setup, teardown)
+#define CASE(name)         cmocka_unit_test_setup_teardown(name, rig_setup, teardown)
+#define AT_LEVEL(level, f) rig_test_at(level, f, rig_setup, teardown)
 
 int main(int argc, char **argv)
 {
@@ -582,9 +582,9 @@ int main(int argc, char **argv)
         CASE(a_backlog_with_random_keys_is_cheap_to_drain),
         CASE(a_key_that_is_used_again_gathers_few_tombstones),
         CASE(remembered_results_are_loaded_and_forgotten_without_faults),
-        CASE(an_older_state_gets_the_gains_while_it_serves),
+        AT_LEVEL(LEVEL_ID_LAYOUT - 1, an_older_state_gets_the_gains_while_it_serves),
         CASE(the_cost_of_a_steady_load_stops_growing),
-        CASE(a_state_with_tombstones_becomes_as_cheap),
+        AT_LEVEL(LEVEL_FLOORS - 1, a_state_with_tombstones_becomes_as_cheap),
         CASE(an_id_is_new_just_after_its_window),
     };
 

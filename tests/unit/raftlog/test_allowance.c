@@ -3,24 +3,6 @@
 
 #define RUN_LENGTH (ALLOWANCE_UNITS + 2 * LIMIT_BATCH)
 
-static int setup_at(void **state, uint32_t level)
-{
-    int rc = setup_q(state);
-
-    rig_level(*state, level);
-    return rc;
-}
-
-static int setup_6(void **state)
-{
-    return setup_at(state, 6);
-}
-
-static int setup_7(void **state)
-{
-    return setup_at(state, 7);
-}
-
 /* ---- runs ---- */
 
 struct run {
@@ -329,28 +311,28 @@ static void a_message_of_a_returned_run_is_replaced(void **state)
 
 int main(void)
 {
-#define AT(level, name)                                                                \
-    cmocka_unit_test_setup_teardown(name, setup_##level, rig_teardown_sound)
+#define TEST(f)            cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
+#define AT_LEVEL(level, f) rig_test_at(level, f, setup_q, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
-        AT(6, a_send_never_displaces_itself),
-        AT(7, a_send_never_displaces_itself),
-        AT(6, a_message_of_a_returned_run_can_be_cancelled),
-        AT(7, a_message_of_a_returned_run_can_be_cancelled),
-        AT(6, a_reclaim_counts_no_delivery_of_a_returned_run),
-        AT(7, a_reclaim_counts_no_delivery_of_a_returned_run),
-        AT(6, a_message_of_a_returned_run_is_replaced),
-        AT(7, a_message_of_a_returned_run_is_replaced),
-        AT(6, a_long_run_returns_at_once_below_level_7),
-        AT(7, a_long_run_returns_in_steps_and_after_a_start),
-        AT(7, nothing_of_a_returning_group_is_delivered),
-        AT(7, a_receipt_of_a_returning_run_is_stale),
-        AT(7, an_expired_run_counts_one_failure),
-        AT(7, a_purge_ends_the_return_of_a_run),
-        AT(6, a_send_displaces_at_once_below_level_7),
-        AT(7, fires_displace_what_a_send_has_left),
-        AT(7, room_that_appears_meanwhile_saves_the_messages),
-        AT(7, a_queue_that_could_not_make_room_accepts_no_more_on_trust),
-        AT(7, the_receives_of_an_entry_share_the_removal_of_expired_messages),
+        AT_LEVEL(6, a_send_never_displaces_itself),
+        TEST(a_send_never_displaces_itself),
+        AT_LEVEL(6, a_message_of_a_returned_run_can_be_cancelled),
+        TEST(a_message_of_a_returned_run_can_be_cancelled),
+        AT_LEVEL(6, a_reclaim_counts_no_delivery_of_a_returned_run),
+        TEST(a_reclaim_counts_no_delivery_of_a_returned_run),
+        AT_LEVEL(6, a_message_of_a_returned_run_is_replaced),
+        TEST(a_message_of_a_returned_run_is_replaced),
+        AT_LEVEL(6, a_long_run_returns_at_once_below_level_7),
+        TEST(a_long_run_returns_in_steps_and_after_a_start),
+        TEST(nothing_of_a_returning_group_is_delivered),
+        TEST(a_receipt_of_a_returning_run_is_stale),
+        TEST(an_expired_run_counts_one_failure),
+        TEST(a_purge_ends_the_return_of_a_run),
+        AT_LEVEL(6, a_send_displaces_at_once_below_level_7),
+        TEST(fires_displace_what_a_send_has_left),
+        TEST(room_that_appears_meanwhile_saves_the_messages),
+        TEST(a_queue_that_could_not_make_room_accepts_no_more_on_trust),
+        TEST(the_receives_of_an_entry_share_the_removal_of_expired_messages),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -130,7 +130,6 @@ static void x02_a_hot_loop_shortens_the_memory(void **state)
 
 static void numbered_records_are_remembered_alike(void **state)
 {
-    rig_level(*state, 4);
     x02_a_hot_loop_shortens_the_memory(state);
 }
 
@@ -150,12 +149,11 @@ static void attempts_are_known_across_level_4(void **state)
     uint64_t digest;
 
     r->log = &log;
-    rig_level(r, 3);
     r->now_ms += 2 * LIMIT_ACK_MEMORY_MS - r->now_ms % LIMIT_ACK_MEMORY_MS - 1;
     create_and_fill(r);
     spin(r, 0, 10);
     assert_int_equal(remembered_as(r, ATTEMPT_KEY_BYTES), 10);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     spin(r, 5, 20);
     rig_checkpoint(r);
     spin(r, 15, 30);
@@ -209,12 +207,11 @@ static void a_full_index_finds_every_record(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(x02_a_hot_loop_shortens_the_memory, rig_setup,
-                                        rig_teardown),
-        cmocka_unit_test_setup_teardown(numbered_records_are_remembered_alike, rig_setup,
-                                        rig_teardown),
-        cmocka_unit_test_setup_teardown(attempts_are_known_across_level_4, rig_setup,
-                                        rig_teardown_sound),
+        rig_test_at(3, x02_a_hot_loop_shortens_the_memory, rig_setup, rig_teardown),
+        cmocka_unit_test_setup_teardown(numbered_records_are_remembered_alike,
+                                        rig_setup, rig_teardown),
+        rig_test_from(3, attempts_are_known_across_level_4, rig_setup,
+                      rig_teardown_sound),
         cmocka_unit_test(a_full_index_finds_every_record),
     };
 

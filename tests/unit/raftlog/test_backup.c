@@ -225,16 +225,16 @@ static void seal_header(struct fixture *f)
 }
 
 /* A later version is not guessed at. The level of the cluster stands where release 0.1.0
- * has the version, which is 1 there. */
+ * has the version. */
 static void a_later_version_is_refused(void **state)
 {
     struct fixture *f = *state;
 
-    assert_int_equal(bytes_get_u32(f->bytes + 4), 1);
+    assert_int_equal(bytes_get_u32(f->bytes + 4), LEVEL_HIGHEST);
     bytes_put_u32(f->bytes + 4, LEVEL_HIGHEST + 1);
     seal_header(f);
     assert_refused(f, HF_E_VERSION_UNSUPPORTED);
-    bytes_put_u32(f->bytes + 4, 1);
+    bytes_put_u32(f->bytes + 4, LEVEL_HIGHEST);
     bytes_put_u16(f->bytes + 58, STORE_TREES + 1);
     seal_header(f);
     assert_refused(f, HF_E_VERSION_UNSUPPORTED);

@@ -37,7 +37,6 @@ static struct rig *begin(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 7);
     set_budget(r, BUDGET, 0);
     assert_int_equal(rig_create(r, "a-q"), HF_OK);
     assert_int_equal(rig_create(r, "b-q"), HF_OK);
@@ -147,7 +146,6 @@ static void a_shorter_window_frees_the_older_dedup_ids_from_level_9_on(void **st
     uint32_t count = 0;
     uint64_t full;
 
-    rig_level(r, 8);
     assert_int_equal(rig_set(r, "a-q", "dedup_window", 1440 * minute_ms), HF_OK);
     for (; send_with_id(r, count)->error.status == HF_OK;
          count++, r->now_ms += minute_ms) {
@@ -161,7 +159,7 @@ static void a_shorter_window_frees_the_older_dedup_ids_from_level_9_on(void **st
     rig_fire_due(r);
     assert_int_equal(used(r), full);
 
-    rig_level(r, 9);
+    rig_cross(r, 9);
     assert_int_equal(rig_set(r, "a-q", "dedup_window", 10 * minute_ms), HF_OK);
     /* This id is looked at before the old ones, and must not hide them. */
     set_budget(r, 2 * BUDGET, 0);
@@ -260,7 +258,7 @@ static void work_for_hours(struct rig *r, const char *queue)
     }
 }
 
-static void the_history_gives_way_before_sends_do(void **state)
+static void below_level_8_the_history_ends_as_jobs_finish(void **state)
 {
     struct rig *r = begin(state);
 
@@ -284,13 +282,12 @@ static void data_from_before_level_7_is_counted_and_leaves_nothing_behind(void *
 {
     struct rig *r = *state;
 
-    rig_level(r, 6);
     subscribe(r, "a-t", "a-q");
     assert_int_equal(set_rule(r, "a-q", "k", 1000), HF_OK);
     send_one(r, "a-q",
              (struct op_send_entry){
                  .body = filler(1000), .tag = T("t"), .dedup_id = T("d")});
-    rig_level(r, 7);
+    rig_cross(r, 7);
     set_budget(r, BUDGET, 0);
     assert_true(used(r) > CHARGE_QUEUE_BYTES + 2000 + 1024);
     rig_settle(r, "a-q", SETTLE_ACK, rig_receive(r, "a-q", 1)->messages[0].receipt, -1);
@@ -553,7 +550,9 @@ static void a_user_with_too_many_results_gets_a_shorter_window(void **state)
     assert_int_equal(send_duplicates(r, 1, 18), HF_OK);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define AT_LEVEL(level, f)   rig_test_at(level, f, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
 
 /* Returns how many messages the queue took before it rejected one. */
 static uint32_t fill_as_worker(struct rig *r, const char *queue, bool reserve,
@@ -601,11 +600,10 @@ static void workers_overfill_a_queue_within_a_bound(void **state)
 
 /* ---- draining ---- */
 
-static struct rig *begin_at_level_8(void **state)
+static struct rig *begin_with_three_queues(void **state)
 {
     struct rig *r = begin(state);
 
-    rig_level(r, 8);
     assert_int_equal(rig_create(r, "a-r"), HF_OK);
     assert_int_equal(rig_create(r, "a-s"), HF_OK);
     return r;
@@ -640,7 +638,7 @@ static bool finish(struct rig *r, const char *from, const char *to, uint32_t sen
 
 static void a_growing_pipeline_drains_although_earlier_stages_go_first(void **state)
 {
-    struct rig *r = begin_at_level_8(state);
+    struct rig *r = begin_with_three_queues(state);
     const uint64_t pages = fill(r, "a-q");
 
     while (finish(r, "a-q", "a-r", 3) || finish(r, "a-r", "a-s", 3) ||
@@ -656,14 +654,14 @@ static void a_transaction_has_the_reserve_from_level_8_on(void **state)
 
     (void)fill(r, "a-q");
     assert_false(finish(r, "a-q", "a-q", 2));
-    rig_level(r, 8);
+    rig_cross(r, 8);
     assert_true(finish(r, "a-q", "a-q", 2));
     assert_int_equal(send_bytes(r, "a-q", 0), HF_E_QUEUE_FULL);
 }
 
 static void far_above_a_budget_a_job_may_send_what_it_frees(void **state)
 {
-    struct rig *r = begin_at_level_8(state);
+    struct rig *r = begin_with_three_queues(state);
 
     (void)fill(r, "a-q");
     set_budget(r, BUDGET / 4, 0);
@@ -674,7 +672,7 @@ static void far_above_a_budget_a_job_may_send_what_it_frees(void **state)
 static void only_a_full_queue_of_the_same_team_lets_its_jobs_overfill(void **state)
 {
     static const char *const full[] = {"a-q", "a-r", "b-q"};
-    struct rig *r = begin_at_level_8(state);
+    struct rig *r = begin_with_three_queues(state);
 
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(rig_set(r, full[i], "max_messages", 2), HF_OK);
@@ -719,9 +717,19 @@ static void give_way(struct rig *r, int64_t later_ms)
     }
 }
 
+static void the_history_gives_way_before_sends_do(void **state)
+{
+    struct rig *r = begin(state);
+
+    assert_int_equal(rig_set(r, "a-q", "keep_finished", 86400000), HF_OK);
+    work_for_hours(r, "a-q");
+    give_way(r, 0);
+    assert_in_range(used(r), BUDGET * 3 / 4, BUDGET);
+}
+
 static void the_largest_history_gives_way_and_only_as_far_as_needed(void **state)
 {
-    struct rig *r = begin_at_level_8(state);
+    struct rig *r = begin_with_three_queues(state);
     uint64_t small_bytes;
 
     assert_int_equal(rig_set(r, "a-r", "keep_finished", 86400000), HF_OK);
@@ -738,7 +746,7 @@ static void the_largest_history_gives_way_and_only_as_far_as_needed(void **state
 
 static void a_result_outlasts_a_full_budget_for_a_minute(void **state)
 {
-    struct rig *r = begin_at_level_8(state);
+    struct rig *r = begin_with_three_queues(state);
 
     assert_int_equal(rig_set(r, "a-r", "keep_finished", 86400000), HF_OK);
     run_jobs(r, "a-r", 1, KIB);
@@ -770,7 +778,7 @@ static void no_kind_of_expendable_data_takes_room_from_a_send(void **state)
     }
     (void)fill(r, "a-guest");
     assert_int_equal(fill(r, "a-q"), 0);
-    rig_level(r, 8);
+    rig_cross(r, 8);
     assert_int_equal(fill(r, "a-q"), room);
     restart(r);
     give_way(r, 61000);
@@ -789,7 +797,7 @@ static void another_teams_budget_stops_no_timer_from_level_8_on(void **state)
     set_budget(r, BUDGET / 2, 0);
     give_way(r, 2000);
     assert_int_equal(rig_stats(r, "b-q")->ready, 0);
-    rig_level(r, 8);
+    rig_cross(r, 8);
     give_way(r, 60000);
     assert_int_equal(rig_stats(r, "b-q")->ready, 1);
 }
@@ -809,7 +817,7 @@ static void a_topics_first_held_message_lacks_room_from_level_8_on(void **state)
     (void)fill(r, "a-q");
     assert_int_equal(rig_apply(r, &prepare)->error.status, HF_E_INVALID_ARGUMENT);
     assert_int_equal(rig_apply(r, &timer)->error.status, HF_E_INVALID_ARGUMENT);
-    rig_level(r, 8);
+    rig_cross(r, 8);
     assert_int_equal(rig_apply(r, &prepare)->error.status, HF_E_QUEUE_FULL);
     assert_int_equal(rig_apply(r, &timer)->error.status, HF_E_QUEUE_FULL);
     prepare.topic_prepare.reserve = true;
@@ -822,7 +830,6 @@ static void only_workers_open_bundles_in_a_full_budget_and_within_a_bound(void *
     struct rig *r = begin(state);
     uint32_t opened = 0;
 
-    rig_level(r, 8);
     (void)fill(r, "a-q");
     assert_int_equal(STATUS(r, BUNDLE_OPEN, bundle_open, .queue = T("a-q"),
                             .bundle = T("b"), .on_dead = ON_DEAD_WAIT,
@@ -846,7 +853,6 @@ static void the_reserve_admits_no_prepare_whose_commit_would_fail(void **state)
         .topic_prepare = {.topic = T("a-t"), .send = &e, .reserve = true}};
     const struct op_reply *reply;
 
-    rig_level(r, 8);
     subscribe(r, "a-t", "a-r");
     assert_int_equal(send_bytes(r, "a-r", 0), HF_OK);
     (void)fill(r, "a-q");
@@ -887,7 +893,7 @@ static void a_replay_enters_a_queue_that_is_paused_for_sends(void **state)
     MUST(r, PAUSE, pause, .queue = T("b-q"), .mode = PAUSE_SEND);
     MUST(r, REPLAY, replay, .queue = T("b-q"), .from = {true, 0});
     assert_true(finish(r, "b-q", "", 0));
-    rig_level(r, 8);
+    rig_cross(r, 8);
     MUST(r, REPLAY, replay, .queue = T("b-q"), .from = {true, 0});
     assert_int_equal(rig_stats(r, "b-q")->ready, 1);
 }
@@ -896,15 +902,16 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(empty_messages_fill_a_budget_and_an_ack_makes_room),
-        TEST(a_shorter_window_frees_the_older_dedup_ids_from_level_9_on),
+        FROM_LEVEL(8, a_shorter_window_frees_the_older_dedup_ids_from_level_9_on),
         TEST(workers_exceed_a_budget_by_an_eighth),
         TEST(workers_overfill_a_queue_within_a_bound),
         TEST(a_full_budget_rejects_definitions_but_not_their_repeats),
         TEST(a_dedup_id_counts_until_it_is_forgotten),
         TEST(the_dedup_ids_of_a_deleted_queue_do_not_block_its_team),
+        AT_LEVEL(7, below_level_8_the_history_ends_as_jobs_finish),
         TEST(the_history_gives_way_before_sends_do),
         TEST(the_limit_of_retained_messages_bounds_the_history_that_they_imply),
-        TEST(data_from_before_level_7_is_counted_and_leaves_nothing_behind),
+        FROM_LEVEL(6, data_from_before_level_7_is_counted_and_leaves_nothing_behind),
         TEST(a_purge_frees_the_budget_but_cannot_outrun_its_sweep),
         TEST(a_rejected_transaction_takes_its_charge_back),
         TEST(long_errors_cannot_multiply_what_is_stored),
@@ -917,18 +924,18 @@ int main(void)
         TEST(a_user_gets_half_of_the_sessions),
         TEST(a_user_with_too_many_results_gets_a_shorter_window),
         TEST(a_growing_pipeline_drains_although_earlier_stages_go_first),
-        TEST(a_transaction_has_the_reserve_from_level_8_on),
+        FROM_LEVEL(7, a_transaction_has_the_reserve_from_level_8_on),
         TEST(far_above_a_budget_a_job_may_send_what_it_frees),
         TEST(only_a_full_queue_of_the_same_team_lets_its_jobs_overfill),
         TEST(the_largest_history_gives_way_and_only_as_far_as_needed),
         TEST(a_result_outlasts_a_full_budget_for_a_minute),
-        TEST(no_kind_of_expendable_data_takes_room_from_a_send),
-        TEST(another_teams_budget_stops_no_timer_from_level_8_on),
-        TEST(a_topics_first_held_message_lacks_room_from_level_8_on),
+        FROM_LEVEL(7, no_kind_of_expendable_data_takes_room_from_a_send),
+        FROM_LEVEL(7, another_teams_budget_stops_no_timer_from_level_8_on),
+        FROM_LEVEL(7, a_topics_first_held_message_lacks_room_from_level_8_on),
         TEST(only_workers_open_bundles_in_a_full_budget_and_within_a_bound),
         TEST(the_reserve_admits_no_prepare_whose_commit_would_fail),
         TEST(a_workers_bundle_counts_as_a_later_stage_without_a_backlog),
-        TEST(a_replay_enters_a_queue_that_is_paused_for_sends),
+        FROM_LEVEL(7, a_replay_enters_a_queue_that_is_paused_for_sends),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,7 +15,6 @@
 static int setup(void **state)
 {
     (void)rig_setup(state);
-    rig_level(*state, 7);
     assert_int_equal(rig_create(*state, "parts"), HF_OK);
     assert_int_equal(rig_create(*state, "last"), HF_OK);
     return 0;
@@ -284,7 +283,6 @@ static void parts_are_counted_after_the_thaw_of_their_bundle(void **state)
     const struct op_request kick = {.op = OP_KICK,
                                     .kick = {.queue = slice_text("parts"), .count = 1}};
 
-    rig_level(r, 8);
     closed_with_parts(r, ACKED + 1);
     assert_int_equal(rig_apply(r, &freeze)->error.status, HF_OK);
     assert_int_equal(add_part(r, "b"), HF_E_FROZEN);
@@ -355,7 +353,6 @@ static void a_repeated_part_is_a_duplicate_while_the_bundle_is_known(void **stat
     struct rig *r = *state;
     uint64_t first;
 
-    rig_level(r, 8);
     open_bundle(r, "b");
     first = send_with_id(r, "b", "1")->id.low;
     r->now_ms += DAY_MS / 2;
@@ -375,7 +372,6 @@ static void the_duplicate_of_another_message_counts_once_as_removed(void **state
 {
     struct rig *r = *state;
 
-    rig_level(r, 8);
     open_bundle(r, "a");
     open_bundle(r, "b");
     assert_false(send_with_id(r, "a", "1")->duplicate);
@@ -395,7 +391,6 @@ static void the_longest_ids_are_told_apart_by_the_longest_groups(void **state)
         .op = OP_SEND,
         .send = {.queue = slice_text("parts"), .entries = &entry, .count = 1}};
 
-    rig_level(r, 8);
     assert_int_equal(rig_set_text(r, "parts", "dedup_scope", "group"), HF_OK);
     assert_int_equal(rig_set(r, "parts", "dedup_window", 0), HF_OK);
     open_bundle(r, "b");
@@ -414,7 +409,7 @@ static void a_repeat_across_the_upgrade_is_not_taken_for_a_loss(void **state)
 
     open_bundle(r, "b");
     assert_false(send_with_id(r, "b", "1")->duplicate);
-    rig_level(r, 8);
+    rig_cross(r, 8);
     assert_true(send_with_id(r, "b", "1")->duplicate);
     assert_int_equal(info(r)->total, 1);
 }
@@ -431,7 +426,7 @@ static void a_cancel_by_its_name_ends_it_with_its_dead_parts(void **state)
     closed_with_parts(r, 3);
     settle_next(r, "parts", SETTLE_REJECT);
     assert_int_equal(rig_apply(r, &cancel)->error.status, HF_E_MESSAGE_NOT_FOUND);
-    rig_level(r, 8);
+    rig_cross(r, 8);
     assert_int_equal(rig_create(r, "dead"), HF_OK);
     assert_int_equal(rig_set_text(r, "parts", "dead_letter", "dead"), HF_OK);
     settle_next(r, "parts", SETTLE_REJECT);
@@ -473,7 +468,6 @@ static void frozen_parts_never_run_after_a_cancel_even_if_it_is_forgotten(void *
         .op = OP_FROZEN_EXPORT,
         .frozen_export = {.queue = slice_text("parts"), .limit = 10}};
 
-    rig_level(r, 8);
     closed_with_parts(r, 600);
     (void)rig_send(r, "parts", "stays");
     settle_next(r, "parts", SETTLE_PARK);
@@ -501,7 +495,6 @@ static void a_late_cancel_spares_the_job_that_has_replaced_its_part(void **state
         .op = OP_SEND,
         .send = {.queue = slice_text("parts"), .entries = &other, .count = 1}};
 
-    rig_level(r, 8);
     assert_int_equal(rig_set_text(r, "parts", "dedup_mode", "replace"), HF_OK);
     open_bundle(r, "b");
     (void)send_with_id(r, "b", "1");
@@ -519,7 +512,6 @@ static void late_cancels_go_with_their_queue(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 8);
     closed_with_parts(r, 3);
     cancel_while_the_parts_are_frozen(r);
     succeed(r, (struct op_request){
@@ -531,7 +523,8 @@ static void late_cancels_go_with_their_queue(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         TEST(the_last_ack_sends_the_final_job),
         TEST(one_that_has_ended_hides_no_later_job_with_its_key),
@@ -546,8 +539,8 @@ int main(void)
         TEST(a_repeated_part_is_a_duplicate_while_the_bundle_is_known),
         TEST(the_duplicate_of_another_message_counts_once_as_removed),
         TEST(the_longest_ids_are_told_apart_by_the_longest_groups),
-        TEST(a_repeat_across_the_upgrade_is_not_taken_for_a_loss),
-        TEST(a_cancel_by_its_name_ends_it_with_its_dead_parts),
+        FROM_LEVEL(7, a_repeat_across_the_upgrade_is_not_taken_for_a_loss),
+        FROM_LEVEL(7, a_cancel_by_its_name_ends_it_with_its_dead_parts),
         TEST(frozen_parts_never_run_after_a_cancel_even_if_it_is_forgotten),
         TEST(a_late_cancel_spares_the_job_that_has_replaced_its_part),
         TEST(late_cancels_go_with_their_queue),

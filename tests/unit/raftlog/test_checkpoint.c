@@ -60,12 +60,14 @@ static void checkpoint_covers_its_begin(void **state)
     struct checkpoint *c;
     struct checkpoint *second;
     uint64_t digest;
+    uint64_t begun;
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     (void)rig_send(r, "q", "one");
+    begun = r->index;
     digest = rig_digest(r);
     assert_int_equal(machine_checkpoint_begin(r->machine, &c), HF_OK);
-    assert_int_equal(checkpoint_index(c), 2);
+    assert_int_equal(checkpoint_index(c), begun);
     assert_int_equal(checkpoint_term(c), 1);
     assert_int_equal(machine_checkpoint_begin(r->machine, &second), HF_E_CONFLICT);
     (void)rig_send(r, "q", "two");
@@ -74,9 +76,9 @@ static void checkpoint_covers_its_begin(void **state)
     assert_int_equal(checkpoint_run(c), HF_OK);
     (void)rig_send(r, "q", "three");
     machine_checkpoint_end(r->machine, c, true);
-    assert_int_equal(machine_durable(r->machine), 2);
+    assert_int_equal(machine_durable(r->machine), begun);
     rig_reopen(r);
-    assert_int_equal(r->index, 2);
+    assert_int_equal(r->index, begun);
     assert_int_equal(rig_digest(r), digest);
 }
 
@@ -125,19 +127,21 @@ static void failed_checkpoint_leaves_the_former(void **state)
 {
     struct rig *r = *state;
     struct checkpoint *c;
+    uint64_t former;
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     rig_checkpoint(r);
+    former = r->index;
     (void)rig_send(r, "q", "x");
     assert_int_equal(machine_checkpoint_begin(r->machine, &c), HF_OK);
     machine_checkpoint_end(r->machine, c, false);
-    assert_int_equal(machine_durable(r->machine), 1);
+    assert_int_equal(machine_durable(r->machine), former);
     for (int i = 0; i < 50; i++) {
         (void)rig_send(r, "q", "y");
         assert_int_equal(machine_commit(r->machine), HF_OK);
     }
     rig_reopen(r);
-    assert_int_equal(r->index, 1);
+    assert_int_equal(r->index, former);
     rig_verify(r);
 }
 
@@ -275,7 +279,7 @@ static void x06_full_is_told_before_the_map_is(void **state)
 
     (void)state;
     memset(body, 'x', sizeof body - 1);
-    rig_open_sized(&r, 32u << 20);
+    rig_open_sized(&r, LEVEL_HIGHEST, 32u << 20);
     assert_int_equal(rig_create(&r, "q"), HF_OK);
     for (int round = 0; round < 4; round++) {
         while (!machine_store_full(r.machine)) {
@@ -320,11 +324,12 @@ static void x06_full_is_told_before_the_map_is(void **state)
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown)
+#define AT_LEVEL(level, f) rig_test_at(level, f, rig_setup, rig_teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(new_state_is_empty),
+        AT_LEVEL(LEVEL_LOWEST, new_state_is_empty),
         T(checkpoint_covers_its_begin),
         T(what_a_start_finds_has_a_durable_name),
         T(a_failed_write_out_is_told),

@@ -72,7 +72,6 @@ static void fill(struct rig *r)
 {
     r->config.run_records = 0; /* As on a node. */
     rig_reopen(r);
-    rig_level(r, LEVEL_HIGHEST);
     assert_int_equal(rig_create_with(r, "q", "retain_acked", HOUR_MS, NULL), HF_OK);
     assert_int_equal(rig_apply(r, &(struct op_request){.op = OP_TOPIC_CREATE,
                                                        .topic_create.topic = TOPIC})

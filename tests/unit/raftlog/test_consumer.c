@@ -82,13 +82,12 @@ static void a_repeat_leaves_no_unseen_lease(void **state)
     struct op_receive_reply *got;
 
     send_many(r, "q", 4);
-    rig_level(r, 3);
     lost = take_again(r, 4);
     assert_int_equal(rig_settle(r, "q", SETTLE_ACK, lost->messages[0].receipt, -1)->error.status,
                      HF_OK);
     assert_int_equal(take_again(r, 2)->count, 0);
     assert_int_equal(beat(r, A)->extended, 3);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     got = take_again(r, 2);
     assert_int_equal(got->count, 2);
     assert_true(slice_equal(got->messages[1].receipt, lost->messages[2].receipt));
@@ -103,7 +102,6 @@ static void a_cancelled_receive_is_not_extended(void **state)
         .op = OP_RECEIVE_CANCEL,
         .receive_cancel = {.queue = slice_text("q"), .attempt = session_of(r, 'x')}};
 
-    rig_level(r, 4);
     send_many(r, "q", 2);
     for (int expired = 0; expired < 2; expired++) {
         assert_int_equal(take_again(r, 2)->messages[1].deliveries, 1);
@@ -400,7 +398,9 @@ static void no_session_is_forgotten_in_a_grace(void **state)
     struct rig *r = *state;
 
     for (uint32_t level = 1; level <= 2; level++) {
-        rig_level(r, level);
+        if (level == 2) {
+            rig_cross(r, level);
+        }
         send_many(r, "q", 1);
         (void)take(r, A, "q", 1);
         r->now_ms += 2 * LIMIT_CONSUMER_IDLE_MS;
@@ -450,19 +450,28 @@ static void zero_session_is_refused(void **state)
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q_and_p, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup_q_and_p, rig_teardown_sound)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(beat_extends_every_lease),         T(losses_are_told_once),
-        T(a_repeat_leaves_no_unseen_lease),         T(losses_are_told_once),
-        T(a_cancelled_receive_is_not_extended),         T(losses_are_told_once),
-        T(lost_answers_are_told_again),      T(own_loss_is_told_beside_the_new_lease),
-        T(purged_and_deleted_are_lost),      T(only_some_queues),
-        T(lease_is_the_queues_unless_given), T(longest_total_lease_holds),
-        T(many_leases_take_several_beats),   T(idle_sessions_are_forgotten),
-        T(no_session_is_forgotten_in_a_grace),
-        T(plain_messages_pay_nothing),       T(zero_session_is_refused),
+        T(beat_extends_every_lease),
+        T(losses_are_told_once),
+        FROM_LEVEL(3, a_repeat_leaves_no_unseen_lease),
+        T(losses_are_told_once),
+        T(a_cancelled_receive_is_not_extended),
+        T(losses_are_told_once),
+        T(lost_answers_are_told_again),
+        T(own_loss_is_told_beside_the_new_lease),
+        T(purged_and_deleted_are_lost),
+        T(only_some_queues),
+        T(lease_is_the_queues_unless_given),
+        T(longest_total_lease_holds),
+        T(many_leases_take_several_beats),
+        T(idle_sessions_are_forgotten),
+        FROM_LEVEL(1, no_session_is_forgotten_in_a_grace),
+        T(plain_messages_pay_nothing),
+        T(zero_session_is_refused),
         T(an_attempt_of_zeros_is_refused),
     };
 

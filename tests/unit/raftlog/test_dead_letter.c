@@ -167,7 +167,7 @@ static void r07_rings_are_refused(void **state)
     assert_true(says(reply->error.message, "c -> a -> b -> c"));
     /* Through a name that is free: b goes, a still points at it, and comes back. */
     delete.queue_delete.queue = slice_text("b");
-    assert_int_equal(rig_apply(r, &delete)->error.status, HF_E_INVALID_ARGUMENT);
+    assert_int_equal(rig_apply(r, &delete)->error.status, HF_E_IN_USE);
     delete.queue_delete.force = true;
     assert_int_equal(rig_apply(r, &delete)->error.status, HF_OK);
     assert_int_equal(rig_set_text(r, "c", "dead_letter", "a"), HF_OK);
@@ -506,7 +506,6 @@ static void stranded_letters_move_when_the_target_is_back(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 3);
     make_pair(r, 1);
     delete_target(r);
     (void)rig_send(r, "q", "parked on purpose");
@@ -516,7 +515,7 @@ static void stranded_letters_move_when_the_target_is_back(void **state)
     (void)rig_fire_due(r);
     expect_state(r, "q", 0, 0, 0, LIMIT_FIRE + 1);
 
-    rig_level(r, 4);
+    rig_cross(r, 4);
     delete_target(r);
     (void)rig_send(r, "q", "rejected");
     (void)rig_settle(r, "q", SETTLE_REJECT, take_for(r, "q", 300), -1);
@@ -534,7 +533,6 @@ static void stranded_letters_follow_a_new_setting(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 4);
     make_pair(r, 1);
     delete_target(r);
     give_up(r, 2);
@@ -560,7 +558,9 @@ static void expiry_without_a_target_parks_from_level_4_on(void **state)
     assert_int_equal(rig_create_with(r, "q", "retention", 60000ll, NULL), HF_OK);
     assert_int_equal(rig_set_text(r, "q", "on_expire", "dead_letter"), HF_OK);
     for (uint32_t level = 3; level <= 4; level++) {
-        rig_level(r, level);
+        if (level == 4) {
+            rig_cross(r, level);
+        }
         (void)rig_send(r, "q", "body");
         for (int period = 0; period < 2; period++) {
             r->now_ms += 60000;
@@ -571,6 +571,7 @@ static void expiry_without_a_target_parks_from_level_4_on(void **state)
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
 
 int main(void)
 {
@@ -589,9 +590,9 @@ int main(void)
         T(time_begins_anew),
         T(moves_are_remembered),
         T(the_target_is_touched),
-        T(stranded_letters_move_when_the_target_is_back),
+        FROM_LEVEL(3, stranded_letters_move_when_the_target_is_back),
         T(stranded_letters_follow_a_new_setting),
-        T(expiry_without_a_target_parks_from_level_4_on),
+        FROM_LEVEL(3, expiry_without_a_target_parks_from_level_4_on),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

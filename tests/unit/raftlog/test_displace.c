@@ -5,7 +5,6 @@
 static void make(struct rig *r, const char *queue, const char *limit, int value,
                  const char *on_full)
 {
-    rig_level(r, 2);
     assert_int_equal(rig_create_with(r, queue, limit, value, NULL), HF_OK);
     assert_int_equal(rig_set_text(r, queue, "on_full", on_full), HF_OK);
 }
@@ -69,13 +68,13 @@ static void from_level_6_on_a_send_can_empty_a_short_queue(void **state)
         rig_send(r, "q", "x");
     }
     rig_set(r, "q", "max_messages", 16384);
-    rig_level(r, 5);
     assert_int_equal(send_bytes(r, 2000), HF_E_QUEUE_FULL);
-    rig_level(r, 6);
+    rig_cross(r, 6);
     rig_set(r, "q", "max_messages", 16385);
     assert_int_equal(send_bytes(r, 2000), HF_E_QUEUE_FULL);
     rig_set(r, "q", "max_messages", 16384);
     assert_int_equal(send_bytes(r, 2000), HF_OK);
+    (void)rig_fire_due(r); /* From level 7 on, FIREs displace most of them. */
     assert_int_equal(rig_stats(r, "q")->displaced, 2000);
 }
 
@@ -107,14 +106,15 @@ static void a_publish_loses_nothing_when_queues_share_their_last_room(void **sta
     assert_int_equal(rig_stats(r, "dead")->ready, 2);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_oldest_ready_one_goes_whatever_its_priority),
         TEST(a_send_displaces_what_it_needs_or_nothing),
-        TEST(from_level_6_on_a_send_can_empty_a_short_queue),
+        FROM_LEVEL(5, from_level_6_on_a_send_can_empty_a_short_queue),
         TEST(a_publish_loses_nothing_when_queues_share_their_last_room),
     };
 

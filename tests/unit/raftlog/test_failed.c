@@ -35,10 +35,9 @@ static void errors_are_long_from_level_4_on(void **state)
     text[LIMIT_REASON - 1] = '\xc3';
     text[LIMIT_REASON] = '\xa9';
     text[sizeof text - 1] = 'z';
-    rig_level(r, 3);
     create_queues(r);
     reject(r, slice_of(text, sizeof text));
-    rig_level(r, 4);
+    rig_cross(r, 4);
     reject(r, slice_of(text, sizeof text));
     dead = rig_peek(r, "dead", MESSAGE_READY, 2)->messages;
     assert_true(slice_equal(dead[0].last_error, slice_of(text, LIMIT_REASON - 1)));
@@ -54,12 +53,11 @@ static void old_dead_letters_are_counted_after_a_restart(void **state)
         .failed_retry = {.queue = slice_text("q"), .last_error = slice_text("odd")}};
     struct rig *r = *state;
 
-    rig_level(r, 3);
     create_queues(r);
     for (int i = 0; i < 20; i++) {
         reject(r, slice_text(i % 2 != 0 ? "odd" : "even"));
     }
-    rig_level(r, 4);
+    rig_cross(r, 4);
     rig_checkpoint(r);
     rig_reopen(r);
     assert_true(machine_count_dead_letters(r->machine, 7));
@@ -79,7 +77,6 @@ static void the_largest_message_can_be_retried(void **state)
     const struct op_request retry = {
         .op = OP_FAILED_RETRY, .failed_retry = {.queue = slice_text("q"), .all = true}};
 
-    rig_level(r, 4);
     create_queues(r);
     entry.attributes = rig_attribute_text(r, "a", "uncounted");
     assert_int_equal(rig_set(r, "q", "max_message_bytes", LIMIT_MESSAGE_BYTES), HF_OK);
@@ -99,29 +96,29 @@ static void a_message_that_fitted_by_its_counted_size_can_be_retried(void **stat
     const struct op_request retry = {
         .op = OP_FAILED_RETRY, .failed_retry = {.queue = slice_text("q"), .all = true}};
 
-    rig_level(r, 7);
     create_queues(r);
     assert_int_equal(rig_set(r, "q", "max_message_bytes", sizeof body), HF_OK);
     entry.attributes = rig_attribute_text(r, "a", "uncounted");
     (void)send_one(r, "q", entry);
     reject(r, slice_text("it failed"));
     assert_int_equal(rig_apply(r, &retry)->failed.count, 0);
-    rig_level(r, 8);
+    rig_cross(r, 8);
     assert_int_equal(rig_apply(r, &retry)->failed.count, 1);
     reject(r, slice_text("it failed again"));
     assert_int_equal(rig_set(r, "q", "max_message_bytes", sizeof body - 1), HF_OK);
     assert_int_equal(rig_apply(r, &retry)->failed.count, 0);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
+#define T(f)                 cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(errors_are_long_from_level_4_on),
-        T(old_dead_letters_are_counted_after_a_restart),
+        FROM_LEVEL(3, errors_are_long_from_level_4_on),
+        FROM_LEVEL(3, old_dead_letters_are_counted_after_a_restart),
         T(the_largest_message_can_be_retried),
-        T(a_message_that_fitted_by_its_counted_size_can_be_retried),
+        FROM_LEVEL(7, a_message_that_fitted_by_its_counted_size_can_be_retried),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -196,7 +196,7 @@ static void a_skip_replaces_one_command_and_freezes_its_queue(void **state)
     assert_int_equal(skip_list_rewrite(&list, f.index, &bytes), HF_OK);
     assert_int_equal(rig_apply_entry(r, bytes), HF_OK);
 
-    assert_int_equal(machine_level(r->machine), SKIP_LEVEL);
+    assert_int_equal(machine_level(r->machine), MAX(SKIP_LEVEL, r->levels.first));
     assert_int_equal(frozen_count(r->machine, FROZEN_QUEUE), 1);
     assert_int_equal(rig_stats(r, "orders")->ready, 1);
     assert_int_equal(rig_stats(r, "mail")->ready, 1);
@@ -237,6 +237,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             a_skip_replaces_one_command_and_freezes_its_queue, rig_setup,
             rig_teardown_sound),
+        rig_test_at(LEVEL_LOWEST, a_skip_replaces_one_command_and_freezes_its_queue,
+                    rig_setup, rig_teardown_sound),
         cmocka_unit_test_setup_teardown(
             a_state_that_applied_the_command_fails_at_the_decision, rig_setup,
             rig_teardown),

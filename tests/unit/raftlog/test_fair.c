@@ -136,11 +136,10 @@ static void waiting_makes_a_group_rise(void **state)
 }
 
 /* The purged group still has its place in the line when a new group takes its name. */
-static const char *first_after_a_purge(struct rig *r, uint32_t level)
+static const char *first_after_a_purge(struct rig *r)
 {
     struct op_request purge = {.op = OP_QUEUE_PURGE, .queue_purge.queue = slice_text("q")};
 
-    rig_level(r, level);
     assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
     assert_int_equal(rig_set(r, "q", "priority_aging", 1000), HF_OK);
     send_with(r, "g", "p", 8, 0);
@@ -154,12 +153,12 @@ static const char *first_after_a_purge(struct rig *r, uint32_t level)
 
 static void a_purged_group_does_not_hide_the_age_of_others(void **state)
 {
-    assert_string_equal(first_after_a_purge(*state, 7), "h");
+    assert_string_equal(first_after_a_purge(*state), "h");
 }
 
 static void below_level_7_a_purged_group_hides_the_age_of_others(void **state)
 {
-    assert_string_equal(first_after_a_purge(*state, 6), "l");
+    assert_string_equal(first_after_a_purge(*state), "l");
 }
 
 static void put_for_tenant(struct rig *r, const char *tenant, const char *body)
@@ -174,7 +173,6 @@ static void a_quiet_tenant_passes_a_backlog(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 7);
     assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
     for (int i = 0; i < 6; i++) {
         put_for_tenant(r, "noisy", "n");
@@ -189,7 +187,6 @@ static void the_leader_may_offer_the_whole_backlog_of_a_tenant(void **state)
     struct rig *r = *state;
     struct machine_queue seen;
 
-    rig_level(r, 7);
     assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
     for (int i = 0; i < 6; i++) {
         put_for_tenant(r, "noisy", "n");
@@ -202,7 +199,6 @@ static void below_level_7_there_are_no_tenants(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 6);
     assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
     put_for_tenant(r, "noisy", "n");
     put_for_tenant(r, "noisy", "n");
@@ -215,7 +211,6 @@ static void a_tenant_has_no_order(void **state)
     struct rig *r = *state;
     struct op_receive_reply *got;
 
-    rig_level(r, 7);
     assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
     put(r, "t", "g");
     put(r, "t", "h");
@@ -234,7 +229,6 @@ static void a_returned_message_keeps_its_tenant(void **state)
     struct rig *r = *state;
     struct op_receive_reply *got;
 
-    rig_level(r, 7);
     assert_int_equal(rig_set_text(r, "q", "fair", "group"), HF_OK);
     for (int i = 0; i < 4; i++) {
         put_for_tenant(r, "noisy", "n");
@@ -251,6 +245,7 @@ static void a_returned_message_keeps_its_tenant(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
+#define AT_LEVEL(level, f) rig_test_at(level, f, setup_q, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(fair_takes_turns),
         T(fair_is_fair_over_many_receives),
@@ -260,10 +255,10 @@ int main(void)
         T(o12_waiting_makes_a_message_rise),
         T(waiting_makes_a_group_rise),
         T(a_purged_group_does_not_hide_the_age_of_others),
-        T(below_level_7_a_purged_group_hides_the_age_of_others),
+        AT_LEVEL(6, below_level_7_a_purged_group_hides_the_age_of_others),
         T(a_quiet_tenant_passes_a_backlog),
         T(the_leader_may_offer_the_whole_backlog_of_a_tenant),
-        T(below_level_7_there_are_no_tenants),
+        AT_LEVEL(6, below_level_7_there_are_no_tenants),
         T(a_tenant_has_no_order),
         T(a_returned_message_keeps_its_tenant),
     };

@@ -305,8 +305,7 @@ static struct slice body_at(uint32_t size, uint32_t n)
 
 static void open_queue(struct rig *r, uint32_t level)
 {
-    rig_open(r);
-    rig_level(r, level);
+    rig_open_at(r, level);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     rig_checkpoint(r);
 }

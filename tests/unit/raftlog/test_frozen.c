@@ -169,7 +169,7 @@ static void dead_letters_for_a_frozen_queue_move_on_after_the_thaw(void **state)
 }
 
 #define CASE(name)                                                                     \
-    cmocka_unit_test_setup_teardown(name, setup_frozen, rig_teardown_sound)
+    cmocka_unit_test_setup_teardown(name, setup_q_and_p, rig_teardown_sound)
 
 int main(void)
 {

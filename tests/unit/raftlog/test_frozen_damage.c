@@ -82,7 +82,7 @@ static void damage_indexes(struct rig *r)
 
 static int setup_damaged(void **state)
 {
-    if (setup_frozen(state) != 0) {
+    if (setup_q_and_p(state) != 0) {
         return -1;
     }
     fill_queue(*state);
@@ -296,9 +296,9 @@ int main(void)
         CASE(an_export_skips_and_counts_a_damaged_message),
         CASE(a_deletion_frees_the_name_and_every_record),
         cmocka_unit_test_setup_teardown(an_export_has_no_purged_dead_letter,
-                                        setup_frozen, rig_teardown_sound),
+                                        setup_q_and_p, rig_teardown_sound),
         cmocka_unit_test_setup_teardown(
-            an_export_has_old_messages_that_arrived_after_a_purge, setup_frozen,
+            an_export_has_old_messages_that_arrived_after_a_purge, setup_q_and_p,
             rig_teardown_sound),
     };
 

@@ -153,7 +153,7 @@ static void tombstones_are_swept(void **state)
             break;
         }
     }
-    assert_int_equal(swept, 1500);
+    assert_int_equal(swept, 1500 + 1500 / 32 + 1); /* and a row of endings for 32 ids */
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)

@@ -2,14 +2,6 @@
  * and turns, order under a shortened delay, and taking or cancelling a message by its id. */
 #include "tests/unit/raftlog/group_rig.h"
 
-static int setup_level_4(void **state)
-{
-    int rc = setup_q(state);
-
-    rig_level(*state, 4);
-    return rc;
-}
-
 static const char *take_independent(struct rig *r, uint32_t max,
                                     struct op_receive_reply **got)
 {
@@ -163,13 +155,11 @@ static const char *take_fairly_behind_an_expired_head(struct rig *r)
 
 static void an_expired_head_lets_nothing_overtake_a_lease(void **state)
 {
-    rig_level(*state, 6);
     assert_string_equal(take_fairly_behind_an_expired_head(*state), "");
 }
 
 static void at_level_5_an_expired_head_lets_one_overtake(void **state)
 {
-    rig_level(*state, 5);
     assert_string_equal(take_fairly_behind_an_expired_head(*state), "3");
 }
 
@@ -309,10 +299,7 @@ static void the_options_begin_at_level_4(void **state)
     struct rig follower;
     uint64_t id;
 
-    rig_done(r);
-    rig_open(r);
     r->log = &log;
-    rig_level(r, 3);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     id = put(r, "g", "1");
     fill(r, "g", "2");
@@ -321,7 +308,7 @@ static void the_options_begin_at_level_4(void **state)
     assert_int_equal(rig_set(r, "q", "delay", 60000), HF_OK);
     fill(r, "h", "a");
 
-    rig_level(r, 4);
+    rig_cross(r, 4);
     settle(r, SETTLE_RELEASE, &got->messages[0], -1);
     assert_string_equal(take_independent(r, 2, &got), "12");
     settle(r, SETTLE_RELEASE, &got->messages[0], -1);
@@ -329,7 +316,7 @@ static void the_options_begin_at_level_4(void **state)
     assert_int_equal(rig_set(r, "q", "delay", 0), HF_OK);
     assert_int_equal(send_in_order(r, "h", "b"), 60000);
 
-    rig_open(&follower);
+    rig_open_at(&follower, 3);
     rig_replay(&follower, &log);
     assert_int_equal(rig_digest(&follower), rig_digest(r));
     rig_done(&follower);
@@ -337,8 +324,8 @@ static void the_options_begin_at_level_4(void **state)
     op_buffer_done(&log);
 }
 
-#define CASE(name)                                                                     \
-    cmocka_unit_test_setup_teardown(name, setup_level_4, rig_teardown_sound)
+#define CASE(name)         cmocka_unit_test_setup_teardown(name, setup_q, rig_teardown_sound)
+#define AT_LEVEL(level, f) rig_test_at(level, f, setup_q, rig_teardown_sound)
 
 int main(void)
 {
@@ -350,14 +337,14 @@ int main(void)
         CASE(groups_take_turns_with_a_run_each),
         CASE(a_group_that_is_given_back_goes_behind),
         CASE(an_expired_head_lets_nothing_overtake_a_lease),
-        CASE(at_level_5_an_expired_head_lets_one_overtake),
+        AT_LEVEL(5, at_level_5_an_expired_head_lets_one_overtake),
         CASE(a_shortened_delay_keeps_the_order),
         CASE(the_order_holds_behind_a_long_schedule),
         CASE(a_delay_of_its_own_holds_nobody_back),
         CASE(only_the_next_of_a_group_can_be_taken),
         CASE(a_returned_message_can_be_cancelled),
         CASE(a_full_queue_leaves_a_gap_in_a_group),
-        CASE(the_options_begin_at_level_4),
+        rig_test_from(3, the_options_begin_at_level_4, rig_setup, rig_teardown_sound),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -124,23 +124,9 @@ static void taking_by_id(void **state)
                      machine_level(r->machine) >= 6 ? HF_E_INVALID_ARGUMENT : HF_OK);
 }
 
-static int setup_level_5(void **state)
-{
-    (void)setup_q(state);
-    rig_level(*state, 5);
-    return 0;
-}
-
-static int setup_level_6(void **state)
-{
-    (void)setup_q(state);
-    rig_level(*state, 6);
-    return 0;
-}
-
 #define BOTH_LEVELS(name)                                                              \
-    cmocka_unit_test_setup_teardown(name, setup_level_5, rig_teardown_sound),          \
-        cmocka_unit_test_setup_teardown(name, setup_level_6, rig_teardown_sound)
+    rig_test_at(5, name, setup_q, rig_teardown_sound),                                 \
+        cmocka_unit_test_setup_teardown(name, setup_q, rig_teardown_sound)
 
 int main(void)
 {

@@ -20,7 +20,6 @@ static int setup_q(void **state)
 static int setup_history(void **state)
 {
     (void)setup_q(state);
-    rig_level(*state, 7);
     assert_int_equal(rig_set(*state, "q", "keep_finished", DAY_MS), HF_OK);
     return 0;
 }
@@ -285,7 +284,6 @@ static void test_retain_acked_implies_a_history_from_level_7_on(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 6);
     assert_int_equal(rig_set(r, "q", "retain_acked", DAY_MS), HF_OK);
     for (uint64_t expected = 0; expected < 2; expected++) {
         const uint64_t id = send_keyed(r);
@@ -293,7 +291,9 @@ static void test_retain_acked_implies_a_history_from_level_7_on(void **state)
         (void)rig_settle(r, "q", SETTLE_ACK, receive_one(r)->receipt, -1);
         assert_int_equal(rig_stats(r, "q")->finished, expected);
         assert_int_equal(by_id(r, id)->state, JOB_DONE);
-        rig_level(r, 7);
+        if (expected == 0) {
+            rig_cross(r, 7);
+        }
     }
     assert_int_equal(by_key(r)->state, JOB_DONE);
 }
@@ -329,9 +329,8 @@ int main(void)
         TEST(test_a_queue_without_a_history),
         TEST(test_a_job_of_another_queue_is_unknown),
         TEST(test_the_history_gives_way_first),
-        cmocka_unit_test_setup_teardown(
-            test_retain_acked_implies_a_history_from_level_7_on, setup_q,
-            rig_teardown_sound),
+        rig_test_from(6, test_retain_acked_implies_a_history_from_level_7_on, setup_q,
+                      rig_teardown_sound),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -41,7 +41,6 @@ static int setup(void **state)
 {
     int rc = rig_setup(state);
 
-    rig_level(*state, 4);
     create_topic(*state, "t");
     return rc;
 }
@@ -377,10 +376,11 @@ static void level_3_rejects_held_messages(void **state)
         {.op = OP_TOPIC_CHECK, .topic_check = {.topic = TOPIC, .max = 1}},
         {.op = OP_TOPIC_SET, .topic_set.topic = TOPIC}};
 
-    rig_level(r, 3);
     create_topic(r, "t");
     for (uint32_t level = 3; level <= 4; level++) {
-        rig_level(r, level);
+        if (level == 4) {
+            rig_cross(r, level);
+        }
         for (size_t i = 0; i < sizeof requests / sizeof requests[0]; i++) {
             struct op_buffer fields = {0};
             struct op_request decoded;
@@ -483,7 +483,6 @@ static void restrict_topic(struct rig *r)
         .op = OP_TOPIC_SET,
         .topic_set = {.topic = TOPIC, .access = TOPIC_ACCESS_PUBLISHER}};
 
-    rig_level(r, 5);
     assert_int_equal(apply(r, set), HF_OK);
 }
 
@@ -586,7 +585,6 @@ static void a_recall_in_several_requests_leaves_no_copy(void **state)
     struct op_error error = {0};
     struct arena arena;
 
-    rig_level(r, 7);
     create_topic(r, "other");
     subscribe(r, "q", false);
     for (int i = 0; i < SHARED; i++) {
@@ -626,7 +624,6 @@ static void a_recall_examines_a_bounded_number_of_messages(void **state)
     struct op_error error = {0};
     struct op_tx tx;
 
-    rig_level(r, 7);
     for (int i = 0; i < 1024; i++) {
         char name[32];
 
@@ -673,8 +670,7 @@ int main(void)
         T(checks_count_only_when_somebody_asks_and_never_drop),
         T(no_request_for_queues_reaches_held_messages),
         T(held_messages_go_with_their_topic),
-        cmocka_unit_test_setup_teardown(level_3_rejects_held_messages, rig_setup,
-                                        rig_teardown_sound),
+        rig_test_from(3, level_3_rejects_held_messages, rig_setup, rig_teardown_sound),
         T(many_timers_are_stored_once_and_routed_in_bounded_steps),
         T(a_filtered_check_passes_each_message_of_its_publisher_once),
         T(a_committed_message_keeps_its_publisher),

@@ -457,7 +457,9 @@ static void what_an_earlier_purge_left_is_not_counted(void **state)
     reply = rig_apply(r, &request);
     assert_int_equal(reply->count.count, 0);
     assert_true(reply->count.more);
-    assert_true(machine_store_writes(r->machine) - before < 4 * LIMIT_FIRE);
+    /* Four writes for each message, and a row of endings for 32 of them (gone.h). */
+    assert_in_range(machine_store_writes(r->machine) - before, 1,
+                    4 * LIMIT_FIRE + LIMIT_FIRE / 32);
     reply = rig_apply(r, &request);
     assert_int_equal(reply->count.count, 1);
     assert_false(reply->count.more);
@@ -685,12 +687,11 @@ static void a_replay_selects_by_the_first_due_time(void **state)
     struct rig *r = *state;
     int64_t start_ms = r->now_ms;
 
-    rig_level(r, 3);
     assert_int_equal(rig_set(r, "q", "retain_acked", 3600000), HF_OK);
     rig_send(r, "q", "old");
     ack_all(r, "q");
     assert_int_equal(replay_due(r, start_ms), 0); /* rejected below level 4 */
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_int_equal(replay_due(r, start_ms), 1);
     for (unsigned i = 0; i < LIMIT_FIRE; i++) {
         rig_send(r, "q", "old");
@@ -712,13 +713,19 @@ static void only_queues_that_allow_it_lose_acked_messages_early(void **state)
     struct rig *r = *state;
     struct expendable found;
 
-    rig_level(r, 4);
     assert_int_equal(rig_set(r, "q", "retain_acked", 3600000), HF_OK);
     for (int i = 0; i < 3; i++) {
         r->now_ms += 10;
         rig_send(r, "q", "x");
         ack_all(r, "q");
     }
+    /* The status of these jobs gives way in any queue. */
+    assert_true(room_find_expendable(
+        r->machine, &(struct shortage){.bytes = UINT64_MAX}, r->now_ms, &found));
+    assert_int_equal(found.kind, EXPENDABLE_JOBS);
+    (void)rig_apply(
+        r, &(struct op_request){.op = OP_QUEUE_PURGE, .queue_purge = found.purge});
+    assert_int_equal(rig_stats(r, "q")->acked, 3);
     assert_false(room_find_expendable(r->machine, &(struct shortage){.bytes = 1},
                                      r->now_ms, &found));
     assert_int_equal(rig_set_text(r, "q", "retain_acked_low_disk", "delete"), HF_OK);
@@ -736,6 +743,7 @@ static void only_queues_that_allow_it_lose_acked_messages_early(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup_q, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(a_paused_queue_hands_out_nothing),
         T(a_paused_queue_takes_nothing_in),
@@ -762,7 +770,7 @@ int main(void)
         T(they_go_when_space_is_short),
         T(purge_and_deletion_reach_them),
         T(replay_says_what_is_missing),
-        T(a_replay_selects_by_the_first_due_time),
+        FROM_LEVEL(3, a_replay_selects_by_the_first_due_time),
         T(only_queues_that_allow_it_lose_acked_messages_early),
     };
 

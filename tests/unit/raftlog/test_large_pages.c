@@ -32,7 +32,6 @@ static void the_largest_messages_are_listed_one_at_a_time(void **state)
     const struct op_send_entry e = {.body = slice_of(zeros, sizeof zeros - 64),
                                     .keys = slice_text("\x91\xa1k")};
 
-    rig_level(r, 5);
     assert_int_equal(rig_set(r, "q", "max_message_bytes", sizeof zeros), HF_OK);
     for (int i = 0; i < 2; i++) {
         (void)send_one(r, "q", e);

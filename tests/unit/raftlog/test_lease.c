@@ -275,7 +275,6 @@ static void large_messages_with_their_own_policy_expire_together(void **state)
     struct op_send_entry e = {.body = slice_of(body, sizeof body)};
     struct op_request create = {.op = OP_QUEUE_CREATE, .queue_create.queue = slice_text("q")};
 
-    rig_level(r, 4);
     create.queue_create.attributes = rig_attribute_bool(r, "lease_backoff", true);
     assert_int_equal(rig_apply(r, &create)->error.status, HF_OK);
     pack_map(&b, 1);

@@ -19,7 +19,7 @@ static int setup(void **state)
     struct rig *r = malloc(sizeof *r);
 
     assert_non_null(r);
-    rig_open(r);
+    rig_open_at(r, LEVEL_LOWEST);
     *state = r;
     return 0;
 }
@@ -411,7 +411,7 @@ static void a_queue_keeps_its_messages_unless_told_otherwise(void **state)
     (void)rig_fire_due(r);
     assert_int_equal(rig_stats(r, "new")->ready, 0);
 
-    rig_open(&again);
+    rig_open_at(&again, LEVEL_LOWEST);
     again.commit_every = 2;
     rig_replay(&again, &log);
     assert_int_equal(rig_digest(r), rig_digest(&again));
@@ -449,7 +449,7 @@ static void a_log_that_crosses_the_level_is_replayed_alike(void **state)
     (void)rig_send(r, "single", "second");
     assert_int_equal(rig_receive(r, "single", 1)->count, 1);
     assert_int_equal(rig_receive(r, "single", 1)->count, 0);
-    rig_open(&again);
+    rig_open_at(&again, LEVEL_LOWEST);
     again.commit_every = 2;
     rig_replay(&again, &log);
     rig_checkpoint(&again);

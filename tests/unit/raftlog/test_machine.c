@@ -75,15 +75,17 @@ static void lapsed_lease_returns_message(void **state)
 static void reopen_goes_back_to_checkpoint(void **state)
 {
     struct rig *r = *state;
+    uint64_t kept;
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     rig_send(r, "q", "kept");
     rig_checkpoint(r);
+    kept = r->index;
     assert_int_equal(machine_durable(r->machine), r->index);
     rig_send(r, "q", "not kept");
     assert_int_equal(rig_stats(r, "q")->ready, 2);
     rig_reopen(r);
-    assert_int_equal(r->index, 2);
+    assert_int_equal(r->index, kept);
     assert_int_equal(rig_stats(r, "q")->ready, 1);
     rig_verify(r);
 }
@@ -172,7 +174,7 @@ static void each_command_has_one_outcome(void **state)
     assert_int_equal(o.statuses[1], HF_E_QUEUE_NOT_FOUND);
     assert_int_equal(o.statuses[2], HF_OK);
     assert_int_equal(o.ops[2], OP_NOOP);
-    assert_int_equal(o.stamp.index, 2);
+    assert_int_equal(o.stamp.index, 3); /* after the raise and the creation */
     assert_int_equal(o.stamp.term, 3);
     assert_int_equal(o.stamp.cluster_ms, r->now_ms);
     assert_int_equal(rig_stats(r, "q")->ready, 2);
@@ -186,8 +188,9 @@ static void barrier_moves_the_index(void **state)
     struct slice empty = {NULL, 0};
     struct outcomes o = {0};
 
-    assert_int_equal(machine_apply(r->machine, 1, 7, empty, note_outcome, &o), HF_OK);
-    assert_int_equal(machine_applied(r->machine), 1);
+    assert_int_equal(
+        machine_apply(r->machine, r->index + 1, 7, empty, note_outcome, &o), HF_OK);
+    assert_int_equal(machine_applied(r->machine), r->index + 1);
     assert_int_equal(machine_applied_term(r->machine), 7);
     assert_int_equal(o.count, 0);
     assert_true(machine_dirty(r->machine));
@@ -201,10 +204,11 @@ static int apply_to_fresh(struct slice entry)
     int rc;
 
     rig_open(&r);
-    rc = machine_apply(r.machine, 1, 1, entry, note_outcome, &o);
+    rc = machine_apply(r.machine, r.index + 1, 1, entry, note_outcome, &o);
     assert_int_equal(o.count, 0);
-    assert_int_equal(machine_apply(r.machine, 2, 1, (struct slice){NULL, 0}, NULL, NULL),
-                     rc);
+    assert_int_equal(
+        machine_apply(r.machine, r.index + 2, 1, (struct slice){NULL, 0}, NULL, NULL),
+        rc);
     rig_done(&r);
     return rc;
 }
@@ -288,15 +292,17 @@ static void m15_unknown_command_stops_the_node(void **state)
     struct rig *r = *state;
     struct entry_builder b = {0};
     struct outcomes o;
+    uint64_t kept;
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     rig_checkpoint(r);
+    kept = r->index;
     add_send(&b, "q", "before it");
     add_command(&b, 250, slice_text("from the future"));
     assert_int_equal(apply_builder(r, &b, &o), HF_E_VERSION_UNSUPPORTED);
     assert_int_equal(machine_commit(r->machine), HF_E_VERSION_UNSUPPORTED);
     rig_reopen(r);
-    assert_int_equal(r->index, 1);
+    assert_int_equal(r->index, kept);
     assert_int_equal(rig_stats(r, "q")->ready, 0);
     op_buffer_done(&b.buffer);
 }

@@ -28,7 +28,6 @@ static const char *name_of(uint32_t queue)
 /* Between the queues stand others whose ready and scheduled messages are in LMDB. */
 static void create_queues(struct rig *r, uint32_t count)
 {
-    rig_level(r, LEVEL_HIGHEST);
     for (uint32_t i = 0; i < count; i++) {
         assert_int_equal(rig_create(r, name_of(i)), HF_OK);
         if (i % BACKLOG_EVERY == 0) {

@@ -336,18 +336,17 @@ static void ranks_order_messages_from_level_2_on(void **state)
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_apply(r, &early)->error.status, HF_E_UNSUPPORTED);
-    rig_level(r, 2);
+    rig_cross(r, 2);
     (void)send_ranked(r, UINT32_MAX);
     urgent = send_ranked(r, UINT32_MAX - 1);
     assert_int_equal(rig_receive(r, "q", 2)->messages[0].id.low, urgent);
 }
 
 /* The old message stands behind more ranks than are searched: it goes when they go. */
-static void retention_reaches_behind_many_ranks(void **state)
+static void below_level_4_retention_waits_behind_many_ranks(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 2);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_set(r, "q", "retention", 100000), HF_OK);
     (void)send_ranked(r, UINT32_MAX);
@@ -374,7 +373,7 @@ static void a_message_is_taken_from_where_it_waits(void **state)
     op = by_id(MODIFY_TAKE, rig_send_delayed(r, "q", "x", 1000));
     op.lease = (struct optional_ms){true, 5000};
     assert_int_equal(modify(r, op)->error.status, HF_E_UNSUPPORTED);
-    rig_level(r, 2);
+    rig_cross(r, 2);
     for (int i = 0; i < 3; i++) {
         struct slice receipt = modify(r, op)->modify.receipt;
 
@@ -498,9 +497,8 @@ static void a_repeated_cancel_gets_its_first_result_from_level_6_on(void **state
 
     cancel.attempt = slice_text("0123456789abcdef");
     (void)rig_create(r, "q");
-    rig_level(r, 5);
     assert_int_equal(modify(r, cancel)->error.status, HF_E_UNSUPPORTED);
-    rig_level(r, 6);
+    rig_cross(r, 6);
     rig_checkpoint(r);
     rig_reopen(r);
     assert_int_equal(modify(r, cancel)->error.attempt_window_ms, 0);
@@ -520,6 +518,7 @@ static void a_repeated_cancel_gets_its_first_result_from_level_6_on(void **state
     assert_int_equal(modify(r, cancel)->modify.count, 2);
     rig_verify(r);
     r->now_ms += LIMIT_ACK_MEMORY_MS + 60000;
+    cancel.cursor = (struct slice){0};
     (void)rig_fire_due(r);
     assert_int_equal(modify(r, cancel)->error.attempt_window_ms, LIMIT_ACK_MEMORY_MS);
 }
@@ -668,15 +667,12 @@ static void keyed_lease_is_revoked(void **state)
     assert_int_equal(found(r, "q", "k"), 0);
 }
 
-/* Beyond the leases that are looked at a plain message is known to be leased, no more.
- */
-static void a_lease_beyond_the_bound_is_told(void **state)
+/* Lease more messages than a lookup searches. Returns the id of the one whose lease ends last. */
+static uint64_t lease_beyond_the_bound(struct rig *r)
 {
     enum { MANY = 16384 + 256 };
-    struct rig *r = *state;
     struct op_send_entry entries[256] = {{.body = {NULL, 0}}};
     struct op_request send = {.op = OP_SEND};
-    struct op_modify op;
     uint64_t id;
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
@@ -692,6 +688,28 @@ static void a_lease_beyond_the_bound_is_told(void **state)
     }
     id = rig_send(r, "q", "x");
     (void)rig_receive_for(r, "q", 1, 9000);
+    return id;
+}
+
+static void a_lease_beyond_the_bound_is_found_and_revoked(void **state)
+{
+    struct rig *r = *state;
+    const uint64_t id = lease_beyond_the_bound(r);
+    struct op_modify op = by_id(MODIFY_CANCEL, id);
+
+    assert_int_equal(look(r, id)->state, MESSAGE_LEASED);
+    assert_int_equal(look(r, id)->version, 1);
+    op.revoke = true;
+    expect_changed(modify(r, op), id, 1);
+}
+
+/* Below level 8, such a message is known to be leased, and no more. */
+static void a_lease_beyond_the_bound_is_told(void **state)
+{
+    struct rig *r = *state;
+    const uint64_t id = lease_beyond_the_bound(r);
+    struct op_modify op;
+
     assert_int_equal(look(r, id)->state, MESSAGE_LEASED);
     assert_int_equal(look(r, id)->version, 0);
     op = by_id(MODIFY_CANCEL, id);
@@ -838,7 +856,6 @@ static void revoke_includes_returned_messages_from_level_7_on(void **state)
     const struct op_modify_reply *got;
 
     (void)rig_create(r, "q");
-    rig_level(r, 6);
     for (int i = 0; i < 5; i++) {
         (void)send_keyed(r, "k", NULL, 0);
     }
@@ -850,7 +867,7 @@ static void revoke_includes_returned_messages_from_level_7_on(void **state)
     assert_int_equal(got->count, 3);
     assert_int_equal(got->skipped, 2);
     assert_non_null(memmem(got->explanation.data, got->explanation.len, "ready again", 11));
-    rig_level(r, 7);
+    rig_cross(r, 7);
     got = &modify(r, cancel)->modify;
     assert_int_equal(got->count, 2);
     assert_int_equal(got->skipped, 0);
@@ -865,7 +882,6 @@ static void every_step_of_a_cancel_counts_what_it_left(void **state)
     uint64_t left = 0;
 
     (void)rig_create(r, "q");
-    rig_level(r, 7);
     for (uint32_t i = 0; i < 2 * LIMIT_BATCH + 3; i++) {
         (void)send_keyed(r, "k", NULL, i == 0 ? 60000 : 0);
     }
@@ -890,7 +906,6 @@ static void only_its_own_queue_names_where_a_dead_letter_is(void **state)
     struct op_modify cancel;
     struct op_reply *reply;
 
-    rig_level(r, 8);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_create(r, "secret"), HF_OK);
     assert_int_equal(rig_create(r, "stranger"), HF_OK);
@@ -912,6 +927,8 @@ static void only_its_own_queue_names_where_a_dead_letter_is(void **state)
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define AT_LEVEL(level, f)   rig_test_at(level, f, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(rescheduled_message_comes_at_its_new_time),
         T(rescheduled_ones_stand_in_due_order),
@@ -921,24 +938,25 @@ int main(void)
         T(change_of_an_expired_message_is_told),
         T(fire_now_is_at_once),
         T(priority_is_changed),
-        T(ranks_order_messages_from_level_2_on),
-        T(retention_reaches_behind_many_ranks),
-        T(a_message_is_taken_from_where_it_waits),
+        FROM_LEVEL(1, ranks_order_messages_from_level_2_on),
+        AT_LEVEL(3, below_level_4_retention_waits_behind_many_ranks),
+        FROM_LEVEL(1, a_message_is_taken_from_where_it_waits),
         T(parked_and_versions_are_respected),
         T(key_finds_its_messages),
         T(cancel_by_key_takes_all_it_may),
         T(many_of_a_key_are_changed_in_steps),
-        T(a_repeated_cancel_gets_its_first_result_from_level_6_on),
+        FROM_LEVEL(5, a_repeated_cancel_gets_its_first_result_from_level_6_on),
         T(those_behind_are_reached),
         T(keys_go_with_the_message),
         T(large_messages_have_keys),
         T(revoked_message_is_cancelled_for_its_holder),
         T(keyed_lease_is_revoked),
-        T(a_lease_beyond_the_bound_is_told),
+        T(a_lease_beyond_the_bound_is_found_and_revoked),
+        AT_LEVEL(7, a_lease_beyond_the_bound_is_told),
         T(o06_groups_go_on_after_a_change),
         T(dead_letters_are_found_where_they_stand),
         T(only_its_own_queue_names_where_a_dead_letter_is),
-        T(revoke_includes_returned_messages_from_level_7_on),
+        FROM_LEVEL(6, revoke_includes_returned_messages_from_level_7_on),
         T(every_step_of_a_cancel_counts_what_it_left),
     };
 

@@ -28,7 +28,6 @@ static void queues_that_need_attention_come_first_and_the_rest_is_counted(void *
     struct rig *r = *state;
     struct machine_monitored got;
 
-    rig_level(r, 6);
     for (unsigned q = 0; q < 600; q++) {
         assert_int_equal(rig_create(r, name_of(q)), HF_OK);
     }
@@ -82,7 +81,6 @@ static void the_queues_of_one_team_do_not_take_the_places_of_another(void **stat
 {
     struct rig *r = *state;
 
-    rig_level(r, 6);
     create_queues(r, "team-a/", 600, true);
     create_queues(r, "team-b/busy", 50, true);
     create_queues(r, "team-b/idle", 50, false);
@@ -97,7 +95,6 @@ static void idle_queues_of_many_teams_do_not_hide_backlogs(void **state)
     struct rig *r = *state;
     char prefix[16];
 
-    rig_level(r, 6);
     for (unsigned team = 0; team < 600; team++) {
         (void)snprintf(prefix, sizeof prefix, "t%u/", team);
         create_queues(r, prefix, 1, false);

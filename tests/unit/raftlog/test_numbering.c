@@ -28,7 +28,6 @@ static void queues_work_beyond_the_last_number(void **state)
     static const uint32_t starts[] = {FIRST_REUSING - 2, UINT32_MAX - 3};
     struct rig *r = *state;
 
-    rig_level(r, 7);
     for (size_t i = 0; i < sizeof starts / sizeof starts[0]; i++) {
         r->machine->next_queue = starts[i];
         for (int n = 0; n < 6; n++) {
@@ -50,7 +49,6 @@ static void a_number_that_was_just_freed_is_not_taken(void **state)
     struct rig *r = *state;
     uint32_t first;
 
-    rig_level(r, 7);
     r->machine->next_queue = FIRST_REUSING;
     assert_int_equal(rig_create(r, "q"), HF_OK);
     first = number_of(r, "q");
@@ -96,7 +94,6 @@ static void control(struct rig *r, enum redrive_control kind)
 
 static void make_dead_letter(struct rig *r)
 {
-    rig_level(r, 7);
     assert_int_equal(rig_create(r, "dead"), HF_OK);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_set_text(r, "q", "dead_letter", "dead"), HF_OK);
@@ -148,7 +145,7 @@ static void the_new_owner_knows_nothing_of_an_older_dead_letter(void **state)
     make_dead_letter(r);
     status.job_status.id = rig_receive(r, "dead", 1)->messages[0].id;
     get.get.id = status.job_status.id;
-    rig_level(r, 8);
+    rig_cross(r, 8);
     r->machine->next_queue = FIRST_REUSING + 1;
     pass_number_on(r, "q");
     reply = (struct op_reply){.op = status.op};
@@ -176,14 +173,13 @@ static void a_new_queue_does_not_inherit_a_rule_from_below_level_7(void **state)
                                                   .catch_up = CATCH_UP_ONE,
                                                   .overlap = OVERLAP_ALLOW}};
 
-    rig_level(r, 6);
     r->machine->next_queue = first_try;
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_apply(r, &rule)->error.status, HF_OK);
     delete_queue(r, "q");
     assert_null(queue_find_number(&r->machine->queues, first_try));
 
-    rig_level(r, 8);
+    rig_cross(r, 8);
     r->machine->next_queue = FIRST_REUSING;
     assert_int_equal(rig_create(r, "stranger"), HF_OK);
     r->now_ms += rule.recur_set.every_ms;
@@ -193,14 +189,15 @@ static void a_new_queue_does_not_inherit_a_rule_from_below_level_7(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         TEST(queues_work_beyond_the_last_number),
         TEST(a_number_that_was_just_freed_is_not_taken),
         TEST(a_dead_letter_does_not_return_to_the_new_owner),
         TEST(a_paused_redrive_does_not_go_on_to_the_new_owner),
-        TEST(the_new_owner_knows_nothing_of_an_older_dead_letter),
-        TEST(a_new_queue_does_not_inherit_a_rule_from_below_level_7),
+        FROM_LEVEL(7, the_new_owner_knows_nothing_of_an_older_dead_letter),
+        FROM_LEVEL(6, a_new_queue_does_not_inherit_a_rule_from_below_level_7),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -308,7 +308,7 @@ static void a_purge_ends_the_window(void **state)
     (void)send_once(r, "a", "x");
     purge(r);
     assert_true(send_once(r, "a", "x")->duplicate);
-    rig_level(r, 2);
+    rig_cross(r, 2);
     assert_false(send_once(r, "a", "x")->duplicate);
     assert_true(send_once(r, "a", "x")->duplicate);
     purge(r);
@@ -562,9 +562,8 @@ static void plain_messages_pay_nothing(void **state)
 }
 
 /* Five jobs of one id end in this way, one after the other. */
-static void end_five(struct rig *r, uint32_t level, enum settle_kind kind)
+static void end_five(struct rig *r, enum settle_kind kind)
 {
-    rig_level(r, level);
     set_mode(r, "until_done");
     assert_int_equal(rig_create(r, "dead"), HF_OK);
     assert_int_equal(rig_set_text(r, "q", "dead_letter", "dead"), HF_OK);
@@ -598,7 +597,7 @@ static void a_retried_dead_letter_takes_its_id_again(void **state)
     struct rig *r = *state;
     const struct op_failed_reply *got;
 
-    end_five(r, 7, SETTLE_REJECT);
+    end_five(r, SETTLE_REJECT);
     got = retry_all(r);
     assert_int_equal(got->count, 1);
     assert_int_equal(got->skipped, 4);
@@ -610,7 +609,7 @@ static void a_retried_dead_letter_takes_its_id_again(void **state)
 
 static void at_level_6_all_dead_letters_return(void **state)
 {
-    end_five(*state, 6, SETTLE_REJECT);
+    end_five(*state, SETTLE_REJECT);
     assert_int_equal(retry_all(*state)->count, 5);
     assert_false(send_once(*state, "a", "new")->duplicate);
 }
@@ -621,7 +620,7 @@ static void a_redriven_message_takes_its_id_again(void **state)
     const struct op_request start = {.op = OP_REDRIVE_START,
                                      .redrive_start.queue = slice_text("dead")};
 
-    end_five(r, 7, SETTLE_REJECT);
+    end_five(r, SETTLE_REJECT);
     assert_int_equal(rig_apply(r, &start)->error.status, HF_OK);
     r->now_ms += 1000;
     (void)rig_fire_due(r);
@@ -636,7 +635,7 @@ static void a_replayed_message_takes_its_id_again(void **state)
                                 .replay = {.queue = slice_text("q"), .from.set = true}};
     const struct op_reply *got;
 
-    end_five(r, 7, SETTLE_ACK);
+    end_five(r, SETTLE_ACK);
     got = rig_apply(r, &replay);
     assert_int_equal(got->count.count, 1);
     assert_int_equal(got->count.skipped, 4);
@@ -655,7 +654,7 @@ static void a_replay_gets_past_a_step_of_skipped_messages(void **state)
                                 .replay = {.queue = slice_text("q"), .from.set = true}};
     const struct op_reply *got;
 
-    end_five(r, 7, SETTLE_ACK);
+    end_five(r, SETTLE_ACK);
     for (uint32_t i = 0; i <= LIMIT_FIRE; i++) {
         (void)send_once(r, i < LIMIT_FIRE ? "a" : "b", "job");
         (void)rig_settle(r, "q", SETTLE_ACK, take(r)->receipt, -1);
@@ -676,7 +675,6 @@ static void a_kick_leaves_a_parked_message_whose_id_is_taken(void **state)
     const struct op_request kick = {.op = OP_KICK, .kick = {.queue = slice_text("q"), .count = 9}};
     const struct op_reply *got;
 
-    rig_level(r, 7);
     assert_int_equal(rig_set(r, "q", "dedup_window", 0), HF_OK);
     for (int i = 0; i < 3; i++) {
         (void)send_once(r, i < 2 ? "a" : "b", "job");
@@ -690,6 +688,8 @@ static void a_kick_leaves_a_parked_message_whose_id_is_taken(void **state)
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup_q, rig_teardown_sound)
+#define AT_LEVEL(level, f)   rig_test_at(level, f, setup_q, rig_teardown_sound)
 
 int main(void)
 {
@@ -703,11 +703,11 @@ int main(void)
         T(scope_is_the_queue_or_the_group),
         T(replacement_moves_between_groups),
         T(records_are_swept),
-        T(a_purge_ends_the_window),
+        FROM_LEVEL(1, a_purge_ends_the_window),
         T(until_done_is_freed_by_ack),
         T(until_done_is_freed_by_every_way_out),
         T(a_retried_dead_letter_takes_its_id_again),
-        T(at_level_6_all_dead_letters_return),
+        AT_LEVEL(6, at_level_6_all_dead_letters_return),
         T(a_redriven_message_takes_its_id_again),
         T(a_replayed_message_takes_its_id_again),
         T(a_replay_gets_past_a_step_of_skipped_messages),

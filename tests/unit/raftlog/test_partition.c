@@ -2,13 +2,6 @@
 #include "raftlog/machine/lease/partition.h"
 #include "tests/unit/raftlog/group_rig.h"
 
-static int setup_level_6(void **state)
-{
-    (void)setup_q(state);
-    rig_level(*state, 6);
-    return 0;
-}
-
 static void put_in(struct rig *r, uint32_t partition, const char *body)
 {
     (void)send_one(
@@ -95,8 +88,7 @@ static void nothing_waits_for_a_message_of_an_unordered_receive(void **state)
 
 int main(void)
 {
-#define TEST(name)                                                                     \
-    cmocka_unit_test_setup_teardown(name, setup_level_6, rig_teardown_sound)
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup_q, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         TEST(other_receives_ignore_partitions),
         TEST(only_the_last_delivery_continues_a_run),

@@ -31,7 +31,6 @@ static void the_maker_wins_and_then_the_longer_prefix(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 2);
     set(r, "mail", rig_attribute(r, "lease", 2000), 0);
     set(r, "mail/", rig_attribute(r, "max_failures", 4), 0);
     set(r, "mail/slow", rig_attribute(r, "lease", 3000), 0);
@@ -51,7 +50,6 @@ static void a_queue_can_be_made_again_whatever_became_of_its_policy(void **state
     struct rig *r = *state;
 
     rig_create(r, "q-old");
-    rig_level(r, 2);
     set(r, "q", rig_attribute(r, "lease", 2000), 2);
     assert_int_equal(rig_create(r, "q-new"), HF_OK);
     assert_int_equal(rig_create(r, "q-third"), HF_E_INVALID_ARGUMENT);
@@ -68,8 +66,9 @@ static void a_deleted_dead_letter_queue_can_be_made_again(void **state)
 {
     struct rig *r = *state;
     struct slice dead = rig_attribute_text(r, "dead_letter", "q-dead");
+    /* Below level 4, a queue would lose its expired messages without its dead-letter queue. */
+    const bool parks_expired = machine_level(r->machine) >= 4;
 
-    rig_level(r, 2);
     assert_int_equal(set(r, "q", dead, 0), HF_E_INVALID_ARGUMENT);
     rig_create(r, "q-dead");
     assert_int_equal(set(r, "q", dead, 0), HF_OK);
@@ -78,7 +77,8 @@ static void a_deleted_dead_letter_queue_can_be_made_again(void **state)
     assert_int_equal(rig_create(r, "q-parks"), HF_OK);
     assert_int_equal(set(r, "q-", rig_attribute_text(r, "on_expire", "dead_letter"), 0),
                      HF_OK);
-    assert_int_equal(rig_create(r, "q-would-lose"), HF_E_INVALID_ARGUMENT);
+    assert_int_equal(rig_create(r, "q-expires"),
+                     parks_expired ? HF_OK : HF_E_INVALID_ARGUMENT);
     assert_int_equal(rig_create(r, "q-dead"), HF_OK);
     rig_create(r, "q");
     assert_false(has(r, "q-dead", dead));
@@ -90,7 +90,6 @@ static void the_number_of_policies_is_bounded(void **state)
     struct rig *r = *state;
     const char *last = "";
 
-    rig_level(r, 2);
     for (unsigned i = 0; i < LIMIT_POLICIES; i++) {
         last = arena_print(&r->arena, "%0*u", (int)LIMIT_PATTERN - 1, i);
         assert_int_equal(set(r, last, NOTHING, 1), HF_OK);
@@ -118,7 +117,6 @@ static void an_override_reaches_every_queue_and_holds(void **state)
     for (unsigned i = 0; i < 600; i++) {
         rig_create(r, arena_print(&r->arena, "q%u", i));
     }
-    rig_level(r, 2);
     do {
         const struct op_reply *reply = store(r, "q*,!*9", op);
 
@@ -146,7 +144,6 @@ static void a_policy_spares_its_dead_letter_queue_and_makes_no_ring(void **state
         .attributes = rig_attribute_text(r, "dead_letter", "dead"), .existing = true};
     const struct op_reply *reply;
 
-    rig_level(r, 2);
     rig_create(r, "dead");
     rig_create(r, "last");
     rig_create(r, "work");
@@ -164,7 +161,6 @@ static void a_policy_that_cannot_work_is_refused(void **state)
     const struct op_policy_set op = {.attributes = NOTHING, .queues_max = 1};
     struct rig *r = *state;
 
-    rig_level(r, 2);
     assert_int_equal(set(r, "", rig_attribute(r, "delay", 31536000000), 0), HF_OK);
     assert_int_equal(set(r, "", rig_attribute(r, "delay", 31536000001), 0),
                      HF_E_INVALID_ARGUMENT);
@@ -236,7 +232,6 @@ static void a_limit_follows_deletions_and_restarts(void **state)
                                       .queue_delete.queue = slice_text("a1")};
     struct rig *r = *state;
 
-    rig_level(r, 2);
     rig_create(r, "a1");
     rig_create(r, "b1");
     set(r, "a", rig_attribute(r, "lease", 2000), 0);
@@ -254,7 +249,8 @@ static void a_limit_follows_deletions_and_restarts(void **state)
     assert_int_equal(rig_create(r, "a6"), HF_E_INVALID_ARGUMENT);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define TEST(name)         cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define AT_LEVEL(level, f) rig_test_at(level, f, rig_setup, rig_teardown_sound)
 
 int main(void)
 {
@@ -262,6 +258,7 @@ int main(void)
         TEST(the_maker_wins_and_then_the_longer_prefix),
         TEST(a_queue_can_be_made_again_whatever_became_of_its_policy),
         TEST(a_deleted_dead_letter_queue_can_be_made_again),
+        AT_LEVEL(3, a_deleted_dead_letter_queue_can_be_made_again),
         TEST(the_number_of_policies_is_bounded),
         TEST(an_override_reaches_every_queue_and_holds),
         TEST(a_policy_spares_its_dead_letter_queue_and_makes_no_ring),

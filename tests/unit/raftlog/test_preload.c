@@ -21,7 +21,6 @@ struct shape {
     unsigned queues;
     unsigned body_bytes;
     unsigned groups;
-    unsigned level; /* 0 stands for the first level with fragments. */
     bool published;
     bool delayed;
     bool labelled; /* With the tag "a" or "b", the key "all" and a key of its own. */
@@ -82,7 +81,6 @@ static void fill(struct rig *r, const struct shape *s, unsigned messages)
     const struct op_request topic = {.op = OP_TOPIC_CREATE,
                                      .topic_create.topic = slice_text("t")};
 
-    rig_level(r, s->level != 0 ? s->level : STORE_FRAGMENTS_LEVEL);
     assert_int_equal(rig_apply(r, &topic)->error.status, HF_OK);
     for (unsigned q = 0; q < s->queues; q++) {
         const struct op_request subscribe = {
@@ -192,8 +190,8 @@ static void messages_that_span_leaves_drain_without_faults(void **state)
 
 static void messages_without_fragments_drain_without_faults(void **state)
 {
-    expect_quiet_drain(
-        *state, (struct shape){.queues = 40, .body_bytes = 2100, .level = 6}, MESSAGES);
+    expect_quiet_drain(*state, (struct shape){.queues = 40, .body_bytes = 2100},
+                       MESSAGES);
 }
 
 static void small_messages_drain_without_faults(void **state)
@@ -484,8 +482,7 @@ static void a_deletion_of_parked_messages_is_preloaded(void **state)
 
 static void the_expiry_of_acked_messages_is_preloaded(void **state)
 {
-    /* From level 7 on, the queue's history expires too, and that is not preloaded. */
-    struct rig *r = bulk(state, (struct shape){.level = 6}, SETTLE_ACK);
+    struct rig *r = bulk(state, (struct shape){0}, SETTLE_ACK);
 
     r->now_ms += 3600001;
     (void)rig_fire_due(r);
@@ -583,7 +580,8 @@ static void a_damaged_page_number_does_not_shift_the_map(void **state)
     assert_false(opens_with_page_number(2));
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define T(f)               cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define AT_LEVEL(level, f) rig_test_at(level, f, setup, teardown)
 
 int main(void)
 {
@@ -592,7 +590,7 @@ int main(void)
         T(one_queue_is_read_ahead_of_its_receives),
         T(many_queues_drain_without_faults),
         T(messages_that_span_leaves_drain_without_faults),
-        T(messages_without_fragments_drain_without_faults),
+        AT_LEVEL(6, messages_without_fragments_drain_without_faults),
         T(small_messages_drain_without_faults),
         T(messages_in_parts_drain_without_faults),
         T(groups_drain_without_faults),

@@ -20,11 +20,10 @@ static void subscribe(struct rig *r, const char *topic, const char *queue)
 }
 
 /* The topic t has the subscribers a and b. */
-static struct rig *begin(void **state, uint32_t level)
+static struct rig *begin(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, level);
     subscribe(r, "t", "a");
     subscribe(r, "t", "b");
     return r;
@@ -79,19 +78,19 @@ static void pass(struct rig *r, int64_t ms)
 
 static void the_id_needs_level_9(void **state)
 {
-    struct rig *r = begin(state, 8);
+    struct rig *r = begin(state);
     const struct op_error error = publish(r, "t", "d").error;
 
     assert_int_equal(error.status, HF_E_INVALID_ARGUMENT);
     assert_non_null(memmem(error.message.data, error.message.len, "level 9", 7));
     assert_int_equal(rig_stats(r, "a")->sent, 0);
-    rig_level(r, 9);
+    rig_cross(r, 9);
     assert_int_equal(publish(r, "t", "d").queues, 2);
 }
 
 static void a_repeat_stores_nothing_whatever_the_subscribers_do(void **state)
 {
-    struct rig *r = begin(state, 9);
+    struct rig *r = begin(state);
     struct op_publish_result first;
 
     assert_int_equal(rig_set_text(r, "a", "dedup_mode", "until_done"), HF_OK);
@@ -112,7 +111,7 @@ static void a_repeat_stores_nothing_whatever_the_subscribers_do(void **state)
 
 static void a_rejected_or_unrouted_publish_leaves_its_id_free(void **state)
 {
-    struct rig *r = begin(state, 9);
+    struct rig *r = begin(state);
 
     MUST(r, PAUSE, pause, .queue = T("b"), .mode = PAUSE_SEND);
     assert_int_equal(publish(r, "t", "d").error.status, HF_E_PAUSED);
@@ -129,7 +128,7 @@ static void a_rejected_or_unrouted_publish_leaves_its_id_free(void **state)
 
 static void a_repeat_reaches_no_skipped_queue_fallback_or_history(void **state)
 {
-    struct rig *r = begin(state, 9);
+    struct rig *r = begin(state);
     struct op_publish_result first;
 
     assert_int_equal(rig_create(r, "rest"), HF_OK);
@@ -151,7 +150,7 @@ static void a_repeat_reaches_no_skipped_queue_fallback_or_history(void **state)
 
 static void timers_share_the_ids_and_the_window(void **state)
 {
-    struct rig *r = begin(state, 9);
+    struct rig *r = begin(state);
     const struct op_publish timer = {.topic = T("t"), .route_when_due = true};
     struct op_publish_result first = publish(r, "t", "d");
 
@@ -168,7 +167,7 @@ static void timers_share_the_ids_and_the_window(void **state)
 
 static void the_ids_count_towards_the_budget_of_the_topic(void **state)
 {
-    struct rig *r = begin(state, 9);
+    struct rig *r = begin(state);
     const struct op_publish_result first = publish(r, "t", "d");
     struct op_reply listed = {0};
 
@@ -185,12 +184,13 @@ static void the_ids_count_towards_the_budget_of_the_topic(void **state)
     assert_int_equal(publish(r, "t", "f").queues, 2);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(the_id_needs_level_9),
+        FROM_LEVEL(8, the_id_needs_level_9),
         TEST(a_repeat_stores_nothing_whatever_the_subscribers_do),
         TEST(a_rejected_or_unrouted_publish_leaves_its_id_free),
         TEST(a_repeat_reaches_no_skipped_queue_fallback_or_history),

@@ -77,7 +77,6 @@ static struct op_push_control_reply control(struct rig *r, enum push_control kin
 /* The queue "q" with a target, and messages with the ids 1 to `count`. */
 static void prepare(struct rig *r, int count)
 {
-    rig_level(r, 4);
     rig_create(r, "q");
     assert_int_equal(set_url(r, "q", "http://a/")->error.status, HF_OK);
     while (count-- > 0) {
@@ -93,11 +92,10 @@ static void a_target_needs_level_4(void **state)
 
     q.push_set.queue = slice_text("q");
     q.push_set.attributes = rig_attribute_text(r, "url", "http://a/");
-    rig_level(r, 3);
     rig_create(r, "q");
     assert_int_equal(machine_check(r->machine, &q, &error), HF_E_UNSUPPORTED);
     assert_int_equal(list(r, (struct op_push_list){0}).count, 0);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_true(rig_apply(r, &q)->push_set.changed);
     assert_int_equal(show(r).max_inflight, 16);
 }
@@ -291,7 +289,6 @@ static void at_level_4_probes_are_not_counted(void **state)
 static void prepare_held(struct rig *r, int count)
 {
     prepare(r, count);
-    rig_level(r, 5);
     control(r, PUSH_CONTROL_HOLD, NULL, 404);
 }
 
@@ -369,7 +366,6 @@ static void a_hold_that_the_endpoint_asked_for_is_kept(void **state)
     int64_t until_ms;
 
     prepare(r, 5);
-    rig_level(r, 5);
     until_ms = rig_apply(r, &hold)->push_control.until;
     (void)next_probe(r);
     assert_int_equal(r->now_ms, until_ms);
@@ -418,7 +414,7 @@ static void a_release_keeps_its_reason_from_level_5_on(void **state)
     assert_int_equal(machine_check(r->machine, &decoded, &error), HF_E_UNSUPPORTED);
     op_buffer_done(&fields);
     assert_int_not_equal(rig_apply(r, &release)->error.status, HF_OK);
-    rig_level(r, 5);
+    rig_cross(r, 5);
     rig_apply(r, &release);
     assert_true(slice_equal(receive(r)->messages[0].last_error, entry.reason));
 }
@@ -443,7 +439,6 @@ static void targets_are_listed_in_pages_and_limited_in_number(void **state)
     struct op_push_list_reply page;
     char name[16];
 
-    rig_level(r, 4);
     for (unsigned i = 0; i <= LIMIT_PUSH_TARGETS; i++) {
         (void)snprintf(name, sizeof name, "q%u", i);
         rig_fresh(r);
@@ -463,12 +458,14 @@ static void targets_are_listed_in_pages_and_limited_in_number(void **state)
     assert_false(list(r, op).unchanged);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define AT_LEVEL(level, f)   rig_test_at(level, f, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_target_needs_level_4),
+        FROM_LEVEL(3, a_target_needs_level_4),
         TEST(no_message_is_leased_for_an_old_version),
         TEST(a_rotation_keeps_the_previous_salt_for_a_day),
         TEST(holds_double_and_probes_go_backwards_in_a_ring),
@@ -481,9 +478,9 @@ int main(void)
         TEST(a_review_counts_towards_the_limit_of_its_fire),
         TEST(a_hold_that_the_endpoint_asked_for_is_kept),
         TEST(a_slow_probe_keeps_no_other_back_and_still_counts),
-        TEST(at_level_4_only_the_last_probe_counts_and_no_hold_ends_early),
-        TEST(at_level_4_probes_are_not_counted),
-        TEST(a_release_keeps_its_reason_from_level_5_on),
+        AT_LEVEL(4, at_level_4_only_the_last_probe_counts_and_no_hold_ends_early),
+        AT_LEVEL(4, at_level_4_probes_are_not_counted),
+        FROM_LEVEL(4, a_release_keeps_its_reason_from_level_5_on),
         TEST(a_timeout_must_fit_into_the_lease),
         TEST(targets_are_listed_in_pages_and_limited_in_number),
     };

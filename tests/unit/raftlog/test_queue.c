@@ -80,7 +80,6 @@ static void expect_attributes_back(struct rig *r, enum queue_attribute left_out)
     struct op_queue_show show = {.queue = slice_text("q")};
     struct op_reply reply = {0};
 
-    rig_level(r, LEVEL_HIGHEST);
     assert_int_equal(rig_create(r, "d"), HF_OK);
     queue_config_defaults(&c, LEVEL_HIGHEST);
     for (unsigned a = 0; a < QUEUE_ATTRIBUTES; a++) {
@@ -280,7 +279,6 @@ static void labels_are_kept_with_the_queue(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, LEVEL_HIGHEST);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(set_label(r, "team", "blue"), HF_OK);
     r->now_ms += 1000;
@@ -306,7 +304,6 @@ static void labels_have_bounds(void **state)
     assert_non_null(long_text);
     memset(long_text, 'x', LIMIT_LABELS_BYTES);
     long_text[LIMIT_LABELS_BYTES] = '\0';
-    rig_level(r, LEVEL_HIGHEST);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(set_label(r, "a", long_text), HF_E_INVALID_ARGUMENT);
     for (unsigned i = 0; i < LIMIT_LABELS; i++) {
@@ -336,7 +333,6 @@ static void labels_can_be_set_on_a_condition(void **state)
     static const char none[] = "\x81\xa1k\xc0", empty[] = "\x81\xa1k\xa0", x[] = "\x81\xa1k\xa1x";
     struct rig *r = *state;
 
-    rig_level(r, 5);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(set_if(r, x, empty), HF_E_VERSION_MISMATCH);
     assert_int_equal(set_if(r, x, none), HF_OK);

@@ -3,10 +3,9 @@
 
 #define DAY_MS 86400000ll
 
-static int setup_level_4(void **state)
+static int setup(void **state)
 {
     (void)setup_q(state);
-    rig_level(*state, 4);
     assert_int_equal(rig_set(*state, "q", "lease", DAY_MS / 2), HF_OK);
     assert_int_equal(rig_set(*state, "q", "retention", 0), HF_OK);
     return 0;
@@ -70,9 +69,12 @@ static const char *const limits[] = {"rate", "group_rate"};
 
 static void each_limit(void **state, void (*check)(struct rig *r, const char *limit))
 {
+    struct rig_levels levels = ((struct rig *)*state)->levels;
+
     check(*state, limits[0]);
     (void)rig_teardown_sound(state);
-    (void)setup_level_4(state);
+    *state = &levels;
+    (void)setup(state);
     check(*state, limits[1]);
 }
 
@@ -215,7 +217,7 @@ LIMIT_TEST(a_delivery_that_is_taken_back_is_refunded_from_level_5_on)
         r->now_ms += 60000;
         (void)rig_fire_due(r);
         if (level == 5) {
-            rig_level(r, level);
+            rig_cross(r, level);
         }
         (void)take(r, 1, &got);
         r->now_ms += 5000;
@@ -229,7 +231,6 @@ LIMIT_TEST(the_refund_of_an_expired_message_lets_the_next_one_go)
 {
     struct op_receive_reply *got;
 
-    rig_level(r, 5);
     set(r, "rate_period", DAY_MS);
     set(r, "retention", 60000);
     set(r, limit, 1);
@@ -247,7 +248,6 @@ static void a_late_refund_allows_no_burst(void **state)
     struct rig *r = *state;
     struct op_receive_reply *got;
 
-    rig_level(r, 5);
     set(r, "rate", 1);
     fill(r, NULL, 3);
     (void)take(r, 1, &got);
@@ -324,12 +324,11 @@ static void limits_need_level_4(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 3);
     fill(r, "g", 2);
     assert_int_equal(rig_set(r, "q", "rate", 1), HF_E_INVALID_ARGUMENT);
     assert_int_equal(rig_set(r, "q", "group_rate", 1), HF_E_INVALID_ARGUMENT);
     assert_int_equal(set_backoff(r), HF_E_INVALID_ARGUMENT);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     set(r, "group_rate", 1);
     assert_int_equal(after(r, 0), 1);
 }
@@ -458,7 +457,8 @@ static void a_slow_worker_can_still_extend_or_ack(void **state)
     assert_int_equal(after(r, 0), 1);
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup_level_4, rig_teardown_sound)
+#define TEST(f)              cmocka_unit_test_setup_teardown(f, setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup, rig_teardown_sound)
 
 int main(void)
 {
@@ -469,15 +469,14 @@ int main(void)
         TEST(a_stamp_from_the_past_earns_nothing),
         TEST(a_changed_limit_applies_at_once),
         TEST(retries_count_and_a_repeated_receive_does_not),
-        TEST(a_delivery_that_is_taken_back_is_refunded_from_level_5_on),
+        FROM_LEVEL(4, a_delivery_that_is_taken_back_is_refunded_from_level_5_on),
         TEST(the_refund_of_an_expired_message_lets_the_next_one_go),
         TEST(a_late_refund_allows_no_burst),
         TEST(a_take_is_a_delivery),
         TEST(a_late_extend_is_no_delivery),
         TEST(a_policy_sets_the_limit),
         TEST(statistics_tell_until_when_and_for_how_long),
-        cmocka_unit_test_setup_teardown(limits_need_level_4, setup_q,
-                                        rig_teardown_sound),
+        rig_test_from(3, limits_need_level_4, setup_q, rig_teardown_sound),
         TEST(a_waiting_group_holds_up_no_other),
         TEST(a_bucket_outlives_its_messages_until_it_is_full),
         TEST(a_change_reaches_all_groups_in_steps),

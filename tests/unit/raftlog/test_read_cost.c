@@ -131,7 +131,6 @@ static void a_page_of_queues_with_large_labels_fits_into_a_frame(void **state)
     struct rig *r = *state;
 
     memset(text, 'x', sizeof text - 1);
-    rig_level(r, 2);
     for (uint32_t i = 0; i < 220; i++) {
         apply(r, (struct op_request){
                      .op = OP_QUEUE_CREATE,

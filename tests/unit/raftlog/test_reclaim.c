@@ -6,7 +6,6 @@ static const uint8_t session_id[16] = {7};
 
 static void open_queue(struct rig *r)
 {
-    rig_level(r, 2);
     assert_int_equal(rig_create(r, "q"), HF_OK);
 }
 
@@ -174,7 +173,6 @@ static void a_cursor_with_a_negative_time_is_refused(void **state)
                     .cursor = slice_of(cursor, sizeof cursor)}};
     struct rig *r = *state;
 
-    rig_level(r, 2);
     rig_create(r, "q");
     assert_int_equal(rig_apply(r, &request)->error.status, HF_E_INVALID_ARGUMENT);
 }

@@ -22,7 +22,6 @@ static void the_undo_that_changed_longest_ago_is_forgotten(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 6);
     for (uint32_t i = 0; i < RECOVERIES_MAX; i++) {
         assert_int_equal(recover(r, "q", i, 1), 1);
     }

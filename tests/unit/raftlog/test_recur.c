@@ -158,6 +158,8 @@ static void setting_again_replaces_what_differs(void **state)
 {
     struct rig *r = *state;
     int64_t base = r->now_ms;
+    /* At level 1, another message begins a new interval. */
+    const int64_t next_ms = base + (machine_level(r->machine) >= 2 ? 10000 : 12000);
     struct op_send_entry entry = {.priority = 3};
     struct op_recur_set op = rule(&entry);
     struct op_reply *reply;
@@ -173,11 +175,11 @@ static void setting_again_replaces_what_differs(void **state)
     entry.priority = 4;
     reply = set(r, op);
     assert_true(reply->recur_set.existed);
-    assert_int_equal(reply->recur_set.due_ms, base + 12000);
+    assert_int_equal(reply->recur_set.due_ms, next_ms);
     assert_int_equal(info(r)->fired, 0);
-    at(r, base + 11999);
+    at(r, next_ms - 1);
     assert_int_equal(ready(r), 1);
-    at(r, base + 12000);
+    at(r, next_ms);
     assert_int_equal(ready(r), 2);
 }
 
@@ -350,7 +352,7 @@ static void the_first_time_can_be_given(void **state)
 
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(set_from(r, 5000, NULL, base + 60000), -1); /* as release 0.1.0 */
-    rig_level(r, 2);
+    rig_cross(r, 2);
     assert_int_equal(set_from(r, 5000, NULL, base + 60000), base + 60000);
     at(r, base + 59999);
     assert_int_equal(info(r)->fired, 0);
@@ -621,13 +623,12 @@ static void a_crash_fires_nothing_twice(void **state)
 #define DAY_MS  (24 * HOUR_MS)
 
 /* Sets a rule for 9:00 UTC at midnight of cluster time, which it returns. */
-static int64_t set_daily(struct rig *r, uint32_t level, int64_t offset_ms, int64_t until_day)
+static int64_t set_daily(struct rig *r, int64_t offset_ms, int64_t until_day)
 {
     const int64_t midnight_ms = (r->now_ms / DAY_MS + 1) * DAY_MS;
     struct op_send_entry entry = {.priority = 0};
     struct op_recur_set op = rule(&entry);
 
-    rig_level(r, level);
     r->now_ms = midnight_ms;
     r->entry.date_offset_ms = offset_ms;
     assert_int_equal(rig_create(r, "q"), HF_OK);
@@ -651,7 +652,7 @@ static void expect_firing_at(struct rig *r, int64_t now_ms)
 static void a_calendar_follows_the_date(void **state)
 {
     struct rig *r = *state;
-    const int64_t first_ms = set_daily(r, 9, 8 * HOUR_MS, 1) + 17 * HOUR_MS;
+    const int64_t first_ms = set_daily(r, 8 * HOUR_MS, 1) + 17 * HOUR_MS;
 
     expect_firing_at(r, first_ms);
     rig_checkpoint(r);
@@ -665,7 +666,7 @@ static void below_level_9_there_is_no_offset(void **state)
 {
     struct rig *r = *state;
 
-    expect_firing_at(r, set_daily(r, 8, 8 * HOUR_MS, 1) + 9 * HOUR_MS);
+    expect_firing_at(r, set_daily(r, 8 * HOUR_MS, 1) + 9 * HOUR_MS);
     assert_int_equal(date_offset_ms(r->machine), 0);
 }
 
@@ -674,7 +675,7 @@ static void below_level_9_there_is_no_offset(void **state)
 static void a_calendar_goes_on_when_clocks_are_set_back(void **state)
 {
     struct rig *r = *state;
-    const int64_t midnight_ms = set_daily(r, 9, 0, 100);
+    const int64_t midnight_ms = set_daily(r, 0, 100);
 
     r->entry.date_offset_ms = 30 * DAY_MS + 8 * HOUR_MS;
     at(r, midnight_ms + 9 * HOUR_MS);
@@ -689,7 +690,6 @@ static void an_interval_ignores_the_offset(void **state)
     struct rig *r = *state;
     int64_t first_ms;
 
-    rig_level(r, 9);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     first_ms = set_every(r, 5000, CATCH_UP_ALL);
     r->entry.date_offset_ms = 8 * HOUR_MS;
@@ -702,11 +702,14 @@ static void an_interval_ignores_the_offset(void **state)
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
+#define AT_LEVEL(level, f)   rig_test_at(level, f, rig_setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(every_interval_sends_a_message),
         T(firings_are_found_by_the_key),
         T(removed_rules_fire_no_more),
         T(setting_again_replaces_what_differs),
+        AT_LEVEL(1, setting_again_replaces_what_differs),
         T(missed_ones_are_left_out),
         T(missed_ones_are_made_up_for_by_one),
         T(missed_ones_are_all_made_up_for),
@@ -715,7 +718,7 @@ int main(void)
         T(missed_ones_of_a_calendar),
         T(overlap_is_left_out),
         T(overlap_sees_this_queue_only),
-        T(the_first_time_can_be_given),
+        FROM_LEVEL(1, the_first_time_can_be_given),
         T(until_and_count_end_a_rule),
         T(full_queues_skip_firings),
         T(paused_queues_skip_firings),
@@ -726,7 +729,7 @@ int main(void)
         T(rules_go_with_their_queue),
         T(a_crash_fires_nothing_twice),
         T(a_calendar_follows_the_date),
-        T(below_level_9_there_is_no_offset),
+        AT_LEVEL(8, below_level_9_there_is_no_offset),
         T(a_calendar_goes_on_when_clocks_are_set_back),
         T(an_interval_ignores_the_offset),
     };

@@ -121,7 +121,6 @@ static void only_receivers_and_managers_of_its_queue_see_it(void **state)
     const struct op_redrive_list as_ann = {.viewer = slice_text("ann")};
     struct rig *r = *state;
 
-    rig_level(r, 5);
     make(r, "q");
     (void)start(r, (struct wish){.queue = "d"});
     rig_apply(r, &(struct op_request){.op = OP_USER_SET, .user_set.user = as_ann.viewer});
@@ -635,7 +634,6 @@ static const struct wish whole = {.queue = "q", .target = "t", .whole = true};
 
 static void make_two(struct rig *r)
 {
-    rig_level(r, 2);
     assert_int_equal(rig_create(r, "q"), HF_OK);
     assert_int_equal(rig_create(r, "t"), HF_OK);
 }

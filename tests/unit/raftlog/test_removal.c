@@ -7,23 +7,12 @@
 /* This many messages of 4 MiB can be removed within one entry's allowance, and one more cannot. */
 #define WITHIN_ALLOWANCE (ALLOWANCE_UNITS * REMOVAL_PARTS_PER_UNIT / FOUR_MIB_PARTS + 1)
 
-static int setup_at(void **state, uint32_t level)
+static int setup(void **state)
 {
     int rc = rig_setup(state);
 
-    rig_level(*state, level);
     create_for_large(*state, "q");
     return rc;
-}
-
-static int setup_6(void **state)
-{
-    return setup_at(state, 6);
-}
-
-static int setup_7(void **state)
-{
-    return setup_at(state, 7);
 }
 
 static uint64_t records_of(struct rig *r, enum store_tree tree)
@@ -281,22 +270,25 @@ static void a_failure_reads_the_retry_policy_without_the_body(void **state)
 
 int main(void)
 {
-#define AT(level, name)                                                                \
-    cmocka_unit_test_setup_teardown(name, setup_##level, rig_teardown_sound)
+#define TEST(f)            cmocka_unit_test_setup_teardown(f, setup, rig_teardown_sound)
+#define AT_LEVEL(level, f) rig_test_at(level, f, setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
-        AT(6, a_transaction_that_is_too_large_copies_no_body),
-        AT(7, a_transaction_that_is_too_large_copies_no_body),
-        AT(6, a_transaction_within_the_limit_deletes_its_bodies),
-        AT(7, a_transaction_within_the_limit_deletes_its_bodies),
-        AT(6, later_items_do_not_see_a_body_that_is_only_marked),
-        AT(6, a_replacement_in_a_transaction_keeps_exactly_one_body),
-        AT(7, a_replacement_in_a_transaction_keeps_exactly_one_body),
-        AT(7, fires_delete_the_parts_beyond_the_allowance),
-        AT(6, no_parts_are_left_for_later_below_level_7),
-        AT(7, a_body_that_replaces_deferred_parts_stays),
-        AT(6, a_commit_leaves_the_body_where_it_is),
-        AT(7, a_commit_that_drops_a_field_writes_the_body_again),
-        AT(6, a_failure_reads_the_retry_policy_without_the_body),
+        AT_LEVEL(6, a_transaction_that_is_too_large_copies_no_body),
+        TEST(a_transaction_that_is_too_large_copies_no_body),
+        AT_LEVEL(6, a_transaction_within_the_limit_deletes_its_bodies),
+        TEST(a_transaction_within_the_limit_deletes_its_bodies),
+        AT_LEVEL(6, later_items_do_not_see_a_body_that_is_only_marked),
+        TEST(later_items_do_not_see_a_body_that_is_only_marked),
+        AT_LEVEL(6, a_replacement_in_a_transaction_keeps_exactly_one_body),
+        TEST(a_replacement_in_a_transaction_keeps_exactly_one_body),
+        TEST(fires_delete_the_parts_beyond_the_allowance),
+        AT_LEVEL(6, no_parts_are_left_for_later_below_level_7),
+        TEST(a_body_that_replaces_deferred_parts_stays),
+        AT_LEVEL(6, a_commit_leaves_the_body_where_it_is),
+        TEST(a_commit_leaves_the_body_where_it_is),
+        TEST(a_commit_that_drops_a_field_writes_the_body_again),
+        AT_LEVEL(6, a_failure_reads_the_retry_policy_without_the_body),
+        TEST(a_failure_reads_the_retry_policy_without_the_body),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,32 +5,10 @@
 
 #define HOUR_MS 3600000LL
 
-static int setup_level_4(void **state)
+static int setup(void **state)
 {
     (void)setup_q(state);
-    rig_level(*state, 4);
     assert_int_equal(rig_set(*state, "q", "retention", 0), HF_OK);
-    return 0;
-}
-
-static int setup_level_5(void **state)
-{
-    (void)setup_level_4(state);
-    rig_level(*state, 5);
-    return 0;
-}
-
-static int setup_level_7(void **state)
-{
-    (void)setup_level_5(state);
-    rig_level(*state, 7);
-    return 0;
-}
-
-static int setup_level_10(void **state)
-{
-    (void)setup_level_7(state);
-    rig_level(*state, 10);
     return 0;
 }
 
@@ -123,7 +101,7 @@ static void a_retry_from_level_4_is_not_counted(void **state)
     struct rig *r = *state;
 
     fail_new(r, "a", HOUR_MS);
-    rig_level(r, 5);
+    rig_cross(r, 5);
     fail_new(r, "b", 2 * HOUR_MS);
     expect_retries(r, "b");
     r->now_ms += HOUR_MS + 1;
@@ -298,21 +276,22 @@ static void acks_and_failures_are_runs_and_releases_are_not(void **state)
 
 int main(void)
 {
-#define TEST(name, level)                                                              \
-    cmocka_unit_test_setup_teardown(name, setup_level_##level, rig_teardown_sound)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
+#define AT_LEVEL(level, f)   rig_test_at(level, f, setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
-        TEST(retries_are_listed_apart_from_delayed_messages, 5),
-        TEST(a_purge_forgets_them, 5),
-        TEST(a_retry_from_level_4_is_not_counted, 4),
-        TEST(level_4_rejects_a_list_of_retries, 4),
-        TEST(dead_letters_of_a_group_return_in_order, 5),
-        TEST(with_retention_they_return_in_order_at_the_back, 5),
-        TEST(at_level_4_parked_ones_return_first, 4),
-        TEST(a_parked_job_does_not_hold_its_rule_back, 5),
-        TEST(at_level_4_it_does, 4),
-        TEST(a_walk_retries_each_message_once, 7),
-        TEST(a_walk_parks_the_retries_that_become_due_meanwhile, 10),
-        TEST(acks_and_failures_are_runs_and_releases_are_not, 5),
+        TEST(retries_are_listed_apart_from_delayed_messages),
+        TEST(a_purge_forgets_them),
+        FROM_LEVEL(4, a_retry_from_level_4_is_not_counted),
+        AT_LEVEL(4, level_4_rejects_a_list_of_retries),
+        TEST(dead_letters_of_a_group_return_in_order),
+        TEST(with_retention_they_return_in_order_at_the_back),
+        AT_LEVEL(4, at_level_4_parked_ones_return_first),
+        TEST(a_parked_job_does_not_hold_its_rule_back),
+        AT_LEVEL(4, at_level_4_it_does),
+        TEST(a_walk_retries_each_message_once),
+        TEST(a_walk_parks_the_retries_that_become_due_meanwhile),
+        TEST(acks_and_failures_are_runs_and_releases_are_not),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

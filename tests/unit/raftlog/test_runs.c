@@ -537,10 +537,9 @@ static const char *queue_name(uint32_t number)
 static void open_schedule(struct rig *r, struct shape shape, uint32_t level,
                           uint32_t run_records)
 {
-    rig_open(r);
+    rig_open_at(r, level);
     r->config.run_records = run_records;
     rig_reopen(r);
-    rig_level(r, level);
     for (uint32_t i = 0; i < shape.queues; i++) {
         assert_int_equal(rig_create(r, queue_name(i)), HF_OK);
     }

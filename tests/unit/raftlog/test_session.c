@@ -152,7 +152,9 @@ static void old_results_go_in_steps(void **state)
         plain = machine_store_writes(r->machine) - before;
     }
     for (uint32_t level = 2; level <= 3; level++) {
-        rig_level(r, level);
+        if (level == 3) {
+            rig_cross(r, level);
+        }
         for (uint32_t i = 1; i <= SESSION_TRIM_STEP; i++) {
             uint64_t before = machine_store_writes(r->machine);
             uint64_t removed = level < 3 ? 1 : i == SESSION_TRIM_STEP ? i : 0;
@@ -213,7 +215,9 @@ static void idle_sessions_are_forgotten(void **state)
     r->now_ms += LIMIT_SESSION_IDLE_MS;
     (void)rig_fire_due(r);
     assert_int_equal(send_numbered(r, 1, 23, 1)->error.status, HF_E_SEQUENCE_TOO_OLD);
-    assert_int_equal(open_session(r, session_id)->session_open.epoch, 1);
+    /* Below level 4, the id gets its old epoch again. */
+    assert_int_equal(open_session(r, session_id)->session_open.epoch,
+                     machine_level(r->machine) >= 4 ? 2 : 1);
 }
 
 /* Results of a superseded epoch are swept in bounded steps. */
@@ -248,7 +252,6 @@ static void only_the_holder_closes_a_session(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 4);
     assert_int_equal(close_session(r, session_id, 1), HF_OK);
     (void)open_session(r, session_id);
     assert_int_equal(open_session(r, session_id)->session_open.epoch, 2);
@@ -268,14 +271,13 @@ static void a_closed_id_never_gets_an_old_epoch(void **state)
     struct rig *r = *state;
     uint32_t epoch;
 
-    rig_level(r, 3);
     (void)open_session(r, other);
     assert_int_equal(open_session(r, session_id)->session_open.epoch, 1);
     for (uint64_t n = 1; n <= 100; n++) {
         rig_fresh(r);
         (void)send_numbered(r, 1, n, 1);
     }
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_int_equal(close_session(r, session_id, 1), HF_OK);
     rig_verify(r);
     epoch = open_session(r, session_id)->session_open.epoch;
@@ -295,16 +297,14 @@ static void zero_session_is_refused(void **state)
     struct rig *r = *state;
 
     assert_int_equal(open_session(r, zero)->error.status, HF_E_INVALID_ARGUMENT);
-    rig_level(r, 4);
     assert_int_equal(close_session(r, zero, 1), HF_E_INVALID_ARGUMENT);
 }
 
 /* One FIRE removes the results of an idle session, and has no budget left for anything else. */
-static int repeat_during_expiry(struct rig *r, uint32_t level)
+static int repeat_during_expiry(struct rig *r)
 {
     uint32_t epoch;
 
-    rig_level(r, level);
     epoch = open_session(r, session_id)->session_open.epoch;
     for (uint64_t sequence = 1; sequence <= LIMIT_FIRE; sequence++) {
         assert_int_equal(send_numbered(r, epoch, sequence, 1)->error.status, HF_OK);
@@ -316,17 +316,19 @@ static int repeat_during_expiry(struct rig *r, uint32_t level)
 
 static void a_session_ends_before_its_results_are_removed(void **state)
 {
-    assert_int_equal(repeat_during_expiry(*state, 6), HF_E_SEQUENCE_TOO_OLD);
+    assert_int_equal(repeat_during_expiry(*state), HF_E_SEQUENCE_TOO_OLD);
     rig_verify(*state);
     (void)rig_fire_due(*state);
 }
 
 static void at_level_5_it_ends_after_them(void **state)
 {
-    assert_int_equal(repeat_during_expiry(*state, 5), HF_OK);
+    assert_int_equal(repeat_during_expiry(*state), HF_OK);
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
+#define AT_LEVEL(level, f)   rig_test_at(level, f, setup_q, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup_q, rig_teardown_sound)
 
 int main(void)
 {
@@ -337,14 +339,15 @@ int main(void)
         T(new_epoch_fences_the_old),
         T(unknown_session_is_too_old),
         T(window_slides),
-        T(old_results_go_in_steps),
+        FROM_LEVEL(2, old_results_go_in_steps),
         T(refused_sends_are_not_remembered),
         T(idle_sessions_are_forgotten),
+        AT_LEVEL(3, idle_sessions_are_forgotten),
         T(a_session_ends_before_its_results_are_removed),
-        T(at_level_5_it_ends_after_them),
+        AT_LEVEL(5, at_level_5_it_ends_after_them),
         T(superseded_results_are_swept),
         T(only_the_holder_closes_a_session),
-        T(a_closed_id_never_gets_an_old_epoch),
+        FROM_LEVEL(3, a_closed_id_never_gets_an_old_epoch),
         T(zero_session_is_refused),
     };
 

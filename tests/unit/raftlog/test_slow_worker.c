@@ -59,11 +59,10 @@ static void an_earlier_receipt_acks_from_level_4_on(void **state)
     struct rig *r = *state;
     struct slice first, second;
 
-    rig_level(r, 3);
     first = overrun(r, "q");
     second = take_for(r, "q", LEASE_MS);
     assert_int_equal(settle_any(r, first, -1), HF_E_UNSUPPORTED);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_int_equal(rig_settle(r, "q", SETTLE_ACK, first, -1)->error.status,
                      HF_E_STALE_RECEIPT);
     assert_int_equal(settle_any(r, first, -1), HF_OK);
@@ -80,7 +79,6 @@ static void it_is_found_behind_any_number_of_leases(void **state)
         .send = {.queue = slice_text("q"), .entries = entries, .count = LIMIT_BATCH}};
     struct slice first;
 
-    rig_level(r, 4);
     first = overrun(r, "q");
     assert_int_equal(rig_receive_for(r, "q", 1, 2 * LEASE_MS)->count, 1);
     for (uint32_t i = 0; i < LIMIT_BATCH; i++) {
@@ -108,7 +106,6 @@ static void any_of_very_many_leases_is_revoked_by_its_id(void **state)
                                            .revoke = true}};
     uint64_t first;
 
-    rig_level(r, 8);
     first = rig_send(r, "q", "it is leased first, and ends last");
     assert_int_equal(rig_receive_for(r, "q", 2, 2 * LEASE_MS)->count, 2);
     for (uint32_t i = 0; i < LIMIT_BATCH; i++) {
@@ -130,7 +127,6 @@ static void a_dead_letter_is_acked_until_somebody_receives_it(void **state)
     struct rig *r = *state;
     struct slice first;
 
-    rig_level(r, 4);
     first = overrun(r, "q");
     (void)overrun(r, "q");
     assert_int_equal(held(r, "d"), 1);
@@ -150,7 +146,6 @@ static void an_extend_takes_a_dead_letter_back(void **state)
     struct rig *r = *state;
     const struct op_message *m;
 
-    rig_level(r, 4);
     (void)overrun(r, "q");
     assert_int_equal(settle_any(r, overrun(r, "q"), LEASE_MS), HF_OK);
     assert_int_equal(held(r, "d"), 0);
@@ -169,7 +164,6 @@ static void a_redriven_message_is_a_new_job(void **state)
                                  .redrive_start.queue = slice_text("d")};
     struct slice last;
 
-    rig_level(r, 4);
     (void)overrun(r, "q");
     last = overrun(r, "q");
     r->now_ms += 5;
@@ -189,7 +183,6 @@ static void a_strict_queue_stays_strict(void **state)
                       .attributes = rig_attribute_bool(r, "strict_receipts", true)}};
     struct slice first;
 
-    rig_level(r, 4);
     assert_int_equal(rig_apply(r, &strict)->error.status, HF_OK);
     first = overrun(r, "q");
     (void)take_for(r, "q", LEASE_MS);
@@ -209,7 +202,6 @@ static void a_replaced_message_is_a_new_job(void **state)
     struct rig *r = *state;
     struct slice old, current;
 
-    rig_level(r, 4);
     assert_int_equal(settle_any(r, take_for(r, "q", LEASE_MS), -1), HF_OK);
     assert_int_equal(rig_set(r, "q", "max_failures", 3), HF_OK);
     assert_int_equal(rig_set_text(r, "q", "dedup_mode", "replace"), HF_OK);
@@ -232,12 +224,13 @@ static void a_replaced_message_is_a_new_job(void **state)
     assert_int_equal(settle_any(r, old, -1), HF_OK);
 }
 
-#define T(f) cmocka_unit_test_setup_teardown(f, setup, rig_teardown_sound)
+#define T(f)                 cmocka_unit_test_setup_teardown(f, setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup, rig_teardown_sound)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(an_earlier_receipt_acks_from_level_4_on),
+        FROM_LEVEL(3, an_earlier_receipt_acks_from_level_4_on),
         T(it_is_found_behind_any_number_of_leases),
         T(any_of_very_many_leases_is_revoked_by_its_id),
         T(a_dead_letter_is_acked_until_somebody_receives_it),

@@ -27,7 +27,7 @@ static int setup(void **state)
 {
     static struct bench b;
 
-    rig_open(&b.rig);
+    rig_open_for_case(&b.rig, state);
     (void)snprintf(b.stream, sizeof b.stream, "%s/stream", b.rig.dir);
     (void)snprintf(b.copy, sizeof b.copy, "%s/copy", b.rig.dir);
     *state = &b;
@@ -390,6 +390,7 @@ static void stopping_and_broken_pipes_are_told(void **state)
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+#define AT_LEVEL(level, f) rig_test_at(level, f, setup, teardown)
 
 int main(void)
 {
@@ -403,7 +404,7 @@ int main(void)
         T(existing_directory_is_left_alone),
         T(stopping_and_broken_pipes_are_told),
         T(a_state_of_another_version_is_refused),
-        T(a_stream_tells_its_level),
+        AT_LEVEL(1, a_stream_tells_its_level),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,22 +6,11 @@
 
 #define LEASE_MS 1000
 
-static int setup_at(void **state, uint32_t level)
+static int setup(void **state)
 {
     (void)setup_q(state);
-    rig_level(*state, level);
     assert_int_equal(rig_set(*state, "q", "lease", LEASE_MS), HF_OK);
     return 0;
-}
-
-static int setup_level_4(void **state)
-{
-    return setup_at(state, 4);
-}
-
-static int setup_level_5(void **state)
-{
-    return setup_at(state, 5);
 }
 
 static struct op_receive_reply *receive(struct rig *r, struct op_receive options)
@@ -160,7 +149,7 @@ static void only_the_leases_around_a_failed_response_are_excused(void **state)
     const int64_t failed_ms = r->now_ms + 1500;
 
     assert_false(excuse_is_needed(r->machine, failed_ms));
-    rig_level(r, LEVEL_EXCUSES);
+    rig_cross(r, LEVEL_EXCUSES);
     assert_int_equal(rig_set(r, "q", "max_failures", 1), HF_OK);
     for (int i = 0; i < 4; i++) {
         put(r, NULL, "a");
@@ -189,7 +178,7 @@ static void an_expiry_below_level_5_makes_no_suspect(void **state)
     put(*state, NULL, "a");
     (void)take(*state, 1, NULL);
     crash(*state);
-    rig_level(*state, 5);
+    rig_cross(*state, 5);
     expect_next(*state, SUSPECT_NONE, 1);
 }
 
@@ -219,11 +208,6 @@ static void max_run_leaves_room_for_other_groups(void **state)
 /* ---- crashes ---- */
 
 #define MINUTE_MS 60000LL
-
-static int setup_crashes(void **state)
-{
-    return setup_at(state, LEVEL_CRASHES);
-}
 
 static void lose_first_lease(struct rig *r)
 {
@@ -354,13 +338,12 @@ static void crashes_count_only_from_their_level_on(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, LEVEL_CRASHES - 1);
     lose_first_lease(r);
     for (int i = 0; i < 4; i++) {
         crash_alone(r, false);
     }
     assert_int_equal(peek_one(r, "q", MESSAGE_READY)->crashes, 0);
-    rig_level(r, LEVEL_CRASHES);
+    rig_cross(r, LEVEL_CRASHES);
     crash_alone(r, false);
     assert_int_equal(peek_one(r, "q", MESSAGE_READY)->crashes, 1);
 }
@@ -386,10 +369,8 @@ static void explain_names_a_job_that_waits_after_its_crashes(void **state)
 
 int main(void)
 {
-#define TEST(name)                                                                     \
-    cmocka_unit_test_setup_teardown(name, setup_level_5, rig_teardown_sound)
-#define CRASH_TEST(name)                                                               \
-    cmocka_unit_test_setup_teardown(name, setup_crashes, rig_teardown_sound)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         TEST(a_waiting_suspect_collects_no_failure),
         TEST(a_suspect_that_ran_alone_collects_one),
@@ -397,18 +378,18 @@ int main(void)
         TEST(isolation_begins_at_the_lease_cap_too),
         TEST(other_consumers_get_no_excuse),
         TEST(only_a_consumer_that_ran_it_clears_a_suspect),
-        TEST(only_the_leases_around_a_failed_response_are_excused),
+        FROM_LEVEL(LEVEL_EXCUSES - 1,
+                   only_the_leases_around_a_failed_response_are_excused),
         TEST(max_run_leaves_room_for_other_groups),
-        CRASH_TEST(from_the_third_crash_on_a_job_waits_longer_each_time),
-        CRASH_TEST(max_crashes_gives_a_job_up_after_four_workers),
-        CRASH_TEST(a_job_that_kills_its_worker_late_is_given_up_after_five),
-        CRASH_TEST(a_lease_that_did_not_run_alone_is_no_crash),
-        CRASH_TEST(other_consumers_never_make_a_crashing_job_wait),
-        CRASH_TEST(one_delivery_counts_one_crash_and_a_survivor_clears_them),
-        TEST(crashes_count_only_from_their_level_on),
-        CRASH_TEST(explain_names_a_job_that_waits_after_its_crashes),
-        cmocka_unit_test_setup_teardown(an_expiry_below_level_5_makes_no_suspect,
-                                        setup_level_4, rig_teardown_sound),
+        TEST(from_the_third_crash_on_a_job_waits_longer_each_time),
+        TEST(max_crashes_gives_a_job_up_after_four_workers),
+        TEST(a_job_that_kills_its_worker_late_is_given_up_after_five),
+        TEST(a_lease_that_did_not_run_alone_is_no_crash),
+        TEST(other_consumers_never_make_a_crashing_job_wait),
+        TEST(one_delivery_counts_one_crash_and_a_survivor_clears_them),
+        FROM_LEVEL(LEVEL_CRASHES - 1, crashes_count_only_from_their_level_on),
+        TEST(explain_names_a_job_that_waits_after_its_crashes),
+        FROM_LEVEL(4, an_expiry_below_level_5_makes_no_suspect),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -237,9 +237,8 @@ static void groups_may_come_whole(void **state)
     put(r, NULL, "g", "4", 0);
     assert_false(machine_may_receive(r->machine, q.number, slice_text("a"), false));
     assert_true(machine_may_receive(r->machine, q.number, slice_text("a"), true));
-    rig_level(r, 2);
     assert_int_equal(rig_apply(r, &request)->receive.count, 0);
-    rig_level(r, 3);
+    rig_cross(r, 3);
     put(r, "a", NULL, "5", 0);
     got = &rig_apply(r, &request)->receive;
     assert_int_equal(got->count, 4);
@@ -252,6 +251,7 @@ static void groups_may_come_whole(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup_q, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(only_what_passes_is_handed_out),
         T(order_is_kept),
@@ -264,7 +264,7 @@ int main(void)
         T(a_returned_message_passes_again),
         T(what_leaves_is_found_no_more),
         T(others_are_not_looked_at),
-        T(groups_may_come_whole),
+        FROM_LEVEL(2, groups_may_come_whole),
         T(bad_filters_are_refused),
         T(it_is_known_beforehand_whether_anything_passes),
     };

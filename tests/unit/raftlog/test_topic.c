@@ -147,7 +147,9 @@ static void a_publish_for_one_queue_is_stored_like_a_send(void **state)
     topic_with(r, "t", "a", NULL, NULL);
     assert_int_equal(rig_create(r, "plain"), HF_OK);
     for (uint32_t level = 2; level <= 3; level++) {
-        rig_level(r, level);
+        if (level == 3) {
+            rig_cross(r, level);
+        }
         for (int i = 0; i < 2; i++) {
             struct op_send_entry entry = {.body = slice_of(body, sizes[i])};
             const struct op_request send = {
@@ -363,7 +365,6 @@ static void a_repeat_is_answered_when_the_topic_is_gone(void **state)
 static void what_is_refused(void **state)
 {
     struct rig *r = *state;
-    struct op_send_entry dedup = {.body = slice_text("x"), .dedup_id = slice_text("d")};
     struct op_send_entry entry = {.body = slice_text("x")};
     struct op_request request = {.op = OP_PUBLISH};
 
@@ -377,8 +378,6 @@ static void what_is_refused(void **state)
                      HF_E_INVALID_ARGUMENT);
     assert_int_equal(ask(r, OP_TOPIC_DELETE, "t", NULL, NULL)->error.status,
                      HF_E_IN_USE);
-    assert_int_equal(publish_entry(r, "t", &dedup)->error.status,
-                     HF_E_INVALID_ARGUMENT);
     request.publish.topic = slice_text("nowhere");
     request.publish.entries = &entry;
     request.publish.count = 1;
@@ -433,7 +432,6 @@ static void labels_are_kept_with_topics_and_subscriptions(void **state)
     struct rig *r = *state;
     const struct op_topic_info *t;
 
-    rig_level(r, 2);
     topic_with(r, "t", "a", "b", NULL);
     assert_int_equal(label(r, "t", NULL, "team", "blue"), HF_OK);
     assert_int_equal(label(r, "t", "b", "name", "sub1"), HF_OK);
@@ -480,12 +478,11 @@ static void a_notice_is_fixed_at_the_publish(void **state)
     const struct op_send_entry entry = {.body = slice_text("x"), .attributes = FROM_MNS};
     struct rig *r = *state;
 
-    rig_level(r, 3);
     topic_with(r, "t", "a", "plain", NULL);
     assert_int_equal(label(r, "t", "a", "mns.name", "s"), HF_OK);
     assert_int_equal(label(r, "t", "a", "mns.format", "JSON"), HF_OK);
     assert_int_equal(publish_entry(r, "t", &entry)->queues, 2);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_int_equal(publish_entry(r, "t", &entry)->queues, 2);
     expect_notices(r, "a", AS_JSON, AS_JSON);
     expect_notices(r, "plain", PLAIN, PLAIN);
@@ -504,13 +501,12 @@ static void a_pushed_copy_names_its_subscription_from_level_4(void **state)
     const struct op_send_entry entry = {.body = slice_text("x")};
     struct rig *r = *state;
 
-    rig_level(r, 3);
     topic_with(r, "t", "a", NULL, NULL);
     assert_int_equal(label(r, "t", "a", "mns.name", "s"), HF_OK);
     assert_int_equal(label(r, "t", "a", "mns.format", "SIMPLIFIED"), HF_OK);
     assert_int_equal(label(r, "t", "a", "mns.pushed", "yes"), HF_OK);
     assert_int_equal(publish_entry(r, "t", &entry)->queues, 1);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_int_equal(publish_entry(r, "t", &entry)->queues, 1);
     expect_notices(r, "a", "", PUSHED);
 }
@@ -523,7 +519,6 @@ static void an_older_dead_letter_has_the_notice_of_its_first_queue(void **state)
     const struct op_request delete_first = {
         .op = OP_QUEUE_DELETE, .queue_delete = {.queue = slice_text("a"), .force = true}};
 
-    rig_level(r, 3);
     topic_with(r, "t", "a", NULL, NULL);
     assert_int_equal(rig_create(r, "dead"), HF_OK);
     assert_int_equal(rig_set_text(r, "a", "dead_letter", "dead"), HF_OK);
@@ -538,7 +533,7 @@ static void an_older_dead_letter_has_the_notice_of_its_first_queue(void **state)
     expect_notices(r, "dead", AS_XML, AS_XML);
 
     /* A later queue with the same number has no influence on them. */
-    rig_level(r, 8);
+    rig_cross(r, 8);
     assert_int_equal(rig_apply(r, &delete_first)->error.status, HF_OK);
     (void)rig_fire_due(r);
     r->now_ms += 1000;
@@ -557,11 +552,10 @@ static void the_name_of_the_topic_makes_no_message_too_large(void **state)
         .attributes = slice_text("\x83\xa1k\x01\xa9MNS.Topic\xa1t\xa1l\x02")};
     struct rig *r = *state;
 
-    rig_level(r, 3);
     topic_with(r, "t", "a", NULL, NULL);
     assert_int_equal(rig_set(r, "a", "max_message_bytes", 12), HF_OK);
     assert_int_equal(publish_entry(r, "t", &entry)->error.status, HF_E_TOO_LARGE);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_int_equal(publish_entry(r, "t", &entry)->queues, 1);
     assert_true(slice_equal(rig_receive(r, "a", 1)->messages[0].attributes,
                             slice_text("\x82\xa1k\x01\xa1l\x02")));
@@ -579,7 +573,6 @@ static void a_subscription_begins_with_its_labels(void **state)
                                                  "\xa8mns.name\xa1s")}};
     struct rig *r = *state;
 
-    rig_level(r, 4);
     topic_with(r, "t", NULL, NULL, NULL);
     assert_int_equal(rig_create(r, "a"), HF_OK);
     assert_int_equal(rig_apply(r, &request)->error.status, HF_OK);
@@ -607,7 +600,6 @@ static void a_unique_label_is_taken_once(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 5);
     topic_with(r, "t", "a", "b", NULL);
     assert_int_equal(subscribe_as(r, "a", NULL, "*"), HF_E_INVALID_ARGUMENT);
     assert_int_equal(subscribe_as(r, "a", "s", "red"), HF_OK);
@@ -722,13 +714,12 @@ static void level_7_allows_more_subscribers_but_no_more_filters(void **state)
     struct rig *r = *state;
     uint32_t count = 0;
 
-    rig_level(r, 6);
     assert_int_equal(ask(r, OP_TOPIC_CREATE, "t", NULL, NULL)->error.status, HF_OK);
     while (count < LIMIT_SUBSCRIPTIONS) {
         assert_int_equal(subscribe_numbered(r, count++, "a"), HF_OK);
     }
     assert_int_equal(subscribe_numbered(r, count, NULL), HF_E_INVALID_ARGUMENT);
-    rig_level(r, 7);
+    rig_cross(r, 7);
     assert_int_equal(subscribe_numbered(r, count, "a"), HF_E_INVALID_ARGUMENT);
     while (count < LIMIT_SUBSCRIBERS) {
         assert_int_equal(subscribe_numbered(r, count++, NULL), HF_OK);
@@ -772,7 +763,6 @@ static void expressions_choose_among_queues(void **state)
     struct rig *r = *state;
     const struct op_reply *reply;
 
-    rig_level(r, 4);
     topic_with(r, "t", "large", "paid", "rest");
     subscribe_where(r, "large", "", "amount > 100 AND KEYS = 'k k2'", false);
     subscribe_where(r, "paid", "|a || paid", "amount > 10", false);
@@ -799,11 +789,10 @@ static void expressions_begin_at_level_4(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 3);
     topic_with(r, "t", "q", NULL, NULL);
     assert_int_equal(subscribe_where(r, "q", "", "amount > 100", false)->error.status,
                      HF_E_UNSUPPORTED);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_int_equal(publish_amount(r, "a", 1), 1);
     subscribe_where(r, "q", "", "amount > 100", false);
     assert_int_equal(publish_amount(r, "a", 1), 0);
@@ -830,11 +819,10 @@ static void uncounted_attributes_fit_beside_the_largest_body(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 3);
     topic_with(r, "t", "q", NULL, NULL);
     assert_int_equal(rig_set(r, "q", "max_message_bytes", LIMIT_MESSAGE_BYTES), HF_OK);
     assert_int_equal(publish_largest(r, 60000, LIMIT_MESSAGE_BYTES), HF_E_UNSUPPORTED);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_int_equal(publish_largest(r, 60000, LIMIT_MESSAGE_BYTES), HF_OK);
     assert_int_equal(rig_set(r, "q", "max_message_bytes", LIMIT_MESSAGE_BYTES - 1), HF_OK);
     assert_int_equal(publish_largest(r, 60000, 1), HF_E_TOO_LARGE);
@@ -843,10 +831,11 @@ static void uncounted_attributes_fit_beside_the_largest_body(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(a_filter_takes_its_tags),
         T(a_publish_reaches_every_subscriber_and_stores_its_body_once),
-        T(a_publish_for_one_queue_is_stored_like_a_send),
+        FROM_LEVEL(2, a_publish_for_one_queue_is_stored_like_a_send),
         T(filters_choose_among_queues),
         T(nobody_wants_it),
         T(all_or_none),
@@ -856,20 +845,20 @@ int main(void)
         T(a_repeated_publish_is_stored_once),
         T(a_repeat_is_answered_when_the_topic_is_gone),
         T(copies_of_one_publish_are_bounded),
-        T(level_7_allows_more_subscribers_but_no_more_filters),
+        FROM_LEVEL(6, level_7_allows_more_subscribers_but_no_more_filters),
         T(what_is_refused),
         T(lists_are_in_the_order_of_names),
         T(labels_are_kept_with_topics_and_subscriptions),
-        T(a_notice_is_fixed_at_the_publish),
-        T(a_pushed_copy_names_its_subscription_from_level_4),
-        T(an_older_dead_letter_has_the_notice_of_its_first_queue),
-        T(the_name_of_the_topic_makes_no_message_too_large),
+        FROM_LEVEL(3, a_notice_is_fixed_at_the_publish),
+        FROM_LEVEL(3, a_pushed_copy_names_its_subscription_from_level_4),
+        FROM_LEVEL(3, an_older_dead_letter_has_the_notice_of_its_first_queue),
+        FROM_LEVEL(3, the_name_of_the_topic_makes_no_message_too_large),
         T(a_subscription_begins_with_its_labels),
         T(a_unique_label_is_taken_once),
         T(deletion_by_force),
-        T(uncounted_attributes_fit_beside_the_largest_body),
+        FROM_LEVEL(3, uncounted_attributes_fit_beside_the_largest_body),
         T(expressions_choose_among_queues),
-        T(expressions_begin_at_level_4),
+        FROM_LEVEL(3, expressions_begin_at_level_4),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

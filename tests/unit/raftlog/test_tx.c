@@ -222,18 +222,7 @@ static void steps_see_the_ones_before(void **state)
     uint64_t delayed;
 
     assert_int_equal(rig_set(r, "q", "max_messages", 1), HF_OK);
-    (void)rig_send(r, "q", "x");
-    /* A full queue takes the follow-up of what is acked ... */
-    (void)add_settle(&t, "q", TX_ACK, take_next(r, "q"));
-    (void)add_send(&t, "q", "next");
-    assert_int_equal(apply(r, &t)->error.status, HF_OK);
-    expect_state(r, "q", 1, 0, 0, 0);
-    /* ... but not before it is acked. */
     (void)add_send(&u, "q", "next");
-    (void)add_settle(&u, "q", TX_ACK, take_next(r, "q"));
-    (void)refused(r, &u, HF_E_QUEUE_FULL, 0);
-    assert_int_equal(rig_set(r, "q", "max_messages", 2), HF_OK);
-    u.count = 1;
     (void)add_send(&u, "q", "one too many");
     (void)refused(r, &u, HF_E_QUEUE_FULL, 1);
     /* A dedup id is free when its message was cancelled. */
@@ -247,6 +236,28 @@ static void steps_see_the_ones_before(void **state)
     add_send(&t, "p", "second")->dedup_id = slice_text("d");
     assert_false(apply(r, &t)->tx.results[1].duplicate);
     expect_state(r, "p", 1, 0, 0, 0);
+}
+
+/* A full queue takes the follow-up of what is acked. From level 8 on, a transaction that acks in a
+ * full queue may overfill it, so the send may also come first. */
+static void a_full_queue_takes_the_follow_up_of_an_ack(void **state)
+{
+    struct rig *r = *state;
+    struct tx t = {.count = 0};
+    struct tx u = {.count = 0};
+
+    assert_int_equal(rig_set(r, "q", "max_messages", 1), HF_OK);
+    (void)rig_send(r, "q", "x");
+    (void)add_settle(&t, "q", TX_ACK, take_next(r, "q"));
+    (void)add_send(&t, "q", "next");
+    assert_int_equal(apply(r, &t)->error.status, HF_OK);
+    expect_state(r, "q", 1, 0, 0, 0);
+    (void)add_send(&u, "q", "next");
+    (void)add_settle(&u, "q", TX_ACK, take_next(r, "q"));
+    (void)refused(r, &u, HF_E_QUEUE_FULL, 0);
+    rig_cross(r, 8);
+    assert_int_equal(apply(r, &u)->error.status, HF_OK);
+    expect_state(r, "q", 1, 0, 0, 0);
 }
 
 /* Two items about one message are refused before anything is tried. */
@@ -500,6 +511,7 @@ static void undo_writes_back_what_was_there(void **state)
 }
 
 #define T(f) cmocka_unit_test_setup_teardown(f, setup_q_and_p, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, setup_q_and_p, rig_teardown_sound)
 
 int main(void)
 {
@@ -507,6 +519,7 @@ int main(void)
         T(every_kind_in_one_step),
         T(refusal_takes_everything_back),
         T(steps_see_the_ones_before),
+        FROM_LEVEL(7, a_full_queue_takes_the_follow_up_of_an_ack),
         T(twice_about_one_message_is_refused),
         T(numbered_is_done_once),
         T(numbers_are_not_shared),

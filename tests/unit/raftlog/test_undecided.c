@@ -4,11 +4,10 @@
 
 #define RETENTION_MS 60000
 
-static void create(struct rig *r, uint32_t level, const char *label)
+static void create(struct rig *r, const char *label)
 {
     struct op_request request = {.op = OP_QUEUE_CREATE};
 
-    rig_level(r, level);
     request.queue_create.queue = slice_text("q");
     request.queue_create.attributes = rig_attribute(r, "retention", RETENTION_MS);
     request.queue_create.labels = rig_attribute_text(r, label, "yes");
@@ -45,20 +44,20 @@ static const char *delivered(struct rig *r)
 
 static void only_the_undecided_message_expires(void **state)
 {
-    create(*state, LEVEL_UNDECIDED_EXPIRES, UNDECIDED_LABEL);
+    create(*state, UNDECIDED_LABEL);
     assert_string_equal(delivered(*state), "cp");
     expect_state(*state, "q", 0, 2, 0, 0);
 }
 
 static void it_is_delivered_below_the_level(void **state)
 {
-    create(*state, LEVEL_UNDECIDED_EXPIRES - 1, UNDECIDED_LABEL);
+    create(*state, UNDECIDED_LABEL);
     assert_string_equal(delivered(*state), "cpu");
 }
 
 static void it_is_delivered_in_an_ordinary_queue(void **state)
 {
-    create(*state, LEVEL_UNDECIDED_EXPIRES, "other");
+    create(*state, "other");
     assert_string_equal(delivered(*state), "cpu");
 }
 
@@ -67,8 +66,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_the_undecided_message_expires, rig_setup,
                                         rig_teardown),
-        cmocka_unit_test_setup_teardown(it_is_delivered_below_the_level, rig_setup,
-                                        rig_teardown),
+        rig_test_at(LEVEL_UNDECIDED_EXPIRES - 1, it_is_delivered_below_the_level,
+                    rig_setup, rig_teardown),
         cmocka_unit_test_setup_teardown(it_is_delivered_in_an_ordinary_queue, rig_setup,
                                         rig_teardown),
     };

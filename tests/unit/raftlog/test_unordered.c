@@ -17,7 +17,6 @@ static int setup(void **state)
     if (setup_q(state) != 0) {
         return -1;
     }
-    rig_level(*state, LEVEL_UNORDERED_GROUPS);
     return 0;
 }
 
@@ -309,13 +308,12 @@ static void the_level_before_has_none_of_it(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, LEVEL_UNORDERED_GROUPS - 1);
     assert_int_equal(rig_set_text(r, "q", "group_order", "none"),
                      HF_E_INVALID_ARGUMENT);
     put_each(r, "g", "ab");
     assert_string_equal(take(r, 2, NULL), "ab");
     assert_false(has_run(r, "g"));
-    rig_level(r, LEVEL_UNORDERED_GROUPS);
+    rig_cross(r, LEVEL_UNORDERED_GROUPS);
     put_each(r, "h", "cd");
     assert_string_equal(take(r, 2, NULL), "cd");
     assert_true(has_run(r, "h"));
@@ -403,8 +401,8 @@ int main(void)
         T(explain_names_the_limit_and_not_the_retry),
         T(the_id_of_an_sqs_tenant_is_its_group_and_has_the_limits),
         T(what_promises_an_order_is_rejected),
-        cmocka_unit_test_setup_teardown(the_level_before_has_none_of_it, setup_q,
-                                        rig_teardown_sound),
+        rig_test_from(LEVEL_UNORDERED_GROUPS - 1, the_level_before_has_none_of_it,
+                      setup_q, rig_teardown_sound),
         T(the_largest_backlogs_are_found_among_more_groups_than_one_request_visits),
         T(a_purge_takes_every_state_of_its_group_and_nothing_else),
         T(a_purge_in_steps_finds_what_became_due_and_keeps_what_is_new),

@@ -32,7 +32,7 @@ static void a_use_that_overtakes_the_deletion_keeps_the_queue(void **state)
     uint64_t seen;
 
     assert_int_equal(make(r), HF_E_INVALID_ARGUMENT);
-    rig_level(r, 2);
+    rig_cross(r, 2);
     make(r);
     first = mark(r);
     make(r);
@@ -52,7 +52,6 @@ static void messages_go_only_when_asked_and_never_from_a_consumer(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 2);
     make(r);
     assert_int_equal(rig_set(r, "q", "delete_unused_after", 999),
                      HF_E_INVALID_ARGUMENT);
@@ -91,9 +90,8 @@ static void a_temporary_queue_goes_only_while_empty_and_unchanged(void **state)
     struct rig *r = *state;
     uint64_t seen;
 
-    rig_level(r, 3);
     assert_int_equal(make_temporary(r), HF_E_INVALID_ARGUMENT);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     assert_int_equal(make_temporary(r), HF_OK);
     seen = mark(r);
     rig_send(r, "q", "work");
@@ -114,14 +112,13 @@ static void a_tube_from_below_level_4_is_temporary_from_then_on(void **state)
     const int64_t tube_bytes = (1 << 20) + 4096;
     struct rig *r = *state;
 
-    rig_level(r, 3);
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         rig_create_with(r, names[i], "max_message_bytes", tube_bytes, NULL);
     }
     rig_set(r, "changed", "max_failures", 1);
     rig_set(r, "changed", "max_failures", 0);
     assert_int_equal(mark(r), 0);
-    rig_level(r, 4);
+    rig_cross(r, 4);
     rig_create_with(r, "native", "max_message_bytes", tube_bytes, NULL);
     rig_set(r, "kept", "max_failures", 0);
     assert_false(is_watched(r, "kept"));
@@ -164,15 +161,16 @@ static void a_list_by_id_has_only_the_queue_that_holds_the_message(void **state)
     assert_int_equal(holders(r, m.id.low, "d"), 1);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define TEST(name)           cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_use_that_overtakes_the_deletion_keeps_the_queue),
+        FROM_LEVEL(1, a_use_that_overtakes_the_deletion_keeps_the_queue),
         TEST(messages_go_only_when_asked_and_never_from_a_consumer),
-        TEST(a_temporary_queue_goes_only_while_empty_and_unchanged),
-        TEST(a_tube_from_below_level_4_is_temporary_from_then_on),
+        FROM_LEVEL(3, a_temporary_queue_goes_only_while_empty_and_unchanged),
+        FROM_LEVEL(3, a_tube_from_below_level_4_is_temporary_from_then_on),
         TEST(a_list_by_id_has_only_the_queue_that_holds_the_message),
     };
 

@@ -115,7 +115,7 @@ static void a_name_that_comes_back_is_another_user(void **state)
     assert_true(machine_find_user(r->machine, slice_text("ann"), &first));
     assert_int_equal(token_create(r, "ann", "ci", 't', 0), HF_OK);
     assert_int_equal(grant(r, "ann", "*", RIGHTS_ALL), HF_E_UNSUPPORTED); /* `schedule` */
-    rig_level(r, 5);
+    rig_cross(r, 5);
     assert_int_equal(grant(r, "ann", "*", RIGHTS_ALL - RIGHT_VIEW), HF_OK);
     assert_int_equal(user_remove(r, "ann"), HF_OK);
     assert_int_equal(user_remove(r, "ann"), HF_E_NOT_FOUND);
@@ -131,12 +131,11 @@ static void view_is_granted_from_level_9(void **state)
 {
     struct rig *r = *state;
 
-    rig_level(r, 8);
     user_set(r, "ann", 0, false);
     assert_int_equal(grant(r, "ann", "q", RIGHT_VIEW), HF_E_UNSUPPORTED);
     assert_false(machine_only_views(r->machine, slice_text("ann")));
     assert_int_equal(grant(r, "ann", "r", RIGHT_RECEIVE), HF_OK);
-    rig_level(r, 9);
+    rig_cross(r, 9);
     assert_int_equal(grant(r, "ann", "q", RIGHT_VIEW), HF_OK);
     assert_int_equal(machine_rights_implied(rights(r, "ann", "q")), RIGHT_VIEW);
     assert_int_equal(machine_rights_implied(rights(r, "ann", "r")), RIGHT_RECEIVE | RIGHT_VIEW);
@@ -310,10 +309,11 @@ static void zero_hash_is_refused(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, rig_setup, rig_teardown_sound)
+#define FROM_LEVEL(level, f) rig_test_from(level, f, rig_setup, rig_teardown_sound)
     const struct CMUnitTest tests[] = {
         T(a_user_keeps_what_is_not_changed),
-        T(a_name_that_comes_back_is_another_user),
-        T(view_is_granted_from_level_9),
+        FROM_LEVEL(4, a_name_that_comes_back_is_another_user),
+        FROM_LEVEL(8, view_is_granted_from_level_9),
         T(tokens_are_found_by_their_hash),
         T(grants_add_up_by_scope),
         T(a_change_is_noticed),

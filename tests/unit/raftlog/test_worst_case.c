@@ -9,7 +9,6 @@ static int setup(void **state)
 {
     const int rc = setup_q(state);
 
-    rig_level(*state, 7);
     return rc;
 }
 

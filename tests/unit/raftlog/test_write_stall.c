@@ -147,7 +147,7 @@ static void held_pages_are_no_reason_to_remove_acked_messages(void **state)
     struct store *store;
 
     (void)state;
-    rig_open_sized(&rig, 16U << 20);
+    rig_open_sized(&rig, LEVEL_HIGHEST, 16U << 20);
     store = machine_store(rig.machine);
     for (int pass = 0; pass < 3; pass++) { /* Each replaces the same 6 MB. */
         for (uint64_t key = 1; key <= 100; key++) {

@@ -108,7 +108,11 @@ static int apply(FILE *f)
     int rc = HF_OK;
 
     CHECK(entry != NULL);
+#ifdef rig_test_at /* Before release 0.10.0, every rig opened at level 1. */
+    rig_open_at(&r, LEVEL_LOWEST);
+#else
     rig_open(&r);
+#endif
     while (rc == HF_OK && fread(&len, sizeof len, 1, f) == 1) {
         CHECK(len <= ENTRY_MAX);
         CHECK(fread(entry, 1, len, f) == len);
