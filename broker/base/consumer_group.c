@@ -13,7 +13,6 @@ const struct group_setting group_settings[] = {
     {GROUP_RETRYING, "retry", "steps", 0},
     {GROUP_RETRYING, "retry_steps", GROUP_RETRIES, 0},
     {GROUP_RETRYING, "retry_jitter", NULL, 0},
-    /* All three or none: below level 4, consumed messages could fill the disk. */
     {GROUP_KEEPING, "retain_acked", NULL, 3 * 86400000ll},
     {GROUP_KEEPING, "retain_acked_bytes", NULL, 1ll << 30},
     {GROUP_KEEPING, "retain_acked_low_disk", "delete", 0},

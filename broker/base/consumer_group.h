@@ -29,7 +29,7 @@
 enum group_part {
     GROUP_ANY_QUEUE, /* every queue that must accept all RocketMQ messages */
     GROUP_RETRYING,  /* a group's own queue; it also names its dead-letter queue */
-    GROUP_KEEPING,   /* the same if its topic has no history, from cluster level 4 on */
+    GROUP_KEEPING,   /* the same if its topic has no history */
     /* The queue of a broadcasting consumer, together with GROUP_ANY_QUEUE. Nodes let a reader of the
      * topic create it only with exactly these settings, so gateways and nodes must agree on them. */
     GROUP_BROADCAST

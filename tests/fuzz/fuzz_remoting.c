@@ -128,7 +128,7 @@ static void run(const uint8_t *data, size_t size, size_t arena_bytes)
     static struct net net;
     static struct listener listener = {.net = &net};
     static struct rocketmq door = {
-        .config = {.key_secret = "secret", .delay_levels = {1, {1000}}}, .level = 6};
+        .config = {.key_secret = "secret", .delay_levels = {1, {1000}}}};
     unsigned asked = 0, answered = 0;
     struct remoting server = {.config = {.listener = &listener,
                                          .door = &door,

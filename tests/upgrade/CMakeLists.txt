@@ -51,8 +51,6 @@ function(lower_level level stored)
 endfunction()
 lower_level(1 0.1.0)
 lower_level(3 0.2.0)
-add_layer_test(upgrade upgrade_mns_level3 "${doors}/mns/endpoints.py;OldNodes" full HOLDFAST_RELEASE=level3)
-add_layer_test(upgrade upgrade_rocketmq_level3 ${doors}/rocketmq/upgrade.py full HOLDFAST_RELEASE=level3)
 add_layer_test(upgrade upgrade_raise "upgrade_rolling;--raise" full)
 
 # release_test(NAME TARGETS COMMAND [LABEL | VARIABLE=VALUE]...): a test that needs TARGETS of the release ${version},
@@ -99,12 +97,6 @@ foreach(release ${releases})
     endif()
     if(level EQUAL 9 AND NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$") # it took a correction of clocks for downtime
         release_test(upgrade_dates_behind holdfastd "${CMAKE_SOURCE_DIR}/tests/cluster/dates.py;Behind" slow)
-    endif()
-    if(level LESS 4)
-        release_test(upgrade_mns_${version} holdfastd,holdfast "${doors}/mns/endpoints.py;OldNodes" ${tier})
-    endif()
-    if(level EQUAL 3) # the releases that have a gateway, but no timers of topics
-        release_test(upgrade_rocketmq_${version} holdfastd,holdfast,holdfast-gateway ${doors}/rocketmq/upgrade.py ${tier})
     endif()
 
     release_test(upgrade_replay_${version} replay "${here}/replay.sh;${build};1;8" ${tier})

@@ -590,6 +590,43 @@ def a_restarted_gateway_waits_for_the_other_filters():
 
 
 @rule
+def scheduled_messages_that_were_held_are_recalled_or_delivered():
+    """Before topics had timers, each queue got its copy at once, with the recall handle as its key."""
+    t = Topic("held-timers")
+    t.hold()
+    for key in "before", "after", "kept":
+        holdfast("send", "held-timers:.held", key, "--key", key, "--delay", "1h")
+    t.send("now")
+    assert t.recall("before") == OK
+    assert t.bodies(wait=20) == ["now"]
+    assert [t.recall(key) for key in ("before", "after")] == [NO_MESSAGE, OK]
+    holdfast("schedule", "fire", "held-timers:readers", "--key", "kept")
+    assert t.bodies(wait=20) == ["kept"]
+    assert shown("held-timers:readers")["scheduled"] == 0
+
+
+@rule
+def groups_get_what_was_kept_for_a_new_topic():
+    """Before topics had a history, a gateway subscribed .new at their creation, and .held at the first send."""
+    for name, old in ("kept-used", ["a", "b"]), ("kept-unused", []):
+        t = Topic(name)
+        limits = "max_messages=10000", "on_full=delete_oldest", "delete_unused_after=10m", "delete_unused=with_messages"
+        holdfast("queue", "create", name + ":.new", *limits)
+        holdfast("topic", "subscribe", name, name + ":.new")
+        t.hold()
+        if not old:
+            holdfast("topic", "unsubscribe", name, name + ":.held")
+        for body in old:
+            holdfast("publish", name, body)
+        t.send("c")
+        for group in "first", "second":
+            t.group, seen = {"name": group}, []
+            while "c" not in seen and "nothing" not in seen:
+                seen += t.bodies(wait=20) or ["nothing"]
+            assert seen + t.bodies() == [*old, "c"], (name, group, seen)
+
+
+@rule
 def taking_over_deletes_nothing():
     t = Topic("kept")
     t.hold()

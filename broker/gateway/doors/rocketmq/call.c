@@ -124,37 +124,6 @@ Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *
 
 /* ---- calls to the cluster ---- */
 
-bool rocketmq_has_level_6(const struct rocketmq_call *c)
-{
-    return c->door->level >= 6;
-}
-
-bool rocketmq_has_history(const struct rocketmq_call *c)
-{
-    return c->door->level >= 8;
-}
-
-static void on_node_status(void *ctx, const struct op_reply *reply)
-{
-    struct rocketmq_call *c = ctx;
-
-    if (reply->node_status.level > c->door->level) {
-        c->door->level = reply->node_status.level;
-    }
-    c->level_learnt(c);
-}
-
-void rocketmq_learn_level(struct rocketmq_call *c,
-                          void (*done)(struct rocketmq_call *c))
-{
-    if (rocketmq_has_history(c)) {
-        done(c);
-    } else {
-        c->level_learnt = done;
-        call_send(&c->call, &(struct op_request){.op = OP_NODE_STATUS}, on_node_status);
-    }
-}
-
 void rocketmq_set_labels(struct rocketmq_call *c, struct slice queue,
                          struct pairs *labels, call_done_fn done, void *ctx)
 {

@@ -26,8 +26,7 @@ struct rocketmq_call {
     int64_t begun_us;
     ProtobufCMessage *input;
     void *state; /* owned by the operation */
-    void *group; /* owned by group.c, hold.c and topic.c */
-    void (*level_learnt)(struct rocketmq_call *c);
+    void *group; /* owned by group.c and topic.c */
     /* If set, a rejection is logged: consumers do not show it to their users. */
     const Rmq__Resource *log_topic, *log_group;
 };
@@ -49,14 +48,6 @@ void rocketmq_answered(const struct rocketmq_call *c);
 Rmq__Status *rocketmq_status(struct rocketmq_call *c, enum code code,
                              struct slice message);
 Rmq__Status *rocketmq_status_of(struct rocketmq_call *c, const struct op_error *error);
-
-/* Whether the cluster is known to be at level 6. Older nodes ignore its fields without an error. */
-bool rocketmq_has_level_6(const struct rocketmq_call *c);
-/* The same for level 8, from which on a topic can have a history. */
-bool rocketmq_has_history(const struct rocketmq_call *c);
-/* Bring that knowledge up to date. Refuses the call if the cluster does not answer. */
-void rocketmq_learn_level(struct rocketmq_call *c,
-                          void (*done)(struct rocketmq_call *c));
 
 /* Change labels of a queue. Takes `labels`. When memory is short: refuses the call. */
 void rocketmq_set_labels(struct rocketmq_call *c, struct slice queue,

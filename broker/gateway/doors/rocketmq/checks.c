@@ -16,7 +16,7 @@
 /* Between the polls of a team without senders: from this to five times as much. */
 #define PAUSE_MS     250
 #define BYSTANDER_MS 3000
-/* After a rejection, such as a missing permission, topic or cluster level. */
+/* After a rejection, such as a missing permission or topic. */
 #define REJECTED_MS 30000
 #define ARENA_BYTES (64u << 20)
 
@@ -60,8 +60,7 @@ static void end(struct poll *p, int64_t pause_ms)
 static void on_error(void *ctx, const struct op_error *error)
 {
     struct poll *p = ctx;
-    bool rejected = error_is_client(error_kind_of(error->status)) ||
-                    error->status == HF_E_UNSUPPORTED;
+    bool rejected = error_is_client(error_kind_of(error->status));
 
     end(p, rejected ? REJECTED_MS : random_pause_ms(p->team));
 }

@@ -1,9 +1,8 @@
 /* checks.h: ask connected producers what became of undecided transactions.
  *
  * The cluster keeps the time and the count of the checks. The gateway takes a check only while
- * it has a producer of the message's group (below level 6: of any group), and writes it to
- * that producer's connection. The answer is
- * an ordinary EndTransaction. Without one, the cluster offers the message again.
+ * it has a producer of the message's group, and writes it to that producer's connection. The
+ * answer is an ordinary EndTransaction. Without one, the cluster offers the message again.
  *
  * A team (producers.h) with a member that sends transactions always has a poll waiting, so it
  * gets a check the moment it is due. Other teams look at random intervals, and so share what

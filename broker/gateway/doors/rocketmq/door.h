@@ -22,11 +22,10 @@ struct known_group {
     int64_t until_ms;
 };
 
-struct settled_topic {
+struct known_topic {
     uint8_t topic[LIMIT_QUEUE_NAME];
     uint32_t len;
-    bool ordered; /* it has HOLD_LABEL_ORDERED */
-    bool denied;  /* the queue could not be created, and other queues subscribe */
+    bool ordered; /* it has TOPIC_LABEL_ORDERED */
     int64_t seen_ms;
 };
 
@@ -65,13 +64,12 @@ struct logged_warning {
 struct rocketmq {
     struct rocketmq_config config;
     struct grpc *grpc;
-    uint32_t level;                           /* call.c */
-    struct known_group groups[DOOR_SLOTS];    /* group.c */
-    struct settled_topic settled[DOOR_SLOTS]; /* hold.c */
-    struct producers producers;               /* producers.c */
-    struct consumers consumers;               /* consumers.c */
-    struct where_cache filters;               /* filter.c */
-    struct gathered_sends gathered;           /* send.c */
+    struct known_group groups[DOOR_SLOTS]; /* group.c */
+    struct known_topic topics[DOOR_SLOTS]; /* topic.c */
+    struct producers producers;            /* producers.c */
+    struct consumers consumers;            /* consumers.c */
+    struct where_cache filters;            /* filter.c */
+    struct gathered_sends gathered;        /* send.c */
     struct known_session sessions[DOOR_SESSION_SETS]
                                  [DOOR_SESSIONS_PER_SET]; /* session.c */
     struct logged_warning warnings[DOOR_WARNINGS];        /* warning.c */

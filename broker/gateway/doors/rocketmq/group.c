@@ -1,7 +1,7 @@
 /* group.c: see group.h.
  *
- * Several clients may make the same group at once, and a producer the queue that holds. So
- * after each change it is looked at again, until nothing is missing:
+ * Several clients may make the same group at once. So after each change it is looked at again,
+ * until nothing is missing:
  *
  *     topic --> queue there? --no--> make it --.
  *      ^            |                          v
@@ -32,14 +32,12 @@ struct finding {
     unsigned rounds;
     uint64_t history_messages; /* of its topic */
     bool asked_for_first; /* This call has asked the cluster for the whole history. */
-    enum group_part part; /* of the settings that its queue is created with */
     bool subscribed;
     /* It is no broadcasting consumer that begins with the next message. */
     bool wants_earlier;
     bool renewed; /* This call has told the cluster that the group is in use. */
-    bool holds;   /* a queue holds for the first group, which may be this one */
+    bool holds;   /* a queue holds for the first group, which this one can become */
     bool first;   /* its subscription has GROUP_LABEL_FIRST */
-    bool claims;  /* it should subscribe as the first group */
     bool copies;  /* otherwise: with copies of the first messages of a new topic */
 };
 
@@ -93,12 +91,6 @@ void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
     }
 }
 
-bool rocketmq_group_has_partitions(const struct rocketmq_call *c,
-                                   const struct group *group)
-{
-    return rocketmq_has_level_6(c) && !group->keeps;
-}
-
 /* ---- find and make ---- */
 
 static void look(struct rocketmq_call *c);
@@ -131,9 +123,10 @@ static void add_settings(struct pairs *attributes, enum group_part part)
     }
 }
 
-void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,
-                                 struct pairs *attributes, struct pairs *labels,
-                                 call_done_fn done)
+/* Create a queue that takes every message of RocketMQ, unless it exists. Takes both maps. */
+static void create_queue(struct rocketmq_call *c, struct slice queue,
+                         struct pairs *attributes, struct pairs *labels,
+                         call_done_fn done)
 {
     add_settings(attributes, GROUP_ANY_QUEUE);
     call_ensure_queue(&c->call, queue, CREATOR_ROCKETMQ, attributes, labels, done, c);
@@ -157,27 +150,6 @@ void rocketmq_group_ensure_dead_letters(struct rocketmq_call *c, struct slice qu
     }
 }
 
-void rocketmq_group_create_transient(struct rocketmq_call *c, struct slice queue,
-                                     int64_t messages, int64_t bytes, int64_t unused_ms,
-                                     struct pairs *labels, call_done_fn done)
-{
-    struct pairs attributes = {0};
-
-    pairs_number(&attributes, "max_messages", messages);
-    pairs_number(&attributes, "max_bytes", bytes);
-    pairs_text(&attributes, "on_full", slice_text("delete_oldest"));
-    pairs_number(&attributes, "delete_unused_after", unused_ms);
-    pairs_text(&attributes, "delete_unused", slice_text("with_messages"));
-    rocketmq_group_create_queue(c, queue, &attributes, labels, done);
-}
-
-static void create_own_queue(struct rocketmq_call *c, enum group_part part);
-
-static enum group_part part_of_new_group(const struct rocketmq_call *c)
-{
-    return rocketmq_has_history(c) ? GROUP_RETRYING : GROUP_KEEPING;
-}
-
 /* For a queue that existed with other attributes, the reply is empty. */
 static bool was_created(const struct op_reply *reply)
 {
@@ -199,53 +171,37 @@ static void on_made(void *ctx, const struct op_error *error,
                      (int)names->group.len, (const char *)names->group.data);
         }
         look(c);
-    } else if (f->part == GROUP_KEEPING && (error->status == HF_E_UNSUPPORTED ||
-                                            error->status == HF_E_INVALID_ARGUMENT)) {
-        create_own_queue(c, GROUP_RETRYING); /* an older cluster */
     } else {
         call_refuse(&c->call, error);
     }
 }
 
-static void add_own_settings(struct pairs *attributes, const struct names *names,
-                             enum group_part part)
+static void add_own_settings(struct pairs *attributes, const struct names *names)
 {
     add_settings(attributes, GROUP_RETRYING);
-    if (part == GROUP_KEEPING) {
-        add_settings(attributes, GROUP_KEEPING);
-    }
     pairs_text(attributes, "dead_letter", names->dead);
-}
-
-static void create_own_queue(struct rocketmq_call *c, enum group_part part)
-{
-    struct finding *f = c->group;
-    struct pairs attributes = {0}, labels = {0};
-
-    f->part = part;
-    add_own_settings(&attributes, &f->group.names, part);
-    rocketmq_group_create_queue(c, f->group.names.queue, &attributes, &labels, on_made);
 }
 
 static void on_dead_made(void *ctx, const struct op_error *error,
                          const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
+    const struct finding *f = c->group;
+    struct pairs attributes = {0}, labels = {0};
 
     if (reply == NULL) {
         call_refuse(&c->call, error);
     } else {
-        create_own_queue(c, part_of_new_group(c));
+        add_own_settings(&attributes, &f->group.names);
+        create_queue(c, f->group.names.queue, &attributes, &labels, on_made);
     }
 }
 
 /* A consumer that is connected keeps its group, also while it does not receive. */
-static bool needs_renewal(const struct rocketmq_call *c,
-                          const struct op_queue_info *queue)
+static bool needs_renewal(const struct op_queue_info *queue)
 {
-    return rocketmq_has_level_6(c) &&
-           (queue->may_rest || queue->lag > 0 ||
-            pairs_find_number(queue->attributes, "delete_unused_after") != 0);
+    return queue->may_rest || queue->lag > 0 ||
+           pairs_find_number(queue->attributes, "delete_unused_after") != 0;
 }
 
 /* A renewal that fails must not stop the consumer. The next lookup tries again. */
@@ -271,13 +227,13 @@ static void renew(struct rocketmq_call *c, bool from_first)
                                                   .from_first = from_first}};
     struct pairs attributes = {0};
 
-    f->renewed |= !from_first; /* A cluster below level 9 rejects that field. */
+    f->renewed = true;
     f->asked_for_first |= from_first;
     add_settings(&attributes, GROUP_ANY_QUEUE);
     if (f->group.names.broadcasts) {
         add_settings(&attributes, GROUP_BROADCAST);
     } else {
-        add_own_settings(&attributes, &f->group.names, part_of_new_group(c));
+        add_own_settings(&attributes, &f->group.names);
     }
     if (call_keep_pairs(&c->call, &attributes, &request.queue_create.attributes)) {
         call_try(&c->call, &request, on_renewed, c);
@@ -303,7 +259,7 @@ static void on_subscribed(void *ctx, const struct op_error *error,
 
     if (reply != NULL || error->status == HF_E_IN_USE) { /* another group was first */
         look(c);
-    } else if (f->copies && !f->claims && error->status == HF_E_ACCESS_DENIED) {
+    } else if (f->copies && !f->holds && error->status == HF_E_ACCESS_DENIED) {
         rocketmq_warn(c->door, "a group does not get the first messages of a new topic",
                       rocketmq_text(c, error_message(error)), f->group.names.topic,
                       f->group.names.group);
@@ -314,7 +270,7 @@ static void on_subscribed(void *ctx, const struct op_error *error,
     }
 }
 
-/* From level 6 on, the same step ends the holding or makes the copies. So no message is missed
+/* The same step ends the holding or makes the copies. So no message is missed
  * or comes twice, and only one group can be the first. */
 static void subscribe(struct rocketmq_call *c)
 {
@@ -323,13 +279,13 @@ static void subscribe(struct rocketmq_call *c)
     struct op_topic_subscribe op = {.topic = names->topic, .queue = names->queue};
     struct pairs labels = {0};
 
-    if (f->claims) {
+    if (f->holds) {
         pairs_text(&labels, GROUP_LABEL_FIRST, slice_text("yes"));
         op.unique_label = slice_text(GROUP_LABEL_FIRST);
         op.replaces = names->held;
     } else if (f->copies) {
         op.copy_from = rocketmq_names_new(c, names);
-    } else if (rocketmq_has_history(c) && f->wants_earlier) {
+    } else if (f->wants_earlier) {
         op.history = true;
         op.from_first = names->from_first || names->broadcasts;
     }
@@ -395,12 +351,9 @@ static bool delivery_attributes(struct rocketmq_call *c, struct slice all,
                                         "rate_burst",
                                         "group_rate"};
     struct pack_scalar value;
-    /* A cluster below level 4 rejects the last five. */
-    size_t count =
-        sizeof names / sizeof names[0] - (pairs_find(all, "rate", &value) ? 0 : 5);
     struct pairs chosen = {0};
 
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (!pairs_find(all, names[i], &value)) {
             pairs_nil(&chosen, names[i]);
         } else if (value.type == PACK_TEXT) {
@@ -453,8 +406,6 @@ static void take_over(struct rocketmq_call *c)
 
 /* ---- the reader of dead letters ---- */
 
-#define LEVEL_IF_LABELS 5U
-
 static void refuse_second_reader(struct rocketmq_call *c)
 {
     const struct finding *f = c->group;
@@ -476,8 +427,7 @@ static void on_reader_noted(void *ctx, const struct op_error *error,
 
     if (reply != NULL || error->status == HF_E_VERSION_MISMATCH) {
         look(c);
-    } else if (error->status != HF_E_ACCESS_DENIED &&
-               error->status != HF_E_UNSUPPORTED) {
+    } else if (error->status != HF_E_ACCESS_DENIED) {
         call_refuse(&c->call, error);
     } else if (slice_equal(slice_text(k->queue), f->group.names.queue) &&
                k->group != rocketmq_names_hash(f->group.names.group) &&
@@ -498,11 +448,9 @@ static void note_reader(struct rocketmq_call *c)
     struct pairs labels = {0};
     struct pairs absent = {0};
 
-    if (c->door->level >= LEVEL_IF_LABELS) {
-        pairs_nil(&absent, GROUP_LABEL_READER);
-        if (!call_keep_pairs(&c->call, &absent, &request.queue_set.if_labels)) {
-            return;
-        }
+    pairs_nil(&absent, GROUP_LABEL_READER);
+    if (!call_keep_pairs(&c->call, &absent, &request.queue_set.if_labels)) {
+        return;
     }
     pairs_text(&labels, GROUP_LABEL_READER, f->group.names.group);
     if (call_keep_pairs(&c->call, &labels, &request.queue_set.labels)) {
@@ -545,20 +493,18 @@ static void on_queue(void *ctx, const struct op_reply *reply)
     } else if (reply == NULL && f->group.names.broadcasts) {
         pairs_text(&labels, "rocketmq.group", f->group.names.group);
         add_settings(&attributes, GROUP_BROADCAST);
-        rocketmq_group_create_queue(c, f->group.names.queue, &attributes, &labels,
-                                    on_made);
+        create_queue(c, f->group.names.queue, &attributes, &labels, on_made);
     } else if (reply == NULL && c->door->config.reject_unknown_groups) {
         refuse_unknown(c, &f->group.names);
     } else if (reply == NULL) {
-        rocketmq_group_create_queue(c, f->group.names.dead, &attributes, &labels,
-                                    on_dead_made);
+        create_queue(c, f->group.names.dead, &attributes, &labels, on_dead_made);
     } else if (f->group.names.topic.data != NULL && !f->subscribed &&
                !reply->queue_list.queues[0]
                     .may_rest) { /* Such a group subscribes by itself. */
         f->copies = f->copies && reply->queue_list.queues[0].sent == 0;
         subscribe(c);
     } else if (f->group.names.topic.data != NULL && !f->renewed &&
-               needs_renewal(c, reply->queue_list.queues)) {
+               needs_renewal(reply->queue_list.queues)) {
         renew(c, false);
     } else if (f->group.names.from_first &&
                lacks_earlier(f, reply->queue_list.queues)) {
@@ -605,7 +551,7 @@ static void read_subscriptions(const struct rocketmq_call *c,
 {
     struct finding *f = c->group;
     const struct names *names = &f->group.names;
-    bool may_be_first = !names->broadcasts, has_group = false, is_new = false;
+    bool may_be_first = !names->broadcasts, is_new = false;
 
     f->subscribed = f->holds = f->first = false;
     for (uint32_t i = 0; i < topic->subscription_count; i++) {
@@ -617,13 +563,9 @@ static void read_subscriptions(const struct rocketmq_call *c,
         }
         f->subscribed |= own;
         f->holds |= slice_equal(s->queue, names->held);
-        has_group |= rocketmq_names_is_group(names, s->queue);
         is_new |= rocketmq_names_is_new(names, s->queue);
     }
     f->holds &= may_be_first;
-    /* On a new topic, a producer may begin to hold at any moment. */
-    f->claims =
-        rocketmq_has_level_6(c) && may_be_first && (f->holds || (is_new && !has_group));
     f->history_messages = topic->history_messages;
     f->wants_earlier = names->since_ms <= topic->created_at;
     f->copies = is_new && f->wants_earlier;
@@ -634,11 +576,11 @@ static void on_topic(void *ctx, const struct op_reply *reply)
     struct rocketmq_call *c = ctx;
     const struct finding *f = c->group;
 
-    if (reply == NULL) {
-        rocketmq_topic_create(c, &f->group.names, look);
-    } else {
+    if (reply != NULL) {
         read_subscriptions(c, &reply->topic_list.topics[0]);
         look_at_queue(c);
+    } else if (rocketmq_topic_may_create(c, &f->group.names)) {
+        rocketmq_topic_create(c, &f->group.names, look);
     }
 }
 
@@ -669,6 +611,6 @@ void rocketmq_group_find(struct rocketmq_call *c, const struct names *names,
         f->done = done;
         f->until_ms = until_ms;
         c->group = f;
-        rocketmq_learn_level(c, look);
+        look(c);
     }
 }

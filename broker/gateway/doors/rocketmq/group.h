@@ -1,8 +1,8 @@
 /* group.h: a group of consumers: the queue that subscribes to its topic, and what is known
  * of it.
  *
- * The cluster gives a new group the earlier messages from the topic's history. If messages were
- * held below cluster level 8, the first group takes them over (hold.h, move.h).
+ * The cluster gives a new group the earlier messages from the topic's history. If the topic still
+ * has a queue of held messages (names.h), the first group takes them over (move.h).
  * Dead letters stay in one queue, so only one group may read them. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_GROUP_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_GROUP_H
@@ -26,7 +26,9 @@ struct group {
     bool held;
     bool single;        /* its queue has GROUP_SINGLE */
     int64_t created_ms; /* of its queue */
-    bool keeps;         /* messages that a filter does not take */
+    /* It keeps the messages that a filter does not take. They would block their partitions, so it
+     * cannot receive by partition. */
+    bool keeps;
     /* It has consumed nothing, and began after the oldest message of its topic's history. */
     bool lacks_earlier;
     bool
@@ -47,23 +49,8 @@ void rocketmq_group_recall(struct rocketmq_call *c, const struct names *names,
 /* It is not as it was found. */
 void rocketmq_group_forget(const struct rocketmq_call *c, const struct names *names);
 
-/* Can it receive by partition? Not if it keeps unmatched messages, which would block theirs. */
-bool rocketmq_group_has_partitions(const struct rocketmq_call *c,
-                                   const struct group *group);
-
-/* Create a queue that takes every message of RocketMQ, unless it exists. Takes both maps. */
-void rocketmq_group_create_queue(struct rocketmq_call *c, struct slice queue,
-                                 struct pairs *attributes, struct pairs *labels,
-                                 call_done_fn done);
-
-/* The same for a dead-letter queue. If it exists, the permission `send` is enough. */
+/* Create a dead-letter queue, unless it exists. If it does, the permission `send` is enough. */
 void rocketmq_group_ensure_dead_letters(struct rocketmq_call *c, struct slice queue,
                                         call_done_fn done);
-
-/* Create a queue that never rejects a publish, and is deleted after `unused_ms`. With more
- * than 16,384 `messages`, `bytes` must be 0: a large message could not displace enough small ones. */
-void rocketmq_group_create_transient(struct rocketmq_call *c, struct slice queue,
-                                     int64_t messages, int64_t bytes, int64_t unused_ms,
-                                     struct pairs *labels, call_done_fn done);
 
 #endif

@@ -169,7 +169,7 @@ static bool check(const Rmq__Message *m, const Rmq__Properties *p,
     return true;
 }
 
-/* Release 0.2.0 had no such limit, so it applies only to what that release rejected. */
+/* RocketMQ's limit. It applies only to a message with a long tag or of more than 4 MiB. */
 static bool check_properties_size(const Rmq__Message *m, const Rmq__Properties *p,
                                   struct message_refusal *refusal)
 {
@@ -316,7 +316,7 @@ bool rocketmq_message_read(struct rocketmq_call *c, const Rmq__Message *m,
     if (out->attributes.data == NULL) {
         return refuse(refusal, CODE_TOO_MANY_REQUESTS, "the gateway is out of memory");
     }
-    /* RocketMQ counts only the body. Smaller messages do without, as level 3 requires. */
+    /* RocketMQ counts only the body. That matters only for a message above the limit. */
     if (m->body.len + out->attributes.len > LIMIT_MESSAGE_BYTES) {
         out->counted_bytes = out->body.len;
     }

@@ -135,14 +135,6 @@ bool rocketmq_names_is_new(const struct names *names, struct slice queue)
                        slice_text(GROUP_NEW_SUFFIX));
 }
 
-bool rocketmq_names_is_group(const struct names *names, struct slice queue)
-{
-    uint32_t len = names->topic.len + 1; /* with the colon */
-
-    return queue.len > len && memcmp(queue.data, names->held.data, len) == 0 &&
-           queue.data[len] != '.';
-}
-
 uint32_t rocketmq_names_hash(struct slice name)
 {
     return name.len > 0 ? crc32c(0, name.data, name.len) : 0;

@@ -8,7 +8,7 @@
  *     first messages of a new T  queue `T:.new`, for the groups that come a little later
  *     a broadcasting consumer    queue `T:.b-HASH`
  *
- * `T:.held` and `T:.new` are created only below cluster level 8. */
+ * `T:.held` and `T:.new` exist only where releases before 0.7.0 have created them. */
 #ifndef HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
 #define HF_BROKER_GATEWAY_DOORS_ROCKETMQ_NAMES_H
 
@@ -22,7 +22,6 @@ struct names {
     struct slice dead;  /* its dead letters */
     struct slice held;
     struct slice group; /* as the client names it; no data: none was asked for */
-    bool must_exist;    /* this use does not create the topic */
     bool broadcasts;    /* `queue` is that of one consumer */
     /* a group that has consumed nothing wants all of the history, however old the topic is */
     bool from_first;
@@ -43,8 +42,7 @@ struct slice rocketmq_names_new(struct rocketmq_call *c, const struct names *nam
 bool rocketmq_names_broadcast(struct rocketmq_call *c, struct names *names,
                               uint64_t instance);
 
-/* Does the name of this queue make it a consumer group of the topic? */
-bool rocketmq_names_is_group(const struct names *names, struct slice queue);
+/* Is this queue `T:.new`? */
 bool rocketmq_names_is_new(const struct names *names, struct slice queue);
 /* For tables of names. */
 uint32_t rocketmq_names_hash(struct slice name);

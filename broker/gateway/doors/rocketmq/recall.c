@@ -3,10 +3,9 @@
  * Its handle is its id, which is one of its keys. Only who has not been seen by anybody is
  * taken back: a message that waits for a retry was delivered.
  *
- * TOPIC_RECALL cancels the topic's timer, or the copies of a message that was scheduled below
- * level 4, with a permission on the topic alone. If it finds nothing, or the node is older
- * than that operation, the queues are searched one by one, as far as the caller may.
- * That also finds a held message whose queue has left the topic. */
+ * TOPIC_RECALL cancels the topic's timer, or the copies that subscribed queues already have, with
+ * a permission on the topic alone. If it finds nothing, the queues are searched one by one, as far
+ * as the caller may. That also finds a held message whose queue has left the topic. */
 #include "broker/gateway/doors/rocketmq/names.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "proto/limits.h"
@@ -18,7 +17,6 @@ struct recalling {
     uint32_t count, next;
     uint32_t copies; /* recalled from this queue */
     bool recalled;
-    bool by_topic; /* the node knows TOPIC_RECALL */
     struct slice topic;
 };
 
@@ -56,7 +54,7 @@ static void on_found(void *ctx, const struct op_error *error,
 
     if (reply == NULL && error->status != HF_E_QUEUE_NOT_FOUND &&
         error->status != HF_E_MESSAGE_NOT_FOUND &&
-        !(r->by_topic && error->status == HF_E_ACCESS_DENIED)) {
+        error->status != HF_E_ACCESS_DENIED) {
         call_refuse(&c->call, error);
         return;
     }
@@ -138,13 +136,12 @@ static void on_recalled(void *ctx, const struct op_error *error,
     const struct op_request show = {.op = OP_TOPIC_SHOW, .topic_show.topic = r->topic};
 
     /* Any other rejection means that a copy has just become due. */
-    if (reply == NULL && error->status != HF_E_UNSUPPORTED &&
+    if (reply == NULL &&
         (status_class(error->status) != STATUS_CLASS_CLIENT ||
          error->status == HF_E_ACCESS_DENIED || error->status == HF_E_AUTH_FAILED)) {
         call_refuse(&c->call, error);
         return;
     }
-    r->by_topic = reply != NULL || error->status != HF_E_UNSUPPORTED;
     r->recalled = r->recalled || (reply != NULL && reply->count.count > 0);
     if (reply != NULL && reply->count.more) {
         recall_by_topic(c);

@@ -51,10 +51,9 @@ struct receiving {
     deliver_fn deliver;
     bool in_order;      /* without gRPC; there the group says so */
     struct slice after; /* as in struct receive_plan */
-    uint32_t max;  /* of the response; more may be received, to pass over them faster */
-    bool last;     /* the time is up: the cluster filters, and nothing more is asked */
-    bool no_whole; /* the cluster is below level 3 */
-    bool yields;   /* a partition waits for another consumer: take only matching runs */
+    uint32_t max; /* of the response; more may be received, to pass over them faster */
+    bool last;    /* the time is up: the cluster filters, and nothing more is asked */
+    bool yields;  /* a partition waits for another consumer: take only matching runs */
     struct slice queues[2];
     int64_t until_ms; /* the end of its wait */
     unsigned missing; /* so often a queue was not there */
@@ -337,11 +336,6 @@ static void on_received(void *ctx, const struct op_error *error,
     struct rocketmq_call *c = ctx;
     struct receiving *r = c->state;
 
-    if (reply == NULL && error->status == HF_E_UNSUPPORTED && r->receive.whole) {
-        r->no_whole = true;
-        ask(c, &r->group);
-        return;
-    }
     if (reply == NULL && error->status == HF_E_QUEUE_NOT_FOUND && ask_again(c)) {
         return;
     }
@@ -376,14 +370,13 @@ static void ask(struct rocketmq_call *c, const struct group *group)
         return;
     }
     r->receive.filter = cluster_filters ? r->filter.tags : (struct slice){0};
-    r->receive.whole = cluster_filters && !r->no_whole && !r->yields;
+    r->receive.whole = cluster_filters && !r->yields;
     if (c->grpc == NULL) {
-        r->receive.partitioned = r->in_order && rocketmq_group_has_partitions(c, group);
+        r->receive.partitioned = r->in_order && !group->keeps;
         r->receive.receipt = r->receive.partitioned ? r->after : (struct slice){0};
-        r->receive.unordered = !r->in_order && !group->fifo && rocketmq_has_level_6(c);
+        r->receive.unordered = !r->in_order && !group->fifo;
         /* This spares `choose` releasing the rest of each run. */
-        r->receive.max_run =
-            !r->in_order && !r->receive.unordered && c->door->level >= 5 ? 1 : 0;
+        r->receive.max_run = !r->in_order && !r->receive.unordered ? 1 : 0;
     }
     if (group->held) { /* what is there is older */
         r->queues[count++] = group->names.held;

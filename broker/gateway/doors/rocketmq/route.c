@@ -2,7 +2,6 @@
  * where they came from; and one queue is enough, since sharing, order and waiting are done
  * by the cluster. */
 #include "broker/gateway/doors/rocketmq/door.h"
-#include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/topic.h"
@@ -86,8 +85,8 @@ static void on_looked(void *ctx, const struct op_reply *reply)
     const struct looking *l = c->state;
 
     if (l->names.topic.data != NULL) {
-        rocketmq_hold_note(c, &l->names,
-                           reply != NULL ? &reply->topic_list.topics[0] : NULL);
+        rocketmq_topic_note(c, &l->names,
+                            reply != NULL ? &reply->topic_list.topics[0] : NULL);
     }
     if (reply == NULL && l->names.topic.data == NULL) {
         rocketmq_refuse(c, CODE_TOPIC_NOT_FOUND, "the group has no dead-letter queue");
@@ -118,8 +117,7 @@ void rocketmq_find_topic(struct rocketmq_call *c, const Rmq__Resource *topic,
     if (l != NULL && rocketmq_names_read(c, topic, NULL, &l->names)) {
         l->found = found;
         c->state = l;
-        /* A gateway that has only producers learns here that topics can have a history. */
-        rocketmq_learn_level(c, look);
+        look(c);
     }
 }
 

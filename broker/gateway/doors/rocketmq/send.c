@@ -1,12 +1,12 @@
 /* send.c: SendMessage: one message, or several of one topic.
  *
  * A message with a delivery time in the future is published as a timer, which the topic routes
- * when it is due. A cluster below level 4 rejects that, and gets an ordinary publish. */
+ * when it is due. */
 #include "broker/gateway/doors/rocketmq/door.h"
-#include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
+#include "broker/gateway/doors/rocketmq/topic.h"
 #include "broker/gateway/net/warm.h"
 #include "proto/client/embed.h"
 #include "proto/clock.h"
@@ -19,13 +19,11 @@
 struct sending {
     struct names names;
     struct op_send_entry *entries;
-    uint32_t *places; /* for each entry, its index in the client's request */
-    Rmq__Sent **sent; /* in the order of that request */
+    Rmq__Sent **sent; /* the result of each entry */
     uint32_t count;
     uint32_t done;   /* entries that have a result */
     uint32_t run;    /* entries of the request in progress, from `done` on */
     bool short_runs; /* the topic has too many subscribers for long ones */
-    bool again;      /* entries that reached no queue have had their second try */
 };
 
 static void publish(struct rocketmq_call *c);
@@ -46,27 +44,6 @@ static bool should_be_timer(const struct op_send_entry *e)
     return delay_ms > 0 && delay_ms < LIMIT_DELAY_HARD_MS;
 }
 
-/* Nodes of 0.2.0 ignore `route_when_due`, but reject the dedup id of each entry. */
-static bool lacks_timers(const struct op_error *error, const struct op_reply *reply)
-{
-    const struct slice field = slice_text("dedup_id");
-
-    if (reply != NULL) {
-        error = &reply->publish.results[0].error;
-    }
-    return error->status == HF_E_UNSUPPORTED ||
-           (error->status == HF_E_INVALID_ARGUMENT && error->element.len >= field.len &&
-            memcmp(error->element.data + error->element.len - field.len, field.data,
-                   field.len) == 0);
-}
-
-static void use_no_timers(struct op_send_entry *entries, uint32_t count)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        entries[i].dedup_id = (struct slice){0};
-    }
-}
-
 static struct op_request request_of(const struct rocketmq_call *c,
                                     struct op_send_entry *entries, uint32_t count)
 {
@@ -74,7 +51,7 @@ static struct op_request request_of(const struct rocketmq_call *c,
 
     return (struct op_request){.op = OP_PUBLISH,
                                .publish = {.topic = s->names.topic,
-                                           .history = rocketmq_has_history(c),
+                                           .history = true,
                                            .entries = entries,
                                            .count = count,
                                            .route_when_due = is_timer(entries)}};
@@ -125,47 +102,32 @@ static void answer(struct rocketmq_call *c)
     rocketmq_answer(c, &out.base);
 }
 
-/* Record the result of a message. False: the call was refused. */
-static bool note(struct rocketmq_call *c, uint32_t place,
-                 const struct op_publish_result *result)
+/* Record the result of the next entry. False: the call was refused. */
+static bool note(struct rocketmq_call *c, const struct op_publish_result *result)
 {
     const Rmq__SendRequest *in = (const Rmq__SendRequest *)c->input;
     struct sending *s = c->state;
 
-    s->sent[place] = show(c, in->messages[place], result);
-    if (s->sent[place] == NULL) {
+    s->sent[s->done] = show(c, in->messages[s->done], result);
+    if (s->sent[s->done++] == NULL) {
         call_refuse_memory(&c->call);
         return false;
     }
     return true;
 }
 
-/* Record the results of the request in progress. Entries that reached no queue move to the end
- * of the run, in their order, and only they are published again once the topic holds messages. */
+/* Record the results of the request in progress, and go on. */
 static void take_results(struct rocketmq_call *c,
                          const struct op_publish_result *results)
 {
-    struct sending *s = c->state;
-    const bool may_repeat = !s->again && !is_timer(&s->entries[s->done]);
-    const uint32_t end = s->done + s->run;
-    uint32_t unrouted = end;
+    const struct sending *s = c->state;
 
-    for (uint32_t i = end; i-- > s->done;) {
-        const struct op_publish_result *result = &results[i - s->done];
-
-        if (may_repeat && result->error.status == HF_OK && result->queues == 0) {
-            unrouted--;
-            s->entries[unrouted] = s->entries[i];
-            s->places[unrouted] = s->places[i];
-        } else if (!note(c, s->places[i], result)) {
+    for (uint32_t i = 0; i < s->run; i++) {
+        if (!note(c, &results[i])) {
             return;
         }
     }
-    s->done = unrouted;
-    if (unrouted < end) {
-        s->again = true;
-        rocketmq_hold(c, &s->names, publish);
-    } else if (s->done < s->count) {
+    if (s->done < s->count) {
         publish(c);
     } else {
         answer(c);
@@ -178,10 +140,7 @@ static void on_published(void *ctx, const struct op_error *error,
     struct rocketmq_call *c = ctx;
     struct sending *s = c->state;
 
-    if (is_timer(&s->entries[s->done]) && lacks_timers(error, reply)) {
-        use_no_timers(s->entries, s->count);
-        publish(c);
-    } else if (reply != NULL) {
+    if (reply != NULL) {
         take_results(c, reply->publish.results);
     } else if (error->status == HF_E_TOO_LARGE && s->run > SHORT_RUN) {
         s->short_runs = true;
@@ -190,8 +149,7 @@ static void on_published(void *ctx, const struct op_error *error,
         call_refuse(&c->call, error);
     } else {
         while (s->done < s->count) {
-            if (!note(c, s->places[s->done++],
-                      &(struct op_publish_result){.error = *error})) {
+            if (!note(c, &(struct op_publish_result){.error = *error})) {
                 return;
             }
         }
@@ -231,7 +189,6 @@ static void publish(struct rocketmq_call *c)
 
 /* It is in the memory of its first call. */
 struct together {
-    struct op_send_entry *entries;
     uint32_t count;
     struct rocketmq_call *calls[];
 };
@@ -286,17 +243,6 @@ static void on_together(void *ctx, const struct op_error *error,
 {
     struct together *t = ctx;
 
-    if (is_timer(t->entries) && lacks_timers(error, reply)) {
-        struct op_request request;
-
-        use_no_timers(t->entries, t->count);
-        for (uint32_t i = 0; i < t->count; i++) {
-            use_no_timers(entry_of(t->calls[i]), 1);
-        }
-        request = request_of(t->calls[0], t->entries, t->count);
-        call_try(&t->calls[0]->call, &request, on_together, t);
-        return;
-    }
     t->calls[0]->call.visitor = &t->calls[0]->visitor;
     end_together(t->calls, t->count, error, reply);
 }
@@ -322,7 +268,6 @@ void rocketmq_send_gathered(struct rocketmq *door)
         end_together(g->calls, count, &no_memory, NULL);
         return;
     }
-    t->entries = entries;
     t->count = count;
     for (uint32_t i = 0; i < count; i++) {
         t->calls[i] = g->calls[i];
@@ -360,30 +305,24 @@ static bool is_transactional(const Rmq__Message *m)
     return m->properties != NULL && m->properties->type == MESSAGE_TYPE_TRANSACTION;
 }
 
-/* Returns whether any entry is a timer. */
-static bool choose_timers(struct rocketmq_call *c, struct sending *s)
+static void choose_timers(struct rocketmq_call *c, struct sending *s)
 {
     const Rmq__SendRequest *in = (const Rmq__SendRequest *)c->input;
-    bool any = false;
 
     for (uint32_t i = 0; i < s->count; i++) {
         if (should_be_timer(&s->entries[i])) {
             s->entries[i].dedup_id = rocketmq_message_dedup_id(c, in->messages[i]);
-            any = true;
         }
     }
-    return any;
 }
 
 static void begin(struct rocketmq_call *c, struct sending *s)
 {
-    bool timers = choose_timers(c, s);
-
+    choose_timers(c, s);
     if (c->call.arena->failed) { /* it must not spoil the sends that go with it */
         call_refuse_memory(&c->call);
-    } else if (timers ? !rocketmq_hold_is_fresh(c, &s->names)
-                      : !rocketmq_hold_is_settled(c, &s->names)) {
-        rocketmq_hold(c, &s->names, publish);
+    } else if (!rocketmq_topic_is_known(c, &s->names)) {
+        rocketmq_topic_ensure(c, &s->names, publish);
     } else if (s->count == 1) {
         s->run = 1;
         gather(c);
@@ -415,9 +354,8 @@ void rocketmq_send_message(struct rocketmq_call *c)
     }
     s->count = (uint32_t)in->n_messages;
     s->entries = arena_get(c->call.arena, s->count * sizeof *s->entries);
-    s->places = arena_get(c->call.arena, s->count * sizeof *s->places);
     s->sent = arena_get(c->call.arena, s->count * sizeof *s->sent);
-    if (s->entries == NULL || s->places == NULL || s->sent == NULL) {
+    if (s->entries == NULL || s->sent == NULL) {
         call_refuse_memory(&c->call);
         return;
     }
@@ -425,7 +363,6 @@ void rocketmq_send_message(struct rocketmq_call *c)
     for (size_t i = 0; i < in->n_messages; i++) {
         struct message_refusal refusal;
 
-        s->places[i] = (uint32_t)i;
         if (!same_topic(in->messages[0], in->messages[i])) {
             rocketmq_refuse(c, CODE_ILLEGAL_TOPIC,
                             "all messages of a send must have "

@@ -3,28 +3,63 @@
 
 #include "broker/base/log.h"
 #include "broker/gateway/doors/rocketmq/door.h"
-#include "broker/gateway/doors/rocketmq/group.h"
-#include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
+#include "proto/clock.h"
 
 #include <strings.h>
 
-/* How long later groups get a topic's earlier messages. An operator may create a topic long before
- * its consumers start, so that period is RocketMQ's retention. */
-#define FIRST_USE_MS 600000
-#define REQUESTED_MS (3 * 86400000LL)
-#define NEW_MESSAGES 10000
-#define NEW_BYTES    (16 << 20)
+#define FRESH_MS 1000
 #define SYSTEM_PREFIX                                                                  \
     "rmq_sys_" /* clients send their traces to such a topic if it has a route */
 
 struct creation {
     const struct names *names;
     void (*done)(struct rocketmq_call *c);
-    int64_t new_ms;
     void *caller; /* its c->group */
-    bool keeps;   /* the queue for the first messages exists */
 };
+
+/* ---- topics that were seen ---- */
+
+static struct known_topic *slot_of(const struct rocketmq_call *c,
+                                   const struct names *names)
+{
+    return &c->door->topics[rocketmq_names_hash(names->topic) % DOOR_SLOTS];
+}
+
+bool rocketmq_topic_is_known(const struct rocketmq_call *c, const struct names *names)
+{
+    const struct known_topic *k = slot_of(c, names);
+
+    return slice_equal(slice_of(k->topic, k->len), names->topic);
+}
+
+bool rocketmq_topic_is_fresh(const struct rocketmq_call *c, const struct names *names)
+{
+    return rocketmq_topic_is_known(c, names) &&
+           clock_mono_ms() - slot_of(c, names)->seen_ms < FRESH_MS;
+}
+
+bool rocketmq_topic_is_ordered(const struct rocketmq_call *c, const struct names *names)
+{
+    return rocketmq_topic_is_known(c, names) && slot_of(c, names)->ordered;
+}
+
+void rocketmq_topic_note(const struct rocketmq_call *c, const struct names *names,
+                         const struct op_topic_info *topic)
+{
+    struct known_topic *k = slot_of(c, names);
+
+    if (topic != NULL) {
+        memcpy(k->topic, names->topic.data, names->topic.len);
+        k->len = names->topic.len;
+        k->ordered = pairs_has_text(topic->labels, TOPIC_LABEL_ORDERED, "yes");
+        k->seen_ms = clock_mono_ms();
+    } else if (rocketmq_topic_is_known(c, names)) {
+        k->len = 0;
+    }
+}
+
+/* ---- creating ---- */
 
 bool rocketmq_topic_may_create(struct rocketmq_call *c, const struct names *names)
 {
@@ -32,8 +67,7 @@ bool rocketmq_topic_may_create(struct rocketmq_call *c, const struct names *name
     const bool enabled = c->door->config.auto_create_topics;
     const char *why;
 
-    if (enabled && !names->must_exist &&
-        strncasecmp(topic, SYSTEM_PREFIX, strlen(SYSTEM_PREFIX)) != 0) {
+    if (enabled && strncasecmp(topic, SYSTEM_PREFIX, strlen(SYSTEM_PREFIX)) != 0) {
         return true;
     }
     why = arena_print(
@@ -58,78 +92,6 @@ static void finish(void *ctx, const struct op_reply *reply)
     t->done(c);
 }
 
-static void log_creation(struct rocketmq_call *c, const struct op_reply *reply)
-{
-    const struct creation *t = c->group;
-
-    if (!reply->existed.existed) {
-        log_line(LOG_INFO, "rocketmq", "created a topic: topic=%s",
-                 rocketmq_text(c, t->names->topic));
-    }
-}
-
-/* ---- below cluster level 8 ----
- *
- * The queues come first, because other clients use the topic as soon as it exists. */
-
-static void on_topic(void *ctx, const struct op_reply *reply)
-{
-    struct rocketmq_call *c = ctx;
-    const struct creation *t = c->group;
-    const struct op_request request = {
-        .op = OP_TOPIC_SUBSCRIBE,
-        .topic_subscribe = {.topic = t->names->topic,
-                            .queue = rocketmq_names_new(c, t->names)}};
-
-    log_creation(c, reply);
-    if (t->keeps) {
-        call_send(&c->call, &request, finish);
-    } else {
-        rocketmq_warn(c->door,
-                      "only the first group gets the earlier messages of a new topic",
-                      "later groups need cluster level 6, room for two queues, and a "
-                      "creator with the manage permission on TOPIC:*",
-                      t->names->topic, (struct slice){0});
-        finish(c, NULL);
-    }
-}
-
-/* A topic works without these queues, so it is also created if a permission or a policy forbids
- * them. */
-static void create_topic(void *ctx, const struct op_error *error,
-                         const struct op_reply *reply)
-{
-    struct rocketmq_call *c = ctx;
-    struct creation *t = c->group;
-
-    t->keeps = reply != NULL;
-    if (error != NULL && !error_is_client(error_kind_of(error->status))) {
-        call_refuse(&c->call, error);
-    } else {
-        call_send(&c->call,
-                  &(struct op_request){.op = OP_TOPIC_CREATE,
-                                       .topic_create.topic = t->names->topic},
-                  on_topic);
-    }
-}
-
-static void on_held_queue(void *ctx, const struct op_error *error,
-                          const struct op_reply *reply)
-{
-    struct rocketmq_call *c = ctx;
-    const struct creation *t = c->group;
-
-    if (reply == NULL) {
-        create_topic(c, error, NULL);
-    } else {
-        rocketmq_group_create_transient(c, rocketmq_names_new(c, t->names),
-                                        NEW_MESSAGES, NEW_BYTES, t->new_ms,
-                                        &(struct pairs){0}, create_topic);
-    }
-}
-
-/* ---- creating ---- */
-
 static void begin_history(void *ctx, const struct op_reply *reply)
 {
     struct rocketmq_call *c = ctx;
@@ -137,50 +99,72 @@ static void begin_history(void *ctx, const struct op_reply *reply)
     const struct op_request request = {.op = OP_TOPIC_HISTORY,
                                        .topic_history.topic = t->names->topic};
 
-    log_creation(c, reply);
+    if (!reply->existed.existed) {
+        log_line(LOG_INFO, "rocketmq", "created a topic: topic=%s",
+                 rocketmq_text(c, t->names->topic));
+    }
     /* If a budget has no room for it now, the first send asks again. */
     call_expect(&c->call, &request, HF_E_INVALID_ARGUMENT, finish);
 }
 
-static void begin(struct rocketmq_call *c)
-{
-    const struct creation *t = c->group;
-
-    if (rocketmq_has_history(c)) {
-        call_send(&c->call,
-                  &(struct op_request){.op = OP_TOPIC_CREATE,
-                                       .topic_create.topic = t->names->topic},
-                  begin_history);
-    } else if (rocketmq_has_level_6(c)) {
-        rocketmq_hold_create_queue(c, t->names, false, on_held_queue);
-    } else {
-        create_topic(c, NULL, NULL);
-    }
-}
-
-static void create(struct rocketmq_call *c, const struct names *names, int64_t new_ms,
-                   void (*done)(struct rocketmq_call *c))
+/* False: the call was refused. */
+static bool begin(struct rocketmq_call *c, const struct names *names,
+                  void (*done)(struct rocketmq_call *c))
 {
     struct creation *t = call_alloc(&c->call, sizeof *t);
 
     if (t != NULL) {
-        *t = (struct creation){
-            .names = names, .done = done, .new_ms = new_ms, .caller = c->group};
+        *t = (struct creation){.names = names, .done = done, .caller = c->group};
         c->group = t;
-        rocketmq_learn_level(c, begin);
     }
+    return t != NULL;
 }
 
 void rocketmq_topic_create(struct rocketmq_call *c, const struct names *names,
                            void (*done)(struct rocketmq_call *c))
 {
-    if (rocketmq_topic_may_create(c, names)) {
-        create(c, names, FIRST_USE_MS, done);
+    const struct op_request request = {.op = OP_TOPIC_CREATE,
+                                       .topic_create.topic = names->topic};
+
+    if (begin(c, names, done)) {
+        call_send(&c->call, &request, begin_history);
     }
 }
 
-void rocketmq_topic_create_requested(struct rocketmq_call *c, const struct names *names,
-                                     void (*done)(struct rocketmq_call *c))
+/* ---- finding ---- */
+
+static void look(struct rocketmq_call *c);
+
+static void on_topic(void *ctx, const struct op_reply *reply)
 {
-    create(c, names, REQUESTED_MS, done);
+    struct rocketmq_call *c = ctx;
+    const struct creation *t = c->group;
+
+    if (reply != NULL) {
+        rocketmq_topic_note(c, t->names, &reply->topic_list.topics[0]);
+        finish(c, NULL);
+    } else if (rocketmq_topic_may_create(c, t->names)) {
+        rocketmq_topic_create(c, t->names, look);
+    }
+}
+
+static void look(struct rocketmq_call *c)
+{
+    const struct creation *t = c->group;
+    /* The subscriptions do not matter, and resting groups make their list long. */
+    const struct op_request request = {
+        .op = OP_TOPIC_SHOW, .topic_show = {.topic = t->names->topic, .limit = 1}};
+
+    call_expect(&c->call, &request, HF_E_NOT_FOUND, on_topic);
+}
+
+void rocketmq_topic_ensure(struct rocketmq_call *c, const struct names *names,
+                           void (*done)(struct rocketmq_call *c))
+{
+    if (rocketmq_topic_is_known(c, names)) { /* Other sends need not look as well. */
+        slot_of(c, names)->seen_ms = clock_mono_ms();
+    }
+    if (begin(c, names, done)) {
+        look(c);
+    }
 }

@@ -2,10 +2,10 @@
  *
  * The transaction id is the cluster's id of the prepared message, so any gateway can end the
  * transaction, and an operator can pass the id to the CLI. */
-#include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/message.h"
 #include "broker/gateway/doors/rocketmq/operations.h"
 #include "broker/gateway/doors/rocketmq/producers.h"
+#include "broker/gateway/doors/rocketmq/topic.h"
 #include "proto/receipt.h"
 
 #define FIRST_CHECK_MAX_MS 3600000 /* as in RocketMQ */
@@ -14,19 +14,6 @@ struct transaction {
     struct names names;
     struct op_request request;
 };
-
-/* False: the error was another one, and the call goes on. */
-static bool refuse_old_cluster(struct rocketmq_call *c, const struct op_error *error)
-{
-    if (error->status == HF_E_UNSUPPORTED) {
-        rocketmq_refuse(
-            c, CODE_NOT_IMPLEMENTED,
-            "transactional messages need cluster level 4: upgrade the nodes "
-            "and run 'holdfast cluster upgrade'");
-        return true;
-    }
-    return false;
-}
 
 /* ---- prepare ---- */
 
@@ -40,9 +27,7 @@ static void on_prepared(void *ctx, const struct op_error *error,
     Rmq__Sent sent = RMQ__SENT__INIT, *entries[] = {&sent};
 
     if (reply == NULL) {
-        if (!refuse_old_cluster(c, error)) {
-            call_refuse(&c->call, error);
-        }
+        call_refuse(&c->call, error);
         return;
     }
     rocketmq_producers_sent(c, t->names.topic, true);
@@ -61,9 +46,8 @@ static void on_prepared(void *ctx, const struct op_error *error,
 
 static void prepare(struct rocketmq_call *c)
 {
-    struct transaction *t = c->state;
+    const struct transaction *t = c->state;
 
-    t->request.topic_prepare.history = rocketmq_has_history(c);
     call_try(&c->call, &t->request, on_prepared, c);
 }
 
@@ -99,13 +83,14 @@ void rocketmq_prepare(struct rocketmq_call *c, const struct names *names,
         .op = OP_TOPIC_PREPARE,
         .topic_prepare = {.topic = names->topic,
                           .send = entry,
+                          .history = true,
                           .checker = rocketmq_checker_of(c, p->producer_group),
                           .check_after = {check_ms > 0, check_ms}}};
     c->state = t;
-    if (rocketmq_hold_is_settled(c, names)) {
+    if (rocketmq_topic_is_known(c, names)) {
         prepare(c);
     } else {
-        rocketmq_hold(c, &t->names, prepare);
+        rocketmq_topic_ensure(c, &t->names, prepare);
     }
 }
 
@@ -125,16 +110,9 @@ static void on_decided(void *ctx, const struct op_error *error,
         /* The text has the outcome, or says that the cluster does not know it. */
         rocketmq_refuse(c, CODE_INVALID_TRANSACTION_ID, "%s",
                         rocketmq_text(c, error_message(error)));
-    } else if (!refuse_old_cluster(c, error)) {
+    } else {
         call_refuse(&c->call, error);
     }
-}
-
-static void decide(struct rocketmq_call *c)
-{
-    const struct transaction *t = c->state;
-
-    call_try(&c->call, &t->request, on_decided, c);
 }
 
 void rocketmq_end_transaction(struct rocketmq_call *c)
@@ -171,12 +149,5 @@ void rocketmq_end_transaction(struct rocketmq_call *c)
                                              .kind = in->resolution == RESOLUTION_COMMIT
                                                          ? DECISION_COMMIT
                                                          : DECISION_ROLLBACK}};
-    c->state = t;
-    if (in->resolution == RESOLUTION_COMMIT) {
-        /* Unlike a publish, a commit that reached no queue cannot be done again. */
-        t->names.must_exist = true;
-        rocketmq_hold(c, &t->names, decide);
-    } else {
-        decide(c);
-    }
+    call_try(&c->call, &t->request, on_decided, c);
 }

@@ -137,16 +137,6 @@ static void list_topics(struct rocketmq_call *c, struct slice after)
     }
 }
 
-/* Below level 6, they would use up the checks of other groups. */
-static void on_level(struct rocketmq_call *c)
-{
-    if (rocketmq_has_level_6(c)) {
-        list_topics(c, slice_text(""));
-    } else {
-        remoting_ok((struct remoting_request *)c);
-    }
-}
-
 /* The heartbeat itself has succeeded, and the next one looks again. */
 static void on_rejected(struct remoting_request *r, const Rmq__Status *status)
 {
@@ -161,6 +151,6 @@ void remoting_find_undecided(struct remoting_request *r)
     if (r->connection->producers == NULL) {
         remoting_ok(r);
     } else {
-        rocketmq_learn_level(&r->c, on_level);
+        list_topics(&r->c, slice_text(""));
     }
 }

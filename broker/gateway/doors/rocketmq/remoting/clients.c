@@ -8,8 +8,8 @@
 #include "broker/gateway/doors/rocketmq/consumers.h"
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/group.h"
-#include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/remoting/resume.h"
+#include "broker/gateway/doors/rocketmq/topic.h"
 #include "proto/bytes.h"
 #include "proto/secret.h"
 
@@ -512,7 +512,7 @@ static void on_made_single(void *ctx, const struct op_error *error,
 
     if (reply == NULL) {
         rocketmq_refuse(&r->c, rocketmq_code_of(error),
-                        "an orderly consumer needs the topic label " HOLD_LABEL_ORDERED
+                        "an orderly consumer needs the topic label " TOPIC_LABEL_ORDERED
                         "=yes, or " GROUP_SINGLE " on its group's queue: %.*s",
                         (int)why.len, (const char *)why.data);
         return;
@@ -520,7 +520,7 @@ static void on_made_single(void *ctx, const struct op_error *error,
     log_line(LOG_INFO, "rocketmq",
              "set " GROUP_SINGLE
              " for an orderly consumer, because its topic lacks the "
-             "label " HOLD_LABEL_ORDERED "=yes: queue=%.*s",
+             "label " TOPIC_LABEL_ORDERED "=yes: queue=%.*s",
              (int)r->names.queue.len, (const char *)r->names.queue.data);
     rocketmq_group_forget(&r->c, &r->names);
     grant(r);
@@ -533,7 +533,8 @@ static void on_topic_to_lock(void *ctx, const struct op_reply *reply)
     struct pairs attributes = {0};
 
     if (reply != NULL && reply->op == OP_TOPIC_SHOW &&
-        pairs_has_text(reply->topic_list.topics[0].labels, HOLD_LABEL_ORDERED, "yes")) {
+        pairs_has_text(reply->topic_list.topics[0].labels, TOPIC_LABEL_ORDERED,
+                       "yes")) {
         grant(r);
         return;
     }
@@ -547,17 +548,11 @@ static void on_group_to_lock(struct rocketmq_call *c, const struct group *group)
 {
     struct remoting_request *r = (struct remoting_request *)c;
 
-    if (group->single || rocketmq_group_has_partitions(c, group)) {
+    if (group->single || !group->keeps) {
         grant(r);
     } else {
         rocketmq_find_topic(c, &r->topic, on_topic_to_lock);
     }
-}
-
-static void find_group_to_lock(struct rocketmq_call *c)
-{
-    rocketmq_group_recall(c, &((struct remoting_request *)c)->names, 0,
-                          on_group_to_lock);
 }
 
 static void on_lock_rejected(struct remoting_request *r, const Rmq__Status *status)
@@ -598,7 +593,7 @@ static void lock_next(struct remoting_request *r)
         (lane != NULL && lane->kind == LANE_ORDERLY)) {
         grant(r); /* a renewal must not fail while the cluster has no leader */
     } else if (remoting_read_names(r, lock->topic, l->group)) {
-        rocketmq_learn_level(&r->c, find_group_to_lock);
+        rocketmq_group_recall(&r->c, &r->names, 0, on_group_to_lock);
     }
 }
 

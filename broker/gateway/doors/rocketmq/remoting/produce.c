@@ -1,7 +1,7 @@
 /* produce.c: sends and transactions, as the gRPC side's SendMessage and EndTransaction.
  *
  * A send names no message group, only a queue id, which becomes its partition. On a topic with
- * HOLD_LABEL_ORDERED it is also the group, for consumers of other protocols.
+ * TOPIC_LABEL_ORDERED it is also the group, for consumers of other protocols.
  * While a send looks at its topic, the later requests of its connection wait,
  * so that they do not overtake it.
  *
@@ -17,10 +17,10 @@
 #include "broker/gateway/doors/rocketmq/door.h"
 #include "broker/gateway/doors/rocketmq/group.h"
 #include "broker/gateway/doors/rocketmq/handle.h"
-#include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/remoting/inflate.h"
 #include "broker/gateway/doors/rocketmq/remoting/lane.h"
 #include "broker/gateway/doors/rocketmq/remoting/record.h"
+#include "broker/gateway/doors/rocketmq/topic.h"
 #include "broker/gateway/doors/rocketmq/warning.h"
 #include "proto/bytes.h"
 
@@ -233,7 +233,7 @@ static void publish(struct rocketmq_call *c)
 {
     struct remoting_request *r = (struct remoting_request *)c;
     const Rmq__SendRequest *send = (const Rmq__SendRequest *)c->input;
-    const bool ordered = rocketmq_hold_is_ordered(c, &r->names);
+    const bool ordered = rocketmq_topic_is_ordered(c, &r->names);
 
     remoting_set_barrier(r, send->n_messages > 1 &&
                                 ordered); /* it may take several steps */
@@ -405,11 +405,11 @@ static void begin_send(struct remoting_request *r)
         return;
     } else if (r->names.topic.data == NULL) {
         rocketmq_send_message(&r->c); /* it rejects a dead-letter topic */
-    } else if (rocketmq_hold_is_fresh(&r->c, &r->names)) {
+    } else if (rocketmq_topic_is_fresh(&r->c, &r->names)) {
         publish(&r->c);
     } else {
         remoting_set_barrier(r, true);
-        rocketmq_hold(&r->c, &r->names, publish);
+        rocketmq_topic_ensure(&r->c, &r->names, publish);
     }
 }
 

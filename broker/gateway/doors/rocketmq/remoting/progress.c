@@ -25,8 +25,7 @@ bool progress_is_unknown(const struct remoting_connection *c, int64_t now_ms)
 /* Each pull waits for a commit of the cluster, which would limit a fast consumer. Push consumers
  * take more than they ask for, so a lane may hold what its client finishes in 200 ms. A client
  * that asks for less than the usual 32 gets no larger responses. */
-uint32_t progress_room(struct lane *lane, int64_t asked, bool partitions,
-                       int64_t now_ms)
+uint32_t progress_room(struct lane *lane, int64_t asked, int64_t now_ms)
 {
     const int64_t pace = lane_pace(lane, now_ms), count = lane_count(lane);
     int64_t size = remoting_clamp(asked, 1, RECEIVE_MAX), window;
@@ -37,7 +36,7 @@ uint32_t progress_room(struct lane *lane, int64_t asked, bool partitions,
                progress_is_unknown(lane->connection, now_ms)) {
         window = CLIENT_SPAN;
     } else {
-        window = lane->kind == LANE_ORDERLY && partitions
+        window = lane->kind == LANE_ORDERLY
                      ? ORDERLY_WINDOW
                      : remoting_clamp(asked, remoting_clamp(4 * size, 1, RECEIVE_MAX),
                                       WINDOW_MAX);

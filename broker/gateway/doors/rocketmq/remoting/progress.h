@@ -10,10 +10,8 @@
 
 #include "broker/gateway/doors/rocketmq/remoting/lane.h"
 
-/* The size of the next response to a client that asks for this many; 0: the lane is full.
- * `partitions`: the cluster can continue a run. */
-uint32_t progress_room(struct lane *lane, int64_t asked, bool partitions,
-                       int64_t now_ms);
+/* The size of the next response to a client that asks for this many; 0: the lane is full. */
+uint32_t progress_room(struct lane *lane, int64_t asked, int64_t now_ms);
 /* Ask for a report on the lane's group, unless that was done lately. */
 void progress_ask(struct lane *lane, int64_t now_ms);
 void progress_read(struct remoting_connection *c, struct slice report);

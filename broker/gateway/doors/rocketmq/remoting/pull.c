@@ -234,15 +234,11 @@ enum step { STEP_WAIT, STEP_RECEIVE, STEP_CONTINUE };
 
 /* A lane keeps its message group for a turn. An orderly one then runs empty before it takes
  * another, unless its commits stop: the client may need more messages before it commits. */
-static enum step next_step(struct lane *lane, bool partitions, int64_t now_ms)
+static enum step next_step(struct lane *lane, int64_t now_ms)
 {
     const bool turn_is_over =
         now_ms - lane->turn_ms > TURN_MS && lane->committed_ms > lane->turn_ms;
 
-    if (!partitions) { /* only one lane keeps the order of a broadcast */
-        return lane->kind == LANE_BROADCAST && lane->queue_id != 0 ? STEP_WAIT
-                                                                   : STEP_RECEIVE;
-    }
     if (is_standby(lane, now_ms)) {
         return STEP_WAIT;
     }
@@ -265,12 +261,10 @@ static void receive(struct remoting_request *r, Rmq__Filter filter, int64_t wait
 {
     struct lane *lane = r->lane;
     const int64_t now_ms = clock_mono_ms();
-    const bool partitions = rocketmq_has_level_6(&r->c);
     const bool draining = r->connection->server->config.listener->net->draining;
-    const enum step step = next_step(lane, partitions, now_ms);
+    const enum step step = next_step(lane, now_ms);
     struct receive_plan plan = {
-        .max = progress_room(lane, frame_number(&r->frame, "maxMsgNums", 0), partitions,
-                             now_ms),
+        .max = progress_room(lane, frame_number(&r->frame, "maxMsgNums", 0), now_ms),
         .wait_ms = wait_ms,
         .lease_ms = RELEASE_RENEW_MS,
         .in_order = lane->kind != LANE_CONCURRENT,

@@ -2,10 +2,9 @@
  *
  * Every gateway serves every topic. The queues of a route store nothing: a producer's queue id
  * is a partition, and a consumer's names a lane. */
-#include "broker/gateway/doors/rocketmq/hold.h"
 #include "broker/gateway/doors/rocketmq/remoting/port.h"
-#include "broker/gateway/doors/rocketmq/topic.h"
 #include "broker/base/consumer_group.h"
+#include "broker/gateway/doors/rocketmq/topic.h"
 #include "proto/crc32c.h"
 #include "proto/host_port.h"
 
@@ -218,7 +217,7 @@ static void on_created(struct rocketmq_call *c)
         remoting_ok(r);
         return;
     }
-    pairs_text(&labels, HOLD_LABEL_ORDERED, slice_text("yes"));
+    pairs_text(&labels, TOPIC_LABEL_ORDERED, slice_text("yes"));
     if (call_keep_pairs(&r->c.call, &labels, &request.topic_label.labels)) {
         call_send(&r->c.call, &request, on_labelled);
     }
@@ -252,7 +251,7 @@ static void create_if_unused(void *ctx, const struct op_reply *reply)
     const struct op_topic_info *topic = reply != NULL ? reply->topic_list.topics : NULL;
 
     if (topic == NULL || (topic->published == 0 && topic->subscription_count == 0)) {
-        rocketmq_topic_create_requested(&r->c, &r->names, on_created);
+        rocketmq_topic_create(&r->c, &r->names, on_created);
     } else { /* This checks the caller's permission. */
         call_send(&r->c.call,
                   &(struct op_request){.op = OP_TOPIC_CREATE,
@@ -307,7 +306,7 @@ static void on_configuration(void *ctx, const struct op_reply *reply)
 {
     struct remoting_request *r = ctx;
     const bool ordered =
-        pairs_has_text(reply->topic_list.topics[0].labels, HOLD_LABEL_ORDERED, "yes");
+        pairs_has_text(reply->topic_list.topics[0].labels, TOPIC_LABEL_ORDERED, "yes");
 
     remoting_respond_json(r, json_pack("{s:s,s:i,s:i,s:i,s:b}", "topicName",
                                        frame_text(&r->frame, "topic"), "readQueueNums",
