@@ -3,8 +3,8 @@
  * A session is normally a sign-in stored in the cluster, and the cookie is its secret. Every
  * gateway can log in with that, and the nodes decide when it ends.
  *
- * If the cluster cannot store it (below level 4, without logins or without a leader), the
- * session is local: the cookie is a random id, and only this gateway knows its login. */
+ * If the cluster cannot store it (without logins or without a leader), the session is
+ * local: the cookie is a random id, and only this gateway knows its login. */
 #ifndef HF_BROKER_GATEWAY_DOORS_CONSOLE_SESSIONS_H
 #define HF_BROKER_GATEWAY_DOORS_CONSOLE_SESSIONS_H
 

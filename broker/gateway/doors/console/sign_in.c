@@ -12,8 +12,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define SIGN_IN_LEVEL 4u
-
 /* One request. */
 struct signing {
     struct sign_ins *all;
@@ -23,7 +21,6 @@ struct signing {
     const char *credential; /* for the audit log */
     struct throttle_key key;
     bool counted; /* as a failure, in advance */
-    uint32_t level;
     enum proxy_choice next_choice;
     struct proxy_login proxy;
     void (*checked)(struct signing *s, int status, struct slice why);
@@ -91,7 +88,6 @@ static void on_checked(void *ctx, const struct op_error *error,
     struct signing *s = ctx;
 
     if (reply != NULL) {
-        s->level = (uint32_t)reply->node_status.level;
         s->checked(s, HF_OK, slice_text(""));
     } else if (error->status == HF_E_NO_LEADER || error->status == HF_E_TIMEOUT) {
         console_nodes_ask(s->call->cluster, s->call->arena,
@@ -268,8 +264,7 @@ static void begin_session(struct signing *s, int status, struct slice why)
                          (status == HF_E_AUTH_FAILED) - s->counted, clock_mono_ms());
     if (status != HF_OK) {
         end_sign_in(s, status, why);
-    } else if (hash_credential(s) && s->level >= SIGN_IN_LEVEL &&
-               console_session_draw(&s->session, false)) {
+    } else if (hash_credential(s) && console_session_draw(&s->session, false)) {
         set_sign_in(s, slice_of(s->credential_hash, sizeof s->credential_hash),
                     LIMIT_SIGN_IN_MS, on_stored);
     } else {

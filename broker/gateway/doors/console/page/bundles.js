@@ -11,18 +11,13 @@ import { address } from "./route.js";
 
 const STATES = ["", "open", "closed", "finished", "cancelled", "abandoned"];
 const [OPEN, CLOSED, FINISHED, CANCELLED, ABANDONED] = [1, 2, 3, 4, 5];
-const ON_DEAD_WAIT = 1;
 const FIRST_PAGE_ROWS = 5;
-const UNREADABLE = ["Unsupported", "QueueNotFound", "NotFound", "Frozen", "AccessDenied"];
-
-const isHeldByDead = ({ state, dead, on_dead }) => state <= CLOSED && dead > 0 && on_dead === ON_DEAD_WAIT;
-/** Nodes of release 0.6.0 do not report `stuck`. */
-const isStuck = (one) => one.stuck || isHeldByDead(one);
+const UNREADABLE = ["QueueNotFound", "NotFound", "Frozen", "AccessDenied"];
 
 /** Green means that every part and the final job have succeeded. */
 function stateBadges(one) {
   if (one.state !== FINISHED) {
-    return [badge(STATES[one.state]), isStuck(one) && [" ", badge("stuck", "bad")]];
+    return [badge(STATES[one.state]), one.stuck && [" ", badge("stuck", "bad")]];
   }
   const outcome = stateOf({ state: one.job_state });
   const missing = one.total - one.succeeded;
@@ -129,7 +124,7 @@ async function oneBundle(queue, bundle) {
   return section(
     bundle,
     [retryButton(queue, one), releaseButton(queue, one), cancelButton(queue, one)],
-    isStuck(one) && notice("bad", whyStuck(one)),
+    one.stuck && notice("bad", whyStuck(one)),
     node(
       "div",
       { class: "panel" },
@@ -154,7 +149,7 @@ const bundleLink = (queue, bundle) => node("a", { href: address("queue", queue, 
 
 async function listStuck(queue, limit) {
   const { bundles = [] } = await call("bundle-list", { queue, stuck: true, limit }).catch(when(UNREADABLE, {}));
-  return bundles.filter(isStuck).map((one) => ({ ...one, queue, row: `${queue} ${one.bundle}` }));
+  return bundles.map((one) => ({ ...one, queue, row: `${queue} ${one.bundle}` }));
 }
 
 async function withFirstError(one) {

@@ -123,9 +123,7 @@ const connectionTable = (items, none, columns) =>
 
 /** Queue -> connections that used it lately. Nothing when the user may not know, or they are too many to ask often. */
 export async function clientCounts() {
-  const page =
-    may("cluster") &&
-    (await call("connection-list", { limit: SCAN_ROWS }).catch(when(["AccessDenied", "Unsupported"])));
+  const page = may("cluster") && (await call("connection-list", { limit: SCAN_ROWS }).catch(when(["AccessDenied"])));
   if (!page || page.more) {
     return undefined;
   }

@@ -1,5 +1,5 @@
 // The Dead letters tab of a queue: its failed messages by error, wherever they are stored.
-import { call, may, when } from "./call.js";
+import { may } from "./call.js";
 import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
 import { describeCounted, groupsOf, groupTable } from "./errors.js";
@@ -124,14 +124,6 @@ function tools({ name, dead, parked, attributes }, view, errors) {
   ];
 }
 
-let supported = false;
-
-/** Nodes of release 0.2.0 report no dead letters, whatever they hold. */
-async function nodesAreTooOld(queue) {
-  supported ||= await call("failed-list", { queue, limit: 1 }).then(() => true, when(["Unsupported"], false));
-  return !supported;
-}
-
 export async function failed(queue, view) {
   const { error, after, task } = view;
   const narrowing = narrowingOf(view);
@@ -139,13 +131,6 @@ export async function failed(queue, view) {
   const holder = attributes.dead_letter;
   if (holder && !may("view", holder)) {
     return empty(`To see dead letters, you need the view permission on ${holder}.`);
-  }
-  if (!queue.dead && (queue.dead_lettered || queue.parked) && (await nodesAreTooOld(name))) {
-    return empty(
-      "Upgrade the nodes to list dead letters here. Until then, see ",
-      holder ? link("queue", holder) : "Parked above",
-      ".",
-    );
   }
   if (!queue.dead) {
     return empty(

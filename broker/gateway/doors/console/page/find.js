@@ -2,7 +2,7 @@
 import { call, gradually, may, queueNow } from "./call.js";
 import { ask, explain, showMessage } from "./dialog.js";
 import { some, withLocalTimes } from "./format.js";
-import { describeFinished, finishedJobs, hasEnded, statusOf } from "./job.js";
+import { describeFinished, hasEnded, statusOf } from "./job.js";
 import { describeKept, searchHistory } from "./kept.js";
 import { changes, describe, explained, homeOf, STATES, WHY } from "./message.js";
 import { link, notice, PAGE_ROWS, row, soft } from "./parts.js";
@@ -41,7 +41,7 @@ async function lookUpFinished(queue, by) {
   if (by.id) {
     return { jobs: [await statusOf(queue, by)].filter((job) => job && hasEnded(job)) };
   }
-  const { jobs = [], cursor } = await finishedJobs({ queue, ...by, limit: FINISHED_SHOWN });
+  const { jobs = [], cursor } = await call("job-list", { queue, ...by, limit: FINISHED_SHOWN });
   return { jobs: jobs.filter(({ id }, i) => jobs.findIndex((job) => job.id === id) === i), more: Boolean(cursor) };
 }
 

@@ -1,8 +1,9 @@
 // The Finished tab of a queue: the jobs in its history, newest first.
+import { call } from "./call.js";
 import { node } from "./dom.js";
 import { showFound } from "./find.js";
 import { count, errorLine, some, time } from "./format.js";
-import { finishedJobs, JOB_STATES, runTimeOf, stateBadge } from "./job.js";
+import { JOB_STATES, runTimeOf, stateBadge } from "./job.js";
 import { button, choice, empty, filter, notice, PAGE_ROWS, pager, table } from "./parts.js";
 import { address } from "./route.js";
 
@@ -11,10 +12,7 @@ const ENDINGS = { "": "all", ...Object.fromEntries(JOB_STATES.slice(4).map((stat
 export async function finished({ name: queue, finished: kept, parked, attributes }, { after, before, key, state }) {
   const until = Date.parse(before) > 0 ? Date.parse(before) : undefined;
   const fields = { queue, key, state: ENDINGS[state] && state, before: until, cursor: after, limit: PAGE_ROWS };
-  const { jobs = [], cursor, old } = await finishedJobs(fields);
-  if (old) {
-    return empty("Upgrade the nodes to list finished jobs.");
-  }
+  const { jobs = [], cursor } = await call("job-list", fields);
   const parkedJobs =
     parked > 0 &&
     (!state || state === "dead") &&

@@ -9,9 +9,9 @@ const MOST_NAMES = 10;
 
 export const policyKey = ({ pattern, override = false }) => `${pattern} ${override}`;
 
-/** Those that match a name, or all. Nodes of an earlier version have none. */
+/** Those that match a name, or all. */
 const policiesOf = async (queue) =>
-  (await call("policy-list", { queue }).catch(when(["Unsupported", "AccessDenied"], {}))).policies ?? [];
+  (await call("policy-list", { queue }).catch(when(["AccessDenied"], {}))).policies ?? [];
 
 /** A team can ask only by name, so it gets the policies of these queues, and of a name in each scope that it manages. */
 export async function visiblePolicies(queues = []) {

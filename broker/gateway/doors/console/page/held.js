@@ -103,23 +103,16 @@ export function topicSettings(info) {
       fields: [...fields, { name: "access", label: WHO, choices: ACCESS, value: access }],
       action: "Change",
       act: async (given) => {
-        // Even unchanged, `access` would need cluster level 5, and `dedup_window` level 9.
-        await call("topic-set", {
-          ...given,
-          access: given.access === access ? undefined : given.access,
-          dedup_window: given.dedup_window === exact(topic.dedup_window, DURATIONS) ? undefined : given.dedup_window,
-          topic: topic.name,
-        });
+        await call("topic-set", { ...given, topic: topic.name });
         return "The settings are changed.";
       },
     });
   return [
-    topic.check_max &&
-      section(
-        "Timers and prepared messages",
-        manages && button("Change", edit),
-        node("div", { class: "panel" }, facts(shown)),
-      ),
+    section(
+      "Timers and prepared messages",
+      manages && button("Change", edit),
+      node("div", { class: "panel" }, facts(shown)),
+    ),
     labelSection(topic.labels, manages && ((labels) => call("topic-label", { topic: topic.name, labels }))),
   ];
 }

@@ -1,5 +1,5 @@
 // The last hour or day of a queue or of all queues, as the nodes keep it; and rates, of counters that were seen twice.
-import { call, when } from "./call.js";
+import { call } from "./call.js";
 import { node } from "./dom.js";
 import { span } from "./format.js";
 import { choice, empty, section } from "./parts.js";
@@ -74,9 +74,8 @@ export async function inRange(ask) {
   return { ...hour, points: recent(coarse, fine), rates: recent(ratesOf(coarse), ratesOf(fine)) };
 }
 
-/** Without a name: of all queues. Nodes of an earlier version keep none. */
-export const historyOf = (queue) =>
-  inRange((range) => call("queue-history", { queue, range }).catch(when(["Unsupported"], { old: true })));
+/** Without a name: of all queues. */
+export const historyOf = (queue) => inRange((range) => call("queue-history", { queue, range }));
 
 /** The share of the time in which no ready message had waited for a second. */
 function promptShare(points) {
@@ -105,17 +104,9 @@ export function paceOf({ points = [] }, createdAt) {
 }
 
 /** The samples count dead letters as ready, but the wait of all queues together leaves their queues out. */
-export function plots({ points, rates, old, total }, withDeadLetters, withResults) {
+export function plots({ points, rates, total }, withDeadLetters, withResults) {
   if (rates.length === 0) {
-    return section(
-      "History",
-      [],
-      empty(
-        old
-          ? "The leader's version does not record history. Upgrade the nodes to see charts."
-          : "Collecting data. Charts appear within 20 seconds.",
-      ),
-    );
+    return section("History", [], empty("Collecting data. Charts appear within 20 seconds."));
   }
   return section(
     "History",

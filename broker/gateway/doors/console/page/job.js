@@ -42,14 +42,11 @@ export const stateBadge = (job) => badge(stateOf(job), KINDS[stateOf(job)]);
 export const runTimeOf = ({ started_at, ended_at }) => started_at && ended_at && span(ended_at - started_at);
 const textOf = (job, field) => (job[`${field}_base64`] ? `base64: ${job[`${field}_base64`]}` : job[field]);
 
-/** The status of a job. Nothing if it is unknown, or if the nodes are older than release 0.6.0. */
+/** The status of a job. Nothing if it is unknown. */
 export async function statusOf(queue, by) {
-  const { job } = await call("job-status", { queue, ...by }).catch(when(["Unsupported", "AccessDenied"], {}));
+  const { job } = await call("job-status", { queue, ...by }).catch(when(["AccessDenied"], {}));
   return job?.state || job?.reason ? job : undefined;
 }
-
-/** A page of finished jobs, newest first. */
-export const finishedJobs = (fields) => call("job-list", fields).catch(when(["Unsupported"], { old: true }));
 
 export const block = (title, text, kind) =>
   node("div", {}, node("h3", {}, title), node("pre", { tabindex: "0", class: kind }, text));

@@ -1,5 +1,5 @@
 // One message: its content, its history, and what can be done with it.
-import { allSteps, call, exactText, inSteps, may, when } from "./call.js";
+import { allSteps, call, exactText, inSteps, may } from "./call.js";
 import { DELAY, DELIVER_AT, PRIORITY } from "./compose.js";
 import { ask, done, showMessage } from "./dialog.js";
 import { download, node, patch } from "./dom.js";
@@ -49,13 +49,13 @@ export function errorName(message) {
   return errorLine(errorOf(message)) + (crashes ? `: the job crashed its worker ${some(crashes, "time")}` : "");
 }
 
-/** The cluster's response to EXPLAIN, after as many steps of a search as it needs. Nodes of release 0.2.0 have none. */
+/** The cluster's response to EXPLAIN, after as many steps of a search as it needs. */
 export async function explained(queue, by, progress) {
   const url = location.href;
   let step = {};
   let searched = 0;
   do {
-    step = await call("explain", { queue, ...by, cursor: step.cursor }).catch(when(["Unsupported"], {}));
+    step = await call("explain", { queue, ...by, cursor: step.cursor });
     searched += step.searched ?? 0;
   } while (step.cursor && (progress ? progress(searched) : location.href === url));
   return { ...step, explanation: withLocalTimes(step.explanation) };

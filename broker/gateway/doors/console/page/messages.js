@@ -1,5 +1,5 @@
 // The messages of a queue that are in one state, a page at a time, and what is done to many of them.
-import { allSteps, call, may, queueNow, when } from "./call.js";
+import { allSteps, call, may, queueNow } from "./call.js";
 import { ask, explain, show } from "./dialog.js";
 import { node } from "./dom.js";
 import { count, some, time } from "./format.js";
@@ -99,9 +99,8 @@ function replay({ name, acked }) {
     danger: true,
     act: async ({ from = 0 }) => {
       const to = (await call("node-status")).cluster_ms + 1; // or what is acked meanwhile would come back without end
-      const steps = (more) => allSteps("replay", { queue: name, from, to, ...more });
-      // With due_from, the steps have a cursor that leads past skipped messages. It needs cluster level 4.
-      const { changed, skipped } = (await steps({ due_from: 0 }).catch(when(["Unsupported"]))) ?? (await steps());
+      // With due_from, the steps have a cursor that leads past skipped messages.
+      const { changed, skipped } = await allSteps("replay", { queue: name, from, to, due_from: 0 });
       return readyAgain(changed, skipped);
     },
   });

@@ -65,11 +65,7 @@ export async function nodeProcess(name) {
           section(
             "History",
             rangeChoice(),
-            own.rates.length > 0
-              ? processPlots(own)
-              : empty(
-                  own.limit ? "Collecting data. Charts appear within 20 seconds." : "Upgrade this node to see charts.",
-                ),
+            own.rates.length > 0 ? processPlots(own) : empty("Collecting data. Charts appear within 20 seconds."),
           ),
           soft(`Version ${own.program}`, own.started_at && [", up since ", time(own.started_at)], "."),
         ]

@@ -1,5 +1,5 @@
 // The Push tab of a queue: its target, the gateways that serve it, and this gateway's recent requests.
-import { call, may, request, when } from "./call.js";
+import { call, may, request } from "./call.js";
 import { send } from "./compose.js";
 import { ask, done, show } from "./dialog.js";
 import { node } from "./dom.js";
@@ -30,9 +30,8 @@ const PUSH_DEFAULTS = {
   unsigned: false,
 };
 
-/** Undefined if the queue has none, or the nodes are too old to push. */
-export const targetOf = async (queue) =>
-  (await call("push-list", { queue }).catch(when(["Unsupported", "UnknownOp"], {}))).targets?.[0];
+/** Undefined if the queue has none. */
+export const targetOf = async (queue) => (await call("push-list", { queue })).targets?.[0];
 
 /** The query may hold a credential. */
 const publicUrl = ({ attributes }) => attributes.url.replace(/\?.*/s, "?…");

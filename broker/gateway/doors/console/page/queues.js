@@ -72,9 +72,8 @@ export const scheduledOf = (queue) => [
   queue.retrying && [" ", node("small", {}, "(", retryingLink(queue, `${count(queue.retrying)} retrying`), ")")],
 ];
 
-/** Nodes of release 0.2.0 have no `dead`, and list only parked messages. */
-export const deadLink = ({ name, dead }, text, kind = "bad") =>
-  node("a", { href: address("queue", name, { tab: dead ? "dead" : "parked" }), class: kind }, text);
+export const deadLink = ({ name }, text, kind = "bad") =>
+  node("a", { href: address("queue", name, { tab: "dead" }), class: kind }, text);
 
 export function queueTable(items, none, clients) {
   const figure = (value, text = count) => node("span", { class: !value && "zero" }, value ? text(value) : "0");

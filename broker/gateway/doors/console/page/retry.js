@@ -84,15 +84,8 @@ function report(verb, steps) {
   return outcome;
 }
 
-/** For .catch: below cluster level 4, say which older action does the job. */
-const instead = (advice) => (error) => {
-  throw error.status === "Unsupported" ? new Error(`This needs cluster level 4. Until then, ${advice}.`) : error;
-};
-
-export const retryFailed = (queue, which) =>
-  change("failed-retry", "Retried", queue, which).catch(instead("use Redrive, or Retry on the Parked tab"));
-export const deleteFailed = (queue, which) =>
-  change("failed-delete", "Deleted", queue, which).catch(instead("delete messages one at a time, or use Purge"));
+export const retryFailed = (queue, which) => change("failed-retry", "Retried", queue, which);
+export const deleteFailed = (queue, which) => change("failed-delete", "Deleted", queue, which);
 
 const VERBS = { retry: "Retrying", park: "Parked", delete: "Deleted" };
 export const changeRetrying = (queue, kind, which) => change("retrying-change", VERBS[kind], queue, { ...which, kind });
@@ -107,7 +100,7 @@ export async function retryParts(queue, bundle) {
       steps.push(
         source
           ? await call("failed-retry", { queue: source, entries })
-          : { skipped: entries.length, explanation: "its queue is frozen, or the leader is too old to name it" },
+          : { skipped: entries.length, explanation: "its queue is frozen" },
       );
     }
     dead_after = parts.length === BATCH && parts.at(-1).id !== dead_after && parts.at(-1).id;

@@ -1,5 +1,5 @@
 // The messages of a queue that wait for a retry, by error: retry them now, park them or delete them.
-import { may, when } from "./call.js";
+import { may } from "./call.js";
 import { ask, done } from "./dialog.js";
 import { node } from "./dom.js";
 import { describeCounted, groupsOf, groupTable } from "./errors.js";
@@ -21,19 +21,6 @@ async function change(queue, kind, which) {
   return outcome;
 }
 
-/** During an upgrade, the waiting retries can still be parked. */
-async function parkWithDue(queue, which) {
-  const outcome = await change(queue, "park", { ...which, include_ready: true }).catch(when(["Unsupported"]));
-  if (outcome) {
-    return outcome;
-  }
-  const limit = "Messages whose retry is due can be parked only from cluster level 10 on.";
-  const waiting = await change(queue, "park", which).catch((error) => {
-    throw error.http === undefined ? new Error(`${error.message} ${limit}`) : error;
-  });
-  return `${waiting} ${limit}`;
-}
-
 function parkButton(queue, which, what, noun) {
   const park = () =>
     ask({
@@ -49,7 +36,7 @@ function parkButton(queue, which, what, noun) {
         },
       ],
       action: "Park",
-      act: ({ include_ready }) => (include_ready ? parkWithDue(queue, which) : change(queue, "park", which)),
+      act: ({ include_ready }) => change(queue, "park", { ...which, include_ready }),
     });
   return button(`Park ${noun}`, park);
 }
@@ -86,10 +73,7 @@ export async function retrying(queue, view) {
   const { name } = queue;
   const narrowing = narrowingOf(view);
   const [errors, list] = await Promise.all([
-    queue.retrying &&
-      groupsOf("retrying-list", name, [queue.retrying, queue.failed, queue.received], narrowing).catch(
-        when(["Unsupported"]),
-      ),
+    queue.retrying && groupsOf("retrying-list", name, [queue.retrying, queue.failed, queue.received], narrowing),
     messages(queue, view),
   ]);
   const mayChange = may("manage", name) && !view.task;

@@ -44,9 +44,7 @@ function containing(question, text) {
   if (order) {
     return search();
   }
-  return text
-    ? Promise.all([search().catch(when(["Unsupported"], {})), text.startsWith(prefix) ? list(text) : {}])
-    : list(prefix);
+  return text ? Promise.all([search(), text.startsWith(prefix) ? list(text) : {}]) : list(prefix);
 }
 
 /** The nodes cannot order by dead letters. */

@@ -171,7 +171,7 @@ export function labelSection(labels = {}, store) {
 export async function settings(queue) {
   const manages = may("manage", queue.name);
   const { policies = [] } = may("cluster")
-    ? await call("policy-list", { queue: queue.name }).catch(when(["Unsupported", "AccessDenied"], {}))
+    ? await call("policy-list", { queue: queue.name }).catch(when(["AccessDenied"], {}))
     : {};
   const policyOf = ({ name }) => policies.findLast(({ attributes }) => name in attributes);
   const policy = (setting, one = policyOf(setting)) =>

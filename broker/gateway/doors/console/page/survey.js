@@ -4,8 +4,7 @@ import { call, gradually, queueNow, visible, when } from "./call.js";
 const LIST_ROWS = 500;
 const REST_MS = 20000; // between two surveys in the background
 
-/** Nodes of release 0.2.0 report only `parked`. */
-export const deadOf = ({ dead = 0, parked = 0 }) => Math.max(dead, parked);
+export const deadOf = ({ dead = 0 }) => dead;
 /** The results of Celery and Django are scheduled messages that expire when they are due. */
 export const holdsResults = ({ name }) => /results\/(celery|django)$/.test(name);
 export const resultsOf = (queue) => (holdsResults(queue) ? (queue.scheduled ?? 0) : 0);

@@ -179,8 +179,7 @@ const subscriptions = (one) => [
 export async function topic(name, view) {
   const [one] = withRates("topic", (await show(name)).topics);
   const manages = may("manage", name);
-  // Nodes of release 0.2.0 have no `check_max`, and hold no messages.
-  const holds = manages && !one.frozen_at && one.check_max;
+  const holds = manages && !one.frozen_at;
   const tabs = {
     subscriptions,
     ...(historyScope(one) && { history }),
