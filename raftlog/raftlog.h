@@ -32,9 +32,6 @@ struct raftlog_config {
     uint64_t node;       /* 1..65535 */
     const char *dir;     /* data directory; created when missing; locked while open */
     const char *cluster; /* cluster name; nodes of another name are refused */
-    /* The name as release 0.1.0 read it from the configuration, with its quotes. A disk that
-     * has this name keeps it, because the other nodes have it too. May be NULL. */
-    const char *cluster_literal;
     const char *secret;  /* proves membership in the handshake; may be "" on loopback */
     const char *peer_listen;    /* HOST:PORT */
     struct tls_context *peer_tls; /* NULL: plain text; borrowed, see raftlog_set_peer_tls

@@ -249,28 +249,6 @@ int option_find(const struct option_table *table, const char *name, const char *
     return HF_E_INVALID_ARGUMENT;
 }
 
-/* The only flag that begins with `typed`; if there is none or several, `typed` itself. */
-static const char *expand(const struct option_table *table, const char *typed)
-{
-    const char *whole = typed;
-    size_t len = strlen(typed);
-    unsigned matches = 0;
-
-    for (size_t i = 0; i < table->count; i++) {
-        if (strncmp(table->rows[i].name, typed, len) == 0) {
-            whole = table->rows[i].name;
-            matches++;
-        }
-    }
-    for (const struct option_command *c = table->commands; c->name != NULL; c++) {
-        if (strncmp(c->name, typed, len) == 0) {
-            whole = c->name;
-            matches++;
-        }
-    }
-    return matches == 1 ? whole : typed;
-}
-
 /* ---- the command line ---- */
 
 static int reject_arg(const struct option_table *table, const char *arg,
@@ -282,11 +260,9 @@ static int reject_arg(const struct option_table *table, const char *arg,
     return HF_E_INVALID_ARGUMENT;
 }
 
-static int find_flag(const struct option_table *table, const char *typed,
+static int find_flag(const struct option_table *table, const char *name,
                      struct option_arg *out, struct config_error *error)
 {
-    const char *name = table->abbreviations ? expand(table, typed) : typed;
-
     for (const struct option_command *c = table->commands; c->name != NULL; c++) {
         if (strcmp(c->name, name) == 0) {
             out->command = c;

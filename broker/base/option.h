@@ -64,8 +64,7 @@ struct option_table {
     const struct option_row *rows;
     size_t count;
     const struct option_command *commands;
-    bool abbreviations; /* a flag may be shortened while it stays unambiguous */
-    const char *pages;  /* the folder with a page for each option; may be NULL */
+    const char *pages; /* the folder with a page for each option; may be NULL */
     /* For --help and the man page. */
     const char *summary;
     const char *const *usages;

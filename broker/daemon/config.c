@@ -61,12 +61,6 @@ int config_set(struct config *c, const char *name, const char *value,
     }
     if (rc == HF_OK) {
         c->given |= bit_of(row);
-        if (strcmp(name, "cluster") == 0 || strcmp(name, "secret") == 0) {
-            config_doubt(c, name)->what[0] = '\0'; /* it was about the former value */
-        }
-        if (strcmp(name, "cluster") == 0) {
-            c->cluster_literal[0] = '\0';
-        }
     }
     return rc;
 }
@@ -93,11 +87,6 @@ void config_note(struct config *c, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(c->notes + len, sizeof c->notes - len, format, args);
     va_end(args);
-}
-
-struct config_error *config_doubt(struct config *c, const char *name)
-{
-    return &c->doubts[strcmp(name, "cluster") == 0 ? 0 : 1];
 }
 
 /* ---- command line ---- */
@@ -308,20 +297,8 @@ static bool config_has_data(const struct config *c)
     return entry != NULL;
 }
 
-/* What a secret or the cluster's name may have by mistake. A node that is or was a member goes
- * on with it, as the others do; a new one would only be refused by them. */
-static int finish_doubt(struct config *c, const struct config_error *doubt,
-                        struct config_error *error)
-{
-    if (config_has_data(c) ||
-        (c->member_file[0] != '\0' && access(c->member_file, F_OK) == 0)) {
-        config_note(c, "%s: %s: %s", doubt->what, doubt->why, doubt->remedy);
-        return HF_OK;
-    }
-    *error = *doubt;
-    return HF_E_INVALID_ARGUMENT;
-}
-
+/* A secret's file may have characters in it by mistake. A node that is or was a member goes on
+ * with them, as the others do; a new one would only be refused by them. */
 static int finish_secret_file(struct config *c, const char *option, const char *path,
                               char *text, struct config_error *error)
 {
@@ -338,7 +315,13 @@ static int finish_secret_file(struct config *c, const char *option, const char *
         strcmp(option, "secret-file") == 0
             ? "; if the other nodes have the same file, see docs/options/secret-file.md"
             : "");
-    return finish_doubt(c, &doubt, error);
+    if (config_has_data(c) ||
+        (c->member_file[0] != '\0' && access(c->member_file, F_OK) == 0)) {
+        config_note(c, "%s: %s: %s", doubt.what, doubt.why, doubt.remedy);
+        return HF_OK;
+    }
+    *error = doubt;
+    return HF_E_INVALID_ARGUMENT;
 }
 
 static int finish_secret(struct config *c, struct config_error *error)
@@ -580,14 +563,7 @@ int config_finish(struct config *c, struct config_error *error)
             "specify the data directory, or start a single node with --dev");
     }
     finish_member_file(c);
-    for (size_t i = 0; i < sizeof c->doubts / sizeof c->doubts[0]; i++) {
-        if (rc == HF_OK && c->doubts[i].what[0] != '\0') {
-            rc = finish_doubt(c, &c->doubts[i], error);
-        }
-    }
-    if (rc == HF_OK) {
-        rc = finish_secret(c, error);
-    }
+    rc = finish_secret(c, error);
     if (rc == HF_OK) {
         rc = finish_addresses(c, error);
     }

@@ -182,8 +182,6 @@ struct config {
     char file[CONFIG_PATH_BYTES]; /* --config; "" = none */
     struct config_peer peer_list[CONFIG_PEERS_MAX]; /* filled by config_finish */
     uint32_t peer_count;
-    char cluster_literal[CONFIG_TEXT_BYTES]; /* with its quotes and comment; "" = it has none */
-    struct config_error doubts[2]; /* of cluster and secret; what = "": none */
     char notes[4096]; /* what was taken and may be meant otherwise, a line each */
 };
 

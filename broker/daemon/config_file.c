@@ -1,13 +1,8 @@
 /* config_file.c: the lines of a configuration file, as people write them.
  *
  * A value may stand in quotes, and a comment behind it begins with #, ; or // after a
- * space. Release 0.1.0 knew only #, and took the rest for a part of the value. Mostly that
- * was refused; three options take any text, so there a node may have lived with it:
- *
- *   data             the directory with the odd name is used as long as it is there
- *   cluster          the odd name is used if the data directory has it (raftlog_config)
- *   secret           a node that has data keeps the text as it was, because the others have
- *                    it too; a new one is refused (config_finish) */
+ * space. Options that accept any text are checked for mistakes here, because a wrong `data`,
+ * `cluster` or `secret` would silently give the node another directory or other peers. */
 #include "broker/daemon/config_inside.h"
 #include "broker/base/invisible.h"
 #include "broker/base/text_input.h"
@@ -25,36 +20,9 @@ struct line {
     struct config *config;
     const char *origin; /* FILE:LINE */
     const char *name;
-    char *value;  /* The value without quotes and comment. */
-    char *before; /* the value as release 0.1.0 read it */
+    char *value;   /* The value without quotes and comment. */
+    char *literal; /* The text up to a # comment, with any quotes and other comments. */
 };
-
-/* ---- release 0.1.0 ---- */
-
-static void cut_comment_before(char *line)
-{
-    for (char *p = line; *p != '\0'; p++) {
-        if (*p == '#' && (p == line || isspace((unsigned char)p[-1]))) {
-            *p = '\0';
-            return;
-        }
-    }
-}
-
-static char *trim_before(char *text)
-{
-    char *end;
-
-    while (isspace((unsigned char)*text)) {
-        text++;
-    }
-    end = text + strlen(text);
-    while (end > text && isspace((unsigned char)end[-1])) {
-        end--;
-    }
-    *end = '\0';
-    return text;
-}
 
 /* ---- values ---- */
 
@@ -108,6 +76,21 @@ static char *read_value(char *text)
     return invisible_trim(value);
 }
 
+/* Returns the text up to a # comment, without the spaces around it. */
+static char *read_literal(char *text)
+{
+    char *end = text;
+
+    for (char *at = text; *at != '\0'; at++) {
+        if (*at == '#' && at > text && isspace((unsigned char)at[-1])) {
+            break;
+        }
+        end = isspace((unsigned char)*at) ? end : at + 1;
+    }
+    *end = '\0';
+    return text + strspn(text, " \t\v\f\r");
+}
+
 static int refuse_line(const struct line *l, const char *text, const char *why,
                        const char *remedy, struct config_error *error)
 {
@@ -118,46 +101,51 @@ static int refuse_line(const struct line *l, const char *text, const char *why,
     return HF_E_INVALID_ARGUMENT;
 }
 
-/* ---- data, cluster and secret, which accept any text ---- */
+/* ---- mistakes ---- */
 
-/* Keep using the directory that release 0.1.0 derived from this line, if it exists. Otherwise,
- * reject a name with quotes or invisible characters. */
-static int choose_data(struct line *l, struct config_error *error)
+static int check_name(const struct line *l, const char *why, struct config_error *error)
 {
-    bool odd = invisible_inside(l->value) || begins_quote(l->value);
-    struct stat st;
-
-    if (!odd && strcmp(l->value, l->before) == 0) {
-        return HF_OK;
-    }
-    if (stat(l->before, &st) == 0 && S_ISDIR(st.st_mode)) {
-        config_note(l->config,
-                    "%s: data: using the existing directory '%s': rename it while "
-                    "the node is stopped, and set data to its new name",
-                    l->origin, l->before);
-        l->value = l->before;
-        return HF_OK;
-    }
-    return odd ? refuse_line(l, l->value,
-                             "the directory name contains a quote, an invisible "
-                             "character or invalid UTF-8",
+    return invisible_inside(l->value) || begins_quote(l->value)
+               ? refuse_line(l, l->value, why,
                              "type the line again, and save the file as UTF-8", error)
                : HF_OK;
 }
 
-static void doubt(struct line *l)
+/* Release 0.1.0 took quotes and most comments for a part of the name. A node whose data is in such
+ * a directory must not begin anew in an empty one. For `cluster`, the directory's identity does
+ * this check. */
+static int check_data(const struct line *l, struct config_error *error)
 {
-    struct config_error *d = config_doubt(l->config, l->name);
+    struct stat st;
 
-    (void)snprintf(d->what, sizeof d->what, "%.300s: option %s", l->origin, l->name);
-    (void)snprintf(d->why, sizeof d->why,
-                   "the value is taken literally, so quotes, a comment or an "
-                   "invisible character would become part of it");
-    (void)snprintf(
-        d->remedy, sizeof d->remedy,
-        "remove them; if the other nodes have them too, pass the same text with the "
-        "flag --%s",
-        l->name);
+    if (strcmp(l->value, l->literal) != 0 && stat(l->literal, &st) == 0 &&
+        S_ISDIR(st.st_mode)) {
+        return refuse_line(l, l->literal,
+                           "a directory has this name including its quotes, comment or "
+                           "invisible characters, and may hold the node's data",
+                           "rename that directory, and set data to its new name",
+                           error);
+    }
+    return check_name(l,
+                      "the directory name contains a quote, an invisible character or "
+                      "invalid UTF-8",
+                      error);
+}
+
+/* The error must not show the secret. */
+static int check_secret(const struct line *l, struct config_error *error)
+{
+    if (strcmp(l->value, l->literal) == 0 && !invisible_inside(l->value) &&
+        !begins_foreign_quote(l->value)) {
+        return HF_OK;
+    }
+    return refuse_line(
+        l, "secret",
+        "the value is taken literally, so quotes, a comment or an "
+        "invisible character would become part of it",
+        "remove them; if the other nodes have them too, put the same text "
+        "into a secret-file",
+        error);
 }
 
 static size_t count_nodes(const char *peers)
@@ -170,73 +158,60 @@ static size_t count_nodes(const char *peers)
     return count;
 }
 
-static bool is_plain_name(const char *value)
+static int check_line(const struct line *l, struct config_error *error)
 {
-    return value[0] != '\0' && !invisible_inside(value) && !begins_quote(value) &&
-           text_secret_doubt(value) == NULL;
-}
-
-static int set_line(struct line *l, struct config_error *error)
-{
-    bool other = strcmp(l->value, l->before) != 0;
-    bool cluster = strcmp(l->name, "cluster") == 0;
-    bool kept = cluster ? !is_plain_name(l->value) : strcmp(l->name, "secret") == 0;
-    int rc = strcmp(l->name, "data") == 0 ? choose_data(l, error) : HF_OK;
-
+    if (strcmp(l->name, "data") == 0) {
+        return check_data(l, error);
+    }
+    if (strcmp(l->name, "cluster") == 0) {
+        return check_name(
+            l,
+            "the cluster name contains a quote, an invisible character or "
+            "invalid UTF-8",
+            error);
+    }
+    if (strcmp(l->name, "secret") == 0) {
+        return check_secret(l, error);
+    }
     if (strcmp(l->name, "peers") == 0 &&
-        count_nodes(l->value) < count_nodes(l->before)) {
-        return refuse_line(l, l->before,
+        count_nodes(l->value) < count_nodes(l->literal)) {
+        return refuse_line(l, l->literal,
                            "the text after the ; would be treated as a "
                            "comment",
                            "separate the nodes with commas, or begin the comment "
                            "with #",
                            error);
     }
-
-    if (rc != HF_OK) {
-        return rc;
-    }
-    if (!kept && l->value != l->before && begins_foreign_quote(l->value)) {
+    if (begins_foreign_quote(l->value)) {
         return refuse_line(l, l->value, "the value has typographic quotes",
                            "use \" or no quotes", error);
     }
-    rc = config_set(l->config, l->name, kept ? l->before : l->value, l->origin, error);
-    if (rc == HF_OK && cluster && !kept && other) {
-        (void)snprintf(l->config->cluster_literal, sizeof l->config->cluster_literal,
-                       "%s", l->before);
-    }
-    if (rc == HF_OK && kept &&
-        (other || invisible_inside(l->before) || begins_foreign_quote(l->before) ||
-         text_secret_doubt(l->before) != NULL)) {
-        doubt(l);
-    }
-    return rc;
+    return HF_OK;
 }
 
 /* ---- lines ---- */
 
-/* `before` is a copy of `text`, from which the value is read a second time by the rules of
- * release 0.1.0. */
-static int read_line(struct line *l, char *text, char *before,
-                     struct config_error *error)
+/* `copy` is a copy of `text`. Both are changed. */
+static int read_line(struct line *l, char *text, char *copy, struct config_error *error)
 {
     char *equals = strchr(text, '=');
-    char *name;
+    char *name = invisible_trim(text);
+    int rc;
 
-    cut_comment_before(before);
-    name = invisible_trim(text);
     if (*name == '\0' || *name == '#') {
         return HF_OK;
     }
-    if (equals == NULL || strchr(before, '=') == NULL) {
+    if (strchr(read_literal(copy), '=') == NULL) {
         return refuse_line(l, name, "the line is not of the form name = value",
                            "write `name = value`, or begin a comment with #", error);
     }
     *equals = '\0';
     l->name = invisible_trim(name);
     l->value = read_value(equals + 1);
-    l->before = trim_before(strchr(before, '=') + 1);
-    return set_line(l, error);
+    l->literal = read_literal(strchr(copy, '=') + 1);
+    rc = check_line(l, error);
+    return rc == HF_OK ? config_set(l->config, l->name, l->value, l->origin, error)
+                       : rc;
 }
 
 /* Warn if an option is set twice. The last line wins, which helps scripts that append to the
@@ -269,18 +244,18 @@ static int read_lines(struct config *c, const char *path, struct text_file *file
         unsigned number = (unsigned)file->input.number;
         char origin[CONFIG_PATH_BYTES + 16];
         struct line l = {.config = c, .origin = origin};
-        char *before = strdup(text);
+        char *copy = strdup(text);
 
         (void)snprintf(origin, sizeof origin, "%s:%u", path, number);
-        if (before == NULL) {
+        if (copy == NULL) {
             return refuse_line(&l, "", "out of memory", "free some memory", error);
         }
         rc = strlen(text) == len
-                 ? read_line(&l, text, before, error)
+                 ? read_line(&l, text, copy, error)
                  : refuse_line(&l, text, "not a text file (it contains a zero byte)",
                                "save the file as UTF-8", error);
         note_again(&l, number, lines);
-        free(before);
+        free(copy);
     }
     return rc;
 }

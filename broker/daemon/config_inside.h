@@ -28,8 +28,4 @@ void config_note(struct config *c, const char *format, ...)
  * filled. */
 int config_environment(struct config *c, struct config_error *error);
 
-/* Returns the place for a postponed error about the option `cluster` or `secret`, whose value has
- * quotes or a comment. config_finish decides whether to report it. */
-struct config_error *config_doubt(struct config *c, const char *name);
-
 #endif

@@ -932,7 +932,6 @@ static int server_open_log(struct server *s)
         .node = (uint64_t)c->node_id,
         .dir = c->data,
         .cluster = c->cluster,
-        .cluster_literal = c->cluster_literal,
         .secret = c->secret,
         .peer_listen = c->peer_listen,
         .peer_tls = s->certificates.peer,

@@ -62,7 +62,6 @@ static const struct option_table table = {
     .rows = rows,
     .count = sizeof rows / sizeof rows[0],
     .commands = commands,
-    .abbreviations = true, /* release 0.2.0 accepts them */
     .summary = "gateway to Holdfast for HTTP, SQS, MNS, RocketMQ and beanstalkd "
                "clients",
     .usages = usages,

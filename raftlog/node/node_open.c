@@ -17,7 +17,7 @@
 /* Copies of the texts of the configuration: the owner's may go. */
 static int copy_texts(struct raftlog *r)
 {
-    const char **texts[7 + RAFTLOG_PEERS_MAX];
+    const char **texts[6 + RAFTLOG_PEERS_MAX];
     size_t bytes = 0;
     size_t count = 0;
     size_t i;
@@ -25,9 +25,6 @@ static int copy_texts(struct raftlog *r)
 
     texts[count++] = &r->config.dir;
     texts[count++] = &r->config.cluster;
-    if (r->config.cluster_literal != NULL) {
-        texts[count++] = &r->config.cluster_literal;
-    }
     texts[count++] = &r->config.secret;
     texts[count++] = &r->config.peer_listen;
     texts[count++] = &r->config.client_address;
@@ -158,11 +155,6 @@ static int open_identity(struct raftlog *r, bool seeded, char *why, size_t size)
     rc = disk_posix_is_empty(r->disk, &empty);
     if (rc == HF_OK && !seeded) {
         rc = check_nameless(r, empty, why, size);
-    }
-    if (rc == HF_OK && r->config.cluster_literal != NULL &&
-        identity_load(&disk, &r->identity) == HF_OK &&
-        strcmp(r->identity.cluster, r->config.cluster_literal) == 0) {
-        r->config.cluster = r->config.cluster_literal;
     }
     if (rc == HF_OK) {
         rc = identity_open(&disk, r->config.cluster, r->config.node, &r->identity, why,

@@ -158,9 +158,9 @@ static void a_flag_has_several_forms(void **state)
                      OPTIONS_RUN);
     assert_string_equal(options.cluster, "a:1");
     assert_true(options.auth && !options.hints && options.cluster_tls);
-    assert_int_equal(read("--grpc off"), OPTIONS_RUN);
+    assert_int_equal(read("--grpc-listen off"), OPTIONS_RUN);
     assert_string_equal(options.grpc_listen, "off");
-    assert_int_equal(read("--clus a:1"), OPTIONS_WRONG); /* ambiguous */
+    assert_int_equal(read("--grpc off"), OPTIONS_WRONG); /* A name must be whole. */
     assert_int_equal(read("--cluster="), OPTIONS_WRONG);
     assert_int_equal(read("--auth=perhaps"), OPTIONS_WRONG);
     assert_int_equal(read("--help=1"), OPTIONS_WRONG);

@@ -231,11 +231,7 @@ static void foreign_and_damaged_folders_are_refused(void **state)
     n->config.cluster = "other";
     assert_int_equal(nodes_start(n, 1), HF_E_CONFLICT);
     assert_non_null(strstr(x->why, "\"test\""));
-    n->config.cluster_literal = "test"; /* the disk has the name in its literal form */
-    assert_int_equal(nodes_start(n, 1), HF_OK);
-    nodes_stop(n, 1);
     n->config.cluster = "test";
-    n->config.cluster_literal = "'test'";
 
     (void)snprintf(command, sizeof command, "rm -rf %s/log/* %s/vote.* %s/snapshot.*",
                    x->dir, x->dir, x->dir);

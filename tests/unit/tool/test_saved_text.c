@@ -641,7 +641,7 @@ static void quotes_and_comments_are_no_part_of_a_value(void **state)
 
 /* A node of release 0.1.0 may have its data in a directory with the odd name: it is not to
  * begin anew beside it. */
-static void a_directory_that_is_there_is_used(void **state)
+static void no_node_starts_beside_a_directory_with_the_literal_name(void **state)
 {
     char text[600];
     char odd[FOLDER_BYTES + 20];
@@ -651,36 +651,37 @@ static void a_directory_that_is_there_is_used(void **state)
     snprintf(odd, sizeof odd, "%s/jobs ; fast", folder);
     assert_int_equal(mkdir(odd, 0700), 0);
     len = snprintf(text, sizeof text, NODE "data = %s\n", odd);
-    assert_int_equal(configure(text, (size_t)len), HF_OK);
-    expect_data(odd);
-    assert_non_null(strstr(config.notes, "using the existing directory"));
+    assert_int_equal(configure(text, (size_t)len), HF_E_INVALID_ARGUMENT);
+    expect_said(
+        "jobs ; fast': a directory has this name including its quotes, comment");
+    expect_said("rename that directory");
     assert_int_equal(rmdir(odd), 0);
+    assert_int_equal(configure(text, (size_t)len), HF_OK);
 }
 
-/* Nodes whose cluster names or secrets differ refuse each other. A new node is told so
- * at its start; one that has data goes on as it was, with the others of its release. */
-static void odd_names_of_a_cluster_are_refused_to_new_nodes(void **state)
+/* Nodes whose cluster names or secrets differ refuse each other, so a node is told at its start. */
+static void odd_cluster_names_and_secrets_are_refused(void **state)
 {
+    static const char *const secrets[] = {"abc ; ours", "abc // ours", "\"abc\"",
+                                          "\u201cabc\u201d", "abc\u00a0"};
     char text[600];
-    int len;
 
     (void)state;
     assert_int_equal(CONFIGURE("data = nowhere\ncluster = \"prod\" ; ours\n"), HF_OK);
     assert_string_equal(config.cluster, "prod");
-    assert_string_equal(config.cluster_literal, "\"prod\" ; ours");
     assert_int_equal(CONFIGURE("data = nowhere\ncluster = \u201cprod\u201d\n"),
                      HF_E_INVALID_ARGUMENT);
-    expect_said("conf:4: option cluster: the value is taken literally");
-    assert_int_equal(CONFIGURE("data = nowhere\nsecret = abc ; ours\n"),
-                     HF_E_INVALID_ARGUMENT);
-    expect_said("conf:4: option secret: the value is taken literally");
-    assert_null(strstr(said, "abc"));
-    save("log", "", 0);
-    len = snprintf(text, sizeof text, NODE "data = %s\ncluster = \u201cprod\u201d\n",
-                   folder);
-    assert_int_equal(configure(text, (size_t)len), HF_OK);
-    assert_string_equal(config.cluster, "\u201cprod\u201d");
-    assert_non_null(strstr(config.notes, "option cluster"));
+    expect_said("the cluster name contains a quote");
+    for (size_t i = 0; i < sizeof secrets / sizeof secrets[0]; i++) {
+        int len =
+            snprintf(text, sizeof text, NODE "data = a\nsecret = %s\n", secrets[i]);
+
+        assert_int_equal(configure(text, (size_t)len), HF_E_INVALID_ARGUMENT);
+        expect_said("conf:4: 'secret': the value is taken literally");
+        assert_null(strstr(said, "abc"));
+    }
+    assert_int_equal(CONFIGURE("data = nowhere\nsecret = a#b;c= # ours\n"), HF_OK);
+    assert_string_equal(config.secret, "a#b;c=");
 }
 
 /* The last line counts, so that lines can be added at the end of a file; it is told. */
@@ -1150,8 +1151,8 @@ int main(void)
         cmocka_unit_test(tx_takes_what_the_http_api_takes),
         cmocka_unit_test(empty_lines_are_counted),
         cmocka_unit_test(quotes_and_comments_are_no_part_of_a_value),
-        cmocka_unit_test(a_directory_that_is_there_is_used),
-        cmocka_unit_test(odd_names_of_a_cluster_are_refused_to_new_nodes),
+        cmocka_unit_test(no_node_starts_beside_a_directory_with_the_literal_name),
+        cmocka_unit_test(odd_cluster_names_and_secrets_are_refused),
         cmocka_unit_test(a_name_given_twice_is_told),
         cmocka_unit_test(other_encodings_are_named),
         cmocka_unit_test(saved_again_it_means_the_same_or_is_refused),
