@@ -105,7 +105,6 @@ struct definitions {
     /* The file. */
     struct source source;
     const char *prefix; /* of the names that it covers; may be "" */
-    bool from_console;  /* it lists every attribute that differs from the default */
     bool prune;
     bool force;
     bool keep_existing; /* only create: leave existing objects and what they hold */

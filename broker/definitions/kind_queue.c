@@ -273,8 +273,6 @@ static void override(struct definitions *d, const char *name,
 static void start_from(struct definitions *d, const struct object *o,
                        struct queue_config *config)
 {
-    struct queue_config laid;
-
     queue_config_defaults(config, d->level);
     if (d->policies_hidden && existing(d, o->id) != NULL) {
         settings_load(d, attributes_of(existing(d, o->id)), config);
@@ -285,23 +283,7 @@ static void start_from(struct definitions *d, const struct object *o,
             d->user);
         return;
     }
-    laid = *config;
-    lay_policies(d, false, o->id, &laid);
-    if (!d->from_console) {
-        *config = laid;
-        return;
-    }
-    for (enum queue_attribute a = 0; a < QUEUE_ATTRIBUTES; a++) {
-        const char *name = queue_attribute_info(a)->name;
-
-        if (!settings_equal(config, &laid, a) &&
-            json_object_get(attributes_of(o->entry), name) == NULL) {
-            definitions_warn(
-                d, "the file has the form of an old console export, so attributes "
-                   "that it leaves out get their defaults; to get the values of "
-                   "policies instead, add \"recurring\": []");
-        }
-    }
+    lay_policies(d, false, o->id, config);
 }
 
 static json_t *read_queue(struct definitions *d, const struct object *o)

@@ -70,8 +70,7 @@ static void doubt_seconds(struct definitions *d, const struct object *o,
     {
         long long ms = (long long)json_number_value(value);
 
-        if (!d->from_console && ms % 1000 != 0 &&
-            unit_kind_of(name, strlen(name)) == UNIT_MS) {
+        if (ms % 1000 != 0 && unit_kind_of(name, strlen(name)) == UNIT_MS) {
             definitions_warn(
                 d, "%s %s: %s is %lld milliseconds; for seconds, write \"%llds\"",
                 o->kind->name, o->id, name, ms, ms);

@@ -180,30 +180,18 @@ class Apply(Case):
         self.settles({name: part[::-1] if isinstance(part, list) else part for name, part in backwards.items()})
         self.assertEqual(export(), first)
 
-    def test_a_console_export_of_release_0_2_0(self):
-        file = {
-            "holdfast_definitions": 1,
-            "queues": [queue("new", lease=120000), queue("old")],
-            "topics": [{"name": "t", "subscriptions": [{"queue": "old", "filter": "*"}]}, {"name": "u"}],
-            "users": [{"user": "ann", "limit": 7, "grants": [{"scope": "n*", "rights": 3}]}],
-            "policies": [{"pattern": "*", "attributes": {"lease": 120000}, "limit": 2}],
-        }
-        self.settles(file)
-        self.assertEqual([attributes(name)["lease"] for name in ("new", "old")], [120000, 30000])
-        self.assertIn("console export", apply(file).stderr)
-        self.assertEqual(changes({**file, "users": []}, "--prune"), [])
-        self.assertEqual(changes({**file, "recurring": []}), ["update queue old"])
-
     def test_files_that_releases_exported_keep_their_meaning(self):
-        """For a cluster of each release, exports/ has the file of its console and that of the CLI of 0.3.0."""
-        for console, cli in (("console-0.2.0", "cli-0.3.0-of-0.2.0"), ("console-0.3.0", "cli-0.3.0")):
-            files = [(ROOT / f"tests/cluster/exports/{name}.json").read_text() for name in (console, cli)]
-            cluster = json.loads(files[1])
-            for file, expected in zip(files, ({**cluster, "recurring": []}, cluster), strict=True):
-                empty_the_cluster()
-                self.settles(file)
-                self.assertEqual(json.loads(export()), expected)
-                self.assertEqual([attributes(name)["lease"] for name in ("shop/old", "shop/mail")], [30000, 120000])
+        """exports/ has the files that the CLI of 0.3.0 wrote for a cluster of each release."""
+        for name in "cli-0.3.0-of-0.2.0", "cli-0.3.0":
+            file = (ROOT / f"tests/cluster/exports/{name}.json").read_text()
+            empty_the_cluster()
+            self.settles(file)
+            self.assertEqual(json.loads(export()), json.loads(file))
+            self.assertEqual([attributes(name)["lease"] for name in ("shop/old", "shop/mail")], [30000, 120000])
+
+    def test_a_file_without_units_or_rules_gets_the_values_of_policies(self):
+        self.settles((ROOT / "tests/cluster/exports/console-0.2.0.json").read_text())
+        self.assertEqual([attributes(name)["lease"] for name in ("shop/old", "shop/mail")], [120000, 120000])
 
     def test_a_rule_keeps_its_times_and_counts(self):
         tool("queue create q")
