@@ -303,8 +303,12 @@ class Upgrade(Installation):
         sh(old("Holdfast on Kubernetes", 1).replace("deploy/kubernetes", "deploy/0.4.0"))
         sh("cp tls.crt trusted.crt; kubectl rollout status deployment/holdfast-gateway")
         sh(page("Certificates", 2, 3) + "cat ca.crt >>trusted.crt")
-        with load("upgrade"):
-            sh(page("Upgrade", 2))
+        sh("admin holdfast queue create kept; admin holdfast send kept first")
+        # Nodes of that release cannot run beside the current ones.
+        sh("kubectl scale statefulset/holdfast --replicas=0")
+        sh("while kubectl get pods -o name | grep -x 'pod/holdfast-[0-9]'; do sleep 2; done")
+        sh(page("Upgrade", 2) + "kubectl rollout status statefulset/holdfast-admin")
+        self.has("first")
         self.assertNotIn("0.4.0", sh("admin holdfast cluster upgrade >&2; admin holdfast cluster status"))
         with load("first-ca"):
             sh(page("Certificates", 5))
@@ -317,15 +321,15 @@ class Upgrade(Installation):
 class OldChart(Installation):
     values = None
 
-    def test_an_upgrade_from_0_7_0_and_lost_volumes(self) -> None:
-        # That chart can hang while it installs, unless its nodes may share a machine.
-        sh("helm install holdfast deploy/0.7.0/chart --set nodes.separateMachines=false --wait")
+    def test_an_upgrade_from_the_last_release_and_lost_volumes(self) -> None:
+        last = (ROOT / "tests/upgrade/releases").read_text().splitlines()[-1].split()[0]
+        sh(f"helm install holdfast deploy/{last}/chart --set nodes.separateMachines=false --wait")
         sh("admin cat /etc/holdfast/ca.crt >trusted.crt")
         sh("admin holdfast queue create kept; admin holdfast send kept first")
         with load("upgrade-chart"):
             sh("helm upgrade holdfast deploy/kubernetes/chart --set nodes.separateMachines=false")
             sh("kubectl rollout status statefulset/holdfast; kubectl rollout status statefulset/holdfast-admin")
-        self.assertNotIn("0.7.0", sh("admin holdfast cluster upgrade >&2; admin holdfast cluster status"))
+        self.assertNotIn(last, sh("admin holdfast cluster upgrade >&2; admin holdfast cluster status"))
         self.assertEqual(get("jobs", "..metadata.name"), "")
         sh("helm test holdfast")
         self.lost_volumes_start_no_second_cluster()
