@@ -18,8 +18,7 @@
 bool creator_is_held_queue(const char *name);
 
 /* The value that the label would have on a queue that lacks it, or NULL for an ordinary queue.
- * Releases before 0.4.0 set no label, and a cluster at level 1 has none. `exists` is asked
- * about other queues. */
+ * Releases before 0.4.0 set no label. `exists` is asked about other queues. */
 const char *creator_guess(const char *name, const struct queue_config *config,
                           bool (*exists)(void *ctx, const char *name), void *ctx);
 

@@ -62,9 +62,7 @@ static void on_reply(struct client_call *call, const struct hf_error *error,
         p->lacks_login = true;
         p->client = logins_anonymous(p->logins);
         ask(p, OP_NODE_STATUS);
-    } else if (p->lacks_login &&
-               (error->status == HF_OK || wants_login(error->status))) {
-        /* A node before release 0.7.0 says nothing without a login. */
+    } else if (p->lacks_login && error->status == HF_OK) {
         end_probe(p, true, "ready: the cluster requires a login");
     } else if (error->status != HF_OK) {
         end_probe(p, false, error->sentence);

@@ -9,8 +9,8 @@
 
 #include <jansson.h>
 
-/* Add them to the JSON object of one record. Within a batch, the result of an ack stays {},
- * as programs know it from release 0.2.0. `alone`: the record is a route's whole response. */
+/* Add them to the JSON object of one record. Within a batch, the result of an ack stays {}.
+ * `alone`: the record is a route's whole response. */
 void api_complete_numbers(json_t *object, const struct record *record, bool alone);
 
 /* What follows the field's name in the name of its companion: "_name", or "_names" for a

@@ -115,7 +115,9 @@ static void answer(const struct op_request *request, call_done_fn done, void *ct
                                  .body = scene.body,
                                  .tag = slice_text("tag")};
 
-    pack_map(&map, 5);
+    pack_map(&map, 6);
+    pack_text(&map, slice_text("format"));
+    pack_text(&map, slice_text((scene.says & 16) != 0 ? "JSON" : "XML"));
     pack_text(&map, slice_text("mns.name"));
     pack_text(&map, slice_text("s"));
     pack_text(&map, slice_text("mns.format"));
@@ -131,6 +133,7 @@ static void answer(const struct op_request *request, call_done_fn done, void *ct
     topic.labels = queue.attributes;
     subscription.labels = queue.attributes;
     message.attributes = (scene.says & 8) != 0 ? scene.body : queue.attributes;
+    message.notice = message.attributes;
     switch (request->op) {
     case OP_QUEUE_SHOW:
     case OP_QUEUE_LIST:

@@ -403,50 +403,23 @@ void call_try(struct call *call, const struct op_request *request, call_done_fn 
     begin((struct step){.call = call, .done = done, .ctx = ctx}, request);
 }
 
-struct ensuring {
-    struct step step;
-    struct op_request create;
-};
-
-/* A cluster at level 1 has no labels, and the creator's is not needed. */
-static void on_labelled(void *ctx, const struct op_error *error,
-                        const struct op_reply *reply)
-{
-    struct ensuring *e = ctx;
-
-    if (error != NULL && error->status == HF_E_UNSUPPORTED) {
-        e->create.queue_create.labels = (struct slice){0};
-        begin(e->step, &e->create);
-    } else {
-        e->step.done(e->step.ctx, error, reply);
-    }
-}
-
 void call_ensure_queue(struct call *call, struct slice queue, const char *creator,
                        struct pairs *attributes, struct pairs *labels,
                        call_done_fn done, void *ctx)
 {
-    struct ensuring e = {{call, done, ctx, .expected = HF_E_QUEUE_EXISTS},
-                         {.op = OP_QUEUE_CREATE, .queue_create.queue = queue}};
-    struct step first = e.step;
+    const struct step step = {call, done, ctx, .expected = HF_E_QUEUE_EXISTS};
+    struct op_request create = {.op = OP_QUEUE_CREATE, .queue_create.queue = queue};
     bool failed = false;
 
     if (creator != NULL) {
         pairs_text(labels, CREATOR_LABEL, slice_text(creator));
     }
-    if (creator != NULL && labels->count == 1) {
-        first.done = on_labelled;
-    }
-    e.create.queue_create.attributes = pairs_close(attributes, call->arena, &failed);
-    e.create.queue_create.labels = pairs_close(labels, call->arena, &failed);
-    if (first.done == on_labelled) {
-        first.ctx = arena_copy(call->arena, &e, sizeof e);
-        failed = failed || first.ctx == NULL;
-    }
+    create.queue_create.attributes = pairs_close(attributes, call->arena, &failed);
+    create.queue_create.labels = pairs_close(labels, call->arena, &failed);
     if (failed) {
         done(ctx, &no_memory, NULL);
     } else {
-        begin(first, &e.create);
+        begin(step, &create);
     }
 }
 

@@ -28,7 +28,6 @@ enum gateway_door {
       "Connections of beanstalkd clients")                                             \
     X(pending, "gateway_requests_pending", "Requests in progress")                     \
     X(waiting, "gateway_receives_waiting", "Receives that are waiting for messages")   \
-    X(parked, "gateway_connections_parked", "Deprecated, always 0")                    \
     X(streams, "gateway_subscriptions", "Clients that are streaming messages")         \
     X(logins, "gateway_cluster_clients",                                               \
       "Connections to the cluster, one for each "                                      \

@@ -182,8 +182,7 @@ static struct client_settlement settlement_of(const struct push_delivery *d,
     } else {
         how.outcome = HF_OUTCOME_REJECT;
     }
-    if (how.outcome != HF_OUTCOME_ACK && (how.outcome != HF_OUTCOME_RELEASE ||
-                                          d->feed->target->pusher->sync.level >= 5)) {
+    if (how.outcome != HF_OUTCOME_ACK) {
         how.entry.reason = hf_text(ruling->reason);
     }
     return how;

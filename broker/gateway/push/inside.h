@@ -55,7 +55,6 @@ struct push_sync {
     struct client_call *call;
     int64_t nodes_ms, list_ms, report_ms; /* when each request is due */
     bool knows_nodes;
-    uint32_t level;   /* of the cluster, as last seen */
     uint64_t version; /* of the set of targets that is known completely; 0: none */
     uint64_t first_version; /* of the listing in progress */
     uint64_t listing;

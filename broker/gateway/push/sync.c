@@ -100,7 +100,6 @@ static void on_nodes(struct client_call *call, const struct hf_error *error,
     } else if (!learn_ports(p, &reply->node_status)) {
         fail_for_memory(p);
     } else {
-        p->sync.level = reply->node_status.level;
         p->sync.nodes_ms = client_now_ms() + NODES_MS;
         push_targets_recheck(p);
         resolver_sweep(&p->resolver);

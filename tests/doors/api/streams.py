@@ -87,7 +87,7 @@ class Stream:
     def read(self):
         try:
             for line in self.response:
-                self.messages.put(json.loads(line))  # as programs for release 0.2.0 do
+                self.messages.put(json.loads(line))
         except (OSError, ValueError, http.client.HTTPException) as error:
             self.messages.put(error)
 

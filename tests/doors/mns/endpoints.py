@@ -3,7 +3,7 @@
 
 usage: HOLDFAST_BUILD=build tests/doors/mns/endpoints.py CLASS[.TEST]
 
-Each class starts its own nodes. Client needs the tool mns-python, and OldNodes a release that tests/upgrade has built.
+Each class starts its own nodes. Client needs the tool mns-python.
 """
 
 import base64
@@ -641,16 +641,6 @@ class Client(OwnNodes):
             self.assertEqual((notice["MessageId"], notice["Message"]), (message_id, "hello"))
         self.assertEqual((plain.headers["x-mns-message-id"], plain.text), (message_id, "hello"))
         self.assertTrue(all(is_signed(request) for request in endpoint.requests))
-
-
-class OldNodes(OwnNodes):
-    def test_the_error_names_the_level(self):
-        self.start_cluster(support.BUILD / "released" / os.environ["HOLDFAST_RELEASE"])
-        rig.control = self.enterContext(rig.Gateway(LOOPBACK, *KEY, "--mns-signing-create", secret=False))
-        topic = Topic(self, rig.control.address)
-        self.assertIn("level 4", str(refused("EndpointInvalid", topic.put, "s", Endpoint=Endpoint(self).url)))
-        self.assertEqual(queues("t"), [])
-        self.assertEqual([topic("DELETE", path)[0] for path in ("/subscriptions/s", "")], [204, 204])
 
 
 if __name__ == "__main__":

@@ -202,19 +202,6 @@ static void an_existing_queue_is_no_error_for_ensure(void **state)
     expect_refusal(HF_E_ACCESS_DENIED);
 }
 
-static void ensure_does_without_the_label_of_the_creator_at_level_1(void **state)
-{
-    (void)state;
-    begin(ARENA_BYTES);
-    call_ensure_queue(&t.call, slice_text("q"), "mns", &(struct pairs){0},
-                      &(struct pairs){0}, on_done, &t.call);
-    assert_true(t.sent[0].request->queue_create.labels.len > 0);
-    reject(0, HF_E_UNSUPPORTED);
-    assert_int_equal(t.sent[1].request->queue_create.labels.len, 0);
-    reject(1, HF_E_QUEUE_EXISTS);
-    assert_int_equal(t.replies, 1);
-}
-
 static void a_shutdown_ends_a_waiting_receive_without_an_error(void **state)
 {
     (void)state;
@@ -345,7 +332,6 @@ int main(void)
         cmocka_unit_test(no_request_follows_a_failed_copy),
         cmocka_unit_test(only_the_expected_status_reaches_the_door),
         cmocka_unit_test(an_existing_queue_is_no_error_for_ensure),
-        cmocka_unit_test(ensure_does_without_the_label_of_the_creator_at_level_1),
         cmocka_unit_test(a_shutdown_ends_a_waiting_receive_without_an_error),
         cmocka_unit_test(messages_of_a_client_that_left_are_released),
         cmocka_unit_test(a_release_splits_by_mode_and_batch_size),

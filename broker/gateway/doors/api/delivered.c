@@ -10,14 +10,9 @@
 #define HASH_NONFATAL_OOM 1
 #include <uthash.h>
 
-/* Beyond this, the oldest leases that are not watched are left to expire. */
-#define UNWATCHED_MAX 16384u
-
 struct delivered_message {
     uint64_t line_end;
-    int64_t until_ms; /* the first deadline of its lease */
     bool unread;
-    bool watched;
     bool ended; /* its lease; it is kept only until it is read */
     uint8_t receipt[RECEIPT_BYTES];
     UT_hash_handle hh;
@@ -38,7 +33,7 @@ static void forget(struct delivered *d, struct delivered_message *m)
         d->first_unread = m->hh.next;
     }
     d->unread -= m->unread;
-    d->watched -= m->watched;
+    d->held -= !m->ended;
     HASH_DEL(d->table, m);
     free(m);
 }
@@ -56,7 +51,7 @@ void api_delivered_done(struct delivered *d)
 }
 
 bool api_delivered_add(struct delivered *d, const struct op_message *m,
-                       uint64_t line_end, bool watched)
+                       uint64_t line_end)
 {
     struct delivered_message *kept =
         m->receipt.len == RECEIPT_BYTES ? calloc(1, sizeof *kept) : NULL;
@@ -64,10 +59,7 @@ bool api_delivered_add(struct delivered *d, const struct op_message *m,
     if (kept == NULL) {
         return false;
     }
-    *kept = (struct delivered_message){.line_end = line_end,
-                                       .until_ms = m->next_visible_at,
-                                       .unread = true,
-                                       .watched = watched};
+    *kept = (struct delivered_message){.line_end = line_end, .unread = true};
     memcpy(kept->receipt, m->receipt.data, RECEIPT_BYTES);
     HASH_ADD(hh, d->table, receipt, RECEIPT_BYTES, kept);
     if (kept->hh.tbl == NULL) {
@@ -76,11 +68,11 @@ bool api_delivered_add(struct delivered *d, const struct op_message *m,
     }
     d->first_unread = d->first_unread != NULL ? d->first_unread : kept;
     d->unread++;
-    d->watched += watched;
+    d->held++;
     return true;
 }
 
-void api_delivered_read(struct delivered *d, uint64_t taken, int64_t cluster_ms)
+void api_delivered_read(struct delivered *d, uint64_t taken)
 {
     struct delivered_message *next;
 
@@ -94,13 +86,6 @@ void api_delivered_read(struct delivered *d, uint64_t taken, int64_t cluster_ms)
             forget(d, m);
         }
     }
-    for (struct delivered_message *m = d->table;
-         m != NULL && !m->unread && !m->watched &&
-         (m->until_ms <= cluster_ms || HASH_COUNT(d->table) >= UNWATCHED_MAX);
-         m = next) {
-        next = m->hh.next;
-        forget(d, m);
-    }
 }
 
 void api_delivered_end(struct delivered *d, struct slice receipts)
@@ -109,8 +94,7 @@ void api_delivered_end(struct delivered *d, struct slice receipts)
         struct delivered_message *m = find(d, receipts.data + at);
 
         if (m != NULL && m->unread) {
-            d->watched -= m->watched;
-            m->watched = false;
+            d->held -= !m->ended;
             m->ended = true;
         } else if (m != NULL) {
             forget(d, m);
@@ -121,18 +105,10 @@ void api_delivered_end(struct delivered *d, struct slice receipts)
 void api_delivered_list(const struct delivered *d, struct op_buffer *receipts)
 {
     for (const struct delivered_message *m = d->table; m != NULL; m = m->hh.next) {
-        if (m->watched) {
+        if (!m->ended) {
             op_buffer_append(receipts, m->receipt, RECEIPT_BYTES);
         }
     }
-}
-
-void api_delivered_unwatch(struct delivered *d)
-{
-    for (struct delivered_message *m = d->table; m != NULL; m = m->hh.next) {
-        m->watched = false;
-    }
-    d->watched = 0;
 }
 
 /* From the last to the first, so that each message of a group is released by its own receipt:

@@ -7,8 +7,7 @@
  *
  * The leader gets credit for as many messages as two limits allow: the client's `credit` of
  * unsettled messages, and about AHEAD_BYTES that the client has not read. The leader reports
- * each lease that ends, wherever it was settled. A leader of release 0.2.0 does not, and then
- * `credit` limits only the unread messages. */
+ * each lease that ends, wherever it was settled. */
 #include "broker/gateway/doors/api/subscribe.h"
 
 #include "broker/gateway/doors/api/api.h"
@@ -44,11 +43,7 @@ struct stream {
 
 static void note_read(struct stream *s)
 {
-    struct hf_stamp stamp;
-
-    hf_last_stamp(s->client, &stamp);
-    api_delivered_read(&s->delivered, s->http != NULL ? http_stream_taken(s->http) : 0,
-                       stamp.cluster_ms);
+    api_delivered_read(&s->delivered, s->http != NULL ? http_stream_taken(s->http) : 0);
 }
 
 /* Release the messages that the client has not read. With `all`, also those it has read. */
@@ -86,7 +81,7 @@ static void give_credit(struct stream *s)
     struct client_subscription *subscription = &s->subscription;
 
     note_read(s);
-    subscription->held = s->delivered.watched;
+    subscription->held = s->delivered.held;
     if (!subscription->kept) {
         return; /* it ends */
     }
@@ -151,8 +146,7 @@ static void on_messages(void *ctx, struct hf_messages *messages)
         }
         /* Without memory it is not counted, and its lease is left to expire. */
         (void)api_delivered_add(&s->delivered, &got->messages[i],
-                                s->http != NULL ? http_stream_added(s->http) : 0,
-                                s->subscription.watched);
+                                s->http != NULL ? http_stream_added(s->http) : 0);
     }
     count_visit(
         s, &(struct op_receive_reply){.messages = got->messages, .count = got->count});
@@ -246,10 +240,6 @@ static void on_accepted(void *ctx)
         s->begun = true;
         count_visit(s, NULL);
         http_stream(s->http, "application/x-ndjson", &writer);
-    }
-    if (!s->subscription.watched) {
-        api_delivered_unwatch(&s->delivered);
-        give_credit(s);
     }
 }
 

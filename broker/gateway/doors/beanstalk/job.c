@@ -6,22 +6,7 @@
 
 #include <string.h>
 
-#define PAGE 1000
-
 /* ---- what it is ---- */
-
-uint32_t beanstalk_job_priority(uint64_t given)
-{
-    static const uint64_t ends[] = {1,     2,     3,        4,        32,
-                                    256,   1024,  1025,     4096,     16384,
-                                    65536, 65537, 1u << 20, 1u << 26, 1ull << 31};
-    uint32_t priority = 1;
-
-    while (priority <= sizeof ends / sizeof ends[0] && given >= ends[priority - 1]) {
-        priority++;
-    }
-    return priority;
-}
 
 uint32_t beanstalk_job_rank(const struct op_message *m)
 {
@@ -73,11 +58,8 @@ void beanstalk_job_time(struct connection *c, const struct op_message *m,
 struct finding {
     struct message_id id;
     job_found_fn found;
-    unsigned tube;        /* of those that the connection knows */
-    struct slice *queues; /* then those of a page that may hold it */
-    uint32_t queue_count, next;
-    struct slice after; /* the last name of that page */
-    bool more;
+    unsigned tube; /* of those that the connection knows */
+    bool listed;   /* The cluster was asked which queue holds it. */
     void *state;
 };
 
@@ -154,44 +136,26 @@ static void get(struct connection *c, struct slice queue)
 static void on_listed(void *ctx, const struct op_reply *reply)
 {
     struct connection *c = ctx;
-    struct finding *f = c->state;
+    struct slice queue;
 
-    f->queue_count = 0;
-    f->next = 0;
-    f->more = reply != NULL && reply->queue_list.more;
     if (reply == NULL || reply->queue_list.count == 0) {
         finish(c, NULL);
         return;
     }
-    f->after = reply->queue_list.queues[reply->queue_list.count - 1].name;
-    f->queues = arena_get(c->call.arena, reply->queue_list.count * sizeof *f->queues);
-    if (f->queues == NULL) {
-        call_refuse_memory(&c->call);
-        return;
+    queue = reply->queue_list.queues[0].name;
+    if (call_keep(&c->call, &queue)) {
+        get(c, queue);
     }
-    if (!call_keep(&c->call, &f->after)) {
-        return;
-    }
-    for (uint32_t i = 0; i < reply->queue_list.count; i++) {
-        if (beanstalk_tube_has_jobs(&reply->queue_list.queues[i])) {
-            f->queues[f->queue_count] = reply->queue_list.queues[i].name;
-            if (!call_keep(&c->call, &f->queues[f->queue_count++])) {
-                return;
-            }
-        }
-    }
-    look_on(c);
 }
 
-/* The cluster lists only the queue that holds the job. Nodes before release 0.3.0 list all
- * queues instead, and each one that has jobs is asked. */
+/* The cluster lists only the queue that holds the job. */
 static void list(struct connection *c)
 {
-    const struct finding *f = c->state;
+    struct finding *f = c->state;
     const struct op_request request = {
-        .op = OP_QUEUE_LIST,
-        .queue_list = {.after = f->after, .limit = PAGE, .has_id = true, .id = f->id}};
+        .op = OP_QUEUE_LIST, .queue_list = {.limit = 1, .has_id = true, .id = f->id}};
 
+    f->listed = true;
     call_expect(&c->call, &request, HF_E_ACCESS_DENIED, on_listed);
 }
 
@@ -210,9 +174,7 @@ static void look_on(struct connection *c)
                                  &queue)) {
             get(c, queue);
         }
-    } else if (f->next < f->queue_count) {
-        get(c, f->queues[f->next++]);
-    } else if (f->queues == NULL || f->more) {
+    } else if (!f->listed) {
         list(c);
     } else {
         finish(c, NULL);

@@ -11,9 +11,6 @@
 #define JOB_TTR_USUAL 60    /* for a lease that is taken before the TTR is known */
 #define JOB_TTR_MAX   43200 /* the longest lease there is */
 
-/* For a cluster below level 2, which has no ranks: 32 bits to 16 priorities, in order. */
-uint32_t beanstalk_job_priority(uint64_t given);
-
 uint32_t beanstalk_job_rank(const struct op_message *m);
 
 /* Find the time to run of a job. `m` must live until the command ends, unless it has a TTR

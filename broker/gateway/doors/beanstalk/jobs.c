@@ -16,14 +16,7 @@ static void on_put(void *ctx, const struct op_error *error,
                    const struct op_reply *reply)
 {
     struct connection *c = ctx;
-    const struct op_request *request = c->state;
 
-    if (error != NULL && error->status == HF_E_UNSUPPORTED &&
-        request->send.entries->has_rank) {
-        request->send.entries->has_rank = false; /* the cluster is below level 2 */
-        beanstalk_tube_try(c, request, request->send.queue, on_put);
-        return;
-    }
     if (error == NULL && reply->send.results[0].error.status != HF_OK) {
         error = &reply->send.results[0].error;
     }
@@ -62,11 +55,9 @@ void beanstalk_put(struct connection *c)
     if (!call_keep_pairs(&c->call, &attributes, &entry->attributes)) {
         return;
     }
-    entry->priority = beanstalk_job_priority(n[0]);
     entry->delay = (struct optional_ms){true, (int64_t)n[1] * 1000};
     entry->has_rank = true;
     entry->rank = (int64_t)n[0];
-    c->state = request;
     request->op = OP_SEND;
     request->send.entries = entry;
     request->send.count = 1;
@@ -110,11 +101,6 @@ static void on_settled(void *ctx, const struct op_error *error,
     struct held *held = beanstalk_held_find(c, s->held.id);
     enum settle_kind kind = s->request.settle.kind;
 
-    if (error != NULL && error->status == HF_E_UNSUPPORTED && s->entry.has_rank) {
-        s->entry.has_rank = false; /* the cluster is below level 2 */
-        call_try(&c->call, &s->request, on_settled, c);
-        return;
-    }
     if (error == NULL && !is_done(kind, &reply->settle.results[0]) &&
         is_failure(reply->settle.results[0].error.status)) {
         error = &reply->settle.results[0].error; /* the job stays reserved */

@@ -114,61 +114,26 @@ void beanstalk_tube_ask(struct connection *c, const struct op_request *request,
 
 /* ---- queues are created when they are needed ---- */
 
-struct making {
-    struct connection *connection;
-    struct slice queue;
-    bool temporary;
-    call_done_fn done;
-    void *ctx;
-};
-
-static void make(struct making *m);
-
-static void on_made(void *ctx, const struct op_error *error,
-                    const struct op_reply *reply)
-{
-    struct making *m = ctx;
-
-    if (error != NULL && m->temporary && error->status == HF_E_INVALID_ARGUMENT &&
-        slice_equal(error->element, slice_text("temporary"))) {
-        m->temporary = false; /* the cluster is below level 4 */
-        make(m);
-    } else {
-        m->done(m->ctx, error, reply);
-    }
-}
-
 /* Jobs stay until somebody deletes them, however often they fail. raftlog/machine/unused.c
  * knows these attributes, and does not take a labelled queue for an unused tube. */
-static void make(struct making *m)
-{
-    const bool stays = slice_equal(m->queue, slice_text(DEFAULT_TUBE));
-    struct pairs attributes = {0}, labels = {0};
-
-    pairs_number(&attributes, "retention", 0);
-    pairs_number(&attributes, "max_failures", 0);
-    pairs_number(&attributes, "max_message_bytes",
-                 BEANSTALK_JOB_BYTES + ATTRIBUTES_BYTES);
-    if (m->temporary) {
-        pairs_flag(&attributes, "temporary", true);
-    }
-    call_ensure_queue(&m->connection->call, m->queue, stays ? CREATOR_BEANSTALK : NULL,
-                      &attributes, &labels, on_made, m);
-}
-
 void beanstalk_tube_make(struct connection *c, struct slice queue, call_done_fn done,
                          void *ctx)
 {
-    struct making *m = call_alloc(&c->call, sizeof *m);
+    const bool stays = slice_equal(queue, slice_text(DEFAULT_TUBE));
+    struct pairs attributes = {0}, labels = {0};
     char tube[ENCODED_BYTES];
 
     decode(queue, tube);
     beanstalk_wanted_lacks_queue(beanstalk_wanted_of(c), tube);
-    if (m != NULL) {
-        *m = (struct making){c, queue, !slice_equal(queue, slice_text(DEFAULT_TUBE)),
-                             done, ctx};
-        make(m);
+    pairs_number(&attributes, "retention", 0);
+    pairs_number(&attributes, "max_failures", 0);
+    pairs_number(&attributes, "max_message_bytes",
+                 BEANSTALK_JOB_BYTES + ATTRIBUTES_BYTES);
+    if (!stays) {
+        pairs_flag(&attributes, "temporary", true);
     }
+    call_ensure_queue(&c->call, queue, stays ? CREATOR_BEANSTALK : NULL, &attributes,
+                      &labels, done, ctx);
 }
 
 struct retry {

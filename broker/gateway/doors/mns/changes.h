@@ -1,7 +1,7 @@
 /* changes.h: run the requests that change a topic's subscriptions one at a time.
  *
  * Each of them reads the topic, decides, and writes in several steps. If two overlapped, both
- * could find a name free. Requests through different gateways can still overlap: from level 5 on,
+ * could find a name free. Requests through different gateways can still overlap, and then
  * the cluster lets only one of them take the name (subscriptions.c). */
 #ifndef HF_BROKER_GATEWAY_DOORS_MNS_CHANGES_H
 #define HF_BROKER_GATEWAY_DOORS_MNS_CHANGES_H

@@ -3,13 +3,11 @@
  *     set the target --no queue--> create the queue --> set the target --> opened
  *           `-- the queue was there ----------------------------------------^
  *
- * The target is tried first: that checks the cluster level and the permissions before anything
- * is created.
+ * The target is tried first: that checks the permissions before anything is created.
  *
  * Two gateways may subscribe one name to different endpoints at the same moment, and either may
  * die. So the cluster sets the target only while the queue does not subscribe, and subscribes it
- * only while the target has the caller's version. Only the winner changes the retry policy.
- * Below level 8 the cluster checks neither, so the loser restores the winner's target. */
+ * only while the target has the caller's version. Only the winner changes the retry policy. */
 #include "broker/gateway/doors/mns/endpoint.h"
 
 #include "broker/base/creator.h"
@@ -133,18 +131,16 @@ static void set_strategy(struct endpoint *e, call_done_fn done)
     }
 }
 
-/* Without e->url, only the format. */
+/* With e->url, only while the queue does not subscribe. Without it, only the format changes. */
 static void set_target(struct endpoint *e, call_done_fn done)
 {
     struct op_request request = {.op = OP_PUSH_SET, .push_set.queue = e->queue};
     struct pairs settings = {0};
 
-    if (e->is_guarded) {
-        request.push_set.topic = e->call->name;
-        request.push_set.unique_label = slice_text(NOTICE_NAME);
-    }
     add_format(&settings, e->format);
     if (e->url != NULL) {
+        request.push_set.topic = e->call->name;
+        request.push_set.unique_label = slice_text(NOTICE_NAME);
         pairs_text(&settings, "url", slice_text(e->url));
         pairs_number(&settings, "timeout", TIMEOUT_MS);
     }
@@ -199,13 +195,10 @@ static void on_target_set(void *ctx, const struct op_error *error,
     struct endpoint *e = ctx;
 
     if (reply != NULL) {
-        e->version = e->is_guarded ? reply->push_set.version : 0;
+        e->version = reply->push_set.version;
         e->opened(e->call);
     } else if (error->status == HF_E_IN_USE) {
         e->lost(e->call);
-    } else if (error->status == HF_E_UNSUPPORTED && e->is_guarded) {
-        e->is_guarded = false;
-        endpoint_open(e);
     } else {
         endpoint_abandon(e, error);
     }
@@ -251,10 +244,6 @@ static void on_tried(void *ctx, const struct op_error *error,
 
     if (reply == NULL && error->status == HF_E_QUEUE_NOT_FOUND) {
         create_queue(e);
-    } else if (reply == NULL && error->status == HF_E_UNSUPPORTED && !e->is_guarded) {
-        mns_refuse_with(e->call, MNS_FAULT_ENDPOINT,
-                        "HTTP endpoints need cluster level 4: upgrade all nodes, then "
-                        "run 'holdfast cluster upgrade'");
     } else {
         on_target_set(e, error, reply);
     }
@@ -283,17 +272,6 @@ void endpoint_complete(struct endpoint *e, void (*completed)(struct mns_call *c)
         e->opened = completed;
         set_strategy(e, on_opened);
     }
-}
-
-void endpoint_restore(struct endpoint *e, struct slice text, struct slice format,
-                      void (*restored)(struct mns_call *c))
-{
-    e->url = url_with_path(e->call->call.arena, text);
-    e->format = format;
-    e->opened = restored;
-    e->is_guarded = false;
-    e->created = false; /* the queue is the winner's now */
-    set_target(e, on_opened);
 }
 
 /* ---- change ---- */

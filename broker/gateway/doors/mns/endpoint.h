@@ -19,8 +19,7 @@ struct endpoint {
     void (*opened)(struct mns_call *c);
     void (*lost)(struct mns_call *c); /* Another request has subscribed the queue. */
     bool created;                     /* by this call */
-    bool is_guarded;  /* Set the target only while the queue does not subscribe. */
-    uint64_t version; /* of the target that was set in that way, or 0 */
+    uint64_t version;                 /* of the target that this call has set, or 0 */
     uint32_t reopened;
     struct mns_refusal refusal;
     char name[MNS_QUEUE_BYTES];
@@ -40,10 +39,6 @@ void endpoint_reopen(struct endpoint *e, const struct op_error *error);
 /* The queue has subscribed with this call's values: give it the retry policy, unless this call
  * created it with that, then call `completed`. An error refuses the call. */
 void endpoint_complete(struct endpoint *e, void (*completed)(struct mns_call *c));
-/* Another request has subscribed the queue with these values: write them over those of this
- * call, then call `restored`. An error refuses the call. */
-void endpoint_restore(struct endpoint *e, struct slice text, struct slice format,
-                      void (*restored)(struct mns_call *c));
 /* Refuse the call, and delete the queue if this call has created it in vain. */
 void endpoint_abandon(struct endpoint *e, const struct op_error *error);
 

@@ -1,8 +1,8 @@
 /* notice.h: how a subscription wants what is published: as it is (SIMPLIFIED), or in a
  * notice that says where it comes from, in XML or JSON.
  *
- * A subscription says so in its labels, and the cluster reports the result with each message.
- * Nodes of release 0.2.0 do not: there the message names its topic, which is looked up. */
+ * A subscription says so in its labels, and the cluster reports the result with each message, also
+ * for a copy that was stored without it (raftlog/machine/routing/notice.h). */
 #ifndef HF_BROKER_GATEWAY_DOORS_MNS_NOTICE_H
 #define HF_BROKER_GATEWAY_DOORS_MNS_NOTICE_H
 
@@ -16,12 +16,9 @@
 #define NOTICE_SINCE    "mns.since"  /* ms */
 #define NOTICE_PUSHED   "mns.pushed" /* it has an HTTP endpoint */
 
-/* What the subscription of this queue says. */
-void mns_notice_find(const struct op_topic_info *topic, struct slice queue,
-                     struct notice *out);
 /* Replace the view's body by the notice that the queue gets. When memory is short: refuses the call
  * and returns false. */
-bool mns_notice_write(struct mns_call *c, const struct notice *notice,
-                      const struct op_message *message, struct message_view *view);
+bool mns_notice_write(struct mns_call *c, const struct op_message *message,
+                      struct message_view *view);
 
 #endif

@@ -232,11 +232,3 @@ void mns_properties_write(const struct message_view *view, struct op_buffer *bod
     write_list(view, true, body);
     write_list(view, false, body);
 }
-
-struct slice mns_properties_topic(const struct op_message *m)
-{
-    struct pack_scalar topic;
-
-    return pairs_find(m->attributes, NOTE_MNS_TOPIC, &topic) ? topic.bytes
-                                                             : (struct slice){0};
-}

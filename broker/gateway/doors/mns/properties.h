@@ -22,7 +22,5 @@ bool mns_properties_view(struct mns_call *c, const struct op_message *message,
 void mns_properties_value(struct op_buffer *body, const char *name, struct slice text);
 /* Write the group, the tag, UserProperties and SystemProperties, if there are any. */
 void mns_properties_write(const struct message_view *view, struct op_buffer *body);
-/* No data: it was not published by a program of MNS. */
-struct slice mns_properties_topic(const struct op_message *message);
 
 #endif

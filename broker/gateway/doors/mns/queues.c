@@ -116,55 +116,29 @@ static struct slice read_settings(struct mns_call *c, bool create)
     return map.len > 0 ? map : PAIRS_NONE;
 }
 
-static struct op_request creation(struct mns_call *c)
-{
-    return (struct op_request){
-        .op = OP_QUEUE_CREATE,
-        .queue_create = {.queue = c->name, .attributes = read_settings(c, true)}};
-}
-
-static void create_plainly(struct mns_call *c, struct op_request request)
-{
-    if (request.queue_create.attributes.data != NULL) {
-        call_expect(&c->call, &request, HF_E_QUEUE_EXISTS, on_created);
-    }
-}
-
-static void on_created_with_label(void *ctx, const struct op_error *error,
-                                  const struct op_reply *reply)
-{
-    struct mns_call *c = ctx;
-
-    if (reply != NULL || error->status == HF_E_QUEUE_EXISTS) {
-        on_created(c, reply);
-    } else if (error->status == HF_E_UNSUPPORTED) { /* Level 1 has no labels. */
-        create_plainly(c, creation(c));
-    } else {
-        call_refuse(&c->call, error);
-    }
-}
-
 /* Both are given on purpose: a long delay beside the default retention is no transaction. */
 static bool is_for_transactions(const struct mns_call *c, struct slice attributes)
 {
-    return attributes.data != NULL &&
-           xml_find_text(c->input, "MessageRetentionPeriod").len > 0 &&
+    return xml_find_text(c->input, "MessageRetentionPeriod").len > 0 &&
            pairs_find_number(attributes, "delay") >
                pairs_find_number(attributes, "retention");
 }
 
 void mns_queue_create(struct mns_call *c)
 {
-    struct op_request request = creation(c);
+    struct op_request request = {
+        .op = OP_QUEUE_CREATE,
+        .queue_create = {.queue = c->name, .attributes = read_settings(c, true)}};
     struct pairs labels = {0};
 
-    if (!is_for_transactions(c, request.queue_create.attributes)) {
-        create_plainly(c, request);
+    if (request.queue_create.attributes.data == NULL) {
         return;
     }
-    pairs_text(&labels, UNDECIDED_LABEL, slice_text("yes"));
+    if (is_for_transactions(c, request.queue_create.attributes)) {
+        pairs_text(&labels, UNDECIDED_LABEL, slice_text("yes"));
+    }
     if (call_keep_pairs(&c->call, &labels, &request.queue_create.labels)) {
-        call_try(&c->call, &request, on_created_with_label, c);
+        call_expect(&c->call, &request, HF_E_QUEUE_EXISTS, on_created);
     }
 }
 

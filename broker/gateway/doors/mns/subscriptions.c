@@ -4,14 +4,13 @@
  * the format of notices is (notice.h). One that was made without this door has the name of
  * its queue.
  *
- *     subscribe:  show the topic --> subscribe the queue --> set the labels
+ *     subscribe:  show the topic --> subscribe the queue
  *                  `-- the name is there: with the same fields?
  *
- * From level 4 on the queue subscribes with its labels, so that no publish finds it without
- * its format. They are set again because nodes of 0.2.0 ignore that field.
+ * The queue subscribes with its labels, so that no publish finds it without its format.
  *
- * From level 5 on the cluster rejects a name that was taken since the topic was shown, which
- * only a request through another gateway can do (changes.h). The topic is then shown again.
+ * The cluster rejects a name that was taken since the topic was shown, which only a request
+ * through another gateway can do (changes.h). The topic is then shown again.
  *
  * An HTTP endpoint first gets a queue of its own (endpoint.h). Its subscription has
  * PENDING_LABEL until that queue has its retry policy. While the label is there, a repeated
@@ -45,7 +44,6 @@ struct subscription {
     /* While it is stored: */
     struct endpoint *http; /* NULL: the endpoint is a queue */
     struct slice labels;
-    uint32_t level; /* the highest whose fields the cluster may know */
     call_reply_fn done;
 };
 
@@ -203,7 +201,6 @@ static void clear_pending(struct mns_call *c)
     }
 }
 
-static void subscribe(struct mns_call *c);
 static void shown_after_loss(void *ctx, const struct op_reply *reply);
 
 static void lost(struct mns_call *c)
@@ -215,27 +212,16 @@ static void on_stored(void *ctx, const struct op_error *error,
                       const struct op_reply *reply)
 {
     struct mns_call *c = ctx;
-    struct subscription *s = c->state;
-    const struct op_request request = {
-        .op = OP_TOPIC_LABEL,
-        .topic_label = {.topic = c->name, .queue = s->queue, .labels = s->labels}};
+    const struct subscription *s = c->state;
 
     if (reply != NULL && is_new_endpoint(s)) {
         endpoint_complete(s->http, clear_pending);
     } else if (reply != NULL) {
-        call_send(&c->call, &request, s->done);
+        s->done(c, reply);
     } else if (error->status == HF_E_IN_USE) {
         lost(c);
     } else if (error->status == HF_E_PUSH_TARGET_CHANGED && s->http != NULL) {
         endpoint_reopen(s->http, error);
-    } else if (error->status == HF_E_UNSUPPORTED && s->http != NULL &&
-               s->http->version != 0) {
-        s->http->version =
-            0; /* The previous leader was older, and ignored the guard. */
-        subscribe(c);
-    } else if (error->status == HF_E_UNSUPPORTED && s->level >= 4) {
-        s->level--;
-        subscribe(c);
     } else if (s->http != NULL) {
         endpoint_abandon(s->http, error);
     } else {
@@ -246,14 +232,13 @@ static void on_stored(void *ctx, const struct op_error *error,
 static void subscribe(struct mns_call *c)
 {
     const struct subscription *s = c->state;
-    struct op_request request = {
-        .op = OP_TOPIC_SUBSCRIBE,
-        .topic_subscribe = {.topic = c->name, .queue = s->queue, .filter = s->filter}};
+    struct op_request request = {.op = OP_TOPIC_SUBSCRIBE,
+                                 .topic_subscribe = {.topic = c->name,
+                                                     .queue = s->queue,
+                                                     .filter = s->filter,
+                                                     .labels = s->labels}};
 
-    if (s->level >= 4) {
-        request.topic_subscribe.labels = s->labels;
-    }
-    if (s->level >= 5) {
+    if (s->done == subscribed) { /* A change keeps its name. */
         request.topic_subscribe.unique_label = slice_text(NOTICE_NAME);
     }
     if (s->http != NULL) {
@@ -272,7 +257,6 @@ static void store(struct mns_call *c, const struct subscription *s, call_reply_f
         return;
     }
     *kept = *s;
-    kept->level = done == subscribed ? 5 : 4; /* a change keeps its name */
     kept->done = done;
     pairs_text(&labels, NOTICE_NAME, c->subscription);
     pairs_text(&labels, NOTICE_FORMAT, s->format);
@@ -312,7 +296,6 @@ static bool want_http(struct mns_call *c, struct subscription *wanted)
     e->strategy = wanted->strategy;
     e->opened = subscribe;
     e->lost = lost;
-    e->is_guarded = true;
     wanted->queue = e->queue;
     wanted->http = e;
     return true;
@@ -353,41 +336,33 @@ static void refuse_queue_taken(struct mns_call *c)
                     "another name: it can subscribe only once");
 }
 
-typedef void (*step_fn)(struct mns_call *c);
-
-/* How a request ends if its name belongs to the subscription `there`. */
-static step_fn ending_for(const struct op_subscription *there,
-                          const struct subscription *wanted)
+/* End a request whose name belongs to the subscription `there`. */
+static void answer_taken(struct mns_call *c, const struct op_subscription *there)
 {
+    const struct subscription *wanted = c->state;
     const struct subscription stored = read_stored(there);
     const bool is_pending = label_of(there, PENDING_LABEL, (struct slice){0}).len > 0;
 
     if (!is_same(&stored, wanted)) {
-        return refuse_taken;
+        refuse_taken(c);
+    } else if (wanted->http != NULL && is_pending) {
+        resume(c);
+    } else {
+        answer_same(c);
     }
-    return wanted->http != NULL && is_pending ? resume : answer_same;
 }
 
-/* Another request has won. An HTTP endpoint shares its queue with a winner of the same name,
- * whose target this call may have overwritten below level 8. */
+/* Another request has won. */
 static void shown_after_loss(void *ctx, const struct op_reply *reply)
 {
     struct mns_call *c = ctx;
-    const struct subscription *wanted = c->state;
     const struct op_subscription *there =
         find(&reply->topic_list.topics[0], c->subscription);
-    struct subscription won;
 
     if (there == NULL) {
         refuse_queue_taken(c);
-        return;
-    }
-    won = read_stored(there);
-    if (wanted->http != NULL && is_pushed(c, there)) {
-        endpoint_restore(wanted->http, won.endpoint, won.format,
-                         ending_for(there, wanted));
     } else {
-        ending_for(there, wanted)(c);
+        answer_taken(c, there);
     }
 }
 
@@ -431,7 +406,7 @@ static void topic_shown(void *ctx, const struct op_reply *reply)
     if (kept != NULL) {
         *kept = wanted;
         c->state = kept;
-        ending_for(there, kept)(c);
+        answer_taken(c, there);
     }
 }
 

@@ -42,11 +42,6 @@ static void on_stored(void *ctx, const struct op_error *error,
 
     if (reply != NULL) {
         sqs_answer_empty(c, reply);
-    } else if (error->status == HF_E_UNSUPPORTED &&
-               g->set.queue_set.if_labels.len > 0) {
-        g->set.queue_set.if_labels =
-            (struct slice){0}; /* the cluster is below level 5 */
-        call_try(&c->call, &g->set, on_stored, c);
     } else if (error->status != HF_E_VERSION_MISMATCH) {
         call_refuse(&c->call, error);
     } else if (++g->attempts < ATTEMPTS_MAX) {

@@ -34,13 +34,6 @@ static void show_queue(struct sqs_call *c, call_reply_fn done)
  *
  * A queue that is to take dead letters must be there, and allow it. */
 
-struct change {
-    struct op_request request;
-    /* The labels only note the ARN of a RedrivePolicy, or remove its notes. A cluster at
-     * level 1 has no labels, and gets the change without them. */
-    bool labels_optional;
-};
-
 /* Create or change the queue. */
 static void send_change(struct sqs_call *c);
 
@@ -69,12 +62,7 @@ static void change_queue(struct sqs_call *c, enum op_code op, struct pairs *attr
                          struct pairs *labels)
 {
     struct op_request show = {.op = OP_QUEUE_SHOW};
-    struct change *change = call_alloc(&c->call, sizeof *change);
-    const json_t *redrive =
-        json_object_get(json_object_get(c->input, "Attributes"), "RedrivePolicy");
-    bool optional = redrive != NULL &&
-                    labels->count == (json_string_length(redrive) == 0 ? 2u : 1u) &&
-                    (op == OP_QUEUE_SET || json_string_length(redrive) > 0);
+    struct op_request *change = call_alloc(&c->call, sizeof *change);
     struct slice attribute_map, label_map;
     struct pack_scalar target;
 
@@ -85,13 +73,12 @@ static void change_queue(struct sqs_call *c, enum op_code op, struct pairs *attr
         return;
     }
     c->state = change;
-    change->labels_optional = optional;
-    change->request.op = op;
+    change->op = op;
     if (op == OP_QUEUE_CREATE) {
-        change->request.queue_create = (struct op_queue_create){
+        change->queue_create = (struct op_queue_create){
             .queue = c->queue, .attributes = attribute_map, .labels = label_map};
     } else {
-        change->request.queue_set = (struct op_queue_set){
+        change->queue_set = (struct op_queue_set){
             .queue = c->queue,
             .attributes = attribute_map.len > 0 ? attribute_map : PAIRS_NONE,
             .labels = label_map};
@@ -115,20 +102,14 @@ static void on_changed(void *ctx, const struct op_error *error,
                        const struct op_reply *reply)
 {
     struct sqs_call *c = ctx;
-    struct change *change = c->state;
-    const bool creates = change->request.op == OP_QUEUE_CREATE;
+    const struct op_request *change = c->state;
 
     if (error == NULL && c->operation->returns) {
         answer_url(c, reply);
     } else if (error == NULL) {
         sqs_answer_empty(c, reply);
-    } else if (error->status == HF_E_QUEUE_EXISTS && creates) {
+    } else if (error->status == HF_E_QUEUE_EXISTS && change->op == OP_QUEUE_CREATE) {
         create_show(c);
-    } else if (error->status == HF_E_UNSUPPORTED && change->labels_optional) {
-        *(creates ? &change->request.queue_create.labels
-                  : &change->request.queue_set.labels) = (struct slice){0};
-        change->labels_optional = false;
-        send_change(c);
     } else {
         call_refuse(&c->call, error);
     }
@@ -136,9 +117,7 @@ static void on_changed(void *ctx, const struct op_error *error,
 
 static void send_change(struct sqs_call *c)
 {
-    const struct change *change = c->state;
-
-    call_try(&c->call, &change->request, on_changed, c);
+    call_try(&c->call, c->state, on_changed, c);
 }
 
 static void create(struct sqs_call *c, enum op_code op)

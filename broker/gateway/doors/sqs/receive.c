@@ -71,7 +71,7 @@ static struct slice group_of(const struct sqs_call *c, const struct op_message *
 }
 
 /* In SQS a move task makes a new message, so the dead-letter moves before it do not count.
- * Returns the first move that does. Below level 4 the time of a redrive is not stored, but a
+ * Returns the first move that does. A redrive before release 0.3.0 did not store its time, but a
  * message that is in a queue for the second time has had one. */
 static uint32_t first_move(const struct sqs_call *c, const struct op_message *m)
 {
@@ -283,35 +283,6 @@ static void on_received(void *ctx, const struct op_reply *reply)
     }
 }
 
-static void on_fifo_received(void *ctx, const struct op_reply *reply)
-{
-    struct sqs_call *c = ctx;
-    struct op_request *request = c->state;
-
-    if (reply != NULL) {
-        on_received(c, reply);
-        return;
-    }
-    request->receive.independent = false; /* the cluster is below level 4 */
-    call_send(&c->call, request, on_received);
-}
-
-static void receive_fifo(struct sqs_call *c, const struct op_request *wanted)
-{
-    struct op_request *request = call_alloc(&c->call, sizeof *request);
-
-    if (request == NULL) {
-        return;
-    }
-    *request = *wanted;
-    request->receive.independent = true;
-    c->state = request;
-    if (request->receive.attempt.data == NULL ||
-        call_keep(&c->call, &request->receive.attempt)) {
-        call_expect(&c->call, request, HF_E_UNSUPPORTED, on_fifo_received);
-    }
-}
-
 /* Of a FIFO queue: the same attempt gets the same messages again. */
 static bool read_attempt(struct sqs_call *c, uint8_t hash[SECRET_HASH_BYTES],
                          struct op_receive *receive, struct sqs_refusal *refusal)
@@ -349,9 +320,8 @@ void sqs_receive_message(struct sqs_call *c)
     receive->max = (uint32_t)max;
     receive->wait_ms = wait < 0 ? OP_WAIT_QUEUE : wait * 1000;
     receive->lease = (struct optional_ms){lease >= 0, lease * 1000};
-    if (c->fifo) {
-        receive_fifo(c, &request);
-    } else {
+    receive->independent = c->fifo;
+    if (receive->attempt.data == NULL || call_keep(&c->call, &receive->attempt)) {
         call_send(&c->call, &request, on_received);
     }
 }

@@ -25,7 +25,6 @@ struct sending {
     struct contents contents[BATCH_MAX];
     struct op_send_entry entries[BATCH_MAX]; /* those that are not refused, in order */
     uint32_t count;
-    bool below_level_4; /* the cluster has refused `in_order` or `counted_bytes` */
 };
 
 /* ---- what the program sent ---- */
@@ -150,18 +149,11 @@ static json_t *output_of(const struct sqs_call *c, const struct batch_entry *e,
     return output;
 }
 
-static void send_now(struct sqs_call *c);
-
 static void on_sent(void *ctx, const struct op_reply *reply)
 {
     struct sqs_call *c = ctx;
     struct sending *s = c->state;
 
-    if (reply == NULL) {
-        s->below_level_4 = true;
-        send_now(c);
-        return;
-    }
     for (uint32_t i = 0; i < s->batch->count; i++) {
         struct batch_entry *e = &s->batch->entries[i];
         const struct op_send_result *r = &reply->send.results[e->place];
@@ -196,27 +188,25 @@ static void count_bytes(const struct sqs_call *c, struct sending *s)
         stored = (size_t)entry->body.len + entry->attributes.len;
         counted = entry->body.len + s->contents[i].bytes +
                   (c->fifo ? SETTINGS_FIFO_BYTES : 0u);
-        entry->counted_bytes =
-            !s->below_level_4 && counted != stored &&
-                    (counted > SETTINGS_SIZE_MIN || stored > SETTINGS_SIZE_MIN)
-                ? (uint32_t)counted
-                : 0;
+        entry->counted_bytes = counted != stored && (counted > SETTINGS_SIZE_MIN ||
+                                                     stored > SETTINGS_SIZE_MIN)
+                                   ? (uint32_t)counted
+                                   : 0;
     }
 }
 
 static void send_now(struct sqs_call *c)
 {
     struct sending *s = c->state;
-    struct op_request send = {
-        .op = OP_SEND,
-        .send = {.queue = c->queue, .entries = s->entries, .count = s->count}};
+    struct op_request send = {.op = OP_SEND,
+                              .send = {.queue = c->queue,
+                                       .entries = s->entries,
+                                       .count = s->count,
+                                       .in_order = c->fifo}};
 
     count_bytes(c, s);
     if (s->count == 0) {
         sqs_batch_fail(c, s->batch);
-    } else if (!s->below_level_4) {
-        send.send.in_order = c->fifo;
-        call_expect(&c->call, &send, HF_E_UNSUPPORTED, on_sent);
     } else {
         call_send(&c->call, &send, on_sent);
     }

@@ -189,9 +189,8 @@ static bool write_number(const struct sqs_call *c, const struct setting *s,
         pairs_text(labels, label, slice_text("0"));
     } else if (number == 1 && strcmp(s->name, NO_LEASE) == 0 &&
                c->operation->of_queue) {
-        /* The label of an earlier 0 may be there, and a cluster of level 1 refuses to
-         * remove a label. One millisecond more makes it void. */
-        pairs_number(attributes, s->native, SETTINGS_NO_LEASE_MS + 1);
+        pairs_number(attributes, s->native, SETTINGS_NO_LEASE_MS);
+        pairs_nil(labels, label); /* An earlier 0 may have left it. */
     } else if (s->kind == SETTING_SECONDS) {
         pairs_number(attributes, s->native, number * 1000);
     } else if (s->kind == SETTING_BYTES) {

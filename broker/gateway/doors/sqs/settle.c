@@ -90,11 +90,6 @@ static void on_settled(void *ctx, const struct op_reply *reply)
     struct sqs_call *c = ctx;
     struct settling *s = c->state;
 
-    if (reply == NULL) { /* the cluster is below level 4 */
-        s->request.settle.any_delivery = false;
-        call_send(&c->call, &s->request, on_settled);
-        return;
-    }
     for (uint32_t i = 0; i < s->batch->count; i++) {
         struct batch_entry *e = &s->batch->entries[i];
 
@@ -131,7 +126,7 @@ static void settle(struct sqs_call *c, enum settle_kind kind, bool single)
     if (s->count == 0) {
         sqs_batch_fail(c, b);
     } else {
-        call_expect(&c->call, &s->request, HF_E_UNSUPPORTED, on_settled);
+        call_send(&c->call, &s->request, on_settled);
     }
 }
 
