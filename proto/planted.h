@@ -109,6 +109,14 @@
     X(discard_after_sleep, "a leader permits a discard right after a sleep")           \
     X(rollback_known_only_to_leader,                                                   \
       "a leader ignores a rollback that a follower has noticed")                       \
+    X(contested_state_sent, "a node sends a state that another voter contradicts")     \
+    X(contested_log_cut, "a node cuts its log while another voter contradicts it")     \
+    X(unloadable_discards_at_once, "a node that cannot load its state does not wait")  \
+    X(discard_right_after_refusal, "a leader permits a discard as it refuses a disk")  \
+    X(unfollowed_leader_permits, "a leader permits a discard before it is followed")   \
+    X(discard_during_repair, "a leader that lacks a message permits a discard")        \
+    X(discard_in_later_term, "a node acts on the permission of a former leader")       \
+    X(rolled_back_voter_counts, "a discard counts on a voter that is rolled back")     \
     X(former_disk_stays_out, "a disk that was replaced never joins again")             \
     X(chains_not_compared, "nodes do not compare their outcomes")                      \
     X(disk_believed, "a disk that went back in time is taken for a sound one")         \

@@ -10,8 +10,9 @@
 
 #define BUSY_PAUSE_MS 15
 
-/* The fault that waits for the next permission to discard a state. */
+/* The fault that waits for the next permission to discard a state, and what it does then. */
 static struct fault *waiting;
+static void (*waiting_strike)(struct fault *f);
 
 static struct fault *further_fault(struct fault *cause, unsigned host, int lasts_ms)
 {
@@ -34,7 +35,7 @@ static struct task *take_away(struct fault *cause, unsigned host, int lasts_ms)
     return fault_start(f);
 }
 
-static unsigned other_follower(unsigned host)
+unsigned ambush_other_follower(unsigned host)
 {
     do {
         host = 1 + host % scene.nodes;
@@ -46,7 +47,7 @@ void ambush_beside_absence(struct fault *f)
 {
     const int away_ms = 7000 + scene.election_ms;
     const struct task *absence =
-        take_away(f, other_follower(f->host), away_ms + f->lasts_ms + 3000);
+        take_away(f, ambush_other_follower(f->host), away_ms + f->lasts_ms + 3000);
 
     probe_pause(away_ms);
     fault_damage_bodies(f);
@@ -62,10 +63,21 @@ uint64_t __wrap_discard_permit(struct raftlog *r, const struct peer_link *l)
 
     if (kept_index != 0 && waiting != NULL) {
         waiting->host = (unsigned)identity_node_of(peer_link_raft_id(l));
-        host_freeze(waiting->host, waiting->lasts_ms);
+        waiting_strike(waiting);
         waiting = NULL;
     }
     return kept_index;
+}
+
+void ambush_watch_permission(struct fault *f, void (*strike)(struct fault *f))
+{
+    waiting = f;
+    waiting_strike = strike;
+}
+
+void ambush_freeze_host(struct fault *f)
+{
+    host_freeze(f->host, f->lasts_ms);
 }
 
 /* The node reads its permission late, when the leader has changed or a third node is gone. */
@@ -76,7 +88,7 @@ void ambush_delay_permission(struct fault *f)
     if (waiting != NULL || !fault_may_damage_bodies()) {
         return;
     }
-    waiting = f;
+    ambush_watch_permission(f, ambush_freeze_host);
     fault_damage_bodies(f);
     while (waiting == f && clockwork_now() < end) {
         probe_pause(100);
@@ -84,14 +96,13 @@ void ambush_delay_permission(struct fault *f)
     if (waiting == f) {
         waiting = NULL;
     } else if (chance_is(&f->chance, 400) && host_leader() != 0) {
-        host_hand_over(host_leader(), other_follower(f->host));
+        host_hand_over(host_leader(), ambush_other_follower(f->host));
     } else {
-        fault_await(take_away(f, other_follower(f->host), f->lasts_ms + 2000));
+        fault_await(take_away(f, ambush_other_follower(f->host), f->lasts_ms + 2000));
     }
 }
 
-/* Damage a message on one follower and let it notice. It will ask to discard its state. */
-static void damage_follower(unsigned host)
+void ambush_damage_follower(unsigned host)
 {
     fault_damage_next_message(1U << host);
     damage_verify(host);
@@ -100,7 +111,7 @@ static void damage_follower(unsigned host)
 /* The node's vote commits entries that the other followers get only a moment later. */
 void ambush_beside_slow_disks(struct fault *f)
 {
-    const unsigned victim = other_follower(f->host);
+    const unsigned victim = ambush_other_follower(f->host);
 
     if (!fault_may_damage_bodies()) {
         return;
@@ -111,7 +122,7 @@ void ambush_beside_slow_disks(struct fault *f)
             disk_delay(host, 1 + chance_below(&f->chance, scene.election_ms / 2), 0);
         }
     }
-    damage_follower(victim);
+    ambush_damage_follower(victim);
     probe_pause(DISCARD_TURN_MS + f->lasts_ms);
     for (unsigned host = 1; host <= scene.nodes; host++) {
         disk_delay(host, 0, 0);
@@ -121,19 +132,19 @@ void ambush_beside_slow_disks(struct fault *f)
 /* The node holds the last sound copy of a message, and no other node knows that yet. */
 void ambush_hide_damage(struct fault *f)
 {
-    const unsigned victim = other_follower(f->host);
+    const unsigned victim = ambush_other_follower(f->host);
 
     if (fault_may_damage_bodies()) {
         fault_damage_next_message(~(1U << victim));
-        damage_follower(victim);
+        ambush_damage_follower(victim);
     }
 }
 
 /* One node does not hear how far the disk gets after its copy, and leads when the copy is back. */
 void ambush_roll_back_unseen(struct fault *f)
 {
-    const unsigned victim = other_follower(f->host);
-    const unsigned stranger = other_follower(victim);
+    const unsigned victim = ambush_other_follower(f->host);
+    const unsigned stranger = ambush_other_follower(victim);
 
     if (!fault_take_data(victim, HARM_LOST)) {
         return;
@@ -158,7 +169,7 @@ void ambush_roll_back_unseen(struct fault *f)
 void ambush_sleep_before_permission(struct fault *f)
 {
     const unsigned leader = host_leader();
-    const unsigned victim = other_follower(f->host);
+    const unsigned victim = ambush_other_follower(f->host);
     const struct task *absence;
 
     if (leader == 0 || !fault_take_data(victim, HARM_LOST)) {
@@ -170,7 +181,7 @@ void ambush_sleep_before_permission(struct fault *f)
     probe_pause((int)chance_below(&f->chance, 1200));
     f->host = leader;
     f->lasts_ms += 2 * DISCARD_TURN_MS;
-    absence = take_away(f, other_follower(victim), f->lasts_ms + 3000);
+    absence = take_away(f, ambush_other_follower(victim), f->lasts_ms + 3000);
     fault_sleep_one(f);
     fault_await(absence);
 }

@@ -12,4 +12,16 @@ void ambush_roll_back_unseen(struct fault *f);
 void ambush_sleep_before_permission(struct fault *f);
 void ambush_outlast_wrong_clocks(struct fault *f);
 
+/* ---- steps of an ambush ---- */
+
+/* The next host after this one that does not lead. */
+unsigned ambush_other_follower(unsigned host);
+/* Damage a message on one follower and let it notice. It will ask to discard its state. */
+void ambush_damage_follower(unsigned host);
+/* Call `strike` once, just before a leader sends its next permission to discard a state. f->host is
+ * then the permitted node. `strike` runs on the leader's loop, so it must not wait. */
+void ambush_watch_permission(struct fault *f, void (*strike)(struct fault *f));
+/* A strike: the node reads its permission f->lasts_ms late. */
+void ambush_freeze_host(struct fault *f);
+
 #endif

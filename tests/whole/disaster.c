@@ -3,6 +3,7 @@
 #include "tests/whole/ambush.h"
 #include "tests/whole/damage.h"
 #include "tests/whole/exact.h"
+#include "tests/whole/guards.h"
 #include "tests/whole/ledger.h"
 #include "tests/whole/truth.h"
 
@@ -52,6 +53,9 @@ static const struct kind last_kind_of_one = {"an outage that outlasts wrong cloc
 
 #define KINDS (sizeof kinds / sizeof *kinds)
 
+/* The only fault of a run with --guards. */
+static const struct kind *guard;
+
 static void inflict_faults(const struct kind *const *used, size_t used_count,
                            bool is_alone)
 {
@@ -64,7 +68,7 @@ static void inflict_faults(const struct kind *const *used, size_t used_count,
     const int gap_ms = PICK(c, gaps_ms);
     struct task *tasks[FAULTS_MAX];
 
-    ledger_pace(PICK(c, pauses_ms));
+    ledger_pace(guard != NULL ? 0 : PICK(c, pauses_ms));
     for (int64_t i = 0; i < count; i++) {
         struct fault *f = clockwork_alloc(sizeof *f);
 
@@ -181,7 +185,7 @@ static void run_round(const struct kind *const *used, size_t used_count, bool is
     judge_round();
 }
 
-void disaster_draw(struct host_options *o)
+void disaster_draw(struct host_options *o, bool is_guard)
 {
     static const uint32_t elections_ms[] = {300, 300, 1000, 1000, 2000, 5000, 10000};
     struct chance c = chance_of(o->seed, 'e');
@@ -189,6 +193,7 @@ void disaster_draw(struct host_options *o)
     o->election_ms = PICK(&c, elections_ms);
     o->refill_rate = 0;
     o->checkpoint_ms = 300 + (uint32_t)chance_below(&c, 10000);
+    guard = is_guard ? guards_draw(o) : NULL;
     scene.election_ms = (int)o->election_ms;
 }
 
@@ -221,6 +226,10 @@ void disaster_conduct(const struct run_options *o, struct cluster *c, struct ver
     CHECK(queue_create(&caller, "repeats", "") == HF_OK);
     caller_done(&caller);
     probe_pause((int)chance_below(&scene.chance, 10000));
+    if (guard != NULL) {
+        run_round(&guard, 1, true);
+        return;
+    }
     for (int round = 0; round < ROUNDS && verdict_count(v) == 0; round++) {
         run_round(used, used_count, false);
     }

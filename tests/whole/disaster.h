@@ -18,7 +18,8 @@
 
 #include "tests/lib/cluster.h"
 
-void disaster_draw(struct host_options *o);
+/* With `is_guard`, the run has one ambush of guards.h in place of the rounds of the search. */
+void disaster_draw(struct host_options *o, bool is_guard);
 /* In a task, on a healthy cluster. */
 void disaster_conduct(const struct run_options *o, struct cluster *c,
                       struct verdict *v);

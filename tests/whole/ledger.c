@@ -45,7 +45,7 @@ static struct {
     struct entry entries[SENDS_MAX];
     unsigned count;
     uint64_t confirmed;
-    uint64_t old_ids[LEDGER_OLD_MESSAGES];
+    struct message_id old_ids[LEDGER_OLD_MESSAGES];
     int pause_ms;
     int64_t measured_ms; /* When the last send began before which no time was hidden. */
     unsigned restores;
@@ -116,7 +116,7 @@ static void send_next(struct caller *caller)
     ledger.entries[number].begun_ms = MIN(ledger.measured_ms, asked_ms);
     ledger.confirmed++;
     if (number < LEDGER_OLD_MESSAGES) {
-        ledger.old_ids[number] = sent.id.low;
+        ledger.old_ids[number] = sent.id;
     }
     /* An id begins with 48 bits of the cluster time of its send. */
     judge_stamp((int64_t)(sent.id.high >> 16), asked_ms);
@@ -179,7 +179,24 @@ void ledger_pace(int pause_ms)
 
 uint64_t ledger_old_message(unsigned number)
 {
-    return ledger.old_ids[number];
+    return ledger.old_ids[number].low;
+}
+
+void ledger_read_old_messages(void)
+{
+    struct op_request request = {
+        .op = OP_GET,
+        .get = {.queue = slice_text(kinds[FOREVER].queue), .has_id = true, .limit = 1}};
+    struct wire *wire = wire_open(ledger.cluster->ports[host_leader() - 1], "ledger");
+    struct answer a = {0};
+
+    CHECK(wire != NULL);
+    for (unsigned number = 0; number < LEDGER_OLD_MESSAGES; number++) {
+        request.get.id = ledger.old_ids[number];
+        (void)wire_call(wire, &request, 1000, &a);
+    }
+    answer_done(&a);
+    wire_close(wire);
 }
 
 uint64_t ledger_confirmed(void)

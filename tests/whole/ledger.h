@@ -25,6 +25,8 @@ void ledger_send_each_kind(void);
 void ledger_pace(int pause_ms);
 /* The id of one of the first messages, which every node has and nothing ever deletes. */
 uint64_t ledger_old_message(unsigned number);
+/* Let the leader read each of those messages once, so that it notices their damage. */
+void ledger_read_old_messages(void);
 uint64_t ledger_confirmed(void);
 
 /* Take a backup. False: there was no leader, or it failed. */

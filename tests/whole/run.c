@@ -276,7 +276,7 @@ static void begin(const struct run_options *o)
         draw_log(&hosts, run.speed);
     }
     if (o->disasters) {
-        disaster_draw(&hosts);
+        disaster_draw(&hosts, o->guards);
     } else if (o->sequences) {
         hosts.election_ms = 1000;
         hosts.refill_rate = 0;

@@ -43,6 +43,7 @@ struct run_options {
     bool space;               /* or space.h */
     bool slow;                /* or slow.h */
     bool disasters;           /* or disaster.h */
+    bool guards;              /* with `disasters`: only one ambush of guards.h */
     bool sequences;           /* or sequence.h */
     bool verbose;
     const char *dir; /* empty; for the states of the nodes */

@@ -4,7 +4,8 @@
  *     whole [--seeds N] [--from K] [--nodes N] [--jobs N] [--seconds N]
  *           [--trouble MS] [--faults N] [--without KIND]... [--without-clients HEX]
  *           [--speed fast|usual|slow] [--clocks] [--rates] [--as-it-is] [--expect-found]
- *           [--space] [--disasters] [--sequences EVENTS] [--all-mechanisms] [--verbose]
+ *           [--space] [--disasters] [--guards] [--sequences EVENTS] [--all-mechanisms]
+ *           [--verbose]
  *
  * --trouble: how long faults may begin; --faults: at most so many; --without: none of
  * this kind (KILL, POWER, ... of trouble.h); --without-clients: bits of those of the
@@ -15,6 +16,7 @@
  * --rates: instead of those, the rate limits of rates.h.
  * --space: instead of those, the full disks of space.h.
  * --disasters: instead of those, the faults of disaster.h, on one, three or five nodes by seed.
+ * --guards: instead of those, the ambushes of guards.h, on three nodes.
  * --sequences: instead of those, all sequences of sequence.h with up to this many events. With
  * --seeds, only that many of them.
  * --all-mechanisms: fail if no seed ran one of mechanism.h; the default without arguments.
@@ -65,7 +67,8 @@ static _Noreturn void usage(void)
             "             [--trouble MS] [--faults N] [--without KIND]...\n"
             "             [--without-clients HEX] [--speed fast|usual|slow] [--slow]\n"
             "             [--clocks] [--rates] [--as-it-is] [--expect-found] [--verbose]\n"
-            "             [--space] [--disasters] [--sequences EVENTS] [--all-mechanisms]\n"
+            "             [--space] [--disasters] [--guards] [--sequences EVENTS]\n"
+            "             [--all-mechanisms]\n"
             "kinds of faults:");
     for (int i = 1; i < TROUBLES; i++) {
         fprintf(stderr, " %s", kinds[i]);
@@ -148,7 +151,9 @@ static void parse(int argc, char **argv)
         } else if (strcmp(argv[i], "--slow") == 0) {
             arguments.options.slow = arguments.as_it_is = true;
             arguments.options.speed = SPEED_USUAL;
-        } else if (strcmp(argv[i], "--disasters") == 0) {
+        } else if (strcmp(argv[i], "--disasters") == 0 ||
+                   strcmp(argv[i], "--guards") == 0) {
+            arguments.options.guards = strcmp(argv[i], "--guards") == 0;
             arguments.options.disasters = arguments.as_it_is = true;
             arguments.options.speed = SPEED_USUAL;
         } else if (strcmp(argv[i], "--rates") == 0) {
@@ -203,7 +208,7 @@ static void print_again(const struct run_options *o)
         printf(" --slow");
     }
     if (o->disasters) {
-        printf(" --disasters");
+        printf(o->guards ? " --guards" : " --disasters");
     }
     if (o->sequences) {
         printf(" --sequences %u", arguments.events);
@@ -266,6 +271,9 @@ static unsigned nodes_of(uint64_t seed)
 {
     static const unsigned of_disasters[] = {3, 3, 5, 3, 3, 3, 5, 1};
 
+    if (arguments.options.guards) {
+        return 3;
+    }
     if (arguments.nodes != 0) {
         return arguments.nodes;
     }

@@ -6,6 +6,8 @@
  * may be a bug that keeps every node from loading its state. */
 #include "raftlog/node/node.h"
 
+#include "proto/planted.h"
+
 #include <stdio.h>
 
 /* Long enough for the links to open, and for an election among the others. */
@@ -68,7 +70,7 @@ void unloadable_hear_leader(struct raftlog *r)
     const struct discard_permission permission = {
         .age_ms = node_mono(r) - (r->unloadable.until_ms - ANSWER_MS)};
 
-    if (permission.age_ms < SETTLE_MS) {
+    if (permission.age_ms < SETTLE_MS && !PLANTED(unloadable_discards_at_once)) {
         return;
     }
     node_note(r, RAFTLOG_ERROR, "the %s in %s is damaged: it cannot be loaded: %s",

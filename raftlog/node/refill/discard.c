@@ -42,7 +42,8 @@ static bool confirms_entries(struct raftlog *r, uint64_t raft_id)
     }
     return node_alive(r, raft_id) && driver_has_answered(r->driver, raft_id) &&
            l != NULL && report_verdict_of(l) == WITNESS_SOUND && p != NULL &&
-           !p->rolled_back && !p->outgrown.lacks_room;
+           (!p->rolled_back || PLANTED(rolled_back_voter_counts)) &&
+           !p->outgrown.lacks_room;
 }
 
 static void view_voters(struct raftlog *r, struct discard_view *v)

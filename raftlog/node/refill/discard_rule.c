@@ -110,7 +110,8 @@ static bool meets_needs_of_cause(const struct discard_view *v)
         !PLANTED(new_leader_permits_discard)) {
         return false;
     }
-    if (needs(v->cause, NEEDS_ALL_MESSAGES) && v->lacks_message) {
+    if (needs(v->cause, NEEDS_ALL_MESSAGES) && v->lacks_message &&
+        !PLANTED(discard_during_repair)) {
         return false;
     }
     if (needs(v->cause, NEEDS_VERIFICATION) && !v->is_verified &&
@@ -124,9 +125,12 @@ bool discard_is_permitted(const struct discard_view *v)
 {
     CHECK(v->cause < DISCARD_CAUSES && v->voter_count <= MEMBERS_MAX);
 
-    return v->cause != DISCARD_NONE && v->is_followed && has_fresh_facts(v) &&
-           v->now_ms - v->refused_ms > REFUSAL_MS && is_its_turn(v) &&
-           meets_needs_of_cause(v) && majority_keeps_log(v);
+    return v->cause != DISCARD_NONE &&
+           (v->is_followed || PLANTED(unfollowed_leader_permits)) &&
+           has_fresh_facts(v) &&
+           (v->now_ms - v->refused_ms > REFUSAL_MS ||
+            PLANTED(discard_right_after_refusal)) &&
+           is_its_turn(v) && meets_needs_of_cause(v) && majority_keeps_log(v);
 }
 
 bool discard_takes_turn(enum discard_cause cause)
@@ -152,7 +156,7 @@ enum discard_action discard_action_for(enum discard_cause cause,
         return DISCARD_NOW;
     }
     /* The node may have confirmed entries of a later leader. */
-    if (own.term > permission->term) {
+    if (own.term > permission->term && !PLANTED(discard_in_later_term)) {
         return DISCARD_IGNORE;
     }
     /* In an earlier term it has confirmed nothing to this leader, and what it has beyond the

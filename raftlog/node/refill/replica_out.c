@@ -9,6 +9,7 @@
 #include "raftlog/node/node.h"
 
 #include "proto/bytes.h"
+#include "proto/planted.h"
 #include "raftlog/image/stream.h"
 #include "raftlog/store/store.h"
 
@@ -41,7 +42,8 @@ static bool is_receiving(const struct raftlog *r, uint64_t raft_id)
 static bool may_send(const struct raftlog *r)
 {
     return node_may(r, MAY_SEND_SNAPSHOT) && !repair_is_pending(r) &&
-           !chain_is_contested(r) && replica_receiving(r) == 0;
+           (!chain_is_contested(r) || PLANTED(contested_state_sent)) &&
+           replica_receiving(r) == 0;
 }
 
 /* ---- this node sends ---- */

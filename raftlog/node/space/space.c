@@ -5,6 +5,7 @@
  * a second. statvfs and holes may wait for a disk that hangs; so would a commit. */
 #include "raftlog/node/node.h"
 
+#include "proto/planted.h"
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/state.h"
@@ -486,7 +487,7 @@ void space_cut_log(struct raftlog *r)
 
         trailing_bytes = MIN(trailing_bytes, MAX(worth, TRAILING_BYTES));
     } else if (driver_log_bytes(r->driver) <= r->config.checkpoint_bytes ||
-               chain_is_contested(r)) {
+               (chain_is_contested(r) && !PLANTED(contested_log_cut))) {
         return;
     }
     if (driver_snapshot(r->driver, machine_durable(r->machine), trailing_bytes) !=
