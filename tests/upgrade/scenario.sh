@@ -502,6 +502,13 @@ if [ "$level" -ge 2 ]; then
         hf queue create unordered group_order=none
         for group in kept purged; do hf send unordered job --group $group; done
         hf queue purge unordered --group purged
+        # A message with a ttl that is delivered again from its topic's history.
+        hf topic create resent
+        hf topic keep-history resent --keep 300d
+        hf group create resent mail
+        hf publish resent "once more" --key k --ttl 1h
+        hf receive resent:mail --ack
+        hf group resend resent mail --key k
     fi
     if [ "$level" -ge 9 ]; then
         # A topic that remembers the dedup id of a publish.
@@ -572,6 +579,7 @@ show() { echo "\$ $*"; hf "$@" --json --stale 2>/dev/null; }
     for queue in $(hf queue list --stale 2>/dev/null); do
         show queue show "$queue"
         [ "$queue" != iced ] || continue # The messages of a frozen queue cannot be read.
+        [ "$queue" != resent:mail ] || continue # Release 0.9.0 stops when it reads that message.
         for state in ready scheduled leased parked acked; do
             show peek "$queue" --state $state --limit 100
         done
