@@ -10,8 +10,7 @@
  * METERING. The leader must store whatever it has given credit for, and cannot leave it in a
  * socket. So the window towards the leader starts at TUNNEL_FIRST_BYTES. Credit for a large request
  * follows when the leader has reserved memory for it. A tunnel that keeps running out of credit gets
- * a larger window from a pool that all tunnels share, and gives it back when it falls quiet.
- * If either node runs release 0.5.0, the tunnel has the full window from the start. */
+ * a larger window from a pool that all tunnels share, and gives it back when it falls quiet. */
 #ifndef HF_RAFTLOG_TUNNEL_H
 #define HF_RAFTLOG_TUNNEL_H
 
@@ -37,8 +36,8 @@ struct tunnel_events {
 /* Set the callbacks for all tunnels. Call this before the event loop runs. */
 void tunnel_listen(struct raftlog *r, const struct tunnel_events *events, void *ctx);
 
-/* Open a tunnel to the leader. Returns NULL if no other node is known to lead, the leader runs an
- * older release, the connection is congested, or memory is short. */
+/* Open a tunnel to the leader. Returns NULL if no other node is known to lead, the connection
+ * is congested, or memory is short. */
 struct tunnel *tunnel_open(struct raftlog *r, struct slice greeting, void *owner);
 void tunnel_set_owner(struct tunnel *t, void *owner);
 /* Close and free the tunnel, without a `closed` event. What was written still arrives. Accepts

@@ -1002,7 +1002,6 @@ static int server_open_parts(struct server *s)
     s->conns.tls = s->certificates.client;
     s->conns.local_only = !config_identifies_clients(s->config) && !s->config->allow_insecure &&
                           address_is_loopback(s->config->listen);
-    s->conns.advertises_loopback = address_is_loopback(s->config->advertise);
     return HF_OK;
 }
 

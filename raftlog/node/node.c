@@ -416,7 +416,7 @@ static void turn_stall(struct raftlog *r)
     const int64_t grace_ms = stall_watch(&r->stall, p->entries, p->in_flight, node_mono(r));
     uint8_t body[8];
 
-    if (grace_ms > 0 && propose_would_fire(p) && machine_level(r->machine) >= 8) {
+    if (grace_ms > 0 && propose_would_fire(p)) {
         struct command command = {.type = COMMAND_GRACE};
 
         command_pack_grace(raftlog_now_ms(r) + grace_ms, body);
@@ -581,8 +581,10 @@ static int node_submit(void *ctx, struct slice entry, struct propose_batch *batc
 
 static int64_t node_stamp(void *ctx, int64_t *date_offset_ms)
 {
-    *date_offset_ms = clock_watch_entry_offset_ms(ctx);
-    return raftlog_now_ms(ctx);
+    struct raftlog *r = ctx;
+
+    *date_offset_ms = r->time.offset_ms;
+    return raftlog_now_ms(r);
 }
 
 const struct propose_callbacks node_propose_callbacks = {

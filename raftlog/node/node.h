@@ -83,7 +83,7 @@
 
 /* Frames of PURPOSE_RAFT and PURPOSE_KNOCK links; transfer.h has its own. */
 enum node_frame {
-    FRAME_RAFT = 1,
+    FRAME_RAFT = 1, /* Release 0.9.0 sends it until it has a report of the receiver. */
     FRAME_REPORT = 2,
     FRAME_REFILL = 3, /* u64 raft id: the leader asks for the state to be sent there */
     FRAME_TUNNEL = 4, /* see tunnel.c */
@@ -94,9 +94,7 @@ enum node_frame {
     FRAME_KNOCK_ANSWER = 11,
     FRAME_RESTORED = 12, /* see rivals.h */
     FRAME_RESTORED_ANSWER = 13,
-    /* The knock of a former disk. Releases before 0.9.0 ignore this frame. They would take a
-     * FRAME_KNOCK for that of an empty disk, whatever its flags say. */
-    FRAME_FORMER_KNOCK = 14
+    FRAME_FORMER_KNOCK = 14 /* the knock of a disk that was a member, and has its data */
 };
 
 enum member_op_kind {
@@ -123,11 +121,11 @@ struct member_op {
 struct peer_report {
     uint64_t raft_id; /* 0 = free place */
     bool disk_low;  /* its disk is full, or its store */
-    bool disk_full; /* its disk; release 0.2.0 does not say */
+    bool disk_full; /* its disk */
     bool repacks;   /* see repacker_makes_room */
     bool repacked;  /* see repacker_ran_lately */
     bool denies_leases; /* see space_denies */
-    struct space_room room; /* all zeros from release 0.7.0 and earlier */
+    struct space_room room;
     struct outgrown_report outgrown;
     bool shrinks;
     uint8_t security; /* see raftlog_set_security */
@@ -410,8 +408,6 @@ void clock_watch_tick(struct raftlog *r, int64_t now);
 void clock_watch_second(struct raftlog *r, int64_t now);
 /* On a leader: bring the offset of dates to the clocks of the majority. */
 void clock_watch_adjust_offset(struct raftlog *r, int64_t now);
-/* On a leader: the offset of dates for the next entry. */
-int64_t clock_watch_entry_offset_ms(const struct raftlog *r);
 /* For raftlog_problem. */
 const char *clock_watch_problem(const struct raftlog *r);
 
@@ -553,8 +549,8 @@ void member_watch_tick(struct raftlog *r, int64_t now);
 
 /* A leader: raise the level of the cluster when it is time for it. */
 void level_tick(struct raftlog *r, int64_t now);
-/* The leader of a new cluster raises the level before it serves: the first queue would
- * keep the cluster at level 1, and get the defaults of that level. True: not yet. */
+/* A leader raises the level before it serves, if its cluster is new or below LEVEL_SERVED.
+ * Returns true while it must not serve yet. */
 bool level_comes_first(struct raftlog *r, int64_t now);
 
 #endif

@@ -117,7 +117,7 @@ static enum handshake_status judge(const struct handshake_self *self,
         (wanted_disk != 0 || bytes_get_u32(proof + 8) != PURPOSE_KNOCK)) {
         return HANDSHAKE_OTHER_DISK;
     }
-    return HANDSHAKE_OK;
+    return bytes_get_u16(proof + 106) < LEVEL_SERVED ? HANDSHAKE_OTHER_LEVEL : HANDSHAKE_OK;
 }
 
 int handshake_check_proof(const struct handshake_self *self,
@@ -153,9 +153,6 @@ int handshake_check_proof(const struct handshake_self *self,
     peer->cluster_id = bytes_get_u64(proof + 96);
     peer->level_lowest = bytes_get_u16(proof + 104);
     peer->level_highest = bytes_get_u16(proof + 106);
-    if (peer->level_highest == 0) {
-        peer->level_lowest = peer->level_highest = 1;
-    }
     *status = judge(self, proof);
     return HF_OK;
 }
@@ -226,4 +223,12 @@ const char *handshake_text(enum handshake_status status)
     };
 
     return status < HANDSHAKE_STATUSES ? texts[status] : "an unknown reason";
+}
+
+const char *handshake_text_for_acceptor(enum handshake_status status)
+{
+    return status == HANDSHAKE_OTHER_LEVEL
+               ? "that node's release is too old: upgrade one release at a time, or stop "
+                 "and upgrade all nodes; nothing is damaged, so do not remove anything"
+               : handshake_text(status);
 }

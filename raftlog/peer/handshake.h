@@ -19,7 +19,7 @@
  *     64       nonce (32)
  *     96  u64  cluster id of the dialer; 0 = it belongs to none yet
  *    104  u16  lowest, u16 highest level of a cluster (level.h) that the dialer's program
- *              knows; zeros: release 0.1.0, which knows 1
+ *              knows. The highest must be at least LEVEL_SERVED
  *    108       reserved (36), zero
  *    144       HMAC of "dialer", the challenge, bytes 0..143
  *   ANSWER, acceptor to dialer, 56 bytes
@@ -58,7 +58,7 @@ enum handshake_status {
     HANDSHAKE_REMOVED,       /* a leader: the dialer's disk is not a member any more */
     HANDSHAKE_BUSY,          /* no room for another such connection */
     HANDSHAKE_OTHER_ORIGIN,  /* members of two clusters that have one name */
-    HANDSHAKE_OTHER_LEVEL,   /* the dialer's program does not know the cluster's level */
+    HANDSHAKE_OTHER_LEVEL,   /* the dialer's program lacks the cluster's level, or LEVEL_SERVED */
     HANDSHAKE_UNKNOWN,       /* never sent: a refusal that a later program knows */
     HANDSHAKE_STATUSES
 };
@@ -113,5 +113,7 @@ int handshake_check_answer(const struct handshake_self *self,
 
 /* One sentence without a full stop. */
 const char *handshake_text(enum handshake_status status);
+/* The same for the log of the node that refuses. */
+const char *handshake_text_for_acceptor(enum handshake_status status);
 
 #endif

@@ -364,7 +364,7 @@ static void accepted_proof(struct peer_link *l)
         link_open(l);
         return;
     }
-    peer_net_note(l, status, handshake_text(status));
+    peer_net_note(l, status, handshake_text_for_acceptor(status));
     peer_link_close(l);
 }
 

@@ -15,10 +15,10 @@ LEVEL = r"\blevels?\s+\d|\bcluster(?:'s)?\s+\**level|upgrade\.md#level"
 
 
 def older_releases() -> str:
-    """Return a pattern for the releases before the newest, which matches no part of an IP address."""
-    table = (ROOT / "docs/operations/upgrade.md").read_text()
-    releases = re.findall(r"^\| (\d+\.\d+\.\d+) \|", table, re.MULTILINE)
-    return rf"(?<![\d.])(?:{'|'.join(map(re.escape, releases[:-1]))})(?!\.?\d)"
+    """Return a pattern for the releases before this one, which matches no part of an IP address."""
+    table = (ROOT / "tests/upgrade/releases").read_text()
+    releases = re.findall(r"^(\d+\.\d+\.\d+) ", table, re.MULTILINE)
+    return rf"(?<![\d.])(?:{'|'.join(map(re.escape, releases))})(?!\.?\d)"
 
 
 def main() -> int:

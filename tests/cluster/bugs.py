@@ -10,7 +10,6 @@ import os
 import shutil
 import signal
 import sys
-import tarfile
 import time
 import unittest
 import unittest.mock
@@ -32,8 +31,8 @@ from bugs_cluster import (
     temporary_cluster,
 )
 from bugs_places import QUEUES, Ledger, frozen
-from sites import ROOT_TOKEN, rows, run, tool
-from support import ROOT, api, until
+from sites import ROOT_TOKEN, rows, tool
+from support import api, until
 
 # `queue resume` changes nothing in a queue that is not paused, so the ledger holds whether or not it is applied.
 BUG = "error PAUSE command orders 9"
@@ -242,22 +241,6 @@ class Halted(Case):
         self.assertIn("feature PAUSE has been frozen", cli("queue resume jobs --timeout 4s").stderr)
         tool("cluster thaw PAUSE")
         self.thaw_and_check()
-
-    def test_a_recovery_raises_the_level(self) -> None:
-        cluster = self.create(1)
-        with tarfile.open(ROOT / "tests/upgrade/stored/0.5.0.tar.xz") as stored:
-            Path("backup").write_bytes(stored.extractfile("backup").read())
-        run(CORRECTED, "--restore", "backup", "--data", cluster.nodes[0].data)
-        cluster.plant(BUG)
-        cluster.open()
-        tool("queue ensure orders")
-        self.assertIn("level 6 of the cluster", tool("cluster status").stdout)
-        self.provoke()
-        tool("cluster recover")
-        self.assertIn("level 7 of the cluster", tool("cluster status").stdout)
-        cluster.restart(cluster.nodes, BUGGY)
-        cluster.await_ready()
-        self.assertEqual(frozen(), FROZEN_ORDERS)
 
 
 class Unattended(Case):

@@ -3,13 +3,11 @@
 
 usage: HOLDFAST_BUILD=build tests/cluster/damaged_bodies.py [TEST...]
 
-OlderNodes needs the programs of HOLDFAST_RELEASE, a release that does not verify what it sends.
 """
 
 import contextlib
 import itertools
 import json
-import os
 import random
 import re
 import shutil
@@ -21,7 +19,7 @@ from unittest import mock
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
 from bugs_cluster import CORRECTED, cli, temporary_cluster
-from support import BUILD, until
+from support import until
 
 # Each stored form has a queue of its name, and a body of this size.
 FORMS = {
@@ -345,36 +343,6 @@ class Orders(unittest.TestCase):
         for order, (count, leads) in itertools.product(orders, ((1, True), (1, False), (2, True))):
             with self.subTest(order=order, damaged_count=count, damaged_leads=leads):
                 run_order(order, count, leads)
-
-
-class OlderNodes(unittest.TestCase):
-    def setUp(self):
-        self.s = self.enterContext(scene(program=BUILD / "released" / os.environ["HOLDFAST_RELEASE"] / "holdfastd"))
-
-    def test_the_damage_of_an_older_sender_is_repaired_and_the_sender_is_refilled(self):
-        s = self.s
-        s.nodes[1].program = s.nodes[2].program = CORRECTED
-        s.damage({s.nodes[0]: FORMS}, leader=s.nodes[0])
-        self.assertIn(f"holds {len(FORMS)} damaged messages", s.back_up(s.nodes[0]).stderr)
-        s.refill(s.nodes[1])
-        until(lambda: "came with a snapshot from an older release" in s.nodes[1].log(), "the repair")
-        until(lambda: cli("cluster digest") and s.nodes[0].refills(), "the sender is refilled", interval=0.5)
-        s.cluster.check_digests()
-        self.assertEqual([node.refills() for node in s.nodes], [1, 0, 0])
-        s.check_bodies()
-
-    def test_a_sound_node_keeps_its_state_when_older_nodes_outvote_it(self):
-        s = self.s
-        s.nodes[2].program = CORRECTED
-        s.damage(dict.fromkeys(s.nodes[:2], FORMS), leader=s.nodes[0])
-        until(lambda: cli("cluster digest") and "It keeps its data" in s.nodes[2].log(), "the vote", interval=0.5)
-        s.cut_logs()
-        s.cluster.restart(s.nodes, CORRECTED, gracefully=True)
-        s.cluster.await_ready()
-        cli("cluster digest")
-        s.await_refills(s.nodes[:2])
-        s.check_blame(s.nodes[:2])
-        s.check_bodies()
 
 
 if __name__ == "__main__":

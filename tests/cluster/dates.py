@@ -230,13 +230,11 @@ class Behind(Ahead):
         self.restart(-400 * 24, daemons)
         tool("queue create under-wrong-clocks")
         tool("cluster backup backup")
-        level = rows("cluster status")[0]["level"]
         self.restart(0, BUILD)
         self.expect_everything()
         self.destroy()
         self.rebuild("backup", "--force")
         self.expect_everything()
-        self.assertEqual(rows("cluster status")[0]["level"], level)
 
 
 class Released(Ahead):
@@ -246,9 +244,8 @@ class Released(Ahead):
         tool("send q kept --delay 1h")
         tool("cluster backup backup")
         install(BUILD)
-        for node in self.nodes:
-            local_cluster("term", str(node))
-            local_cluster("start-node", str(node))
+        local_cluster("stop")
+        local_cluster("start")
         self.expect_recovery()
         self.destroy()
         self.rebuild("backup", "--force")
@@ -257,8 +254,6 @@ class Released(Ahead):
 
     def expect_recovery(self) -> None:
         self.expect_a_date_and_a_delay()
-        self.assertIn("cluster time far ahead", tool("cluster status --check", code=1).stdout)
-        tool("cluster upgrade")
         until(lambda: "far ahead" not in tool("cluster status").stdout, "the offset is logged")
         tool("cluster status --check")
         self.expect_a_calendar()

@@ -18,10 +18,6 @@ from typing import Any
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
 from support import PATIENCE, api, enter_temporary_folder, node_metrics, start_cluster, until
 
-# [1, HELLO, {version_low: 1, version_high: 1}], which does not say `knows_frozen`.
-OLDER_HELLO = b"\x93\x01\x01\x82\x25\x01\x26\x01"
-PAUSED = 22
-
 
 def setUpModule() -> None:
     enter_temporary_folder()
@@ -40,15 +36,6 @@ def rows(line: str) -> list[dict[str, Any]]:
 
 def count_waiters() -> int:
     return sum(map(int, re.findall(r"^holdfast_waiters (\d+)", node_metrics(), re.M)))
-
-
-def status_for_older_client(node: str, request: bytes) -> int:
-    host, port = node.rsplit(":", 1)
-    with socket.create_connection((host, int(port)), PATIENCE) as connection, connection.makefile("rb") as file:
-        for message in (OLDER_HELLO, request):
-            connection.sendall(len(message).to_bytes(4, "big") + message)
-            reply = file.read(int.from_bytes(file.read(4), "big"))
-        return reply[2]
 
 
 class Frozen(unittest.TestCase):
@@ -154,13 +141,6 @@ class Frozen(unittest.TestCase):
                 until(lambda: rows(f"queue show {q}")[0]["acked_total"] == 1)
             finally:
                 worker.terminate()
-
-    def test_an_older_client_gets_paused(self) -> None:
-        q = self.name
-        tool(f"queue freeze {q}")
-        kick = b"\x93\x02\x18\x81\x01" + bytes([0xA0 + len(q)]) + q.encode()
-        nodes = os.environ["HOLDFAST_CLUSTER"].split(",")
-        self.assertIn(PAUSED, [status_for_older_client(node, kick) for node in nodes])
 
     def test_beanstalkd_workers_keep_their_other_tubes(self) -> None:
         q = self.name

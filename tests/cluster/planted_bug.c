@@ -16,13 +16,15 @@
  *
  * A bug is active while a queue named "armed" exists. So it depends only on the log, as a real one
  * does, and all nodes that have it fail in the same command. Nothing here reads the machine's own
- * account of what it is doing, because that is what the tests check.
+ * account of what it is doing, because that is what the tests check. HOLDFAST_ARMED_BY names another
+ * queue for that, such as one of a stored log.
  *
  * HOLDFAST_WATCHDOG_TICK_MS shortens the ticks of the watchdog, so that a loop costs little CPU time.
  * HOLDFAST_CHECKPOINT_MS replaces the period of checkpoints, so that a restart replays the log.
- * Two more settings lead to moments that a test could hardly reach. HOLDFAST_CLOCK_BEHIND_S sets the
+ * Three more settings lead to moments that a test could hardly reach. HOLDFAST_CLOCK_BEHIND_S sets the
  * wall clock back by that many seconds. If the file `stop-in-skip` exists in the current folder, the
- * next node that submits a SKIP removes it, and gets SIGSTOP after as many microseconds as it says. */
+ * next node that submits a SKIP removes it, and gets SIGSTOP after as many microseconds as it says.
+ * With HOLDFAST_KILL_AT_LEVEL, a node gets SIGKILL while it applies the raise to that level. */
 #include "proto/check.h"
 #include "raftlog/consensus/driver.h"
 #include "raftlog/machine/apply.h"
@@ -52,6 +54,8 @@ static struct bug bugs[BUGS_MAX];
 static int bug_count;
 static long clock_behind_s;
 static long watchdog_tick_ms;
+static long fatal_level;
+static const char *arming_queue;
 static bool needs_preloads;
 
 /* The machine that is applying a command, and the type of that command. */
@@ -72,7 +76,11 @@ __attribute__((constructor)) static void read_environment(void)
 {
     const char *behind = getenv("HOLDFAST_CLOCK_BEHIND_S");
     const char *tick = getenv("HOLDFAST_WATCHDOG_TICK_MS");
+    const char *level = getenv("HOLDFAST_KILL_AT_LEVEL");
+    const char *armed_by = getenv("HOLDFAST_ARMED_BY");
 
+    fatal_level = level != NULL ? strtol(level, NULL, 10) : 0;
+    arming_queue = armed_by != NULL ? armed_by : "armed";
     watchdog_tick_ms = tick != NULL ? strtol(tick, NULL, 10) : 0;
     clock_behind_s = behind != NULL ? strtol(behind, NULL, 10) : 0;
     for (char *text = getenv("HOLDFAST_BUG"); text != NULL && *text != '\0';) {
@@ -164,7 +172,7 @@ static bool is_victim(const char *victim, struct work work)
 static bool enter(const char *function, struct work work)
 {
     if (machine == NULL || call.bug != NULL ||
-        queue_find(&machine->queues, slice_text("armed")) == NULL) {
+        queue_find(&machine->queues, slice_text(arming_queue)) == NULL) {
         return false;
     }
     for (const struct bug *bug = bugs; bug < bugs + bug_count; bug++) {
@@ -366,6 +374,15 @@ WRAP_OTHER(apply_fire, uint64_t,
     result = __real_apply_fire(m, limit, queues, count);
     machine = NULL;
     return result;
+}
+
+/* This is the last step of a raise. */
+WRAP_OTHER(age_touch_queues, void, (struct machine * m))
+{
+    if (m->level == fatal_level) {
+        (void)raise(SIGKILL);
+    }
+    __real_age_touch_queues(m);
 }
 
 WRAP_OTHER(clock_gettime, int, (clockid_t id, struct timespec *now))

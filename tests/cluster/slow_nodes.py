@@ -167,39 +167,6 @@ class Checks(Case):
             self.hang(system, list(system.nodes))
 
 
-class HalfUpgraded(Holdfast):
-    """A node runs the release in HOLDFAST_RELEASE until it is restarted."""
-
-    def command(self, node: int) -> list[str]:
-        programs = BUILD if (self.folder / str(node)).exists() else BUILD / "released" / os.environ["HOLDFAST_RELEASE"]
-        return [str(programs / "holdfastd"), *super().command(node)[1:]]
-
-
-@unittest.skipUnless("HOLDFAST_RELEASE" in os.environ, "needs HOLDFAST_RELEASE")
-class OldFollowers(Case):
-    def test_the_leader_notices_that_nothing_commits(self) -> None:
-        with HalfUpgraded() as system:
-
-            def passes() -> bool:
-                return system.cli("cluster status --check").returncode == 0
-
-            until(passes, "all nodes vote")
-            system.kill(1, signal.SIGTERM)
-            system.start(1)
-            until(passes, "the node is back")
-            self.assertEqual(system.cli("cluster transfer 1").returncode, 0)
-            self.assertTrue(system.send())
-            for node in 2, 3:
-                system.slow_syncs(node, HANG_MS)
-            system.background(system.send)
-            until(lambda: not passes(), "the check fails", interval=1)
-            for node in 2, 3:
-                self.assertIn(f"node {node} is stuck", system.cli("cluster status").stdout)
-            for node in 2, 3:
-                system.slow_syncs(node, 0)
-            until(passes, "the check passes again")
-
-
 class EquallySlow(Case):
     def test_the_leader_stays(self) -> None:
         with Holdfast() as system:

@@ -39,19 +39,15 @@ foreach(archive ${archives})
 endforeach()
 add_layer_test(upgrade upgrade_archives "${here}/archives.py;Stored")
 
-# Lower levels need no release either. In released/levelN, the programs of this tree take the place of one.
-function(lower_level level stored)
-    set(folder ${build}/released/level${level})
-    configure_file(lower.sh.in ${folder}/holdfastd @ONLY FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
-    foreach(program holdfast holdfast-gateway)
-        file(CREATE_LINK ${build}/${program} ${folder}/${program} SYMBOLIC)
-    endforeach()
-    add_layer_test(upgrade upgrade_gateway_level${level} "${here}/gateway.sh;${build}" full
-                   HOLDFAST_RELEASE=level${level} HOLDFAST_RELEASE_LEVEL=${level})
-endfunction()
-lower_level(1 0.1.0)
-lower_level(3 0.2.0)
-add_layer_test(upgrade upgrade_raise "upgrade_rolling;--raise" full)
+foreach(case MemberDown Killed Halted FullDisks)
+    string(TOLOWER upgrade_first_request_${case} name)
+    set(command ${here}/first_request.py ${case})
+    if(case STREQUAL FullDisks)
+        list(PREPEND command unshare -rm)
+    endif()
+    add_layer_test(upgrade ${name} "${command}" full)
+    set_tests_properties(${name} PROPERTIES REQUIRED_FILES ${build}/holdfastd_buggy)
+endforeach()
 
 # release_test(NAME TARGETS COMMAND [LABEL | VARIABLE=VALUE]...): a test that needs TARGETS of the release ${version},
 # whose highest level is ${level}.
@@ -79,19 +75,6 @@ foreach(release ${releases})
     list(GET release 0 version)
     list(GET release 2 level)
 
-    release_test(upgrade_rolling_${version} holdfastd ${build}/upgrade_rolling ${tier})
-    release_test(upgrade_status_${version} holdfastd ${build}/upgrade_status ${tier})
-    release_test(upgrade_clients_${version} holdfastd,holdfast,holdfast-gateway,holdfast_shared,examples
-                 "${here}/clients.sh;${build};${CMAKE_C_COMPILER}" ${tier})
-    set_tests_properties(upgrade_clients_${version} PROPERTIES REQUIRED_FILES ${build}/upgrade_clients)
-
-    release_test(upgrade_gateway_${version} holdfastd,holdfast "${here}/gateway.sh;${build}" ${tier})
-    if(level EQUAL 5) # the release that kept the progress of an undo in a file
-        release_test(upgrade_archive_${version} holdfastd,holdfast "${here}/archives.py;Continued" ${tier})
-    endif()
-    if(level EQUAL 7) # the last release that does not verify the messages that it sends
-        release_test(upgrade_damaged_bodies holdfastd "${CMAKE_SOURCE_DIR}/tests/cluster/damaged_bodies.py;OlderNodes" slow)
-    endif()
     if(level EQUAL 8 AND NOT CMAKE_BUILD_TYPE MATCHES "^(Sanitize|Thread)$") # the last release without an offset of dates
         release_test(upgrade_dates holdfastd "${CMAKE_SOURCE_DIR}/tests/cluster/dates.py;Released" slow)
     endif()
@@ -106,18 +89,34 @@ foreach(release ${releases})
         release_test(upgrade_replay_long${part}_${version} replay "${here}/replay.sh;${build};${first};250" slow)
         set_tests_properties(upgrade_replay_long${part}_${version} PROPERTIES REQUIRED_FILES ${build}/replay)
     endforeach()
-
-    set(nemesis ${build}/nemesis --seed 20 --duration)
-    release_test(upgrade_nemesis_${version} holdfastd "${nemesis};20s" ${tier} ${either})
-    release_test(upgrade_nemesis_long_${version} holdfastd "${nemesis};10m" slow ${either})
-    release_test(upgrade_released_clients_${version} holdfastd,nemesis
-                 "${build}/released/${version}/nemesis;--seed;21;--duration;10m" slow ${either})
 endforeach()
-# The loop has ended with the last release. Its nodes relay to current ones, and the reverse.
+
+# The loop has ended with the last release. Only its programs run beside those of this tree.
+release_test(upgrade_rolling_${version} holdfastd ${build}/upgrade_rolling full)
+release_test(upgrade_status_${version} holdfastd ${build}/upgrade_status full)
+release_test(upgrade_clients_${version} holdfastd,holdfast,holdfast-gateway,holdfast_shared,examples
+             "${here}/clients.sh;${build};${CMAKE_C_COMPILER}" full)
+set_tests_properties(upgrade_clients_${version} PROPERTIES REQUIRED_FILES ${build}/upgrade_clients)
+release_test(upgrade_gateway_${version} holdfastd,holdfast "${here}/gateway.sh;${build}" full)
+release_test(upgrade_manual holdfastd "${here}/manual.sh;${build}" slow)
+
+set(nemesis ${build}/nemesis --seed 20 --duration)
+release_test(upgrade_nemesis_${version} holdfastd "${nemesis};20s" full ${either})
+release_test(upgrade_nemesis_long_${version} holdfastd "${nemesis};10m" slow ${either})
+release_test(upgrade_released_clients_${version} holdfastd,nemesis
+             "${build}/released/${version}/nemesis;--seed;21;--duration;10m" slow ${either})
+# Its nodes relay to current ones, and the reverse.
 set(released ${here}/released.sh ${build} ${CMAKE_C_COMPILER} --targets=holdfastd)
 add_layer_test(upgrade upgrade_nemesis_relays
                "${SEEDED};3;${released};${build}/nemesis;--relays;--duration;8m;--seed;SEED"
                slow HOLDFAST_RELEASE=${version} HOLDFAST_RELEASE_LEVEL=${level} ${either})
+
+# The release before that is rejected, and a node that has skipped a release can go back.
+list(GET releases -2 release)
+separate_arguments(release)
+list(GET release 0 version)
+list(GET release 2 level)
+release_test(upgrade_skipped_release holdfastd,holdfast ${here}/skipped_release.py slow)
 
 # Concurrent publishes fill the disks of this release.
 set(version 0.6.0)
@@ -135,30 +134,16 @@ if(TARGET cluster_costly_entries)
     endforeach()
 endif()
 
-# Its relays do not compare the rules of the two nodes.
-set(other_host unshare -rn sh -c "ip link set lo up && ip address add 192.0.2.1 dev lo && exec \"$@\"" sh)
-release_test(upgrade_relay_rules holdfastd
-             "${other_host};${CMAKE_SOURCE_DIR}/tests/clients/run;c;a_relay_keeps_the_rules_beside_older_nodes" slow)
-set_tests_properties(upgrade_relay_rules PROPERTIES REQUIRED_FILES ${build}/client_driver)
-
 # This release stops when a queue is purged on full disks.
 set(version 0.4.0)
 set(level 5)
 if(TARGET cluster_full_disks)
     release_test(upgrade_full_disks holdfastd "$<TARGET_FILE:cluster_full_disks>;700;purge;upgrade" slow)
 endif()
-# Its nodes do not report a hung disk.
-release_test(upgrade_hung_disks holdfastd "${CMAKE_SOURCE_DIR}/tests/cluster/slow_nodes.py;OldFollowers" slow)
-set_tests_properties(upgrade_hung_disks PROPERTIES REQUIRED_FILES ${build}/slow_sync)
-# Nor does it relay.
-release_test(upgrade_relays holdfastd "${CMAKE_SOURCE_DIR}/tests/clients/run;c;relays_beside_an_older_node" slow)
-set_tests_properties(upgrade_relays PROPERTIES REQUIRED_FILES ${build}/client_driver)
 
-# These are about raising the level, so they need a release that lacks one.
+# It builds the state machine anew for each place that waits for a level.
 set(version 0.1.0)
 set(level 1)
-release_test(upgrade_manual holdfastd "${here}/manual.sh;${build}" slow)
-# It builds the state machine anew for each place that waits for a level.
 set(parts 3)
 foreach(part RANGE 1 ${parts})
     release_test(upgrade_levels_${part} replay "${here}/levels.sh;${build};${CMAKE_C_COMPILER}" slow

@@ -4,7 +4,6 @@
 usage: HOLDFAST_BUILD=build tests/upgrade/archives.py [TEST...]
        HOLDFAST_BUILD=build tests/upgrade/archives.py make EARLIER.tar.xz OUT.tar.xz
 
-`Continued` needs the programs of release 0.4.0 (released.sh).
 `make` restores the backup among the stored files of an earlier release, so that the archive spans a change of level.
 """
 
@@ -16,7 +15,7 @@ import unittest
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from sites import Site, copy_to, crc32c, outcome, restored, rows, run, tool
+from sites import Site, crc32c, outcome, restored, rows, run, tool
 from support import BUILD, ROOT
 
 STORED = sorted((ROOT / "tests/upgrade/stored/archives").glob("*.tar.xz"))
@@ -100,6 +99,19 @@ class Stored(Site):
             self.assertIsNone(plan["remaining"])
             self.assertEqual((plan["queue"], plan["messages"], plan["scheduled"]), ("archived", 2, 1))
 
+    def test_every_stored_archive_is_served_with_the_rules_of_the_previous_release(self):
+        for stored in STORED:
+            with self.subTest(stored.name):
+                site = Site()
+                site.setUp()
+                try:
+                    run("tar", "xf", stored)
+                    site.start(backup="archive")
+                    tool("queue purge archived --group absent")  # It needs level 10.
+                    self.assertEqual([row["body"] for row in rows("peek archived")], ["last", "open"])
+                finally:
+                    site.doCleanups()
+
     def test_a_bad_file_is_named_and_never_skipped(self):
         folder = self.unpack(STORED[-1])
         first, *later = sorted(folder.glob("*.base"))
@@ -137,53 +149,6 @@ class Stored(Site):
         self.assertIn(words, tool("archive verify archive", code=1).stderr)
         self.assertIn("FAILED", tool("archive status archive --check", code=1).stdout)
         file.unlink() if good is None else file.write_bytes(good)
-
-
-class Continued(Site):
-    def test_the_archive_and_the_progress_files_of_0_4_0_are_continued(self):
-        earlier = BUILD / "released/0.4.0"
-        run("tar", "xf", ROOT / "tests/upgrade/stored/0.4.0.tar.xz", "backup")
-        self.start(backup="backup")
-        flags = "--close-after", "1s", "--on-close", copy_to("bucket")
-        archiver = self.archiver(*flags, programs=earlier)
-        archiver.catch_up()
-        tool("queue create purged")
-        tool("send purged --lines --group g", input="".join(f"{n}\n" for n in range(600)))
-        tool("queue purge purged")
-        before = archiver.copied()
-        archiver.stop()
-        entry = rows("archive events archive --queue purged")[0]["entry"]
-        recover = f"archive recover archive --entry {entry} --into"
-        stopped = "doubted", "full", "level5"
-        for queue in stopped:
-            tool(f"queue create {queue} max_messages={256 if queue == 'doubted' else 300}")
-            run(earlier / "holdfast", *recover.split(), queue, code=1)
-            tool(f"queue set {queue} max_messages=0")
-            if queue == "doubted":  # As if the run was killed before it got the reply to its first batch.
-                (file,) = Path("archive").glob("*/*.progress")
-                data = file.read_bytes()
-                early = b"\1\1" + data[6:12] + (1).to_bytes(8) + bytes(8) + data[28:]
-                file.write_bytes(crc32c(early).to_bytes(4) + early)
-        run(earlier / "holdfast", *recover.split(), "finished")
-        for queue, remaining in ("full", 300), ("finished", 0), ("new", 600):
-            self.assertEqual(rows(f"{recover} {queue} --dry-run")[0]["remaining"], remaining)
-        self.assertIn("below level 6", tool(recover, "level5").stderr)
-
-        archiver = self.archiver(*flags)
-        tool("cluster upgrade")
-        for queue in *stopped, "finished":
-            tool(recover, queue, code=int(queue in ("level5", "finished")))
-        for file in Path(before["folder"]).glob("*.progress"):
-            file.unlink()
-        for queue in *stopped, "finished":
-            self.assertIn("already recovered", tool(recover, queue, code=1).stderr)
-            self.assertEqual([int(m["body"]) for m in rows(f"peek {queue} --limit 2000")], list(range(600)))
-        archiver.wait_for(lambda status: status["bases"] == 2, "a base of this release")
-        after = archiver.copied()
-        archiver.stop()
-        self.assertEqual((after["folder"], after["since"], after["gaps"]), (before["folder"], before["since"], []))
-        self.assertEqual(rows("archive verify bucket --all")[0]["compared"], 1)
-        self.assertEqual(outcome("bucket")["digest"], outcome("archive")["digest"])
 
 
 if __name__ == "__main__":

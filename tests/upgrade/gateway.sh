@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# The HTTP API of this tree in front of a node of a release: it rejects the fields that the node would skip.
-# The CLI must work with that node too. Then the node is upgraded, and its advice must hold at both levels.
+# The gateway and the CLI of this tree work with a node of the previous release. Then that node stops at a message that
+# it has stored wrongly, and delivers it after the upgrade. The released CLI can follow the advice of the new node.
 #
 # usage: HOLDFAST_RELEASE=VERSION HOLDFAST_RELEASE_LEVEL=N tests/upgrade/gateway.sh BUILD
 #
-# Needs released.sh to have run, unless VERSION is one of the lower levels of CMakeLists.txt.
+# Needs released.sh to have run.
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
 # shellcheck source=tests/lib/harness.sh
@@ -29,26 +29,14 @@ expect()
 
 expect 200 topic-create '{"topic": "t"}'
 expect 200 queue-create '{"queue": "q"}'
-if [ "$HOLDFAST_RELEASE_LEVEL" -lt 5 ]; then
-    expect 501 queue-create '{"queue": "q", "ensure": true}'
-    grep -q 'level 5' "$work/response"
-    expect 501 topic-check '{"topic": "t", "filter": "a"}'
-else
-    expect 200 queue-create '{"queue": "q", "ensure": true}'
-    expect 200 topic-check '{"topic": "t", "filter": "a"}'
-fi
+expect 200 queue-create '{"queue": "q", "ensure": true}'
+expect 200 topic-check '{"topic": "t", "filter": "a"}'
 expect 200 topic-subscribe '{"topic": "t", "queue": "q", "where": null}'
-if [ "$HOLDFAST_RELEASE_LEVEL" -lt 4 ]; then
-    expect 501 topic-subscribe '{"topic": "t", "queue": "q", "where": "a = 1"}'
-    grep -q 'level 4' "$work/response"
-    expect 501 publish '{"topic": "t", "entries": [{"body": "x"}], "route_when_due": true}'
-    expect 501 'topics/t/messages?route_when_due=true' x
-fi
 expect 204 queues/q/receive ''
 expect 201 'topics/t/messages?route_when_due=false' x
 expect 200 queues/q/receive ''
 
-# The gateway notes the ARN of a RedrivePolicy in a label, and does without it at level 1, which has none.
+# The gateway notes the ARN of a RedrivePolicy in a label.
 policy='{"deadLetterTargetArn": "arn:aws:sqs:r:123456789012:q", "maxReceiveCount": 2}'
 for request in "Action=CreateQueue&QueueName=sqs:$policy" "Action=SetQueueAttributes&QueueUrl=sqs:$policy" \
     'Action=SetQueueAttributes&QueueUrl=sqs:'; do
@@ -62,7 +50,6 @@ HOLDFAST_CLUSTER=$(cluster addresses)
 ! grep check_ "$work/export.json" || exit 1
 "$build/holdfast" apply "$work/export.json" --check
 
-[ "$HOLDFAST_RELEASE_LEVEL" = 9 ] || exit 0
 old=$build/released/$HOLDFAST_RELEASE/holdfast new=$build/holdfast
 
 # says PATTERN COMMAND...
@@ -89,13 +76,21 @@ try: {}["cache"]
 except KeyError: logging.exception("cache miss")
 sys.exit(input())' 2>/dev/null
 
+# Release 0.9.0 cannot read a message with a ttl that it has delivered again.
+"$new" topic create receipts
+"$new" group create receipts mail
+"$new" publish receipts "once more" --key k --ttl 1h
+"$new" receive receipts:mail --ack
+"$old" group resend receipts mail --key k
+! "$old" peek receipts:mail --timeout 2s || exit 1
+grep -q 'the state is inconsistent' "$work"/cluster/n1/*log
+
 cluster stop
 ln -sf "$build/holdfastd" "$work/programs"
 cluster start >/dev/null
-says 'level 9 of' "$new" cluster status
-says 'not complete.*from release 0.9.0 on' "$old" explain orders:mail --key absent
-says 'not in the topic.s history' "$new" explain orders:mail --key absent
-says 'Once the cluster is at level 10' "$old" explain orders:mail --key order-1
+says "level $HOLDFAST_RELEASE_LEVEL of" "$new" cluster status
+says 'once more' "$old" receive receipts:mail
+says 'not in the topic.s history' "$old" explain orders:mail --key absent
 
 "$new" cluster upgrade
 read -ra advice < <("$old" explain orders:mail --key order-1 | sed -n "s/.*run 'holdfast \(.*\)'.*/\1/p")

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# The commands of docs/operations/upgrade.md, typed on three machines that run release 0.1.0: all are upgraded,
+# The commands of docs/operations/upgrade.md, typed on three machines that run the previous release: all are upgraded,
 # one goes back and forth, the level is raised, and then nobody can go back.
 #
-# usage: tests/upgrade/manual.sh BUILD
+# usage: HOLDFAST_RELEASE=VERSION tests/upgrade/manual.sh BUILD
 #
 # A machine is a folder with its own /usr/local, and a `systemctl` that starts and ends one process. Needs released.sh to
 # have run.
@@ -61,7 +61,7 @@ upgrade=1 raise=2 back=3
 
 for here in 1 2 3; do
     mkdir -p n$here/usr/local/bin
-    cp "$build/released/0.1.0/holdfastd" n$here/usr/local/bin/
+    cp "$build/released/$HOLDFAST_RELEASE/holdfastd" n$here/usr/local/bin/
     cat >n$here/holdfastd.conf <<END
 node-id = $here
 data = $work/n$here/data
@@ -83,7 +83,7 @@ for here in 1 2 3; do [ $here = "$leader" ] || type_lines $here $upgrade; done
 type_lines "$leader" $upgrade
 hf send mail 'after it' >/dev/null
 type_lines 2 $back
-hf cluster status | grep 'node 2 runs version 0.1.0: upgrade it' || die "status does not tell who is behind"
+hf cluster status | grep "node 2 runs version $HOLDFAST_RELEASE: upgrade it" || die "status does not tell who is behind"
 hf send mail 'with one taken back' >/dev/null
 type_lines 2 $upgrade
 type_lines 1 $raise
@@ -92,7 +92,7 @@ hf send mail 'at the new level' >/dev/null
 # Too late: it says so, and the new program goes on with what is there.
 type_lines 3 $back 1,3
 ! wait "${node[3]}" || die "the old program runs at the new level"
-grep 'it belongs to shard [0-9]*, not 0' n3/log || die "the old program does not say why"
+grep 'written by a later version of holdfastd' n3/log || die "the old program does not say why"
 type_lines 3 $upgrade 3,5
 hf receive mail --max 10 --json >got
 for text in 'before the upgrade' 'after it' 'with one taken back' 'at the new level'; do

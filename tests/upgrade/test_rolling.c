@@ -1,8 +1,6 @@
-/* test_rolling.c: a cluster of an earlier release is upgraded while it runs, node by node,
+/* test_rolling.c: a cluster of the previous release is upgraded while it runs, node by node,
  * and taken back. Whoever leads whom, no client notices, and all nodes hold the same
- * after each step.
- *
- * With --raise it needs no release: nodes of this tree raise the level of stored data. */
+ * after each step. */
 #include "raftlog/level.h"
 #include "tests/lib/cases.h"
 #include "tests/lib/load.h"
@@ -194,8 +192,10 @@ static void expect(struct cluster *c, int code, const char *text, const char *wo
 
 /* A released program on a disk of the next level, or with a log that raises it: it ends
  * with a sentence, and has changed nothing for the program of today. */
-static void released_program_refuses(struct cluster *c, int node, const char *sentence)
+static void released_program_refuses(struct cluster *c, int node)
 {
+    static const char sentence[] = "written by a later version of holdfastd";
+
     c->node_program[node] = RELEASED;
     node_start(c, node);
     assert_int_equal(node_reap(c, node, PATIENCE_MS), 1);
@@ -210,12 +210,6 @@ static void released_program_refuses(struct cluster *c, int node, const char *se
  * stream in it. */
 static void released_program_restores_nothing(struct cluster *c)
 {
-    static const char *const of_first_release[] = {
-        "it is of a later version of holdfastd: restore it with that one",
-        "another version of holdfastd wrote it"};
-    static const char *const of_others[] = {"a later version of holdfastd",
-                                            "a later version of holdfastd"};
-    const char *const *sentences = release_level() == 1 ? of_first_release : of_others;
     char file[600], words[1300];
     uint8_t *data;
     struct run r;
@@ -228,7 +222,7 @@ static void released_program_restores_nothing(struct cluster *c)
     snprintf(words, sizeof words, "--restore %s --data %s/restored", file, c->dir);
     for (int i = 0; i < 2; i++) {
         run_words(cluster_program(RELEASED), words, "", 0, PATIENCE_MS, &r);
-        if (r.exit_code != 1 || strstr(r.err, sentences[i]) == NULL) {
+        if (r.exit_code != 1 || strstr(r.err, "a later version of holdfastd") == NULL) {
             fail_msg("%s %s: exit code %d: %s", RELEASED, words, r.exit_code, r.err);
         }
         run_done(&r);
@@ -267,8 +261,6 @@ static void a_raised_level_is_for_good(void **state)
     struct load_options o = {
         .queue = "load", .senders = 2, .consumers = 2, .pause_ms = 1};
     struct cluster *c = released_cluster();
-    const bool first_release = release_level() == 1;
-    const char *later = "written by a later version of holdfastd";
     struct load *l;
     char text[64];
     int leader;
@@ -280,12 +272,6 @@ static void a_raised_level_is_for_good(void **state)
     cluster_transfer(c, 1);
     expect(c, 1, "node 3 runs a version that supports no higher level",
            "cluster upgrade --timeout 1s");
-    if (first_release) {
-        expect(c, 1, "cluster upgrade", "policy set * lease=1m");
-        expect(c, 1, "cluster upgrade", "user limit ann --connections 0");
-        expect(c, 1, "not every node supports the attribute wait yet",
-               "queue create late --set wait=5s");
-    }
     snprintf(text, sizeof text, "node 3 runs version %s: upgrade it",
              release_version());
     expect(c, 0, text, "cluster status");
@@ -298,14 +284,13 @@ static void a_raised_level_is_for_good(void **state)
     more_sends(l);
     expect(c, 0, "", "cluster upgrade");
     leader = cluster_leader(c, PATIENCE_MS);
-    released_program_refuses(
-        c, 3, first_release ? "a newer version wrote what is to be applied" : later);
+    released_program_refuses(c, 3);
     node_kill(c, leader);
     more_sends(l);
     start_ready(c, leader, TODAY);
     caught_up(c, leader);
     assert_int_equal(node_term(c, leader), 0); /* its state knows of it */
-    released_program_refuses(c, leader, first_release ? "it belongs to shard " : later);
+    released_program_refuses(c, leader);
     load_stop(l);
     load_check(l);
     snprintf(text, sizeof text, "level %u of the cluster", LEVEL_HIGHEST);
@@ -333,20 +318,20 @@ static void add(struct cluster *c, int node)
     expect(c, 0, "", words);
 }
 
-/* One node of `program` on the stored backup of a release, and two spares. */
-static struct cluster *restored_cluster(const char *program, const char *version)
+/* One node of the release on its stored backup, and two spares. */
+static struct cluster *restored_cluster(void)
 {
-    const struct cluster_options o = {.nodes = 1, .spares = 2, .program = program};
+    const struct cluster_options o = {.nodes = 1, .spares = 2, .program = RELEASED};
     struct cluster *c = cluster_prepare(&o);
     char *stored;
     char line[1024];
     struct run r;
 
-    snprintf(line, sizeof line, STORED, version);
+    snprintf(line, sizeof line, STORED, release_version());
     stored = stored_unpack(line);
     snprintf(line, sizeof line, "--restore %s/backup --data %s", stored,
              c->node[1].data);
-    run_words(cluster_program(program), line, "", 0, PATIENCE_MS, &r);
+    run_words(cluster_program(RELEASED), line, "", 0, PATIENCE_MS, &r);
     assert_int_equal(r.exit_code, 0);
     run_done(&r);
     probe_dir_remove(stored);
@@ -360,7 +345,7 @@ static struct cluster *restored_cluster(const char *program, const char *version
  * everything in it: by a leader of the release, and then by one of today. */
 static void an_empty_disk_is_filled_by_either(void **state)
 {
-    struct cluster *c = restored_cluster(RELEASED, release_version());
+    struct cluster *c = restored_cluster();
 
     (void)state;
     c->node_program[2] = TODAY;
@@ -376,43 +361,7 @@ static void an_empty_disk_is_filled_by_either(void **state)
     cluster_stop(c);
 }
 
-/* Clients go on while the level rises from 1 to the highest, also when the leader dies
- * right afterwards. */
-static void a_running_cluster_raises_its_level(void **state)
-{
-    struct load_options o = {
-        .queue = "load", .senders = 2, .consumers = 2, .pause_ms = 1};
-    struct cluster *c = restored_cluster(TODAY, "0.1.0");
-    struct load *l;
-    char text[64];
-    int leader;
-
-    (void)state;
-    add(c, 2);
-    add(c, 3);
-    expect(c, 0, "", "queue create load --set lease=2s");
-    expect(c, 1, "cluster upgrade", "policy set * lease=1m");
-    expect(c, 1, "cluster upgrade", "user limit ann --connections 0");
-    expect(c, 1, "not every node supports the attribute wait yet",
-           "queue create late --set wait=5s");
-    expect(c, 0, "level 1 of the cluster", "cluster status");
-    l = load_start(c, &o);
-    more_sends(l);
-    expect(c, 0, "", "cluster upgrade");
-    leader = cluster_leader(c, PATIENCE_MS);
-    node_kill(c, leader);
-    more_sends(l);
-    start_ready(c, leader, TODAY);
-    load_stop(l);
-    load_check(l);
-    snprintf(text, sizeof text, "level %u of the cluster", LEVEL_HIGHEST);
-    expect(c, 0, text, "cluster status");
-    expect(c, 0, "", "queue create late --set wait=5s");
-    cluster_agree(c);
-    cluster_stop(c);
-}
-
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(due_messages_are_moved_alike),
@@ -422,15 +371,8 @@ int main(int argc, char **argv)
     const struct CMUnitTest with_a_new_level[] = {
         cmocka_unit_test(a_raised_level_is_for_good),
     };
-    const struct CMUnitTest without_a_release[] = {
-        cmocka_unit_test(a_running_cluster_raises_its_level),
-    };
-    int failed;
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
 
-    if (argc > 1 && strcmp(argv[1], "--raise") == 0) {
-        return cmocka_run_group_tests(without_a_release, NULL, NULL);
-    }
-    failed = cmocka_run_group_tests(tests, NULL, NULL);
     if (release_lacks_a_level()) {
         failed += cmocka_run_group_tests(with_a_new_level, NULL, NULL);
     }

@@ -103,17 +103,15 @@ static void first_is_replaced_by_the_release(struct cluster *c)
 static void two_releases(void **state)
 {
     const bool behind = release_lacks_a_level();
-    const bool quiet = strcmp(release_version(), "0.1.0") == 0;
     char old_level[32], can_be_raised[64], new_level[32], too_old[96];
     const struct situation mixed[] = {
-        {"three nodes of the release", queue_is_made, .says = old_level, .may_fail = 1,
-         .tool_only = quiet},
+        {"three nodes of the release", queue_is_made, .says = old_level, .may_fail = 1},
         {"the third was upgraded and leads", third_is_upgraded,
          .says = behind ? "upgrade it" : release_version(), .may_fail = 1},
         {"one of the release died", second_dies, 1, "DEGRADED: 2 of 3", .silent = 1},
         {"it is back", second_is_back, .may_fail = 1},
         {"the upgraded one died, the release leads", old_one_leads_and_third_dies, 1,
-         "DEGRADED: 2 of 3", .silent = 1, .tool_only = quiet},
+         "DEGRADED: 2 of 3", .silent = 1},
         {"it is back and leads", third_is_back, .may_fail = 1},
         {"a machine was replaced by one at another address", second_is_replaced,
          .may_fail = 1},

@@ -8,6 +8,7 @@
  * release showed; all of it must be shown today, whatever has been added since. The nodes
  * live in the minute in which the file was made, else all that is in it would have
  * expired by now. */
+#include "raftlog/level.h"
 #include "tests/lib/cases.h"
 #include "tests/upgrade/stored.h"
 
@@ -300,6 +301,30 @@ static void names_are_known(const struct stored *s, struct cluster *c, int node)
     run_done(&r);
 }
 
+/* Release 0.9.0 stored this copy with a length that it could not read itself. */
+static void a_resent_message_is_delivered(const struct stored *s, struct cluster *c, int node)
+{
+    char *shown = shown_read(path_of(s, "shown"));
+    struct run r;
+
+    if (strstr(shown, "$ queue show resent:mail\n") != NULL) {
+        ask(c, node, "receive resent:mail --ack", false, &r);
+        assert_int_equal(r.exit_code, 0);
+        assert_non_null(strstr(r.out, "\"body\":\"once more\""));
+        run_done(&r);
+    }
+    free(shown);
+}
+
+static void assert_serves_no_old_level(struct cluster *c, int node)
+{
+    struct answer a = {0};
+
+    assert_status(node_status(c, node, false, &a), HF_OK);
+    assert_int_equal(a.reply.node_status.level, LEVEL_SERVED);
+    answer_done(&a);
+}
+
 /* A node that leads on a directory made of what was stored. */
 static void serve(const struct stored *s, int node, const char *data)
 {
@@ -311,7 +336,9 @@ static void serve(const struct stored *s, int node, const char *data)
     c = open_node(s, node, data);
     back_to_now();
     cluster_leader(c, PATIENCE_MS);
+    assert_serves_no_old_level(c, node);
     compare_all(s, c, node, false);
+    a_resent_message_is_delivered(s, c, node);
     receipts_are_honoured(s, c, node);
     names_are_known(s, c, node);
     assert_int_equal(node_term(c, node), 0);

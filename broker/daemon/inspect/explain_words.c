@@ -546,12 +546,7 @@ static void say_in_topic(struct words *w)
         say(w, ", and keeps it in its history. The queue does not have it: it was "
                "consumed, "
                "skipped or removed, or the group began after it");
-        say_command(
-            w,
-            e->search.can_replay
-                ? ". To deliver it again, run "
-                : ". Once the cluster is at level 10, you can deliver it again with ",
-            "replay", e->message.id);
+        say_command(w, ". To deliver it again, run ", "replay", e->message.id);
     }
 }
 
@@ -585,8 +580,7 @@ static void say_unknown(struct words *w)
     if (e->search.cursor.data != NULL) {
         say(w,
             "No index of the queue has this %s, and the search is not complete. Repeat "
-            "the request with its cursor, as 'holdfast explain' does from release "
-            "0.9.0 on.",
+            "the request with its cursor, as 'holdfast explain' does.",
             w->op->has_id ? "id" : "key");
         return;
     }

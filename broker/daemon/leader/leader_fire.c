@@ -137,8 +137,7 @@ static void leader_catch_up(struct leader *l, const struct leader_fire *fire,
 
     q->fired_deadlines = q->deadlines;
     if (q->fired_ms - fire->due_ms[i] <= LEADER_LONG_MS || q->routes || q->backfills ||
-        raftlog_lacks_space(l->log, SPACE_FOR_SEND) ||
-        machine_level(raftlog_machine(l->log)) < LEVEL_FIRE_SAVES_SPACE) {
+        raftlog_lacks_space(l->log, SPACE_FOR_SEND)) {
         return;
     }
     for (uint32_t done = fire->limit / fire->count; done < needed; done += LIMIT_FIRE) {

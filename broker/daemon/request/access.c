@@ -81,9 +81,6 @@ static int deny(const struct asking *q, uint32_t right, struct slice name,
     size_t len = 0;
     uint32_t rights;
 
-    if (right == RIGHT_VIEW && machine_level(q->machine) < 9) {
-        right = RIGHT_RECEIVE; /* `view` cannot be granted yet */
-    }
     (void)snprintf(scope, sizeof scope, "%.*s%s", (int)name.len, (const char *)name.data,
                    beginning ? "*" : "");
     rights =

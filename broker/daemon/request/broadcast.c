@@ -149,10 +149,9 @@ bool broadcast_allows(struct auth *a, struct machine *m, const struct op_request
            (r->op == OP_TOPIC_SUBSCRIBE && may_subscribe(a, m, r));
 }
 
-bool broadcast_needs_reader(const struct auth *a, struct machine *m, struct slice queue)
+bool broadcast_needs_reader(const struct auth *a, struct slice queue)
 {
-    return a->known && !a->root && topic_of(queue).data != NULL &&
-           machine_level(m) >= 2;
+    return a->known && !a->root && topic_of(queue).data != NULL;
 }
 
 int broadcast_add_reader(struct auth *a, struct machine *m, struct op_queue_create *op,

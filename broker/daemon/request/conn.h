@@ -71,7 +71,6 @@ struct conn_set {
     struct tls_context *tls; /* of connections to come; set and exchanged by the owner,
                                 NULL = plain text */
     bool local_only; /* Set by the owner: no relay may bring a remote client here. */
-    bool advertises_loopback; /* Set by the owner. */
     struct conn *first;
     struct conn *dirty; /* have answers to send, or may read again */
     struct conn *dirty_last;

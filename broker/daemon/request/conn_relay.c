@@ -71,7 +71,7 @@ bool conn_relay_begin(void *ctx, struct slice hello)
     c->reader.start -= FRAME_HEADER_BYTES + hello.len; /* The leader answers it. */
     c->unscreened = FRAME_HEADER_BYTES + hello.len;
     c->screens = c->session.private && !is_private(c->tunnel);
-    c->checks_leader = dispatch_requires_login(c->set->dispatch) || !c->origin.loopback;
+    c->checks_leader = dispatch_requires_login(c->set->dispatch);
     c->set->metrics->connections_relayed++;
     return true;
 }
@@ -111,39 +111,6 @@ void conn_relay_forward(struct conn *c)
     }
 }
 
-/* A leader of release 0.5.0 does not look at the address of a relayed client. If it advertises a
- * loopback address, it is presumably meant for local clients only. That does not follow if this node
- * advertises one too and has remote clients, as containers with published ports do. */
-static const char *objection_to_old(const struct conn *c,
-                                    const struct op_hello_reply *leader)
-{
-    char address[LIMIT_ADDRESS + 1];
-
-    if (c->origin.loopback || c->set->advertises_loopback ||
-        !slice_starts_with(leader->server, slice_text("holdfastd 0.5."))) {
-        return NULL;
-    }
-    if (leader->leader.len == 0) {
-        return "the leader does not serve yet: try again in a moment";
-    }
-    slice_copy_text(address, sizeof address, leader->leader);
-    return address_is_loopback(address) ? LOCAL_ONLY : NULL;
-}
-
-/* Returns NULL if the client may use the leader that has sent this response to its HELLO. */
-static const char *objection_to(const struct conn *c,
-                                const struct op_hello_reply *leader)
-{
-    if (leader->auth.len > 0) {
-        return NULL;
-    }
-    if (dispatch_requires_login(c->set->dispatch)) {
-        return "this node requires a login and the leader does not, so it relays no "
-               "client: set auth = yes on all nodes";
-    }
-    return objection_to_old(c, leader);
-}
-
 /* The first response in c->first_reply. It is absent until it has arrived whole. */
 static struct slice held_reply(const struct conn *c)
 {
@@ -163,7 +130,10 @@ static bool check_leader(struct conn *c, struct slice message, struct arena *are
     struct op_reply reply;
 
     if (op_decode_reply(message, OP_HELLO, arena, &reply) == HF_OK) {
-        objection = reply.error.status == HF_OK ? objection_to(c, &reply.hello) : NULL;
+        objection = reply.error.status == HF_OK && reply.hello.auth.len == 0
+                        ? "this node requires a login and the leader does not, so it "
+                          "relays no client: set auth = yes on all nodes"
+                        : NULL;
     }
     if (objection != NULL) {
         reject(c, objection);

@@ -156,20 +156,16 @@ static uint32_t weigh(struct dispatch *d, struct slice message, enum share_growt
     if (!op_is_logged(request.op) || op_polls(request.op)) {
         return 0;
     }
-    switch (machine_check(m, &request, &error)) {
-    case HF_OK:
-        scope = activity_begin(m, &request);
-        records = machine_records(m, &request);
-        activity_end(m, &scope);
-        if (growth != NULL) {
-            *growth = propose_growth(&request, records);
-        }
-        return share_weight(records, fields.len);
-    case HF_E_UNSUPPORTED: /* It may yet be rewritten for the cluster's level. */
-        return share_weight(LIMIT_ENTRY_RECORDS, fields.len);
-    default:
+    if (machine_check(m, &request, &error) != HF_OK) {
         return 0;
     }
+    scope = activity_begin(m, &request);
+    records = machine_records(m, &request);
+    activity_end(m, &scope);
+    if (growth != NULL) {
+        *growth = propose_growth(&request, records);
+    }
+    return share_weight(records, fields.len);
 }
 
 /* The cheap tests come first, so that a request is decoded twice only to pass a full window. */
@@ -316,7 +312,6 @@ static int hello(struct dispatch *d, struct dispatch_session *s,
         s->release_on_close = op->release_on_close;
         s->stale_reads = op->stale_reads;
         s->queue_wait = op->queue_wait;
-        s->knows_frozen = op->knows_frozen;
         s->greeted = true;
         snprintf(server, sizeof server, "holdfastd %s", d->config.version);
         raftlog_status(d->log, &status);

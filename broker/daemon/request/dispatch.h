@@ -78,7 +78,6 @@ struct dispatch_session {
     bool guest;   /* by a node that knows no users yet: it may ask for the node's status */
     bool release_on_close;
     bool stale_reads; /* content with what a node that does not lead has applied */
-    bool knows_frozen; /* else it gets Paused instead of that status */
     bool queue_wait;  /* counts on the wait that a queue gives to receives */
     uint32_t in_flight; /* requests without an answer yet */
     uint32_t waiting;   /* of these, receives that stand in line */

@@ -37,7 +37,6 @@ struct request {
     /* OP_SETTLE: the credit that it has added to a subscription, and that subscription's id. */
     uint32_t credit;
     uint64_t credited_id;
-    bool drops_results; /* OP_SETTLE: it had results, which the cluster's level cannot store. */
     char *audit; /* what is written when it is answered; NULL = nothing */
     struct destinations *destinations; /* of its messages; may be NULL */
 };
@@ -82,7 +81,6 @@ struct dispatch {
     struct quota users;
     const char *trusted_gateways; /* may be NULL */
     char *audit; /* of the request at hand, until somebody answers or keeps it */
-    bool drops_results; /* As in struct request, for the request at hand. */
     bool stopping;
     struct share share;
     struct turn turn;
@@ -300,14 +298,12 @@ bool gate_knows_no_users(const struct dispatch *d);
  * HF_E_AUTH_FAILED: the connection must end. */
 int gate_pass(struct dispatch *d, struct dispatch_session *s,
               const struct op_request *request, uint64_t start_ns, bool *answered);
-/* The user to whose names the session's lists are limited; absent: it sees everything. */
+/* The user to whose names the session's lists are limited, and whom a topic records as a message's
+ * publisher. Absent for the root token and without authentication. */
 struct slice gate_viewer(const struct dispatch *d, const struct dispatch_session *s);
-/* The user that a topic records as a message's publisher. Absent for the root token, without
- * authentication, and below level 5. */
-struct slice gate_publisher(const struct dispatch *d, const struct dispatch_session *s);
 /* The same, but also absent if the user manages the topic and so may act on all its messages. */
 struct slice gate_producer(const struct dispatch *d, struct dispatch_session *s, struct slice topic);
-/* The user whose share a new session takes; absent for root and below level 7. It is also absent if
+/* The user whose share a new session takes; absent for root. It is also absent if
  * `consumer_session` is given and exists already, so that most receives are logged as they came. */
 struct slice gate_session_owner(const struct dispatch *d, const struct dispatch_session *s,
                                 struct slice consumer_session);

@@ -247,25 +247,19 @@ struct slice gate_viewer(const struct dispatch *d, const struct dispatch_session
     return slice_text(s->auth.known ? s->auth.user : "");
 }
 
-struct slice gate_publisher(const struct dispatch *d, const struct dispatch_session *s)
-{
-    return machine_level(raftlog_machine(d->log)) >= 5 ? gate_viewer(d, s) : (struct slice){0};
-}
-
 struct slice gate_session_owner(const struct dispatch *d, const struct dispatch_session *s,
                                 struct slice consumer_session)
 {
     const struct slice user = gate_viewer(d, s);
     struct machine *m = raftlog_machine(d->log);
 
-    return user.len > 0 && machine_level(m) >= 7 && !machine_knows_consumer(m, consumer_session)
-               ? user
-               : (struct slice){0};
+    return user.len > 0 && !machine_knows_consumer(m, consumer_session) ? user
+                                                                        : (struct slice){0};
 }
 
 struct slice gate_producer(const struct dispatch *d, struct dispatch_session *s, struct slice topic)
 {
-    struct slice user = gate_publisher(d, s);
+    struct slice user = gate_viewer(d, s);
 
     return user.data != NULL &&
                    (auth_rights(&s->auth, raftlog_machine(d->log), topic, false) & RIGHT_MANAGE) == 0

@@ -4,7 +4,6 @@
  * job is a committed fact, so the response needs no second confirmation. */
 #include "broker/daemon/request/access.h"
 #include "broker/daemon/request/dispatch_inside.h"
-#include "raftlog/machine/history/levels.h"
 
 #include <stdlib.h>
 #include <utlist.h>
@@ -135,11 +134,6 @@ static void on_turn(struct turn_waiter *turn)
         return;
     }
     read_status(w, &reply);
-    if (reply.error.status == HF_OK && reply.job.job->state == JOB_UNKNOWN &&
-        machine_level(raftlog_machine(d->log)) < LEVEL_ENDINGS_BY_QUEUE) {
-        /* The job existed when the wait began. At these levels, a purge leaves no trace. */
-        reply.job.job->state = JOB_REMOVED;
-    }
     if (reply.error.status != HF_OK || reply.job.job->state == JOB_UNKNOWN ||
         reply.job.job->state >= JOB_DEAD || !wheel_armed(&w->timeout) ||
         !follow_id(&d->job_watches, w, reply.job.job->id)) {

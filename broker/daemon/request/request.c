@@ -135,40 +135,6 @@ void reply_explain_frozen(struct dispatch *d, const struct waiter *w,
     }
 }
 
-static void rename_frozen(struct op_error *error)
-{
-    if (error->status == HF_E_FROZEN) {
-        error->status = HF_E_PAUSED;
-    }
-}
-
-/* A client that does not know Frozen would report it as Internal, and its workers would stop. It gets
- * Paused, which it retries. The results of a batch belong to this reply, and are changed in place. */
-static void send_to_older_client(struct dispatch_session *s,
-                                 const struct op_reply *reply)
-{
-    const bool is_ok = reply->error.status == HF_OK;
-    struct op_reply renamed;
-
-    for (uint32_t i = 0; is_ok && reply->op == OP_SEND && i < reply->send.count; i++) {
-        rename_frozen(&reply->send.results[i].error);
-    }
-    for (uint32_t i = 0; is_ok && reply->op == OP_PUBLISH && i < reply->publish.count;
-         i++) {
-        rename_frozen(&reply->publish.results[i].error);
-    }
-    for (uint32_t i = 0; is_ok && reply->op == OP_RECOVER && i < reply->recover.count;
-         i++) {
-        rename_frozen(&reply->recover.results[i].error);
-    }
-    if (reply->error.status == HF_E_FROZEN) {
-        renamed = *reply;
-        rename_frozen(&renamed.error);
-        reply = &renamed;
-    }
-    s->reply(s->ctx, reply);
-}
-
 /* Returns the microseconds since the request was read. */
 uint64_t session_send(struct dispatch *d, struct dispatch_session *s,
                       const struct op_reply *reply, uint64_t start_ns)
@@ -179,11 +145,7 @@ uint64_t session_send(struct dispatch *d, struct dispatch_session *s,
     d->audit = NULL;
     metrics_request(d->metrics, reply->op, reply->error.status, us);
     share_answered(&s->account);
-    if (s->knows_frozen) {
-        s->reply(s->ctx, reply);
-    } else {
-        send_to_older_client(s, reply);
-    }
+    s->reply(s->ctx, reply);
     return us;
 }
 
@@ -216,7 +178,6 @@ void request_begin(struct dispatch *d, struct dispatch_session *s, struct reques
     r->settled = NULL;
     r->settled_count = 0;
     r->credit = 0;
-    r->drops_results = op == OP_SETTLE && d->drops_results;
     r->audit = d->audit;
     d->audit = NULL;
     r->in_doubt = false;
@@ -296,11 +257,6 @@ struct op_reply outcome_reply(struct request *r, const struct op_reply *outcome)
     reply.op = r->op;
     if (reply.error.status != HF_OK) {
         reply_refuse(r->dispatch, &reply, reply.error.status);
-        return reply;
-    }
-    for (uint32_t i = 0; r->drops_results && i < reply.settle.count; i++) {
-        reply.settle.results[i].result_dropped =
-            reply.settle.results[i].error.status == HF_OK;
     }
     return reply;
 }

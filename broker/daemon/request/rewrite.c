@@ -4,9 +4,7 @@
 #include "broker/base/zoneinfo.h"
 #include "broker/daemon/request/access.h"
 #include "broker/daemon/request/broadcast.h"
-#include "proto/reserve.gen.h"
 #include "raftlog/machine/admission/room.h"
-#include "raftlog/machine/history/levels.h"
 
 static int encode_in_scratch(struct dispatch *d, const struct op_request *request,
                              int64_t shift_ms, struct slice *fields)
@@ -110,8 +108,7 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
          * an administrator issues to other users do not: replacing the administrator's token
          * would stop every service, and a stolen one can change any user's grants anyway. */
         if (s->auth.known && s->auth.by_token && !s->auth.root &&
-            slice_equal(request->token_create.user, slice_text(s->auth.user)) &&
-            machine_level(m) >= 4) {
+            slice_equal(request->token_create.user, slice_text(s->auth.user))) {
             request->token_create.parent =
                 slice_of(s->auth.token_hash, sizeof s->auth.token_hash);
         }
@@ -129,13 +126,13 @@ static bool add_context(struct dispatch *d, struct dispatch_session *s,
         request->publish.user =
             request->publish.route_when_due ||
                     machine_topic_is_restricted(m, request->publish.topic)
-                ? gate_publisher(d, s)
+                ? gate_viewer(d, s)
                 : (struct slice){0};
         return limit_overfill(m, &s->auth, request->publish.topic,
                               &request->publish.overfill) ||
                request->publish.user.data != NULL;
     case OP_TOPIC_PREPARE:
-        request->topic_prepare.user = gate_publisher(d, s);
+        request->topic_prepare.user = gate_viewer(d, s);
         return limit_overfill(m, &s->auth, request->topic_prepare.topic,
                               &request->topic_prepare.overfill) ||
                request->topic_prepare.user.data != NULL;
@@ -190,16 +187,15 @@ int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
         request->receive.user = gate_session_owner(d, s, request->receive.session);
     }
     if (request->op == OP_QUEUE_CREATE &&
-        broadcast_needs_reader(&s->auth, raftlog_machine(d->log),
-                               request->queue_create.queue)) {
+        broadcast_needs_reader(&s->auth, request->queue_create.queue)) {
         int rc = broadcast_add_reader(&s->auth, raftlog_machine(d->log),
                                       &request->queue_create, &d->arena, error);
 
         (void)add_context(d, s, request);
         return rc == HF_OK ? encode_again(d, request, fields) : rc;
     }
-    /* A consumer's name is logged as the actor of its command, which works at every level. So the
-     * name is removed from `fields`, but stays in the request. */
+    /* A consumer's name is logged as the actor of its command. So the name is removed from
+     * `fields`, but stays in the request. */
     if (request->op == OP_RECEIVE && (request->receive.consumer.data != NULL ||
                                       request->receive.user.data != NULL)) {
         own = *request;
@@ -214,105 +210,6 @@ int rewrite_for_log(struct dispatch *d, struct dispatch_session *s,
     return add_context(d, s, request) ? encode_again(d, request, fields) : HF_OK;
 }
 
-/* Clients and gateways send these fields whatever the level. Below level 6 they are skipped, as
- * older nodes do. */
-static void skip_early_fields(struct dispatch *d, struct op_request *request)
-{
-    struct slice *attempt = op_modify_attempt(request);
-
-    if (request->level < 6 || !dispatch_leads(d) ||
-        machine_level(raftlog_machine(d->log)) >= 6) {
-        return;
-    }
-    if (attempt != NULL) {
-        *attempt = (struct slice){0};
-    } else if (request->op == OP_TOPIC_PREPARE) {
-        request->topic_prepare.checker = (struct slice){0};
-        request->topic_prepare.send->partition = 0;
-    } else if (request->op == OP_TOPIC_CHECK) {
-        request->topic_check.checker = (struct slice){0};
-        request->topic_check.unassigned = false;
-    }
-    for (uint32_t i = 0; request->op == OP_PUBLISH && i < request->publish.count; i++) {
-        request->publish.entries[i].partition = 0;
-    }
-    request->skipped = true;
-}
-
-/* Below level 7, a part of an error selects only the messages whose whole error it is. */
-static void skip_early_partial(struct dispatch *d, struct op_request *request)
-{
-    bool *partial = request->op == OP_FAILED_RETRY    ? &request->failed_retry.partial
-                    : request->op == OP_FAILED_DELETE ? &request->failed_delete.partial
-                                                      : NULL;
-
-    if (partial != NULL && request->level >= 7 && dispatch_leads(d) &&
-        machine_level(raftlog_machine(d->log)) < 7) {
-        *partial = false;
-        request->skipped = true;
-    }
-}
-
-static void skip_outputs(struct op_settle_entry *entry, uint32_t level)
-{
-    if (entry != NULL && level < 7) {
-        entry->result = entry->progress = (struct slice){0};
-    }
-    if (entry != NULL && level < LEVEL_ACK_MEANING) {
-        entry->means = 0;
-        entry->last_error = (struct slice){0};
-    }
-}
-
-/* What a worker reports about a job is skipped below its level, as older nodes do. A rejection would
- * leave all messages of the request unsettled or unrenewed, so that their jobs would run again. A skipped
- * result is reported like one of a queue without a history. */
-static void skip_early_outputs(struct dispatch *d, struct op_request *request)
-{
-    uint32_t level;
-
-    d->drops_results = false;
-    if ((request->op != OP_SETTLE && request->op != OP_TX) || request->level < 7 ||
-        !dispatch_leads(d)) {
-        return;
-    }
-    level = machine_level(raftlog_machine(d->log));
-    if (level >= request->level) {
-        return;
-    }
-    for (uint32_t i = 0; request->op == OP_SETTLE && i < request->settle.count; i++) {
-        struct op_settle_entry *entry = &request->settle.entries[i];
-        const bool had_result = entry->result.data != NULL;
-
-        skip_outputs(entry, level);
-        d->drops_results |= had_result && entry->result.data == NULL;
-    }
-    for (uint32_t i = 0; request->op == OP_TX && i < request->tx.count; i++) {
-        skip_outputs(request->tx.items[i].settle, level);
-    }
-    request->skipped = true;
-}
-
-/* Workers ask for the reserve whatever the level. Below the level at which the operation got that
- * field, it is skipped, as older nodes do. */
-static void skip_early_room(struct dispatch *d, struct op_request *request, bool *field,
-                            uint32_t level)
-{
-    if (field != NULL && request->level >= level && dispatch_leads(d) &&
-        machine_level(raftlog_machine(d->log)) < level) {
-        *field = false;
-        request->skipped = true;
-    }
-}
-
-static void skip_early_reserve(struct dispatch *d, struct op_request *request)
-{
-    skip_early_room(d, request, reserve_field_reserve(request),
-                    reserve_level_of_reserve(request->op));
-    skip_early_room(d, request, reserve_field_overfill(request),
-                    reserve_level_of_overfill(request->op));
-}
-
 int rewrite_on_arrival(struct dispatch *d, struct op_request *request,
                        struct slice *fields, struct op_error *error)
 {
@@ -322,10 +219,6 @@ int rewrite_on_arrival(struct dispatch *d, struct op_request *request,
     struct slice origin = request->origin;
     int rc;
 
-    skip_early_fields(d, request);
-    skip_early_partial(d, request);
-    skip_early_outputs(d, request);
-    skip_early_reserve(d, request);
     if (offset_ms == 0 && (!request->skipped || !op_is_logged(op))) {
         return HF_OK;
     }

@@ -22,7 +22,7 @@
  * the credit is used up, the remaining attempts are cancelled and their messages are ready.
  * If the old connection is still open, its subscription ends when the new one begins.
  *
- * Credit that arrives while a claim is in the log does not wait for it: from level 7 on, a stream
+ * Credit that arrives while a claim is in the log does not wait for it: a stream
  * with attempts can have several claims in flight. Each is numbered as if the earlier ones brought
  * messages, and has `after_attempt`, so that it takes nothing if its predecessor took nothing. After
  * an empty claim, the subscription waits for the rest (`discarding`) and then begins a new chain.
@@ -75,11 +75,6 @@ struct op_receive subscription_receive(const struct op_subscribe *op, struct sli
                                .push_version = op->push_version,
                                .isolate = op->isolate,
                                .max_run = op->max_run};
-}
-
-static bool has_level_4(const struct subscription *sub)
-{
-    return machine_level(raftlog_machine(dispatch_of(sub)->log)) >= 4;
 }
 
 static bool is_known(struct subscription *sub, struct slice attempt)
@@ -259,7 +254,7 @@ static void cancel_next(struct subscription *sub)
 /* Cancel the lost replies that have not been repeated. False: there is nothing to do. */
 static bool cancel_rest(struct subscription *sub)
 {
-    if (!is_repeat(sub) || !has_level_4(sub)) {
+    if (!is_repeat(sub)) {
         return false;
     }
     sub->resuming = false;
@@ -279,8 +274,7 @@ static uint32_t unclaimed_credit(const struct subscription *sub)
 static bool may_chain(const struct subscription *sub)
 {
     return sub->claims == sub->in_flight && sub->claims < SUBSCRIPTION_CLAIMS_MAX &&
-           unclaimed_credit(sub) > 0 && sub->wanted.attempt.data != NULL && !sub->resuming &&
-           machine_level(raftlog_machine(dispatch_of(sub)->log)) >= 7;
+           unclaimed_credit(sub) > 0 && sub->wanted.attempt.data != NULL && !sub->resuming;
 }
 
 /* Stand in line while there is credit. It may be finished, and freed, on return. */
@@ -531,11 +525,7 @@ static int propose_claim(struct subscription_claim *claim)
         request.receive.user =
             gate_session_owner(d, sub->request.session, request.receive.session);
     }
-    request.receive.partial = sub->resuming && has_level_4(sub);
-    if (machine_level(raftlog_machine(d->log)) < 5) {
-        request.receive.isolate = false;
-        request.receive.max_run = 0;
-    }
+    request.receive.partial = sub->resuming;
     rc = dispatch_encode(d, &request, &fields);
     if (rc != HF_OK) {
         return rc;

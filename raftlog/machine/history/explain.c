@@ -535,7 +535,6 @@ static bool explain_by_search(struct explaining *x, const struct op_explain *op)
     out->visited = s.visited;
     out->topic = backfill_whole_topic(x->m, x->q);
     out->has_history = s.parts[SEARCH_HISTORY].queue != NULL;
-    out->can_replay = backfill_copy_source(x->m, x->q) != NULL;
     out->history_since_ms = search_history_since_ms(&s);
     return true;
 }

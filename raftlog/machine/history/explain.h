@@ -69,7 +69,6 @@ struct explain_search {
     struct slice
         topic; /* It is absent unless the search includes the topic of a group. */
     bool has_history;
-    bool can_replay; /* REPLAY takes the id of a message in that history. */
     int64_t
         history_since_ms; /* When its oldest message was routed; 0 if it is empty. */
     int64_t routed_ms;    /* When the message that was found there was routed. */

@@ -7,9 +7,6 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-/* Programs that know this level compare their chains, whatever the level of their cluster is. */
-#define LEVEL_CHAIN 9U
-
 /* A node that the majority has confirmed ignores differences for this long, because the frames of
  * the diverged peer keep coming until that one is refilled. */
 #define QUIET_MS     500
@@ -87,13 +84,6 @@ void chain_applied(struct raftlog *r)
 }
 
 /* ---- frames and reports ---- */
-
-bool chain_is_known_to(const struct raftlog *r, uint64_t raft_id)
-{
-    const struct peer_report *p = report_of(r, raft_id);
-
-    return p != NULL && p->level_highest >= LEVEL_CHAIN;
-}
 
 void chain_write_mark(const struct raftlog *r, uint8_t at[CHAIN_MARK_BYTES])
 {

@@ -65,8 +65,6 @@ struct chain {
 void chain_open(struct raftlog *r);
 void chain_applied(struct raftlog *r);
 
-/* Whether this peer's release understands FRAME_MARKED_RAFT. */
-bool chain_is_known_to(const struct raftlog *r, uint64_t raft_id);
 void chain_write_mark(const struct raftlog *r, uint8_t at[CHAIN_MARK_BYTES]);
 void chain_hear_mark(struct raftlog *r, const uint8_t at[CHAIN_MARK_BYTES]);
 

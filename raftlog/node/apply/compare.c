@@ -50,13 +50,8 @@ void compare_damaged(struct raftlog *r, const char *how)
         "the state in %s is damaged: %s: check the disk and memory; this node serves "
         "no clients until %s",
         r->config.dir, how,
-        r->compare.keeps_state
-            ? "you act. It keeps its data, because the others run a release that does not verify "
-              "messages. Take a backup from one of them, and run this release's check-backup. If "
-              "it is intact, wipe this node; otherwise upgrade the others and restart this node"
-        : r->config.auto_rejoin
-            ? "it has resynced from the others"
-            : "you stop it, remove its data directory and add it again");
+        r->config.auto_rejoin ? "it has resynced from the others"
+                              : "you stop it, remove its data directory and add it again");
     report_all(r);
 }
 
@@ -66,7 +61,6 @@ void compare_judge(struct raftlog *r)
     uint32_t voters = 0;
     uint32_t others = 0;
     uint64_t value = 0;
-    bool is_verified = false;
     uint32_t i;
 
     if (r->driver == NULL || r->compare.index == 0 || node_is_damaged(r)) {
@@ -90,13 +84,11 @@ void compare_judge(struct raftlog *r)
             continue;
         }
         value = p->digest;
-        is_verified |= repair_is_known_to(r, p->raft_id);
         others++;
     }
     /* A damaged message explains a different digest, and a repair keeps the node serving. If such
-     * nodes stopped instead, one damaged message on each would stop the cluster for good. The repair
-     * may wait for absent nodes, so this node stops only if the others' release cannot answer. */
-    if (r->compare.saw_damage && (is_verified || !repair_is_stuck(r))) {
+     * nodes stopped instead, one damaged message on each would stop the cluster for good. */
+    if (r->compare.saw_damage) {
         return;
     }
     if (others > voters / 2) {
@@ -106,7 +98,6 @@ void compare_judge(struct raftlog *r)
                        "at entry %" PRIu64 " it differs from the state of a majority "
                        "of the nodes",
                        r->compare.index);
-        r->compare.keeps_state = !is_verified && !r->compare.saw_damage && !node_is_halted(r);
         compare_damaged(r, how);
     }
 }
@@ -134,7 +125,6 @@ static void digest_after(uv_work_t *work, int status)
         r->compare.value = r->compare.run_value;
         r->compare.saw_damage = saw_damage;
         r->compare.verified_ms = saw_damage ? 0 : r->compare.begun_ms;
-        r->repair.is_unchecked = false;
         report_all(r);
         compare_judge(r);
     } else if (r->compare.status == HF_E_CORRUPT) {

@@ -20,9 +20,6 @@ struct compare {
     bool saw_damage;
     /* When the newest digest without such damage began; 0 = there is none. */
     int64_t verified_ms;
-    /* The node was outvoted only by releases that do not verify their messages. It may be the sound
-     * one, so it is not refilled. */
-    bool keeps_state;
 
     /* While this node doubts its state: the pause between two of its calls for a comparison, and
      * the cluster time at which all nodes shall take the next digest. Otherwise both are 0. */

@@ -62,20 +62,12 @@ bool recover_may_lose(const struct raftlog *r, const struct failure *target)
     return false;
 }
 
-/* HF_E_UNAVAILABLE means that waiting may help, and HF_E_CONFLICT that it does not. */
+/* Returns HF_E_UNAVAILABLE if the recovery must wait for this voter. */
 static int check_voter(const struct raftlog *r, uint64_t raft_id, bool force, char *why)
 {
     const struct peer_report *p = report_fresh(r, raft_id);
     const uint64_t node = identity_node_of(raft_id);
 
-    if (p != NULL && p->level_highest != 0 && p->level_highest < SKIP_LEVEL) {
-        (void)snprintf(why, RAFTLOG_ADVICE_BYTES,
-                       "node %" PRIu64
-                       " runs a version that cannot skip a command: upgrade it "
-                       "first, and keep its data directory",
-                       node);
-        return HF_E_CONFLICT;
-    }
     /* The voter's word on whether the entry was applied before counts once it has scanned the log. */
     if (force || (p != NULL && halt_failure_of(r, raft_id) != NULL &&
                   p->halt.term == driver_term(r->driver) &&

@@ -27,11 +27,6 @@ int64_t raftlog_date_offset_ms(const struct raftlog *r)
     return r->serving ? r->time.offset_ms : applied_offset_ms(r);
 }
 
-int64_t clock_watch_entry_offset_ms(const struct raftlog *r)
-{
-    return machine_level(r->machine) >= LEVEL_DATE_OFFSET ? r->time.offset_ms : 0;
-}
-
 /* The gap to the clocks of the majority that the applied offset leaves, if it is large. */
 static int64_t far_ahead_ms(const struct raftlog *r)
 {
@@ -77,7 +72,7 @@ static void log_offset(struct raftlog *r)
     static const uint8_t no_fields = 0x80;
     const struct command noop = {.type = OP_NOOP, .body = slice_of(&no_fields, 1)};
 
-    if (clock_watch_entry_offset_ms(r) != applied_offset_ms(r) &&
+    if (r->time.offset_ms != applied_offset_ms(r) &&
         r->propose.in_flight == 0 && r->propose.waiting == NULL) {
         (void)raftlog_propose(r, &noop, on_offset_logged, NULL);
     }

@@ -39,7 +39,7 @@ struct pace_mark {
 
 /* From a peer's last report. */
 struct pace_report {
-    /* False for a peer on release 0.4.0, which reports none of this. */
+    /* False until the peer has reported a condition that this program knows. */
     bool known;
     enum condition condition;
     int64_t worst_ms[PACE_WAITS];

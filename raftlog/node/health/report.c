@@ -2,14 +2,14 @@
  * disk, cluster time, the newest digest of the state (compare.c), and how far the disk
  * is. The last is held against what it told before (witness.h).
  *
- * REPORT (big-endian); a node of an earlier version sends the first ten bytes:
+ * REPORT (big-endian):
  *
  *      0  u8   version = 1
  *      1  u8   flags: 1 the disk is nearly full; of the receiver: 2 its disk forgot
  *              what it told, 4 another process has a copy of it, 8 it may discard its
  *              state (discard.h); 16 the sender's state is damaged; 32 cluster time
- *              stands where most clocks are; later than release 0.2.0: 64 the sender
- *              shrinks its data file; 128 flag 1 is about its disk and not its quota
+ *              stands where most clocks are; 64 the sender shrinks its data file;
+ *              128 flag 1 is about its disk and not its quota
  *      2  u64  cluster time, 0 = the sender does not know it
  *     10  u64  the receiver's run that flags 2 and 4 are about: it has been judged
  *     18       the sender's standing: u64 run, start_term, start_last, term, held
@@ -18,30 +18,29 @@
  *     86  u64  the newest clock of the receiver's that had reached the sender, 0 = none
  *     94  u64  the sender's wall clock
  *    102  u16  lowest, u16 highest level of a cluster that the sender knows (level.h);
- *              release 0.1.0 ends before it, and knows 1
+ *              zeros from a node that is no member yet
  *    106       where nodes and where clients reach the sender: twice u8 length, text; "" =
- *              it does not know. Later than release 0.1.0
+ *              it does not know
  *      .  u64  the index of the state that the sender is receiving (replica.h), 0 = none.
- *              Later than release 0.3.0
- *      .  u8   its condition (pace.h). This and the rest are later than release 0.4.0
+ *      .  u8   its condition (pace.h)
  *      .  u32  ms since the clock at 86 reached the sender
  *      .  i32  its worst recent wait in ms, for each of enum pace_wait
  *      .  u8   1 if it is making room by repacking
  *      .  u8   1 if it has repacked lately
- *      .  u8   its security settings (enum health_security). Later than release 0.5.0
+ *      .  u8   its security settings (enum health_security)
  *      .  u64  its term, u64 its commit index, u64 the latest SKIP that it knows, u8 flags (1 it asks
  *              for the leadership of a halted cluster, 2 its failing entry was once applied, 4 it
  *              consents to an automatic recovery), and its
- *              failure (failure.h) if it is halted, else a zero. Later than release 0.5.0
- *      .  u8   1 if it has repaired messages and wants a refill (repair.h). Later than release 0.6.0
+ *              failure (failure.h) if it is halted, else a zero
+ *      .  u8   1 if it has repaired messages and wants a refill (repair.h)
  *      .  u64  the cluster time at which it calls for a comparison (compare.c), 0 = none
  *      .  u64  the cluster time of leases that it has lost (lost_leases.c), 0 = none
  *      .  u8   1 if it has no room for more leases (space.h)
- *      .  u8   its fullness, u64 by how much its state can grow (space_rule.h). Later than release 0.7.0
+ *      .  u8   its fullness, u64 by how much its state can grow (space_rule.h)
  *      .  u8   1 if it has no room to catch up, u64 the largest state that its emptied disk could
  *              take (outgrown.h)
  *      .       its disputed mark, and its answer to the receiver (chain.h)
- *      .  u8   1 if its disk is rolled back. Later than release 0.8.0
+ *      .  u8   1 if its disk is rolled back
  *      .  u64  with flag 8, the last entry that a majority keeps without the receiver (discard_rule.h)
  *      .       zeros up to REPORT_PADDED_BYTES. A link that drops full-sized packets cannot carry
  *              entries, so it shall carry no reports either, even in an idle cluster
@@ -63,9 +62,7 @@
 
 #define REPORT_VERSION    1u
 #define REPORT_BYTES      106u
-#define REPORT_0_1_BYTES  102u
 #define REPORT_PADDED_BYTES 1500u
-#define REPORT_OLD_BYTES  10u
 #define REPORT_DISK_LOW   1u
 #define REPORT_FORGOT     2u
 #define REPORT_TWICE      4u
@@ -342,8 +339,7 @@ static void hear_digest(struct raftlog *r, struct peer_report *p, const uint8_t 
 static void hear_time(struct raftlog *r, struct peer_report *p, struct slice payload)
 {
     int64_t cluster_ms = (int64_t)bytes_get_u64(payload.data + 2);
-    bool has_clocks =
-        payload.len >= REPORT_0_1_BYTES && bytes_get_u64(payload.data + 78) != 0;
+    bool has_clocks = bytes_get_u64(payload.data + 78) != 0;
     int64_t now = node_mono(r);
     int64_t late_ms = 0;
 
@@ -401,18 +397,53 @@ void report_addresses(void *raftlog, struct roster_entry *e)
     }
 }
 
+/* The part of a report that follows its fixed fields. Returns the index for a permission to discard. */
+static uint64_t hear_tail(struct raftlog *r, struct peer_report *p, int64_t reached_ms,
+                          struct bytes_reader *tail)
+{
+    hear_addresses(r, p, tail);
+    p->refill_index = bytes_read_u64(tail);
+    pace_read(r, p, reached_ms, tail);
+    p->repacks = bytes_read_u8(tail) != 0;
+    p->repacked = bytes_read_u8(tail) != 0;
+    p->security = bytes_read_u8(tail);
+    halt_read_report(r, &p->halt, tail);
+    if (bytes_read_u8(tail) == 0) {
+        p->wants_refill_ms = 0;
+    } else if (p->wants_refill_ms == 0) {
+        p->wants_refill_ms = node_mono(r);
+    }
+    compare_hear_call(r, (int64_t)bytes_read_u64(tail));
+    p->halt.unexcused_ms = (int64_t)bytes_read_u64(tail);
+    p->denies_leases = bytes_read_u8(tail) != 0;
+    p->room.fullness = (enum fullness)bytes_read_u8(tail);
+    p->room.left_bytes = bytes_read_u64(tail);
+    outgrown_read_report(&p->outgrown, tail);
+    chain_read_report(r, p, tail);
+    p->rolled_back = bytes_read_u8(tail) != 0;
+    return bytes_read_u64(tail);
+}
+
 int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
 {
     uint64_t raft_id = peer_link_raft_id(l);
     struct peer_report *p = report_place(r, raft_id);
     int64_t reached_ms; /* the newest of this node's clocks that it has */
     struct discard_permission permission = {0};
+    struct bytes_reader tail;
 
-    if (payload.len < REPORT_OLD_BYTES || payload.data[0] < REPORT_VERSION) {
+    if (payload.len > 0 && payload.data[0] > REPORT_VERSION) {
+        return HF_E_VERSION_UNSUPPORTED;
+    }
+    if (payload.len < REPORT_BYTES || payload.data[0] < REPORT_VERSION) {
         return HF_E_PROTOCOL;
     }
-    if (payload.data[0] > REPORT_VERSION) {
-        return HF_E_VERSION_UNSUPPORTED;
+    p->level_highest = bytes_get_u16(payload.data + 104);
+    if (p->level_highest != 0 && p->level_highest < LEVEL_SERVED) {
+        /* The handshake shows only the dialer's levels, so this completes it for the node that was
+         * dialled. The log gets the reason when that node dials in turn. */
+        peer_link_close(l);
+        return HF_OK;
     }
     p->disk_low = (payload.data[1] & REPORT_DISK_LOW) != 0;
     p->shrinks = (payload.data[1] & REPORT_SHRINKS) != 0;
@@ -422,53 +453,18 @@ int report_hear(struct raftlog *r, struct peer_link *l, struct slice payload)
     }
     hear_time(r, p, payload);
     p->reported_ms = node_mono(r);
-    p->pace.known = false;
-    if (payload.len < REPORT_0_1_BYTES) {
-        return HF_OK;
-    }
-    p->level_highest =
-        payload.len < REPORT_BYTES ? 1 : bytes_get_u16(payload.data + 104);
     p->applied = bytes_get_u64(payload.data + 50);
     p->judged_run = bytes_get_u64(payload.data + 10);
     p->clock = bytes_get_u64(payload.data + 78);
     reached_ms = p->judged_run == r->standing.run
                      ? (int64_t)bytes_get_u64(payload.data + 86)
                      : 0;
-    p->refill_index = 0;
-    p->security = 0;
-    p->denies_leases = false;
-    p->rolled_back = false;
-    p->room = (struct space_room){0};
-    p->outgrown = (struct outgrown_report){0};
-    if (payload.len > REPORT_BYTES) {
-        struct bytes_reader tail = {.data = payload.data + REPORT_BYTES,
-                                    .len = payload.len - REPORT_BYTES};
-
-        hear_addresses(r, p, &tail);
-        p->refill_index = bytes_read_u64(&tail);
-        pace_read(r, p, reached_ms, &tail);
-        p->repacks = bytes_read_u8(&tail) != 0;
-        p->repacked = bytes_read_u8(&tail) != 0;
-        p->security = bytes_read_u8(&tail);
-        halt_read_report(r, &p->halt, &tail);
-        if (bytes_read_u8(&tail) == 0) {
-            p->wants_refill_ms = 0;
-        } else if (p->wants_refill_ms == 0) {
-            p->wants_refill_ms = node_mono(r);
-        }
-        compare_hear_call(r, (int64_t)bytes_read_u64(&tail));
-        p->halt.unexcused_ms = (int64_t)bytes_read_u64(&tail);
-        p->denies_leases = bytes_read_u8(&tail) != 0;
-        p->room.fullness = (enum fullness)bytes_read_u8(&tail);
-        p->room.left_bytes = bytes_read_u64(&tail);
-        outgrown_read_report(&p->outgrown, &tail);
-        chain_read_report(r, p, &tail);
-        p->rolled_back = bytes_read_u8(&tail) != 0;
-        permission.kept_index = bytes_read_u64(&tail);
-        if (p->disk_full && (p->room.fullness > r->space.needed.fullness ||
-                             (p->repacks && !raftlog_lacks_space(r, SPACE_FOR_SEND)))) {
-            space_judge(r);
-        }
+    tail = (struct bytes_reader){.data = payload.data + REPORT_BYTES,
+                                 .len = payload.len - REPORT_BYTES};
+    permission.kept_index = hear_tail(r, p, reached_ms, &tail);
+    if (p->disk_full && (p->room.fullness > r->space.needed.fullness ||
+                         (p->repacks && !raftlog_lacks_space(r, SPACE_FOR_SEND)))) {
+        space_judge(r);
     }
     p->damaged = (payload.data[1] & REPORT_DAMAGED) != 0;
     if (p->damaged && p->halt.failure.kind == FAILURE_NONE && r->driver != NULL) {

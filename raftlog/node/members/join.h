@@ -22,8 +22,7 @@
  *         text its peer address, u8 count of founding members, then for each
  *         u64 raft id, text address
  *
- * A later version may append to both: what follows is skipped. (Release 0.1.0 refuses a
- * longer one.) */
+ * A later version may append to both: what follows is skipped. */
 #ifndef HF_RAFTLOG_JOIN_H
 #define HF_RAFTLOG_JOIN_H
 

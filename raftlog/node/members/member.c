@@ -342,7 +342,6 @@ static void reform(struct raftlog *r, int64_t now)
         .self = r->raft_id,
         .auto_rejoin = r->config.auto_rejoin,
         .wanted = r->op.kind == CHANGE_ADD ? r->op.node : 0,
-        .level = machine_level(r->machine),
         .alive = node_alive,
         .linked = is_linked,
         .addresses = report_addresses,

@@ -104,7 +104,7 @@ static bool find_move(const struct reform_view *v, struct member *out)
 {
     uint32_t i;
 
-    for (i = 0; v->level >= 2 && i < v->membership->count; i++) {
+    for (i = 0; i < v->membership->count; i++) {
         const struct member *m = &v->membership->members[i];
         struct roster_entry e;
 

@@ -3,7 +3,7 @@
  *     a blank node knocks whose number is a member   ADD its new disk as a spare
  *     a former disk knocks from a member's address   ADD it again, as a spare
  *     a number is in the membership twice            REMOVE the older disk
- *     a member says another address                  MOVE it, from level 2 on
+ *     a member says another address                  MOVE it
  *     a spare or stand-by answers                    PROMOTE it: it catches up first
  *
  * Each step is one change of the membership, and what is left to do can be read from
@@ -29,7 +29,6 @@ struct reform_view {
     uint64_t self; /* own raft id */
     bool auto_rejoin;
     uint64_t wanted; /* a node the operator wants taken in; 0 = none */
-    uint32_t level;  /* of the cluster */
     bool (*alive)(void *ctx, uint64_t raft_id); /* heard from lately */
     /* This node has a connection to it. */
     bool (*linked)(void *ctx, uint64_t raft_id);

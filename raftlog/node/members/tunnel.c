@@ -4,9 +4,9 @@
  *     8  u8   enum kind
  *     9       OPEN: the greeting. DATA: bytes. CREDIT: u32 further bytes allowed. CLOSE: nothing
  *
- * Only on a metered tunnel, and only from the follower:
+ * Only from the follower:
  *
- *             OPEN_METERED: as OPEN. LAST_DATA: bytes that use up the credit.
+ *             LAST_DATA: bytes that use up the credit.
  *             UNUSED: u32 bytes of credit that it gives back
  *
  * Two nodes normally have two connections, and each sends Raft's frames on the one that it dialled.
@@ -19,16 +19,13 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#define HEADER_BYTES 9U
-#define FIRST_LEVEL  6U /* A program that knows this level has tunnels. */
-/* A program that knows this level meters its tunnels. */
-#define METERED_LEVEL 7U
+#define HEADER_BYTES  9U
 #define CHECK_MS      100
 #define GRACE_CHECKS  4U /* A former leader has this long for its last responses. */
 /* A window grows by at most this fraction of what the other tunnels leave of the pool. */
 #define POOL_PARTS 8U
 
-enum kind { OPEN = 1, DATA, CREDIT, CLOSE, OPEN_METERED, LAST_DATA, UNUSED };
+enum kind { DATA = 2, CREDIT, CLOSE, OPEN, LAST_DATA, UNUSED };
 
 struct tunnel {
     LIST_ENTRY(tunnel) in_bucket;
@@ -45,7 +42,6 @@ struct tunnel {
     unsigned failed_checks;
     bool outgoing;
     bool blocked;
-    bool metered;
     bool starved;  /* On the leader: the follower has used up its credit. */
     bool credited; /* On the follower: credit has come since the last check. */
 };
@@ -75,11 +71,6 @@ static void send_count(struct tunnel *t, enum kind kind, size_t count)
     send_frame(t->link, t->id, kind, slice_of(bytes, sizeof bytes));
 }
 
-static bool meters_input(const struct tunnel *t)
-{
-    return t->metered && !t->outgoing;
-}
-
 /* Gives a metered window this size, as far as the pool allows. */
 static void resize_window(struct tunnel *t, size_t bytes)
 {
@@ -91,21 +82,19 @@ static void resize_window(struct tunnel *t, size_t bytes)
 }
 
 static struct tunnel *create(struct tunnels *set, struct peer_link *l, uint64_t id,
-                             bool outgoing, bool metered)
+                             bool outgoing)
 {
-    const size_t to_leader = metered ? TUNNEL_FIRST_BYTES : TUNNEL_WINDOW_BYTES;
-    const size_t window = outgoing ? TUNNEL_WINDOW_BYTES : to_leader;
+    const size_t window = outgoing ? TUNNEL_WINDOW_BYTES : TUNNEL_FIRST_BYTES;
     struct tunnel *t = malloc(sizeof *t);
 
     if (t != NULL) {
         *t = (struct tunnel){.set = set,
                              .link = l,
                              .id = id,
-                             .credit = outgoing ? to_leader : TUNNEL_WINDOW_BYTES,
+                             .credit = outgoing ? TUNNEL_FIRST_BYTES : TUNNEL_WINDOW_BYTES,
                              .allowed = window,
                              .window = window,
-                             .outgoing = outgoing,
-                             .metered = metered};
+                             .outgoing = outgoing};
         LIST_INSERT_HEAD(&set->buckets[id % NODE_TUNNEL_BUCKETS], t, in_bucket);
         TAILQ_INSERT_TAIL(&set->all, t, in_order);
     }
@@ -122,21 +111,18 @@ void tunnel_listen(struct raftlog *r, const struct tunnel_events *events, void *
 
 struct tunnel *tunnel_open(struct raftlog *r, struct slice greeting, void *owner)
 {
-    const struct peer_report *leader = report_of(r, r->leader_id);
     struct peer_link *l = node_may(r, MAY_BEGIN_WORK)
                               ? peer_net_find(r->net, PURPOSE_RAFT, r->leader_id)
                               : NULL;
     struct tunnel *t;
 
-    if (l == NULL || leader == NULL || leader->level_highest < FIRST_LEVEL ||
-        peer_link_unsent(l) > PEER_QUEUE_BYTES / 2) {
+    if (l == NULL || peer_link_unsent(l) > PEER_QUEUE_BYTES / 2) {
         return NULL;
     }
-    t = create(&r->tunnels, l, ++r->tunnels.last_id, true,
-               leader->level_highest >= METERED_LEVEL);
+    t = create(&r->tunnels, l, ++r->tunnels.last_id, true);
     if (t != NULL) {
         t->owner = owner;
-        send_frame(l, t->id, t->metered ? OPEN_METERED : OPEN, greeting);
+        send_frame(l, t->id, OPEN, greeting);
     }
     return t;
 }
@@ -149,7 +135,7 @@ void tunnel_set_owner(struct tunnel *t, void *owner)
 void tunnel_close(struct tunnel *t)
 {
     if (t != NULL) {
-        if (meters_input(t)) {
+        if (!t->outgoing) {
             resize_window(t, TUNNEL_FIRST_BYTES);
         }
         send_frame(t->link, t->id, CLOSE, slice_text(""));
@@ -176,7 +162,7 @@ size_t tunnel_write(struct tunnel *t, const uint8_t *data, size_t len)
     if (len > 0) {
         t->credit -= len;
         send_frame(t->link, t->id,
-                   t->metered && t->outgoing && t->credit == 0 ? LAST_DATA : DATA,
+                   t->outgoing && t->credit == 0 ? LAST_DATA : DATA,
                    slice_of(data, len));
         t->written += len;
     }
@@ -204,7 +190,7 @@ void tunnel_consumed(struct tunnel *t, size_t reserved)
     if (t->allowed + portion > target) {
         return;
     }
-    if (meters_input(t)) {
+    if (!t->outgoing) {
         resize_window(t, t->starved ? 2 * t->window : t->window);
         t->starved = false;
         target = MIN(t->window + reserved, TUNNEL_WINDOW_BYTES);
@@ -229,10 +215,10 @@ static void wake(struct tunnel *t)
 }
 
 static void on_open(struct raftlog *r, struct peer_link *l, uint64_t id,
-                    struct slice greeting, bool metered)
+                    struct slice greeting)
 {
     bool accepts = r->tunnels.events != NULL && node_leads(r) && !report_refuses(r, l);
-    struct tunnel *t = accepts ? create(&r->tunnels, l, id, false, metered) : NULL;
+    struct tunnel *t = accepts ? create(&r->tunnels, l, id, false) : NULL;
 
     if (t != NULL) {
         r->tunnels.events->opened(r->tunnels.ctx, t, greeting);
@@ -256,8 +242,8 @@ int tunnel_on_frame(struct raftlog *r, struct peer_link *l, struct slice payload
         t = LIST_NEXT(t, in_bucket);
     }
     if (t == NULL) { /* Frames may still arrive for a tunnel that was closed here. */
-        if (kind == OPEN || kind == OPEN_METERED) {
-            on_open(r, l, id, body, kind == OPEN_METERED);
+        if (kind == OPEN) {
+            on_open(r, l, id, body);
         }
     } else if ((kind == DATA || kind == LAST_DATA) && body.len <= t->allowed) {
         t->allowed -= body.len;
@@ -267,7 +253,7 @@ int tunnel_on_frame(struct raftlog *r, struct peer_link *l, struct slice payload
         t->credit += bytes_read_u32(&in);
         t->credited = true;
         wake(t);
-    } else if (kind == UNUSED && meters_input(t)) {
+    } else if (kind == UNUSED && !t->outgoing) {
         const size_t unused = bytes_read_u32(&in);
 
         t->allowed -= MIN(unused, t->allowed);
@@ -301,7 +287,7 @@ void tunnel_on_closed(struct raftlog *r, const struct peer_link *l)
 
 static void give_back_if_quiet(struct tunnel *t)
 {
-    if (t->metered && t->outgoing && !t->credited && !t->blocked &&
+    if (t->outgoing && !t->credited && !t->blocked &&
         t->credit > TUNNEL_FIRST_BYTES) {
         send_count(t, UNUSED, t->credit - TUNNEL_FIRST_BYTES);
         t->credit = TUNNEL_FIRST_BYTES;

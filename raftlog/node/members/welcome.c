@@ -133,21 +133,17 @@ static struct peer_link *link_for(struct raftlog *r, uint64_t raft_id)
 void welcome_send(struct raftlog *r, uint64_t raft_id, uint8_t *frame, size_t len)
 {
     struct peer_link *l = r->net == NULL ? NULL : link_for(r, raft_id);
-    uint32_t type = FRAME_RAFT;
     uint32_t sum = rpc_frame_sum(frame, len);
 
-    if (chain_is_known_to(r, raft_id)) {
-        type = FRAME_MARKED_RAFT;
-        chain_write_mark(r, frame + len);
-        sum = crc32c(sum, frame + len, CHAIN_MARK_BYTES);
-        len += CHAIN_MARK_BYTES;
-    }
+    chain_write_mark(r, frame + len);
+    sum = crc32c(sum, frame + len, CHAIN_MARK_BYTES);
+    len += CHAIN_MARK_BYTES;
     if (l == NULL || len > LIMIT_PEER_FRAME_BYTES ||
         peer_link_unsent(l) + len > PEER_QUEUE_BYTES) {
         free(frame); /* raft sends again */
         return;
     }
-    (void)peer_link_send_summed(l, type, frame, len, sum); /* likewise */
+    (void)peer_link_send_summed(l, FRAME_MARKED_RAFT, frame, len, sum); /* likewise */
 }
 
 /* ---- knocking ---- */

@@ -3,7 +3,10 @@
  * Each node says in its reports which levels its program knows. The leader raises the
  * level to the highest one that every member knows, also those that do not vote: at once
  * when an operator asks for it; by itself when all of them have answered and known it for
- * NODE_LEVEL_MS, or when the cluster is new, because then there is nothing to go back to. */
+ * NODE_LEVEL_MS, or when the cluster is new, because then there is nothing to go back to.
+ *
+ * No level below LEVEL_SERVED is served. A leader whose state is that old raises it before it
+ * serves, and waits for no member: the handshake admits only programs that know that level. */
 #include "raftlog/node/node.h"
 
 #include "proto/check.h"
@@ -151,7 +154,8 @@ void level_tick(struct raftlog *r, int64_t now)
     }
 }
 
-bool level_comes_first(struct raftlog *r, int64_t now)
+/* The first queue would keep a new cluster from the highest level for NODE_LEVEL_MS. */
+static bool awaits_first_raise(struct raftlog *r, int64_t now)
 {
     if (!machine_is_new(r->machine) || machine_level(r->machine) >= LEVEL_HIGHEST) {
         return false;
@@ -159,4 +163,19 @@ bool level_comes_first(struct raftlog *r, int64_t now)
     level_tick(r, now);
     return r->level_raising ||
            (level_known(r).silent && now - r->opening_ms < NODE_LEVEL_WAIT_MS);
+}
+
+bool level_comes_first(struct raftlog *r, int64_t now)
+{
+    if (awaits_first_raise(r, now)) {
+        return true;
+    }
+    if (machine_level(r->machine) >= LEVEL_SERVED) {
+        return false;
+    }
+    if (!r->level_raising) {
+        /* If this fails, the next turn of the loop tries again. */
+        (void)level_raise(r, LEVEL_SERVED, NULL, NULL);
+    }
+    return true;
 }

@@ -142,7 +142,7 @@ bool discard_permit_unloadable(struct raftlog *r, uint64_t raft_id)
 
 static enum discard_cause own_cause(const struct raftlog *r)
 {
-    if (!r->config.auto_rejoin || r->compare.keeps_state) {
+    if (!r->config.auto_rejoin) {
         return DISCARD_NONE;
     }
     if (node_is_rolled_back(r)) {

@@ -89,7 +89,7 @@ struct discard_permission {
     /* The node's machine may have slept in that time, which age_ms does not count. */
     bool spans_sleep;
     uint64_t term; /* Of the leader. */
-    /* See discard_kept_index. A leader before release 0.9.0 sends none: 0. */
+    /* See discard_kept_index. */
     uint64_t kept_index;
 };
 

@@ -9,9 +9,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Programs that know this level take part in repairs, whatever the level of their cluster is. */
-#define LEVEL_REPAIR 8U
-
 #define ANSWER_HEAD_BYTES 17U
 /* A sound copy comes within this time, unless no running voter can send one. */
 #define STUCK_MS 3000
@@ -21,7 +18,8 @@ bool repair_is_pending(const struct raftlog *r)
     return id_set_count(&r->repair.wanted) > 0;
 }
 
-bool repair_is_stuck(const struct raftlog *r)
+/* Whether damaged messages have waited for longer than a repair takes. */
+static bool repair_is_stuck(const struct raftlog *r)
 {
     return repair_is_pending(r) && node_mono(r) - r->repair.progress_ms > STUCK_MS;
 }
@@ -31,33 +29,21 @@ bool repair_wants_refill(const struct raftlog *r)
     return r->repair.wants_refill && r->config.auto_rejoin && !repair_is_pending(r);
 }
 
-bool repair_is_known_to(const struct raftlog *r, uint64_t raft_id)
-{
-    const struct peer_report *p = report_of(r, raft_id);
-
-    return p != NULL && p->level_highest >= LEVEL_REPAIR;
-}
-
 /* ---- what the operator is told ---- */
 
 static const char *advice_of(const struct raftlog *r)
 {
     if (repair_is_pending(r)) {
         return "This node asks the others for sound copies, and gives out no backup or "
-               "snapshot until then. If this lasts, start or upgrade all voters, or "
-               "remove those that are gone for good.";
+               "snapshot until then. If this lasts, start all voters, or remove "
+               "those that are gone for good.";
     }
     if (id_set_count(&r->repair.lost) > 0) {
         return "No node has a sound copy, so wipe none of them. This node's log names "
                "each lost message: remove it with 'holdfast job cancel', or restore a "
                "backup.";
     }
-    return r->repair.is_inherited
-               ? "The damage came with a snapshot from an older release, and is "
-                 "repaired. "
-                 "Upgrade the node that sent it."
-               : "The messages were repaired from other nodes. Check this node's disk "
-                 "and memory.";
+    return "The messages were repaired from other nodes. Check this node's disk and memory.";
 }
 
 bool repair_describe(const struct raftlog *r, struct raftlog_failure *out)
@@ -120,7 +106,6 @@ static bool want(struct raftlog *r, uint64_t id)
     if (id_set_has(&p->wanted, id) || id_set_has(&p->lost, id)) {
         return false;
     }
-    p->is_inherited = p->is_unchecked;
     p->progress_ms = node_mono(r);
     p->next_step_ms = 0;
     return id_set_add(&p->wanted, id);
@@ -242,7 +227,7 @@ static void take_copy(struct raftlog *r, struct slice copy, uint64_t index)
                        index == machine_applied(r->machine)) &&
         store_commit_filed(store) == HF_OK) {
         p->repaired++;
-        p->wants_refill |= !p->is_inherited;
+        p->wants_refill = true;
         end_question(r);
     }
 }
@@ -353,9 +338,6 @@ void repair_tick(struct raftlog *r, int64_t now)
     }
     p->next_step_ms = now + NODE_SECOND_MS;
     p->turn++;
-    if (p->is_unchecked) {
-        compare_verify(r);
-    }
     if (node_leads(r)) {
         lead(r);
     }
@@ -368,12 +350,6 @@ void repair_tick(struct raftlog *r, int64_t now)
             id_set_remove(&p->lost, id);
         }
     }
-}
-
-void repair_refilled(struct raftlog *r, uint64_t sender)
-{
-    repair_done(&r->repair);
-    r->repair.is_unchecked = !repair_is_known_to(r, sender);
 }
 
 void repair_done(struct repair *p)

@@ -32,11 +32,6 @@ struct repair {
     struct id_set wanted; /* Damaged messages of which a peer may have a sound copy. */
     struct id_set lost;
     uint64_t repaired; /* The number of messages that were repaired in this state. */
-    /* The state came from a release that does not verify what it sends, and no digest has checked
-     * it yet. */
-    bool is_unchecked;
-    /* The latest damage came with such a state, so this node's disk is not to blame. */
-    bool is_inherited;
     bool wants_refill;
 
     /* The message that the peers are being asked for, or 0, and the voters that lack it. */
@@ -57,19 +52,13 @@ void repair_begin_check(struct raftlog *r, struct body_check *check);
 bool repair_end_check(struct raftlog *r, struct body_check *check);
 /* Whether damaged messages wait for a sound copy. An export would fail now. */
 bool repair_is_pending(const struct raftlog *r);
-/* Whether they have waited for longer than a repair takes. */
-bool repair_is_stuck(const struct raftlog *r);
 bool repair_wants_refill(const struct raftlog *r);
 /* Describe the damage for operators. Returns false, and leaves `out` alone, if there was none. */
 bool repair_describe(const struct raftlog *r, struct raftlog_failure *out);
 
-/* Whether this peer's release verifies its messages, and answers FRAME_BODY_WANTED. */
-bool repair_is_known_to(const struct raftlog *r, uint64_t raft_id);
 int repair_hear_question(struct raftlog *r, struct peer_link *l, struct slice payload);
 int repair_hear_answer(struct raftlog *r, struct peer_link *l, struct slice payload);
 
-/* The node has installed a state from this sender. */
-void repair_refilled(struct raftlog *r, uint64_t sender);
 void repair_tick(struct raftlog *r, int64_t now);
 void repair_done(struct repair *p);
 

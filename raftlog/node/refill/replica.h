@@ -40,8 +40,6 @@ struct replica_out {
     struct transfer_out *transfer;
     uint64_t to;
     uint64_t index;
-    /* The receiver runs an older release, which accepts a state only from its leader. */
-    bool needs_leader;
     /* When the data file has grown to this size, the export spills to a file, so that its read
      * transaction can end. */
     uint64_t spill_bytes;

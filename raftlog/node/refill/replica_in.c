@@ -176,7 +176,7 @@ static int in_swap(void *ctx)
     space_open(r);
     halt_refilled(r);
     chain_open(r);
-    repair_refilled(r, transfer_in_progress(r->replica.in.transfer).sender);
+    repair_done(&r->repair);
     r->due.applied = true;
     return HF_OK;
 }

@@ -24,13 +24,6 @@
 #define DELEGATE_ONCE_MS 60000
 #define GROWTH_BYTES_MIN SCALED(64ull << 20)
 
-static uint32_t level_of(const struct raftlog *r, uint64_t raft_id)
-{
-    const struct peer_report *p = report_of(r, raft_id);
-
-    return p != NULL ? p->level_highest : 0;
-}
-
 static bool is_receiving(const struct raftlog *r, uint64_t raft_id)
 {
     const struct peer_report *p = report_fresh(r, raft_id);
@@ -79,13 +72,12 @@ static void on_finished(void *ctx, int status, uint64_t bytes, int64_t took_ms)
 /* Estimate the stream's size by the pages in use, which is an upper bound. Returns 0 if the state
  * must be exported before it is sent, so that the exact size is known. A nearly full map needs
  * that too, because it cannot afford a long read transaction. */
-static uint64_t estimate_bytes(struct raftlog *r, uint64_t raft_id)
+static uint64_t estimate_bytes(struct raftlog *r)
 {
     const struct store *store = machine_store(r->machine);
     uint64_t live_bytes = store_used_bytes(store);
 
-    return level_of(r, raft_id) >= TRANSFER_ESTIMATE_LEVEL &&
-                   !(r->replica.out.exact && space_has_room(r, live_bytes)) &&
+    return !(r->replica.out.exact && space_has_room(r, live_bytes)) &&
                    !r->apply_stalled &&
                    store_room_bytes(store) > live_bytes + 2 * GROWTH_BYTES_MIN
                ? live_bytes
@@ -125,7 +117,7 @@ static int begin_transfer(struct raftlog *r, uint64_t raft_id)
         .purpose = PURPOSE_TRANSFER, .node = e.node, .disk_id = e.disk_id};
     config.address = e.peer_address;
     config.other = welcome_address(r, &e);
-    if (!space_fits_export(r) && (estimate_bytes(r, raft_id) == 0 ||
+    if (!space_fits_export(r) && (estimate_bytes(r) == 0 ||
                                   r->space.verdict.fullness >= SPACE_EXHAUSTED)) {
         out->retry_ms = node_mono(r) + ROOM_MS;
         return HF_E_DISK_LOW;
@@ -136,8 +128,7 @@ static int begin_transfer(struct raftlog *r, uint64_t raft_id)
     }
     repair_begin_check(r, &out->check);
     export_use_check(config.export, &out->check);
-    config.estimate = estimate_bytes(r, raft_id);
-    config.without_id = level_of(r, raft_id) < TRANSFER_ESTIMATE_LEVEL;
+    config.estimate = estimate_bytes(r);
     rc = driver_mark(r->driver, export_index(config.export), &config.mark);
     if (rc == HF_OK) {
         rc = transfer_out_start(&config, &out->transfer);
@@ -149,7 +140,6 @@ static int begin_transfer(struct raftlog *r, uint64_t raft_id)
     }
     out->to = raft_id;
     out->index = config.mark.index;
-    out->needs_leader = level_of(r, raft_id) < TRANSFER_ANY_SENDER_LEVEL;
     out->spills = config.estimate == 0;
     out->spill_bytes = spill_bytes(r, config.estimate);
     replica_hold(r, raft_id, out->index);
@@ -202,8 +192,7 @@ static void watch_transfer(struct raftlog *r)
 {
     struct replica_out *out = &r->replica.out;
 
-    if (!may_send(r) || (out->needs_leader && !node_leads(r)) ||
-        roster_find(driver_membership(r->driver), out->to) == NULL) {
+    if (!may_send(r) || roster_find(driver_membership(r->driver), out->to) == NULL) {
         transfer_out_cancel(out->transfer, HF_E_CLOSED);
     } else if (transfer_out_waits(out->transfer) && is_receiving(r, out->to)) {
         /* The node is already receiving a state from another sender. */
@@ -226,9 +215,8 @@ static struct peer_link *find_sender(struct raftlog *r, uint64_t receiver)
         const struct peer_report *p = report_fresh(r, member->raft_id);
 
         if (member->role == MEMBER_VOTER && member->raft_id != receiver && p != NULL &&
-            p->level_highest >= TRANSFER_ANY_SENDER_LEVEL && !p->disk_low &&
-            p->applied >= driver_first_index(r->driver) && member_works(r, member) &&
-            pace_grade(r, member->raft_id) == HEALTH_OK) {
+            !p->disk_low && p->applied >= driver_first_index(r->driver) &&
+            member_works(r, member) && pace_grade(r, member->raft_id) == HEALTH_OK) {
             return peer_net_find(r->net, PURPOSE_RAFT, member->raft_id);
         }
     }
@@ -243,7 +231,6 @@ static bool delegate(struct raftlog *r, uint64_t raft_id)
 
     if (r->config.refill_delegate_bytes == 0 ||
         machine_store_bytes(r->machine) < r->config.refill_delegate_bytes ||
-        level_of(r, raft_id) < TRANSFER_ANY_SENDER_LEVEL ||
         (out->delegated_for == raft_id &&
          node_mono(r) - out->delegated_ms < DELEGATE_ONCE_MS)) {
         return false;

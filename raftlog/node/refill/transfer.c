@@ -25,9 +25,7 @@ size_t transfer_encode_begin(const struct transfer_begin *begin, uint8_t *out,
         bytes_write_u8(&w, (uint8_t)m->role);
         bytes_write_text(&w, m->address);
     }
-    if (begin->id != 0) {
-        bytes_write_u64(&w, begin->id);
-    }
+    bytes_write_u64(&w, begin->id);
     return w.failed ? 0 : w.len;
 }
 
@@ -37,6 +35,7 @@ int transfer_decode_begin(struct slice payload, struct transfer_begin *out)
     struct snapshot_mark m = {0};
     uint64_t t = bytes_read_u64(&r);
     uint64_t b = bytes_read_u64(&r);
+    uint64_t id;
     uint32_t i;
 
     m.index = bytes_read_u64(&r);
@@ -58,13 +57,12 @@ int transfer_decode_begin(struct slice payload, struct transfer_begin *out)
         member->role = (enum member_role)role;
         bytes_read_text(&r, member->address, sizeof member->address);
     }
+    id = bytes_read_u64(&r);
     if (r.failed || m.index == 0 || m.membership_index > m.index ||
         m.term > t) {
         return HF_E_PROTOCOL;
     }
-    /* The id reads as 0 where it is missing. */
-    *out = (struct transfer_begin){
-        .term = t, .bytes = b, .mark = m, .id = bytes_read_u64(&r)};
+    *out = (struct transfer_begin){.term = t, .bytes = b, .mark = m, .id = id};
     return HF_OK;
 }
 

@@ -20,10 +20,8 @@
  *
  * BEGIN's bytes are an estimate, marked with TRANSFER_ESTIMATED, and SIZE corrects it. Without an
  * estimate the whole state is exported before the dial, and there is no SIZE and no summary.
- * Release 0.2.0 needs that.
  *
- * Up to release 0.3.0, BEGIN has no id and READY is empty. Such a peer gets no RESUME, ACK or
- * SKIPPED. What a later version appends to BEGIN is skipped, and so is a frame of a later type.
+ * What a later version appends to BEGIN is skipped, and so is a frame of a later type.
  *
  * Nothing long runs on the loop. A node has at most one transfer_out and one transfer_in. */
 #ifndef HF_RAFTLOG_TRANSFER_H
@@ -40,10 +38,7 @@
 #define TRANSFER_SILENCE_MS  30000  /* a silent peer is dropped after it */
 #define TRANSFER_KEEP_MS     600000 /* a part of a state waits this long */
 
-#define TRANSFER_ESTIMATED      (1ull << 63)
-#define TRANSFER_ESTIMATE_LEVEL 4u /* a program that knows this level takes an estimate */
-/* A program that knows this level takes a state from a node that does not lead. */
-#define TRANSFER_ANY_SENDER_LEVEL 5u
+#define TRANSFER_ESTIMATED (1ull << 63)
 
 /* Of BEGIN's payload, at most. */
 #define TRANSFER_BEGIN_BYTES (64u + MEMBERS_MAX * (10u + DRIVER_ADDRESS_BYTES))
@@ -66,7 +61,7 @@ struct transfer_begin {
     uint64_t term; /* the sender's, when it opened the read transaction */
     uint64_t bytes;
     struct snapshot_mark mark;
-    uint64_t id; /* 0: the sender cannot resume */
+    uint64_t id; /* Names the stream in a RESUME. */
 };
 
 /* ---- the sender ---- */
@@ -83,7 +78,6 @@ struct transfer_out_config {
     uint64_t term;
     struct snapshot_mark mark; /* at the export's index */
     uint64_t estimate;         /* of its bytes; 0 = export all before sending */
-    bool without_id;           /* release 0.1.0 rejects a BEGIN that has one */
     struct export *export;     /* begun; *taken* */
     struct machine *machine;   /* stays open until `finished` */
     const uint64_t *rate;      /* bytes per second, 0 = no limit; may change at any time */

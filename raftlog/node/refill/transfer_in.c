@@ -251,8 +251,7 @@ static void in_send_ready(struct transfer_in *t, struct slice summary)
         memcpy(payload + 16, summary.data, summary.len);
     }
     /* If this fails, the link is closing. */
-    (void)peer_link_send(t->link, TRANSFER_READY, payload,
-                         t->stream.begin.id == 0 ? 0 : 16 + (size_t)summary.len);
+    (void)peer_link_send(t->link, TRANSFER_READY, payload, 16 + (size_t)summary.len);
 }
 
 static void in_summarize(uv_work_t *work)
@@ -281,7 +280,7 @@ static void in_prepare(struct transfer_in *t)
     if (t->state != IN_PREPARING || t->ending || !in_is_quiet(t)) {
         return;
     }
-    if (t->kept_bytes > 0 && s->begin.id != 0 && s->estimated && !t->summarized) {
+    if (t->kept_bytes > 0 && s->estimated && !t->summarized) {
         in_run(t, in_summarize, in_was_summarized);
         return;
     }
@@ -339,7 +338,7 @@ static int in_begin(struct transfer_in *t, struct slice payload)
 
 static void in_resume(struct transfer_in *t, uint64_t id)
 {
-    if (t->state < IN_RECEIVING || id == 0 || id != t->stream.begin.id ||
+    if (t->state < IN_RECEIVING || id != t->stream.begin.id ||
         peer_link_raft_id(t->link) != t->stream.sender) {
         in_hang_up(t, HF_E_CLOSED);
         return;
@@ -374,9 +373,7 @@ static int in_data(struct transfer_in *t, struct slice payload)
     buf = uv_buf_init((char *)w->data, payload.len);
     CHECK(uv_write(&w->request, (uv_stream_t *)&t->pipe, &buf, 1, in_on_written) == 0);
     t->chunks++;
-    if (s->begin.id != 0) {
-        transfer_send_number(t->link, TRANSFER_ACK, s->received);
-    }
+    transfer_send_number(t->link, TRANSFER_ACK, s->received);
     if (t->chunks >= TRANSFER_CHUNKS) {
         peer_link_pause(t->link);
     }
@@ -449,8 +446,7 @@ bool transfer_in_admits(const struct transfer_in *t, uint64_t raft_id)
 void transfer_in_closed(struct transfer_in *t)
 {
     t->link = NULL;
-    if (t->state == IN_PREPARING ||
-        (t->state == IN_RECEIVING && !in_is_complete(t) && t->stream.begin.id == 0)) {
+    if (t->state == IN_PREPARING) {
         in_give_up_stream(t);
     }
 }

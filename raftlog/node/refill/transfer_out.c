@@ -49,7 +49,6 @@ struct transfer_out {
     struct peer_target *target;
     struct peer_link *link;
     bool accepted;  /* a READY has come */
-    bool resumable; /* the receiver acknowledges */
     bool sized;     /* the receiver was told the exact size */
     uint64_t sent;  /* offsets in the stream */
     uint64_t acked;
@@ -165,9 +164,6 @@ static void out_was_read(uv_work_t *work, int status)
     }
     t->sent += t->chunk_len;
     *t->config.sent_bytes += t->chunk_len;
-    if (!t->resumable) {
-        out_acknowledge(t, t->sent);
-    }
     if (peer_link_send(t->link, TRANSFER_DATA, chunk, t->chunk_len) == HF_OK) {
         out_send_next(t); /* else the link is closing */
     }
@@ -206,9 +202,7 @@ static void out_send_next(struct transfer_out *t)
     left = spool_written_bytes(t->spool) - t->sent;
     if (!t->exporting && !t->sized) {
         t->sized = true;
-        if (t->resumable) {
-            transfer_send_number(t->link, TRANSFER_SKIPPED, t->skipped);
-        }
+        transfer_send_number(t->link, TRANSFER_SKIPPED, t->skipped);
         transfer_send_number(t->link, TRANSFER_SIZE, t->sent + left);
     }
     if (!t->exporting && left == 0) {
@@ -291,7 +285,7 @@ int transfer_out_start(const struct transfer_out_config *config,
     t->config.address = t->address;
     t->config.other = t->other;
     /* It only tells the transfers of one node apart. */
-    t->id = config->without_id ? 0 : uv_hrtime() | 1;
+    t->id = uv_hrtime() | 1;
     t->begun_ms = t->budget_ms = out_now(t);
     t->work.data = t->export_work.data = t;
     if (config->estimate != 0) {
@@ -341,8 +335,7 @@ void transfer_out_tick(struct transfer_out *t)
         out_end(t, HF_E_TIMEOUT);
     }
     if (!t->ending) {
-        if (t->resumable && t->state == OUT_SENDING &&
-            now - t->alive_ms >= TRANSFER_ALIVE_MS) {
+        if (t->state == OUT_SENDING && now - t->alive_ms >= TRANSFER_ALIVE_MS) {
             t->alive_ms = now;
             transfer_send_number(t->link, TRANSFER_SKIPPED, t->skipped);
         }
@@ -401,15 +394,12 @@ static int out_ready(struct transfer_out *t, struct slice payload)
     uint64_t id = bytes_read_u64(&in);
     uint64_t offset = bytes_read_u64(&in);
 
-    if (payload.len > 0 || t->accepted) {
-        if (in.failed || id != t->id || offset < t->acked || offset > t->sent ||
-            payload.len > READY_BYTES + DELTA_SUMMARY_MAX) {
-            return HF_E_PROTOCOL;
-        }
-        t->resumable = true;
-        t->sent = offset;
-        out_acknowledge(t, offset);
+    if (in.failed || id != t->id || offset < t->acked || offset > t->sent ||
+        payload.len > READY_BYTES + DELTA_SUMMARY_MAX) {
+        return HF_E_PROTOCOL;
     }
+    t->sent = offset;
+    out_acknowledge(t, offset);
     if (!t->accepted && t->config.estimate != 0) {
         if (payload.len > READY_BYTES) {
             op_buffer_append(&t->summary, payload.data + READY_BYTES,
@@ -466,7 +456,7 @@ void transfer_out_closed(struct transfer_out *t)
 {
     t->link = NULL;
     t->state = OUT_DIALLING; /* the target dials again */
-    if (!t->resumable) {
+    if (!t->accepted) {
         out_end(t, HF_E_CLOSED);
     }
 }

@@ -9,7 +9,6 @@
 
 /* A sound copy arrives within a round trip, unless the voter that has it is down. */
 #define REPAIR_DELAY_MS 1000
-#define LEVEL_BACKOFF   4U
 
 static void on_settled(void *ctx, int status, const struct op_reply *reply)
 {
@@ -45,7 +44,7 @@ void withheld_settle(void *raftlog, const struct withheld_lease *lease)
         entry.delay.set = true;
         entry.delay.value = REPAIR_DELAY_MS;
         /* This cuts the delay to the queue's max_delay, which would reject it otherwise. */
-        request.settle.backoff = machine_level(r->machine) >= LEVEL_BACKOFF;
+        request.settle.backoff = true;
     }
     if (op_encode_fields(&request, &fields) == HF_OK) {
         const struct command command = {.type = OP_SETTLE,

@@ -224,10 +224,7 @@ static bool has_ready_messages(const struct machine *m, const struct queue *q)
 
 static enum fire_scope saving_scope(const struct raftlog *r, int64_t due_ms)
 {
-    if (due_ms > raftlog_now_ms(r)) {
-        return FIRE_NOTHING;
-    }
-    return r->machine->level >= 6 ? FIRE_SAVING : FIRE_ALL;
+    return due_ms > raftlog_now_ms(r) ? FIRE_NOTHING : FIRE_SAVING;
 }
 
 static enum fire_scope scope_of_timers(const struct raftlog *r, uint32_t queue)

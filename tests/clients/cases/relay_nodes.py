@@ -214,22 +214,6 @@ def a_token_is_not_relayed_in_plain_text(t):
 
 
 @case("by name")
-def relays_beside_an_older_node(t):
-    t.use_own_cluster()
-    t.cluster.programs[3] = BUILD / "released/0.4.0/holdfastd"
-    t.cluster.heal()
-    t.create()
-    for leader, answering in (1, [1, 1, 3]), (3, [1, 2, 3]):
-        t.cluster.lead(leader)
-        assert [Relayed(t, node).hello.fields["node"] for node in t.cluster.nodes] == answering
-    # Nobody can relay now, so the client dials its balancer until that picks the leader.
-    picks = [3, 2, 1, 2]
-    t.network.routes[1] = lambda: t.cluster.direct[picks.pop() if picks else 3]
-    reach_only(t, 1)
-    send(t, t.driver([1]), "x")
-
-
-@case("by name")
 def all_clients_at_a_follower_with_tls(t):
     cert, key = files = certificate(t, "node", "IP:" + HOST)
     use_cluster_with_logins(t, 3, election_ms=300)

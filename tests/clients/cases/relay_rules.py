@@ -16,7 +16,7 @@ from collections.abc import Sequence
 
 from cases.login import certificate
 from cases.relay_nodes import command, tls_client
-from cluster import BUILD, HOST
+from cluster import HOST
 from context import Context, case
 from support import PATIENCE, until
 from wire import OK, Frame, read_frame
@@ -38,7 +38,6 @@ class Node:
     auth: bool
     tls: str  # "off", "on", or "require" for client certificates
     public: bool
-    old: bool = False
 
     def admits(self, client: Client) -> bool:
         """The node's rules, as the manual states them."""
@@ -57,8 +56,6 @@ class Node:
 
 
 def may_pass(client: Client, follower: Node, leader: Node) -> bool:
-    if follower.old:  # It does not tell the leader that it requires logins.
-        return dataclasses.replace(follower, auth=False).admits(client) and leader.admits(client)
     return follower.admits(client) and leader.admits(client) and (leader.auth or not follower.auth)
 
 
@@ -81,8 +78,6 @@ def start(t: Context, nodes: dict[int, Node]) -> dict[bool, ssl.SSLContext]:
             flags += [] if node.auth or node.tls == "require" else ["--allow-insecure"]
             t.cluster.listen[number] = f"0.0.0.0:{t.cluster.direct[number][1]}"
             t.cluster.addresses[number] = f"{REMOTE}:{t.cluster.direct[number][1]}"
-        if node.old:
-            t.cluster.programs[number] = BUILD / "released/0.5.0/holdfastd"
     t.cluster.heal()
     return contexts
 
@@ -130,13 +125,6 @@ def try_every_pair(t: Context, mixes: Sequence[Node]) -> None:
 def a_relay_keeps_the_rules_of_both_nodes(t: Context) -> None:
     mixes = itertools.product((False, True), ("off", "on", "require"), (False, True))
     try_every_pair(t, [Node(*mix) for mix in mixes])
-
-
-@case("by name")
-def a_relay_keeps_the_rules_beside_older_nodes(t: Context) -> None:
-    ports = ("off", False), ("off", True), ("require", True)
-    mixes = itertools.product((False, True), ports, (False, True))
-    try_every_pair(t, [Node(auth, tls, public, old) for auth, (tls, public), old in mixes])
 
 
 @case("c", "direct")

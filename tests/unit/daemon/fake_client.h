@@ -27,7 +27,6 @@ struct client {
     uint64_t digest;
     uint32_t pushed; /* messages of subscriptions */
     uint32_t credited; /* The credit that responses to settles have reported. */
-    bool result_dropped; /* As the last settle has reported for its first entry. */
     bool more;
 };
 
@@ -57,7 +56,6 @@ static void on_reply(void *ctx, const struct op_reply *reply)
         c->more = reply->subscribe.more;
     } else if (c->status == HF_OK && reply->op == OP_SETTLE) {
         c->credited += reply->settle.credit;
-        c->result_dropped = reply->settle.count > 0 && reply->settle.results[0].result_dropped;
     } else if (c->status == HF_OK && reply->op == OP_SEND) {
         c->count = reply->send.count;
     } else if (c->status == HF_OK && reply->op == OP_NODE_STATUS) {

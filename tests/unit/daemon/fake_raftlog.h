@@ -59,7 +59,6 @@ static struct {
     bool disk_low;
     int64_t now_ms;
     int64_t date_offset_ms;
-    uint32_t level; /* 0 = the default of machine_level */
     int64_t clock_ms;
     uint64_t term;
     uint64_t leader_id;
@@ -811,11 +810,10 @@ uint64_t machine_store_bytes(const struct machine *m)
     return 0;
 }
 
-/* Most of level 4 is tested with real nodes, in tests/clients/cases/heartbeats.py. */
 uint32_t machine_level(const struct machine *m)
 {
     (void)m;
-    return fake.level != 0 ? fake.level : 3;
+    return LEVEL_HIGHEST;
 }
 
 bool machine_knows_attempt(struct machine *m, const struct op_receive *op)

@@ -474,13 +474,10 @@ static int create_with_reserve(uint64_t id)
     return clients[0].status;
 }
 
-static void the_reserve_begins_at_level_7_and_has_an_end(void **state)
+static void the_reserve_has_an_end(void **state)
 {
     (void)state;
     fake.disk_low = true;
-    fake.level = 6;
-    assert_int_equal(create_with_reserve(5), HF_E_DISK_LOW);
-    fake.level = 7;
     assert_int_equal(create_with_reserve(6), HF_OK);
     fake.disk_critical = true;
     assert_int_equal(create_with_reserve(7), HF_E_DISK_LOW);
@@ -497,14 +494,10 @@ static int close_with_reserve(uint64_t id)
     return clients[0].status;
 }
 
-static void the_reserve_of_a_bundle_is_skipped_below_level_8(void **state)
+static void a_bundle_has_the_reserve(void **state)
 {
     (void)state;
-    fake.level = 7;
-    assert_int_equal(close_with_reserve(5), HF_OK);
     fake.disk_low = true;
-    assert_int_equal(close_with_reserve(6), HF_E_DISK_LOW);
-    fake.level = 8;
     assert_int_equal(close_with_reserve(7), HF_OK);
 }
 
@@ -1376,8 +1369,8 @@ int main(void)
         TEST(what_the_machine_refuses_is_not_proposed),
         TEST(full_disk_refuses_sends_but_not_acks),
         TEST(commits_are_rejected_later_than_sends),
-        TEST(the_reserve_begins_at_level_7_and_has_an_end),
-        TEST(the_reserve_of_a_bundle_is_skipped_below_level_8),
+        TEST(the_reserve_has_an_end),
+        TEST(a_bundle_has_the_reserve),
         TEST(refused_proposal_is_answered_at_once),
         TEST(unknown_outcome_is_told_as_such),
         TEST(membership_conflict_carries_its_reason),

@@ -13,7 +13,6 @@ static void start_worker(uint32_t slots, uint32_t backlog)
     static const uint8_t attempt[16] = STREAM;
     struct op_request r = {.op = OP_SUBSCRIBE};
 
-    fake.level = fake.level != 0 ? fake.level : 7;
     fake.queues[0].ready = slots + backlog;
     r.subscribe = (struct op_subscribe){.queue = slice_text("a"),
                                         .credit = slots,
@@ -71,17 +70,6 @@ static void slots_do_not_wait_for_each_others_claims(void **state)
     settle();
     assert_int_equal(worker->pushed, 20);
     assert_int_equal(worker->credited, 20);
-}
-
-static void below_level_7_one_claim_is_in_flight(void **state)
-{
-    (void)state;
-    fake.level = 6;
-    start_worker(3, 10);
-    finish_jobs(3);
-    assert_int_equal(fake_finish(HF_OK), 4);
-    settle();
-    assert_int_equal(worker->pushed, 3);
 }
 
 static void an_empty_claim_leaves_no_gap_in_the_attempts(void **state)
@@ -240,34 +228,11 @@ static void lost_claims_end_the_subscription(void **state)
     assert_int_equal(dispatch_in_flight(dispatch), 0);
 }
 
-static void a_result_that_the_level_cannot_store_is_reported(void **state)
-{
-    static const uint8_t receipt[RECEIPT_BYTES] = {1};
-    struct op_settle_entry entry = {.receipt = slice_of(receipt, sizeof receipt),
-                                    .result = slice_text("42")};
-    struct op_request r = {.op = OP_SETTLE,
-                           .settle = {.queue = slice_text("a"),
-                                      .kind = SETTLE_ACK,
-                                      .entries = &entry,
-                                      .count = 1}};
-
-    (void)state;
-    fake.level = 6;
-    start_worker(2, 0);
-    finish_jobs(1);
-    settle();
-    assert_false(worker->result_dropped);
-    assert_int_equal(ask(worker, &r, 99), HF_OK);
-    settle();
-    assert_true(worker->result_dropped);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(one_commit_settles_and_then_delivers),
         TEST(slots_do_not_wait_for_each_others_claims),
-        TEST(below_level_7_one_claim_is_in_flight),
         TEST(an_empty_claim_leaves_no_gap_in_the_attempts),
         TEST(messages_behind_a_gap_are_released),
         TEST(a_claim_that_overtakes_another_loses_nothing),
@@ -279,7 +244,6 @@ int main(void)
         TEST(a_close_detaches_settles_around_a_waiting_receive),
         TEST(claims_in_flight_outlive_the_term),
         TEST(lost_claims_end_the_subscription),
-        TEST(a_result_that_the_level_cannot_store_is_reported),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,9 @@
 #include "raftlog/peer/handshake.h"
 #include "tests/lib/test.h"
 
+#include <openssl/hmac.h>
+#include <openssl/sha.h>
+
 static const struct handshake_self acceptor = {"cluster", "secret", 1, 1001, 0};
 static const struct handshake_self dialer = {"cluster", "secret", 2, 1002, 0};
 static const struct handshake_peer wanted = {.purpose = PURPOSE_RAFT, .node = 1, .disk_id = 1001};
@@ -176,8 +179,7 @@ static void a_changed_answer_is_refused(void **state)
                      HF_E_AUTH_FAILED);
 }
 
-/* A dialer says which levels of a cluster its program knows. One of release 0.1.0 has
- * zeros there, and knows level 1. */
+/* A dialer says which levels of a cluster its program knows. */
 static void a_proof_says_which_levels_are_known(void **state)
 {
     struct talk t;
@@ -186,6 +188,33 @@ static void a_proof_says_which_levels_are_known(void **state)
     assert_int_equal(prove(&dialer, &wanted, &t), HF_OK);
     assert_int_equal(t.seen.level_lowest, LEVEL_LOWEST);
     assert_int_equal(t.seen.level_highest, LEVEL_HIGHEST);
+}
+
+/* The status for the proof of a program that knows no higher level, signed as handshake.h says. */
+static enum handshake_status status_for_level(uint16_t highest)
+{
+    enum { LABEL_BYTES = 8, SIGNED_BYTES = 144 };
+    uint8_t text[LABEL_BYTES + HANDSHAKE_CHALLENGE_BYTES + SIGNED_BYTES] = "dialer";
+    uint8_t key[SHA256_DIGEST_LENGTH];
+    struct talk t;
+
+    assert_int_equal(prove(&dialer, &wanted, &t), HF_OK);
+    bytes_put_u16(t.proof + 106, highest);
+    memcpy(text + LABEL_BYTES, t.challenge, HANDSHAKE_CHALLENGE_BYTES);
+    memcpy(text + LABEL_BYTES + HANDSHAKE_CHALLENGE_BYTES, t.proof, SIGNED_BYTES);
+    SHA256((const uint8_t *)dialer.secret, strlen(dialer.secret), key);
+    HMAC(EVP_sha256(), key, sizeof key, text, sizeof text, t.proof + SIGNED_BYTES, NULL);
+    assert_int_equal(
+        handshake_check_proof(&acceptor, t.challenge, t.proof, &t.seen, &t.status), HF_OK);
+    return t.status;
+}
+
+static void a_program_before_the_previous_release_is_refused(void **state)
+{
+    (void)state;
+    assert_int_equal(status_for_level(LEVEL_SERVED), HANDSHAKE_OK);
+    assert_int_equal(status_for_level(LEVEL_SERVED - 1), HANDSHAKE_OTHER_LEVEL);
+    assert_int_equal(status_for_level(0), HANDSHAKE_OTHER_LEVEL); /* release 0.1.0 */
 }
 
 /* Told from bytes that are no handshake, whatever else stands in it. */
@@ -254,6 +283,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(both_sides_are_proven),
         cmocka_unit_test(a_proof_says_which_levels_are_known),
+        cmocka_unit_test(a_program_before_the_previous_release_is_refused),
         cmocka_unit_test(a_later_version_is_known_as_such),
         cmocka_unit_test(an_unknown_refusal_is_a_refusal),
         cmocka_unit_test(strangers_are_refused),

@@ -92,7 +92,6 @@ static void scene_make(struct scene *s)
         .now_ms = 1000,
         .self = identity_raft_id(1, 10),
         .auto_rejoin = true,
-        .level = 2,
         .alive = scene_alive,
         .linked = scene_linked,
         .addresses = scene_addresses,
@@ -158,9 +157,7 @@ static void who_cannot_be_reached_is_not_promoted(void **state)
     assert_int_equal(next(&s, &step), REFORM_PROMOTE);
 }
 
-/* The membership follows a member's address from level 2 on; nodes of release 0.1.0 never
- * see such a change. */
-static void a_moved_node_is_written_down_from_level_2_on(void **state)
+static void a_moved_node_is_written_down(void **state)
 {
     struct reform_step step;
     struct roster_entry e;
@@ -169,9 +166,6 @@ static void a_moved_node_is_written_down_from_level_2_on(void **state)
     (void)state;
     scene_make(&s);
     s.moved = "elsewhere:7";
-    s.view.level = 1;
-    assert_int_equal(next(&s, &step), REFORM_NOTHING);
-    s.view.level = 2;
     assert_int_equal(next(&s, &step), REFORM_MOVE);
     assert_int_equal(roster_parse(&step.member, &e), HF_OK);
     assert_true(e.raft_id == identity_raft_id(2, 20));
@@ -301,7 +295,7 @@ int main(void)
         cmocka_unit_test(a_former_disk_returns_only_to_its_own_machine),
         cmocka_unit_test(others_wait_for_the_operator),
         cmocka_unit_test(who_cannot_be_reached_is_not_promoted),
-        cmocka_unit_test(a_moved_node_is_written_down_from_level_2_on),
+        cmocka_unit_test(a_moved_node_is_written_down),
         cmocka_unit_test(nobody_comes_in_on_an_old_knock_or_when_full),
         cmocka_unit_test(a_silent_spare_is_not_promoted),
     };

@@ -68,8 +68,7 @@ static void a_beginning_comes_back(void **state)
     }
 }
 
-/* Cut short before the id, which release 0.3.0 does not send, it is rejected. What
- * a later version adds is skipped. */
+/* Cut short, it is rejected. What a later version adds is skipped. */
 static void a_cut_beginning_is_refused(void **state)
 {
     struct snapshot_mark mark = mark_of(3);
@@ -81,8 +80,8 @@ static void a_cut_beginning_is_refused(void **state)
     (void)state;
     for (i = 0; i <= len + 1; i++) {
         assert_int_equal(transfer_decode_begin(slice_of(bytes, i), &out),
-                         i >= len - 8 ? HF_OK : HF_E_PROTOCOL);
-        assert_true(i < len - 8 || out.id == (i >= len ? 77 : 0));
+                         i >= len ? HF_OK : HF_E_PROTOCOL);
+        assert_true(i < len || out.id == 77);
     }
     assert_int_equal(encode(1, &mark, bytes, len - 1), 0);
 }

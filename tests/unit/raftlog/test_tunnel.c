@@ -31,10 +31,8 @@ struct stream {
 static struct raftlog nodes[2];
 static struct peer_link links[2] = {{LEADER}, {FOLLOWER}};
 static STAILQ_HEAD(, frame) wire = STAILQ_HEAD_INITIALIZER(wire);
-static struct peer_report leader_report;
 static struct stream streams[TUNNELS];
 static uint32_t opened;
-static uint8_t highest_kind;
 static int64_t now_ms;
 
 int peer_link_send(struct peer_link *l, uint32_t type, uint8_t *payload, size_t len)
@@ -46,7 +44,6 @@ int peer_link_send(struct peer_link *l, uint32_t type, uint8_t *payload, size_t 
     *f = (struct frame){.to = l->to, .len = len};
     f->payload = payload;
     STAILQ_INSERT_TAIL(&wire, f, next);
-    highest_kind = payload[8] > highest_kind ? payload[8] : highest_kind;
     return HF_OK;
 }
 
@@ -80,13 +77,6 @@ struct peer_link *peer_net_find(struct peer_net *n, enum handshake_purpose purpo
     (void)purpose;
     (void)raft_id;
     return &links[FOLLOWER];
-}
-
-const struct peer_report *report_of(const struct raftlog *r, uint64_t raft_id)
-{
-    (void)r;
-    (void)raft_id;
-    return &leader_report;
 }
 
 bool report_refuses(const struct raftlog *r, const struct peer_link *l)
@@ -203,8 +193,6 @@ static int setup(void **state)
     (void)state;
     memset(nodes, 0, sizeof nodes);
     opened = 0;
-    highest_kind = 0;
-    leader_report.level_highest = LEVEL_HIGHEST;
     for (int i = 0; i < 2; i++) {
         nodes[i].life.phase = NODE_RUNNING;
         nodes[i].leader_id = LEADER;
@@ -291,20 +279,6 @@ static void many_busy_tunnels_share_the_pool(void **state)
     assert_true(sum <= TUNNELS * TUNNEL_FIRST_BYTES + TUNNEL_POOL_BYTES);
 }
 
-/* Both ends then use only the four kinds of frames that release 0.5.0 knows. */
-static void a_tunnel_of_release_0_5_0_has_the_full_window(void **state)
-{
-    struct stream *s;
-
-    (void)state;
-    leader_report.level_highest = 6;
-    s = open_stream();
-    stay_quiet();
-    assert_int_equal(keep_busy(s, 1), TUNNEL_WINDOW_BYTES);
-    assert_int_equal(keep_busy(s, 1), TUNNEL_WINDOW_BYTES);
-    assert_in_range(highest_kind, 1, 4);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -315,7 +289,6 @@ int main(void)
         TEST(a_busy_tunnel_has_the_full_window_until_it_falls_quiet),
         TEST(credit_that_is_given_back_may_cross_new_credit),
         TEST(many_busy_tunnels_share_the_pool),
-        TEST(a_tunnel_of_release_0_5_0_has_the_full_window),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
