@@ -28,6 +28,7 @@
 #include "raftlog/machine/history/history_check.h"
 #include "raftlog/machine/bundle/bundle_check.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/standing.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -312,7 +313,7 @@ static int see_place(struct verify *v, uint32_t number, uint64_t id, struct slic
         t->grouped.ready += state == MESSAGE_READY;
         t->grouped.leased += state == MESSAGE_LEASED;
         t->grouped.waiting +=
-            state == MESSAGE_SCHEDULED && (slot.flags & SLOT_RETRY) != 0;
+            state == MESSAGE_SCHEDULED && standing_rules(v->m->level, state, &slot).blocks_group;
         t->grouped.parked += state == MESSAGE_PARKED;
     }
     if (state == MESSAGE_LEASED && slot.since_ms < t->leased_ms) {
@@ -369,14 +370,16 @@ static int see_retrying(void *ctx, struct slice key, struct slice value)
     struct tally *t = tally_of(v, bytes_get_u32(key.data), &q);
     uint8_t at[DUE_KEY_BYTES];
     struct slice entry;
+    struct slot slot;
 
     if (t != NULL && (q->flags & QUEUE_SWEEPING) != 0 && bytes_get_u64(value.data) != q->floor_id) {
         return HF_OK;
     }
-    if (t == NULL || (find_seen(v, id)->slot_flags & SLOT_RETRY) == 0 ||
+    if (t == NULL ||
         !store_get(v->m->store, TREE_DUE,
                    due_key(at, q->number, LANE_SCHEDULED, bytes_get_i64(key.data + 4), id),
-                   &entry)) {
+                   &entry) ||
+        slot_decode(entry, &slot) != HF_OK || !standing_is_between_attempts(&slot)) {
         return wrong(v, "message %llu is listed as a retry, but waits for none",
                      (unsigned long long)id);
     }

@@ -14,6 +14,7 @@
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/routing/backfill.h"
 #include "raftlog/machine/routing/backfill_copy.h"
+#include "raftlog/machine/standing.h"
 
 /* Where a replay continues: acked i64, id u64. */
 #define CURSOR_BYTES 16u
@@ -256,7 +257,7 @@ static void come_back(struct machine *m, struct queue *q, uint64_t id, struct sl
 {
     const struct place ready = {.state = MESSAGE_READY};
 
-    slot->flags &= (uint16_t) ~(SLOT_RETRY | SLOT_LAPSED | SLOT_REPEATED);
+    standing_forget_delivery(slot);
     slot->position_ms = m->now_ms;
     slot->first_received_ms = 0;
     slot->since_ms = 0;

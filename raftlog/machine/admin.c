@@ -31,6 +31,7 @@
 #include "raftlog/machine/frozen/discard.h"
 #include "raftlog/machine/routing/timers.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/standing.h"
 
 static int refuse_different(struct machine *m, const struct queue *q,
                             const struct queue_config *wanted, struct op_error *error)
@@ -472,7 +473,7 @@ uint64_t admin_unpark(struct machine *m, struct queue *q, uint64_t id,
     slot->deliveries = 0;
     slot->failures = 0;
     suspect_clear(slot);
-    slot->flags &= (uint16_t)~SLOT_LAPSED;
+    standing_forget_lapse(slot);
     place_put(m, q, id, slot, place);
     once_take(m, q, id);
     return 1;

@@ -6,6 +6,7 @@
 #include "raftlog/machine/lease/dead_letter.h"
 #include "raftlog/machine/lease/partition.h"
 #include "raftlog/machine/routing/notice.h"
+#include "raftlog/machine/standing.h"
 
 /* Of the errors of a message's earlier moves: a full batch must fit into a frame. */
 #define EARLIER_ERROR_BYTES 512u
@@ -113,7 +114,7 @@ int delivery_describe(struct machine *m, const struct queue *q, uint64_t id,
     out->failures = slot->failures;
     out->crashes = slot->crashes;
     out->state = place.state;
-    out->retry = (slot->flags & SLOT_RETRY) != 0;
+    out->retry = standing_is_between_attempts(slot);
     out->sent_at = message.sent_ms;
     out->redriven_at = slot->redriven_ms;
     out->first_received_at = slot->first_received_ms;

@@ -46,6 +46,7 @@
 #include "raftlog/machine/lease/rate.h"
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/routing/publisher.h"
+#include "raftlog/machine/standing.h"
 
 #include <stdio.h>
 
@@ -277,7 +278,7 @@ static bool move(struct change *c, uint64_t id, struct lookup *found)
         slot->priority = c->op->priority;
         place = found->place;
     } else if (found->place.state == MESSAGE_SCHEDULED) {
-        if ((slot->flags & SLOT_RETRY) == 0) {
+        if (!standing_is_between_attempts(slot)) {
             move_ttl(c, id, slot, c->due_ms - slot->position_ms);
             slot->position_ms = c->due_ms;
         }
@@ -285,7 +286,7 @@ static bool move(struct change *c, uint64_t id, struct lookup *found)
             place.state = MESSAGE_SCHEDULED;
             place.due_ms = c->due_ms;
         } else {
-            slot->flags &= (uint16_t)~SLOT_RETRY;
+            standing_end_wait(slot);
         }
     }
     if (place.state == MESSAGE_READY && place_is_expired(c->m, c->q, slot)) {

@@ -7,6 +7,7 @@
 #include "raftlog/machine/admission/charge.h"
 #include "raftlog/machine/frozen/owner.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/standing.h"
 
 #include <stdio.h>
 
@@ -173,6 +174,20 @@ static bool is_there(struct machine *m, struct queue *q, struct once *once)
     }
 }
 
+/* Call this after is_there has found the message. */
+static struct standing_rules rules_of(const struct machine *m, const struct once *once)
+{
+    static const struct slot unknown; /* The slot of a lease is not always found. */
+
+    return standing_rules(m->level, once->place.state,
+                          once->place.state == MESSAGE_LEASED ? &unknown : &once->slot);
+}
+
+static bool holds_id(struct machine *m, struct queue *q, struct once *once)
+{
+    return is_there(m, q, once) && rules_of(m, once).holds_dedup_id;
+}
+
 /* A producer that tries its transaction again must get a message that it can commit. */
 static bool is_rolled_back(struct machine *m, const struct queue *q, uint64_t id)
 {
@@ -185,10 +200,9 @@ static enum once_kind decide(struct machine *m, struct queue *q, struct once *on
 {
     switch (q->config.value[QUEUE_dedup_mode]) {
     case DEDUP_UNTIL_DONE:
-        return is_there(m, q, once) ? ONCE_DUPLICATE : ONCE_NEW;
+        return holds_id(m, q, once) ? ONCE_DUPLICATE : ONCE_NEW;
     case DEDUP_REPLACE:
-        return is_there(m, q, once) && (once->place.state == MESSAGE_READY ||
-                                        once->place.state == MESSAGE_SCHEDULED)
+        return is_there(m, q, once) && rules_of(m, once).is_replaceable
                    ? ONCE_REPLACE
                    : ONCE_NEW;
     default:
@@ -357,7 +371,7 @@ bool once_is_taken(struct machine *m, struct queue *q, uint64_t id)
     if (!find_stored(m, q, id, &stored, &once) || !once.known || once.id == id) {
         return false;
     }
-    taken = is_there(m, q, &once);
+    taken = holds_id(m, q, &once);
     /* The search for the other message has moved the cursors. An acked message has no place. */
     holder = place_queue(m, id);
     if (holder != NULL) {
@@ -459,7 +473,7 @@ static bool may_forget(struct machine *m, struct queue *q, struct once *once)
     if (q->config.value[QUEUE_dedup_mode] == DEDUP_WINDOW) {
         return once->sent_ms + q->config.value[QUEUE_dedup_window] <= m->now_ms;
     }
-    return !is_there(m, q, once) || PLANTED(dedup_id_forgotten_early);
+    return !holds_id(m, q, once) || PLANTED(dedup_id_forgotten_early);
 }
 
 static bool read_record(struct machine *m, struct once *once, struct slice *value)

@@ -22,6 +22,7 @@
 #include "raftlog/machine/removal.h"
 #include "raftlog/machine/lease/retrying.h"
 #include "raftlog/machine/routing/publisher.h"
+#include "raftlog/machine/standing.h"
 
 #define MOVED_BYTES 28u
 /* A step's budget counts this many removed records as one unit. */
@@ -271,8 +272,10 @@ void place_drop(struct machine *m, struct queue *q, enum message_state state)
     }
     if (state == MESSAGE_SCHEDULED && store_here(m->store, TREE_DUE, &key, &value)) {
         const int64_t due_ms = bytes_get_i64(key.data + 5);
+        struct slot slot;
 
-        if (value.len >= 20 && (bytes_get_u16(value.data + 2) & SLOT_RETRY) != 0) {
+        if (q->retrying > 0 && place_slot(m, value, &slot) &&
+            standing_is_between_attempts(&slot)) {
             retrying_leave(m, q, bytes_get_u64(key.data + 13), due_ms);
         }
         plan_remove(m, q, due_ms);
@@ -648,7 +651,7 @@ void place_set_aside(struct machine *m, struct queue *q, uint64_t id, struct slo
     const struct place parked = {.state = MESSAGE_PARKED};
 
     place_unexpire(m, q, id, slot);
-    slot->flags &= (uint16_t) ~(SLOT_RETRY | SLOT_LAPSED | SLOT_REPEATED);
+    standing_forget_delivery(slot);
     slot->position_ms = m->now_ms;
     counter_renew(m, &slot->version); /* its place cannot be derived any more */
     place_put(m, q, id, slot, parked);

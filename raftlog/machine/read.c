@@ -31,6 +31,7 @@
 #include "raftlog/machine/frozen/quarantine.h"
 #include "raftlog/machine/routing/history_read.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/standing.h"
 
 /* One of the moves that a message remembers, in an answer, without its error. */
 #define DEAD_LETTER_BYTES (LIMIT_QUEUE_NAME + LIMIT_ACTOR + 64u)
@@ -670,11 +671,12 @@ static bool peek_next(struct machine *m, const struct queue *q, const struct op_
                      : store_next(m->store, r->tree, key, value);
 }
 
-static bool is_retry(struct slice value)
+static bool is_retry(const struct machine *m, struct slice value)
 {
     struct slot slot;
 
-    return slot_decode(value, &slot) != HF_OK || (slot.flags & SLOT_RETRY) != 0;
+    return slot_decode(value, &slot) != HF_OK ||
+           standing_of(m->level, MESSAGE_SCHEDULED, &slot) == STANDING_RETRYING;
 }
 
 static bool is_selected(struct machine *m, const struct op_peek *op, uint64_t id,
@@ -682,7 +684,7 @@ static bool is_selected(struct machine *m, const struct op_peek *op, uint64_t id
 {
     struct slot slot;
 
-    return (!op->retry || is_retry(value)) &&
+    return (!op->retry || is_retry(m, value)) &&
            (op->group.len == 0 || slot_decode(value, &slot) != HF_OK ||
             group_select_covers(m, op->group, id, &slot));
 }

@@ -8,6 +8,7 @@
 #include "raftlog/machine/bundle/final_job.h"
 #include "raftlog/machine/bundle/repeat.h"
 #include "raftlog/machine/history/outcome.h"
+#include "raftlog/machine/standing.h"
 
 /* The bundle that a part names. It may be gone. */
 struct owner {
@@ -280,7 +281,7 @@ void part_join(struct machine *m, uint64_t id, struct slot *slot, struct slice f
 void part_enters(struct machine *m, uint64_t id, struct slot *slot,
                  enum message_state state)
 {
-    const enum part_state next = state == MESSAGE_PARKED ? PART_PARKED : PART_PENDING;
+    const enum part_state next = standing_rules(m->level, state, slot).part;
 
     if (slot->part == PART_DEAD_LETTER ||
         (PLANTED(kicked_part_stays_dead) && slot->part == PART_PARKED)) {

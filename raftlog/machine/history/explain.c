@@ -21,6 +21,7 @@
 #include "raftlog/machine/routing/search.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/standing.h"
 
 /* The entries of each index in which EXPLAIN looks for a job that crashes its worker. */
 #define CRASHER_SEARCHED 1024U
@@ -69,7 +70,7 @@ static bool describe(struct explaining *x, struct message_id id, struct lookup *
     *out = (struct explain_message){
         .id = machine_message_id(x->m, message.sent_ms, id.low),
         .state = found->place.state,
-        .retry = (found->slot.flags & SLOT_RETRY) != 0,
+        .retry = standing_is_between_attempts(&found->slot),
         .failures = found->slot.failures,
         .due_ms = found->place.due_ms,
         .since_ms = found->slot.since_ms,
@@ -143,9 +144,9 @@ static uint64_t first_in(struct explaining *x, enum message_state state, uint32_
     return scan_next(&s) ? s.id : 0;
 }
 
-/* The group's first message with these flags. No index has that order, so this scans the state. */
+/* The group's first message in this state. No index has that order, so this scans the state. */
 static uint64_t first_of_group(struct explaining *x, enum message_state state,
-                               uint16_t flags)
+                               bool must_block)
 {
     uint8_t copy[LIMIT_GROUP];
     struct slice name;
@@ -153,7 +154,8 @@ static uint64_t first_of_group(struct explaining *x, enum message_state state,
 
     scan_open(&s, x, state, 0);
     for (uint32_t read = 0; !STEP_REACHED(EXPLAIN_READ, read) && scan_next(&s);) {
-        if ((s.slot.flags & flags) != flags) {
+        if ((s.slot.flags & SLOT_GROUPED) == 0 ||
+            (must_block && !standing_rules(x->m->level, state, &s.slot).blocks_group)) {
             continue;
         }
         read++;
@@ -225,10 +227,10 @@ static bool explain_closed_group(struct explaining *x, const struct group *g)
     out->reason = EXPLAIN_BEHIND_GROUP;
     if (group_is_blocked(x->q, g)) {
         describe_other(x, MESSAGE_PARKED,
-                       first_of_group(x, MESSAGE_PARKED, SLOT_GROUPED));
+                       first_of_group(x, MESSAGE_PARKED, false));
     } else if (g->waiting > 0 && group_keeps_order(x->q)) {
         describe_other(x, MESSAGE_SCHEDULED,
-                       first_of_group(x, MESSAGE_SCHEDULED, SLOT_GROUPED | SLOT_RETRY));
+                       first_of_group(x, MESSAGE_SCHEDULED, true));
         out->other.retry = true;
     } else if ((int64_t)g->leased >= most || (g->has_run && !group_keeps_order(x->q))) {
         describe_other(x, MESSAGE_LEASED, first_by_number(x, TREE_HELD, 0, g));

@@ -12,6 +12,7 @@
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/standing.h"
 
 /* A cursor is the number of the last job that was visited. */
 #define CURSOR_BYTES 8U
@@ -105,27 +106,13 @@ static void show_message(struct reading *r, uint64_t id, const struct message *m
     out->keys = keep(r, keys_of(r->m, id, keys));
 }
 
-static enum job_state state_of(const struct lookup *found)
-{
-    switch (found->place.state) {
-    case MESSAGE_LEASED:
-        return JOB_RUNNING;
-    case MESSAGE_PARKED:
-        return JOB_DEAD;
-    default:
-        return found->slot.failures > 0 || (found->slot.flags & SLOT_RETRY) != 0
-                   ? JOB_RETRYING
-                   : JOB_WAITING;
-    }
-}
-
 static void show_live(struct reading *r, uint64_t id, const struct lookup *found,
                       struct op_job *out)
 {
     const struct slot *slot = &found->slot;
     struct notes notes;
 
-    out->state = state_of(found);
+    out->state = standing_rules(r->m->level, found->place.state, slot).shown;
     if (!found->exact) {
         /* The bounded search among the leases has not found it, so only its state is known. */
         out->deliveries = 1;
@@ -214,7 +201,7 @@ enum job_state status_of_bundle(struct machine *m, const struct bundle *b)
     }
     if (place_find(m, b->queue, b->final_id, &found.slot, &found.place) ||
         found.place.state == MESSAGE_LEASED) {
-        return state_of(&found);
+        return standing_rules(m->level, found.place.state, &found.slot).shown;
     }
     return outcome_find(m, b->queue, (struct message_id){.low = b->final_id}, &outcome)
                ? outcome_words(outcome.job.kind)->state

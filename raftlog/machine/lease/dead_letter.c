@@ -14,6 +14,7 @@
 #include "raftlog/machine/place.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/lease/suspect.h"
+#include "raftlog/machine/standing.h"
 
 #include <stdio.h>
 
@@ -290,7 +291,7 @@ uint32_t dead_letter_forget(struct machine *m, uint64_t id)
  * consumer and error stay visible. */
 static void begin_anew(struct machine *m, struct slot *slot, int64_t position_ms)
 {
-    slot->flags &= (uint16_t) ~(SLOT_RETRY | SLOT_LAPSED | SLOT_REPEATED);
+    standing_forget_delivery(slot);
     slot->position_ms = position_ms;
     slot->first_received_ms = 0;
     slot->since_ms = 0;
@@ -436,7 +437,8 @@ void dead_letter_carry(struct machine *m, struct queue *q, struct queue *to,
     leave(m, q, to, id, slot, DEAD_NOT);
     counter_renew(m, &slot->epoch);
     slot->arrival = m->next_id++;
-    slot->flags &= (uint16_t) ~(SLOT_LAPSED | SLOT_REPEATED);
+    standing_forget_lapse(slot);
+    slot->flags &= (uint16_t)~SLOT_REPEATED;
     if (slot->expires_ms != 0) {
         due_put(m, to, LANE_EXPIRE, slot->expires_ms, id, slice_of(nothing, 1));
     }

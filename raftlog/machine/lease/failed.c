@@ -9,6 +9,7 @@
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/standing.h"
 
 #define CURSOR_HEAD     13u
 #define BYTES_PER_VISIT 512u
@@ -150,15 +151,16 @@ static void note_counts(struct failed *f, uint32_t failures, uint32_t crashes,
 }
 
 /* For a message that is still in the queue in which it failed. */
-static bool is_in_set(enum failed_set set, const struct failed *f)
+static bool is_in_set(const struct machine *m, enum failed_set set,
+                      const struct failed *f)
 {
-    switch (f->place.state) {
-    case MESSAGE_PARKED:
+    switch (standing_rules(m->level, f->place.state, &f->slot).selected) {
+    case SELECTED_AS_DEAD:
         return set == FAILED_DEAD;
-    case MESSAGE_SCHEDULED:
-        return set != FAILED_DEAD && (f->slot.flags & SLOT_RETRY) != 0;
-    case MESSAGE_READY:
-        return set == FAILED_RETRYING_OR_READY && f->slot.failures > 0;
+    case SELECTED_AS_RETRY:
+        return set != FAILED_DEAD;
+    case SELECTED_AS_DUE_RETRY:
+        return set == FAILED_RETRYING_OR_READY;
     default:
         return false;
     }
@@ -175,7 +177,7 @@ static bool recognise(struct machine *m, const struct queue *q, enum failed_set 
         f->at_ms = f->slot.since_ms > f->slot.position_ms ? f->slot.since_ms
                                                           : f->slot.position_ms;
         note_counts(f, f->slot.failures, f->slot.crashes, f->slot.first_received_ms);
-        return is_in_set(set, f);
+        return is_in_set(m, set, f);
     }
     if (set != FAILED_DEAD || f->slot.arrival == 0 ||
         !dead_letter_last(m, f->id, f->holder, &letter) || letter.queue != q->number) {

@@ -15,6 +15,7 @@
 #include "raftlog/machine/once.h"
 #include "raftlog/machine/cost/steps.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/standing.h"
 
 /* The fields that the three commands have in common. */
 struct selection {
@@ -128,7 +129,7 @@ static const char *cancel_retry(struct machine *m, struct queue *q, struct faile
 static const char *park(struct machine *m, struct queue *q, struct failed *f)
 {
     place_drop(m, q, f->place.state);
-    f->slot.flags &= (uint16_t)~SLOT_RETRY;
+    standing_end_wait(&f->slot);
     counter_renew(m, &f->slot.version);
     place_put(m, q, f->id, &f->slot, (struct place){.state = MESSAGE_PARKED});
     return NULL;

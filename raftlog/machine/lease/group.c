@@ -10,6 +10,7 @@
 #include "raftlog/machine/routing/tags.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/standing.h"
 
 /* Bits of byte 3 of a group record. */
 #define MARK_INDEPENDENT 1
@@ -215,6 +216,11 @@ static bool leases_allow(struct machine *m, const struct queue *q, const struct 
            (g->independent && most == 1 &&
             group_next_held(m, q, g, &held_ms, 0, &held, &deadline_ms) &&
             precedes(position_ms, id, held_ms, held));
+}
+
+static bool blocks(const struct machine *m, enum message_state state, const struct slot *slot)
+{
+    return standing_rules(m->level, state, slot).blocks_group;
 }
 
 static bool is_waiting(const struct queue *q, const struct group *g)
@@ -448,7 +454,7 @@ bool group_allows(struct machine *m, const struct queue *q, uint64_t id)
 bool group_admits(struct machine *m, const struct queue *q, uint64_t id,
                   const struct slot *slot, enum message_state state)
 {
-    bool retry = state == MESSAGE_SCHEDULED && (slot->flags & SLOT_RETRY) != 0;
+    bool retry = state == MESSAGE_SCHEDULED && blocks(m, state, slot);
     int64_t position_ms = retry || state == MESSAGE_PARKED ? slot->position_ms : m->now_ms;
     struct group head;
     struct group g;
@@ -490,7 +496,7 @@ void group_enter(struct machine *m, struct queue *q, uint64_t id, const struct s
     uint8_t word[16];
     struct group g;
 
-    if ((place.state == MESSAGE_SCHEDULED && (slot->flags & SLOT_RETRY) == 0) ||
+    if ((place.state == MESSAGE_SCHEDULED && !blocks(m, place.state, slot)) ||
         !group_load_of(m, q, id, &g)) {
         return;
     }
@@ -534,6 +540,7 @@ bool group_exit_begin(struct machine *m, const struct queue *q, enum message_sta
     enum store_tree tree = place_tree(state);
     struct slice key;
     struct slice value;
+    struct slot slot;
     uint16_t flags;
 
     if (q->groups == 0 || !store_here(m->store, tree, &key, &value) || value.len < 20) {
@@ -545,7 +552,8 @@ bool group_exit_begin(struct machine *m, const struct queue *q, enum message_sta
     }
     x->id = bytes_get_u64(key.data + key.len - 8);
     x->position_ms = bytes_get_i64(value.data + 12);
-    x->retry = (flags & SLOT_RETRY) != 0;
+    x->blocks = (state == MESSAGE_SCHEDULED || state == MESSAGE_PARKED) &&
+                place_slot(m, value, &slot) && blocks(m, state, &slot);
     return true;
 }
 
@@ -556,7 +564,7 @@ void group_leave(struct machine *m, struct queue *q, enum message_state state,
     struct group g;
     uint32_t *count;
 
-    if ((state == MESSAGE_SCHEDULED && !x->retry) || !group_load_of(m, q, x->id, &g)) {
+    if ((state == MESSAGE_SCHEDULED && !x->blocks) || !group_load_of(m, q, x->id, &g)) {
         return;
     }
     switch (state) {

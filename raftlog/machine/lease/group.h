@@ -109,7 +109,7 @@ static inline bool group_is_in_run(const struct queue *q, const struct group *g)
 struct group_exit {
     uint64_t id;
     int64_t position_ms;
-    bool retry;
+    bool blocks; /* See standing_rules. */
 };
 
 /* False: damaged, or below the floor of the queue. */

@@ -10,6 +10,7 @@
 #include "raftlog/machine/place.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/standing.h"
 
 void group_delay_configure(struct machine *m, struct queue *q,
                            const struct queue_config *config)
@@ -33,7 +34,7 @@ static bool is_of_group(struct machine *m, const struct queue *q, uint64_t id,
     struct slot slot;
 
     if (!place_slot(m, value, &slot) || place_is_purged(q, id, &slot) ||
-        (slot.flags & (SLOT_GROUPED | SLOT_RETRY)) != SLOT_GROUPED) {
+        (slot.flags & SLOT_GROUPED) == 0 || standing_is_between_attempts(&slot)) {
         return false;
     }
     return group_name_of(m, id, copy, &name) && slice_equal(name, group);

@@ -18,6 +18,7 @@
 #include "raftlog/machine/lease/run_return.h"
 #include "raftlog/machine/lease/suspect.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/standing.h"
 
 /* The longest form in msgpack of a message's own retry policy: a map in which each pair has the
  * longest name and a list of steps. */
@@ -112,8 +113,8 @@ int64_t lease_claim(struct machine *m, struct queue *q, uint64_t id, struct slot
         slot->first_received_ms = m->now_ms;
     }
     slot->since_ms = m->now_ms;
-    slot->flags &=
-        (uint16_t) ~(SLOT_RETRY | SLOT_LAPSED | SLOT_REPEATED | SLOT_GIVEN_BACK);
+    standing_forget_delivery(slot);
+    slot->flags &= (uint16_t)~SLOT_GIVEN_BACK;
     slot_set_consumer(slot, consumer);
     if ((slot->flags & SLOT_HELD) != 0) {
         slot->flags &= (uint16_t)~SLOT_HELD;
@@ -247,7 +248,7 @@ static void count_end(struct machine *m, struct queue *q, uint64_t id, struct sl
             counter_add(m, &slot->failures);
             q->failed++;
         }
-        slot->flags |= SLOT_LAPSED;
+        standing_note_lapse(slot);
         slot_set_error(slot, slice_text("lease_expired"));
         break;
     case LEASE_UNDELIVERED:
@@ -347,7 +348,7 @@ struct place lease_end(struct machine *m, struct queue *q, uint64_t id,
     if (place.state == MESSAGE_READY && delay_ms > 0) {
         place.state = MESSAGE_SCHEDULED;
         place.due_ms = m->now_ms + delay_ms;
-        slot->flags |= SLOT_RETRY;
+        standing_begin_wait(slot);
     }
     place_put(m, q, id, slot, place);
     if ((slot->flags & SLOT_GROUPED) != 0 && place.state != MESSAGE_PARKED) {

@@ -4,6 +4,7 @@
 #include "proto/bytes.h"
 #include "proto/check.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/standing.h"
 
 static struct slice retrying_key(uint8_t key[RETRYING_KEY_BYTES], uint32_t queue,
                                  int64_t due_ms, uint64_t id)
@@ -20,7 +21,7 @@ void retrying_enter(struct machine *m, struct queue *q, uint64_t id,
     uint8_t key[RETRYING_KEY_BYTES];
     uint8_t floor[8];
 
-    if (m->level >= 5 && (slot->flags & SLOT_RETRY) != 0) {
+    if (standing_rules(m->level, MESSAGE_SCHEDULED, slot).counts_as_retrying) {
         bytes_put_u64(floor, q->floor_id);
         store_put(m->store, TREE_RETRYING, retrying_key(key, q->number, due_ms, id),
                   slice_of(floor, sizeof floor));

@@ -8,6 +8,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/lease/lease.h"
 #include "raftlog/machine/schedule/due.h"
+#include "raftlog/machine/standing.h"
 
 #define KEY_BYTES_MAX (1U + GROUP_KEY_MAX)
 
@@ -64,7 +65,7 @@ static void return_here(struct machine *m, struct queue *q, uint64_t id,
         slot->deliveries--;
     }
     slot->failures += PLANTED(run_counted);
-    slot->flags &= (uint16_t)~SLOT_LAPSED;
+    standing_forget_lapse(slot);
     if (place_is_expired(m, q, slot)) {
         (void)place_expire(m, q, id, slot);
     } else {

@@ -10,12 +10,13 @@
 #define HF_RAFTLOG_RUN_TIME_H
 
 #include "raftlog/machine/state.h"
+#include "raftlog/machine/standing.h"
 
 /* Count the run that a settle ends. `state` is where the settle found the message. */
 static inline void run_time_add(const struct machine *m, struct queue *q,
                                 const struct slot *slot, enum message_state state)
 {
-    if (state == MESSAGE_LEASED || (slot->flags & SLOT_LAPSED) != 0) {
+    if (state == MESSAGE_LEASED || standing_has_lapsed(slot)) {
         const int64_t ms = m->now_ms > slot->since_ms ? m->now_ms - slot->since_ms : 0;
 
         q->run_ms += (uint64_t)ms;

@@ -44,6 +44,7 @@
 #include "raftlog/machine/lookup.h"
 #include "raftlog/machine/once.h"
 #include "raftlog/rules/refuse.h"
+#include "raftlog/machine/standing.h"
 
 int check_settle(struct machine *m, const struct op_settle *op, struct op_error *error)
 {
@@ -232,12 +233,12 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
     /* Only `lease_backoff` or a crash schedules a message after a lapse. */
     bool backs_off =
         h->place.state == MESSAGE_SCHEDULED &&
-        (h->slot.flags & (SLOT_LAPSED | SLOT_RETRY)) == (SLOT_LAPSED | SLOT_RETRY) &&
+        standing_has_lapsed(&h->slot) && standing_is_between_attempts(&h->slot) &&
         s->m->level >= 4; /* alike at level 3, which lacks that attribute */
 
     if (!leased && !backs_off &&
         (h->place.state != MESSAGE_READY ||
-         ((h->slot.flags & SLOT_LAPSED) == 0 && !takes_any_delivery(s)))) {
+         (!standing_has_lapsed(&h->slot) && !takes_any_delivery(s)))) {
         answer_stale(s->m, r, h->place, why_over(h));
         return;
     }
@@ -276,7 +277,10 @@ static void extend(struct settling *s, const struct receipt *receipt, struct hol
     }
     r->late = !leased || h->place.due_ms <= now;
     place_drop(s->m, s->q, h->place.state);
-    h->slot.flags &= (uint16_t) ~(SLOT_LAPSED | (backs_off ? SLOT_RETRY : 0));
+    standing_forget_lapse(&h->slot);
+    if (backs_off) {
+        standing_end_wait(&h->slot);
+    }
     suspect_on_extend(&h->slot, s->op->isolation, s->m->level);
     place_put(s->m, s->q, id, &h->slot, place);
     if (s->entry->progress.data != NULL) {
@@ -364,7 +368,7 @@ static bool was_given_back(const struct settling *s, const struct hold *h,
 {
     if (s->op->kind == SETTLE_EXTEND) {
         return delay_ms == 0 && h->place.state == MESSAGE_READY &&
-               (h->slot.flags & SLOT_LAPSED) == 0;
+               !standing_has_lapsed(&h->slot);
     }
     return s->op->kind != SETTLE_ACK && (h->slot.flags & SLOT_GIVEN_BACK) != 0;
 }

@@ -34,6 +34,7 @@
 #include "raftlog/machine/history/history.h"
 #include "raftlog/machine/lease/group_rate.h"
 #include "raftlog/machine/routing/backfill.h"
+#include "raftlog/machine/standing.h"
 
 static void spend(uint32_t *budget, uint32_t cost)
 {
@@ -138,7 +139,7 @@ static void fire_scheduled(struct machine *m, struct queue *q, uint32_t *budget)
             continue;
         }
         place_drop(m, q, MESSAGE_SCHEDULED);
-        slot.flags &= (uint16_t)~SLOT_RETRY;
+        standing_end_wait(&slot);
         m->chain = machine_mix(m->chain, id);
         if (place_is_expired(m, q, &slot)) {
             spend(budget, 1 + place_expire(m, q, id, &slot) / 16);

@@ -5,6 +5,7 @@
 #include "raftlog/machine/lease/group.h"
 #include "raftlog/machine/schedule/due.h"
 #include "raftlog/machine/cost/steps.h"
+#include "raftlog/machine/standing.h"
 
 struct walk {
     struct machine *m;
@@ -106,7 +107,7 @@ void inventory_report(struct machine *m, uint64_t id, const struct slot *slot,
         m->on_purged(m->on_purged_ctx, &(struct machine_purged){
                                            .id = id,
                                            .state = place.state,
-                                           .retry = (slot->flags & SLOT_RETRY) != 0,
+                                           .retry = standing_is_between_attempts(slot),
                                            .position_ms = slot->position_ms,
                                            .due_ms = place.due_ms,
                                            .content = content_of(&message, slot),

@@ -1,0 +1,61 @@
+/* standing.c: see standing.h. */
+#include "raftlog/machine/standing.h"
+
+static const struct standing_rules table[STANDINGS] = {
+    [STANDING_WAITING] = {.holds_dedup_id = true,
+                          .is_replaceable = true,
+                          .shown = JOB_WAITING,
+                          .part = PART_PENDING},
+    [STANDING_RUNNING] = {.holds_dedup_id = true,
+                          .shown = JOB_RUNNING,
+                          .part = PART_PENDING},
+    [STANDING_RETRYING] = {.blocks_group = true,
+                           .holds_dedup_id = true,
+                           .is_replaceable = true,
+                           .counts_as_retrying = true,
+                           .selected = SELECTED_AS_RETRY,
+                           .shown = JOB_RETRYING,
+                           .part = PART_PENDING},
+    [STANDING_RETRY_DUE] = {.holds_dedup_id = true,
+                            .is_replaceable = true,
+                            .selected = SELECTED_AS_DUE_RETRY,
+                            .shown = JOB_RETRYING,
+                            .part = PART_PENDING},
+    [STANDING_DEAD] = {.holds_dedup_id = true,
+                       .selected = SELECTED_AS_DEAD,
+                       .shown = JOB_DEAD,
+                       .part = PART_PARKED},
+};
+
+enum standing standing_of(uint32_t level, enum message_state state,
+                          const struct slot *slot)
+{
+    (void)level;
+    switch (state) {
+    case MESSAGE_LEASED:
+        return STANDING_RUNNING;
+    case MESSAGE_PARKED:
+        return STANDING_DEAD;
+    case MESSAGE_SCHEDULED:
+        return standing_is_between_attempts(slot) ? STANDING_RETRYING
+                                                  : STANDING_WAITING;
+    default:
+        return slot->failures > 0 ? STANDING_RETRY_DUE : STANDING_WAITING;
+    }
+}
+
+struct standing_rules standing_rules(uint32_t level, enum message_state state,
+                                     const struct slot *slot)
+{
+    const enum standing standing = standing_of(level, state, slot);
+    struct standing_rules rules = table[standing];
+
+    if (level < 5) {
+        rules.counts_as_retrying = false;
+    }
+    /* A delayed replacement has the failures of the message that it replaced. */
+    if (standing == STANDING_WAITING && slot->failures > 0) {
+        rules.shown = JOB_RETRYING;
+    }
+    return rules;
+}

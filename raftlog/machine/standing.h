@@ -1,0 +1,88 @@
+/* standing.h: the state of a live job, and what follows from it.
+ *
+ * The place of a message (place.h) says which index holds it. Its *standing* also says why it is
+ * there: a scheduled message may be new, or wait for a retry. standing_of computes the standing
+ * from the place and the slot, and one table has the rules for each. docs/semantics.md prints the
+ * same table.
+ *
+ * Only this module reads or changes SLOT_RETRY and SLOT_LAPSED. */
+#ifndef HF_RAFTLOG_STANDING_H
+#define HF_RAFTLOG_STANDING_H
+
+#include "raftlog/machine/message.h"
+
+enum standing {
+    STANDING_WAITING,   /* It is ready, or its sender has delayed it. */
+    STANDING_RUNNING,   /* It is leased. */
+    STANDING_RETRYING,  /* It is scheduled for a retry. */
+    STANDING_RETRY_DUE, /* It has failed, and is ready again. */
+    STANDING_DEAD,      /* It is parked. */
+    STANDINGS
+};
+
+/* Which of the `failed` commands select a job. */
+enum selected_as {
+    SELECTED_NEVER,
+    SELECTED_AS_RETRY,
+    SELECTED_AS_DUE_RETRY,
+    SELECTED_AS_DEAD
+};
+
+struct standing_rules {
+    /* Its ordered group waits for it, although it is neither ready nor leased. */
+    bool blocks_group;
+    bool holds_dedup_id; /* With dedup_mode=until_done, a send with its id is dropped. */
+    bool is_replaceable; /* With dedup_mode=replace, such a send replaces it. */
+    bool counts_as_retrying; /* See lease/retrying.h. */
+    enum selected_as selected;
+    enum job_state shown;
+    enum part_state part; /* How its bundle counts it. */
+};
+
+enum standing standing_of(uint32_t level, enum message_state state,
+                          const struct slot *slot);
+/* The row of the table for standing_of. */
+struct standing_rules standing_rules(uint32_t level, enum message_state state,
+                                     const struct slot *slot);
+
+/* Whether it was scheduled at the end of an attempt, and not by its sender. */
+static inline bool standing_is_between_attempts(const struct slot *slot)
+{
+    return (slot->flags & SLOT_RETRY) != 0;
+}
+
+/* Whether its last lease has expired, so that the holder may still extend it. */
+static inline bool standing_has_lapsed(const struct slot *slot)
+{
+    return (slot->flags & SLOT_LAPSED) != 0;
+}
+
+/* The events that change a standing. Call them while the message is in no place. */
+
+static inline void standing_begin_wait(struct slot *slot)
+{
+    slot->flags |= SLOT_RETRY;
+}
+
+static inline void standing_end_wait(struct slot *slot)
+{
+    slot->flags &= (uint16_t)~SLOT_RETRY;
+}
+
+static inline void standing_note_lapse(struct slot *slot)
+{
+    slot->flags |= SLOT_LAPSED;
+}
+
+static inline void standing_forget_lapse(struct slot *slot)
+{
+    slot->flags &= (uint16_t)~SLOT_LAPSED;
+}
+
+/* Its last delivery is over for good, because it is delivered again or starts anew. */
+static inline void standing_forget_delivery(struct slot *slot)
+{
+    slot->flags &= (uint16_t) ~(SLOT_RETRY | SLOT_LAPSED | SLOT_REPEATED);
+}
+
+#endif
