@@ -13,9 +13,6 @@ const struct group_setting group_settings[] = {
     {GROUP_RETRYING, "retry", "steps", 0},
     {GROUP_RETRYING, "retry_steps", GROUP_RETRIES, 0},
     {GROUP_RETRYING, "retry_jitter", NULL, 0},
-    {GROUP_KEEPING, "retain_acked", NULL, 3 * 86400000ll},
-    {GROUP_KEEPING, "retain_acked_bytes", NULL, 1ll << 30},
-    {GROUP_KEEPING, "retain_acked_low_disk", "delete", 0},
     /* Its own limit rejects no publish. It is deleted soon, because many clients get a new id at
      * each start, and the subscribers of a topic are limited. */
     {GROUP_BROADCAST, "max_messages", NULL, 100000},

@@ -42,7 +42,7 @@ static bool fetch_some(struct definitions *d, const char *queue)
 
     if (reply == NULL) {
         d->policies_hidden = d->error.status == HF_E_ACCESS_DENIED;
-        return d->policies_hidden || d->error.status == HF_E_UNSUPPORTED;
+        return d->policies_hidden;
     }
     json_array_foreach(json_object_get(reply, "policies"), i, item)
     {

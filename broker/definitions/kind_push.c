@@ -75,7 +75,7 @@ static bool add_target(struct definitions *d, json_t *item, void *ctx)
 
 static bool fetch_targets(struct definitions *d)
 {
-    return d->level < 4 || json_object_size(d->have[KIND_QUEUE]) == 0 ||
+    return json_object_size(d->have[KIND_QUEUE]) == 0 ||
            remote_each(d, OP_PUSH_LIST, json_object(), "targets", "queue", add_target,
                        NULL);
 }

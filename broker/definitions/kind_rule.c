@@ -316,8 +316,7 @@ static void check_times(struct definitions *d, const struct object *o,
         return;
     }
     zone_utc(&utc);
-    if (!calendar_parse(set->cron, d->level >= 2 ? CALENDAR_CRONTAB | CALENDAR_NEW : 0,
-                        &calendar, why)) {
+    if (!calendar_parse(set->cron, CALENDAR_CRONTAB | CALENDAR_NEW, &calendar, why)) {
         object_problem(d, o, "cron", "%s", why);
     } else if (calendar_next(&calendar, &utc, now_ms) == 0) {
         object_problem(d, o, "cron",

@@ -46,15 +46,13 @@ static json_t *canonical_topic(const char *name, const json_int_t values[SETTING
     return topic;
 }
 
-/* The same from TOPIC_SHOW. A zero is absent, and release 0.2.0 has no settings at all. */
+/* The same from TOPIC_SHOW. A zero is absent. */
 static json_t *topic_of_reply(const char *name, const json_t *shown)
 {
-    bool known = json_integer_value(json_object_get(shown, "check_max")) != 0;
     json_int_t values[SETTINGS];
 
     for (size_t i = 0; i < SETTINGS; i++) {
-        values[i] = known ? json_integer_value(json_object_get(shown, settings[i].name))
-                          : settings[i].usual;
+        values[i] = json_integer_value(json_object_get(shown, settings[i].name));
     }
     if (values[SETTING_DEDUP_WINDOW] == 0) {
         values[SETTING_DEDUP_WINDOW] = LIMIT_DEDUP_WINDOW_DEFAULT_MS;

@@ -205,7 +205,6 @@ bool remote_fetch(struct definitions *d)
         return false;
     }
     d->level = (uint32_t)json_integer_value(json_object_get(status, "level"));
-    d->level += d->level == 0; /* release 0.1.0 does not report it */
     for (unsigned k = 0; k < KINDS; k++) {
         if (kinds[k]->fetch != NULL && !kinds[k]->fetch(d)) {
             return false;

@@ -372,9 +372,6 @@ int tool_bundle_list(struct tool *t)
         page = &answer->reply.bundle_list;
         for (uint32_t i = 0; i < page->count; i++) {
             request.bundle_list.after = page->bundles[i].bundle;
-            if (request.bundle_list.stuck && !page->bundles[i].stuck) {
-                continue; /* An older node does not know the filter. */
-            }
             if (t->json) {
                 tool_print(json_of(&page->bundles[i]));
             } else {

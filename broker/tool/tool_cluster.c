@@ -1,10 +1,11 @@
 /* tool_cluster.c: cluster status, digest, add, promote, remove, transfer, upgrade. */
+#include "proto/client/client.h" /* first: its statuses replace those of holdfast.h */
+
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
 #include "broker/base/units.h"
 #include "broker/tool/tool_frozen.h"
 #include "broker/tool/tool_health.h"
-#include "broker/tool/tool_level.h"
 #include "proto/clock.h"
 
 #include <inttypes.h>
@@ -18,7 +19,7 @@
 /* And how long until the leader misses a node that has died: a little more than it takes. */
 #define DOUBT_MS 1000
 
-/* A program of release 0.1.0 says nothing and knows level 1. */
+/* A node that has not answered counts as knowing level 1. */
 static unsigned level_known_to(const struct hf_node *n)
 {
     return n->level_highest != 0 ? n->level_highest : 1;
@@ -188,7 +189,7 @@ static bool is_well(const struct tool_health *h, enum agreement agreement)
 static void print_level(const struct hf_node *best, const struct hf_node *nodes,
                         size_t count)
 {
-    unsigned level = best->level != 0 ? best->level : 1;
+    unsigned level = best->level;
     unsigned common = UINT8_MAX; /* the highest level that every node knows */
     const struct hf_node *behind = NULL; /* who keeps the level from being raised */
     unsigned highest = 1;
@@ -249,9 +250,7 @@ static void print_summary(const struct tool *t, const struct tool_health *h,
                              "answered", (json_int_t)answered, "digests",
                              json_words[agreement], "compared_now", !earlier, "well", is_well(h, agreement),
                              "may_fail", (json_int_t)health_may_fail(&h->voters), "level",
-                             h->leader_id == 0    ? 0
-                             : leader->level == 0 ? 1
-                                                  : leader->level,
+                             h->leader_id == 0 ? 0 : leader->level,
                              "findings", json_findings(h)));
         return;
     }
@@ -371,7 +370,7 @@ static int show_nodes(struct tool *t, struct hf_node *nodes, size_t count, bool 
         print_summary(t, &health, agreement, answered, earlier);
         print_advice(failures, nodes, count);
     }
-    if (!t->json && health.serves && health.leader != NULL && health.leader->level >= 7) {
+    if (!t->json && health.serves && health.leader != NULL) {
         tool_mention_frozen(t);
     }
     for (size_t i = 0; i < count && agreement == DIFFER; i++) {
@@ -503,6 +502,19 @@ static uint64_t who_leads(struct hf_client *client)
     return leader;
 }
 
+/* Only the leader gets this request. 0: it has failed, and `error` says why. */
+static uint64_t leader_id(struct hf_client *client, struct hf_error *error)
+{
+    struct client_call *call = client_call_new(OP_NODE_STATUS);
+    struct op_reply reply;
+
+    if (call == NULL) {
+        (void)client_out_of_memory(error);
+        return 0;
+    }
+    return client_ask_numbers(client, call, &reply, error) == HF_OK ? reply.node_status.node : 0;
+}
+
 /* The client may find the new leader before the old one has responded, and then drops that
  * connection. It repeats a transfer to a named node. Any other would move the leadership twice, so
  * its outcome is read from who leads afterwards. */
@@ -515,14 +527,14 @@ static bool transfer(struct hf_client *client, uint64_t node, struct hf_error *e
     if (node != 0) {
         return hf_transfer(client, node, error) == HF_OK;
     }
-    before = tool_leader_id(client, error);
+    before = leader_id(client, error);
     if (before == 0) {
         return false;
     }
     if (hf_transfer(client, 0, error) == HF_OK) {
         return true;
     }
-    after = error->status == HF_E_UNKNOWN_OUTCOME ? tool_leader_id(client, &ignored) : 0;
+    after = error->status == HF_E_UNKNOWN_OUTCOME ? leader_id(client, &ignored) : 0;
     return after != 0 && after != before;
 }
 

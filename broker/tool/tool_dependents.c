@@ -117,10 +117,7 @@ static int handle_all(struct tool *t, json_t *list)
         struct hf_error error;
 
         if (ask(t, &answer, &error) != HF_OK) {
-            /* A node before release 0.3.0 has no such list. */
-            return error.status == HF_E_UNSUPPORTED && !removes
-                       ? TOOL_DONE
-                       : tool_refused(t, t->words[0], &error);
+            return tool_refused(t, t->words[0], &error);
         }
         page = &answer->reply.grant_dependents;
         rc = handle_page(t, page, removes, list);

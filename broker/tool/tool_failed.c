@@ -94,7 +94,7 @@ static void show_error(const struct tool *t, json_t *row)
     struct hf_bytes summary =
         hf_data(json_string_value(text), json_string_length(text));
     char at[FORMAT_TIME];
-    char first[FORMAT_TIME] = "unknown"; /* An older node does not send it. */
+    char first[FORMAT_TIME] = "unknown";
 
     if (t->json) {
         json_t *copy = json_copy(row); /* `summary` may not be UTF-8 */
@@ -197,7 +197,7 @@ int tool_failed_list(struct tool *t)
     if (!tool_flag_number(t, "limit", 1, INT64_MAX, &has_limit, &limit)) {
         return TOOL_USAGE;
     }
-    rc = selection_connect(&s);
+    rc = tool_client(t) != NULL ? TOOL_DONE : TOOL_USAGE;
     if (rc != TOOL_DONE) {
         return rc;
     }

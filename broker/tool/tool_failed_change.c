@@ -276,7 +276,7 @@ static int read_change(struct tool *t, enum retrying_action action, struct chang
         return TOOL_USAGE;
     }
     s->retrying = s->retrying || action == RETRYING_PARK;
-    /* Scripts of earlier releases delete by a whole error, and must not begin to delete more. */
+    /* A deletion cannot be taken back, so it matches a part of an error only with --partial. */
     s->partial =
         s->partial && (action != RETRYING_DELETE || tool_flag(t, "partial") != NULL);
     ways = has_ids + (tool_flag(t, "error") != NULL || s->task != NULL) + s->all;
@@ -291,7 +291,7 @@ static int read_change(struct tool *t, enum retrying_action action, struct chang
                               t->words[i]);
         }
     }
-    return selection_connect(s);
+    return tool_client(t) != NULL ? TOOL_DONE : TOOL_USAGE;
 }
 
 static void report_rest(const struct change *c)

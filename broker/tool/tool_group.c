@@ -6,7 +6,6 @@
 #include "broker/tool/tool_ineffective.h"
 #include "proto/limits.h"
 #include "broker/tool/tool_ask.h"
-#include "broker/tool/tool_level.h"
 #include "broker/tool/tool_search.h"
 #include "proto/clock.h"
 
@@ -19,9 +18,6 @@
 #define MOVE_POLL_US 50000
 #define ABSENT_MS    86400000
 #define CHOICES_MAX  10u
-
-#define LEVEL_RETRYING_CHANGE 7u
-#define LEVEL_RESEND          10u
 
 struct group {
     struct hf_client *client;
@@ -118,7 +114,6 @@ static int create_queue(struct group *g, enum group_part part, int *existed)
     bool own = part != GROUP_ANY_QUEUE;
     const char *name = own ? g->queue : g->dead;
     size_t count = own ? g->given_count : 0;
-    size_t labelled;
     int rc;
 
     memcpy(all, g->given, count * sizeof all[0]);
@@ -130,12 +125,8 @@ static int create_queue(struct group *g, enum group_part part, int *existed)
     if (own) {
         add_default(all, &count, "dead_letter", g->dead, 0);
     }
-    labelled = count;
-    add_default(all, &labelled, "label." CREATOR_LABEL, CREATOR_ROCKETMQ, 0);
-    rc = hf_queue_create(g->client, name, all, labelled, existed, &g->error);
-    if (rc == HF_E_UNSUPPORTED) { /* a cluster at level 1 has no labels */
-        rc = hf_queue_create(g->client, name, all, count, existed, &g->error);
-    }
+    add_default(all, &count, "label." CREATOR_LABEL, CREATOR_ROCKETMQ, 0);
+    rc = hf_queue_create(g->client, name, all, count, existed, &g->error);
     *existed = *existed || rc == HF_E_QUEUE_EXISTS;
     return rc == HF_E_QUEUE_EXISTS ? HF_OK : rc;
 }
@@ -173,7 +164,7 @@ static int end_expiry(struct group *g)
                         sizeof defaults / sizeof defaults[0], &g->error);
 }
 
-static int create_queues(struct group *g, bool has_history, int *existed)
+static int create_queues(struct group *g, int *existed)
 {
     int dead_existed = 0;
     int rc = create_queue(g, GROUP_ANY_QUEUE, &dead_existed);
@@ -181,17 +172,7 @@ static int create_queues(struct group *g, bool has_history, int *existed)
     if (rc != HF_OK) {
         return rc;
     }
-    rc = create_queue(g, has_history ? GROUP_RETRYING : GROUP_KEEPING, existed);
-    /* An older cluster does not know one of the attributes. */
-    if (!has_history && (rc == HF_E_UNSUPPORTED || rc == HF_E_INVALID_ARGUMENT)) {
-        rc = create_queue(g, GROUP_RETRYING, existed);
-        if (rc == HF_OK && !*existed) {
-            (void)fputs(
-                "warning: the group does not keep consumed messages: that needs "
-                "cluster level 4, and no policy that overrides it\n",
-                stderr);
-        }
-    }
+    rc = create_queue(g, GROUP_RETRYING, existed);
     if (rc == HF_OK && *existed) {
         rc = end_expiry(g);
     }
@@ -252,9 +233,8 @@ int tool_group_create(struct tool *t)
     if (hf_topic_show(g.client, g.topic, &shown, &g.error) != HF_OK) {
         return tool_refused(t, g.topic, &g.error);
     }
-    /* This fails below cluster level 8, where a group works without a history. */
     rc = hf_topic_keep_history(g.client, g.topic, 0, NULL, &g.error);
-    rc = create_queues(&g, rc == HF_OK, &existed);
+    rc = rc == HF_OK ? create_queues(&g, &existed) : rc;
     /* A group that an operator has subscribed never rests. */
     if (rc == HF_OK && (g.could_rest || !subscribes(shown->items, g.queue))) {
         rc = hf_topic_subscribe(g.client, g.topic, g.queue, NULL, NULL, &g.error);
@@ -316,9 +296,6 @@ static int skip_older_retries(struct tool *t, const struct group *g, int64_t bef
     struct client_answer *page = NULL;
     int rc = TOOL_DONE;
 
-    if (tool_level_is_below(g->client, LEVEL_RETRYING_CHANGE)) {
-        return TOOL_DONE;
-    }
     do {
         struct client_answer *next = NULL;
 
@@ -484,9 +461,6 @@ int tool_group_resend(struct tool *t)
                                 &op) ||
         !read_names(t, &g)) {
         return TOOL_USAGE;
-    }
-    if (client_require_level(g.client, LEVEL_RESEND, &g.error) != HF_OK) {
-        return tool_refused(t, g.queue, &g.error);
     }
     op.queue = slice_text(g.queue);
     const int rc = tool_search(t, op, add_choice, &choices, &end);

@@ -202,7 +202,7 @@ static const struct hf_member *named_by(const struct hf_node *n, uint64_t node)
     return NULL;
 }
 
-/* The worse of two views: the leader's may be a moment old, and release 0.4.0 has none. */
+/* The worse of two views: the leader's may be a moment old. */
 const struct health_condition *tool_health_condition(const struct tool_health *h,
                                                      uint64_t node)
 {
@@ -340,9 +340,6 @@ static bool is_outside(const struct tool_health *h)
         const struct hf_node *n = &h->nodes[i];
         const struct hf_member *m = named_by(h->best, n->node);
 
-        if (answered(n) && n->level_highest < 6) {
-            return false;
-        }
         reached +=
             answered(n) && m != NULL && strcmp(m->client_address, n->address) == 0;
     }
@@ -363,7 +360,7 @@ static void judge_member(const struct hf_node *nodes, struct tool_health *h,
             return;
         }
     }
-    if (n != NULL && answered(n) && h->leader != NULL && h->leader->level > 1 &&
+    if (n != NULL && answered(n) && h->leader != NULL &&
         n->level_highest < h->leader->level) {
         say(h, true,
             "node %" PRIu64 " runs version %s, which does not support level %u of the "
@@ -414,8 +411,8 @@ static void judge_member(const struct hf_node *nodes, struct tool_health *h,
     }
 }
 
-/* Does one that works say that it misses the other? Nodes of release 0.1.0 say nothing of it,
- * not even that they hear themselves. */
+/* Does one that works say that it misses the other? One that does not count itself as
+ * reachable is no witness. */
 static bool misses(const struct hf_node *nodes, const struct tool_health *h,
                    uint64_t node, uint64_t other)
 {

@@ -1,34 +1,9 @@
 /* tool_held.c: publish --prepare; topic commit, rollback, check, undecided. */
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
-#include "broker/tool/tool_level.h"
 #include "proto/limits.h"
 
 #include <string.h>
-
-/* A node of release 0.2.0 skips fields that it does not know, and would route at once. */
-static int check_routes_when_due(struct tool *t)
-{
-    struct hf_topic_held held;
-    struct hf_topics *topics;
-    struct hf_error error;
-
-    if (tool_flag(t, "lines") == NULL) {
-        return TOOL_DONE; /* hf_publish_when_due asks by itself */
-    }
-    if (tool_client(t) == NULL) {
-        return TOOL_USAGE;
-    }
-    if (hf_topic_show(tool_client(t), t->words[0], &topics, &error) != HF_OK) {
-        return tool_refused(t, t->words[0], &error);
-    }
-    hf_topic_held(topics, 0, &held);
-    hf_topics_free(topics);
-    return held.check_max != 0
-               ? TOOL_DONE
-               : tool_failed(t, "this cluster does not support --route-when-due",
-                             "upgrade its nodes");
-}
 
 int tool_check_holding(struct tool *t)
 {
@@ -38,8 +13,7 @@ int tool_check_holding(struct tool *t)
         if (tool_flag(t, "check-after") != NULL) {
             return tool_usage(t, "--check-after needs --prepare");
         }
-        return tool_flag(t, "route-when-due") != NULL ? check_routes_when_due(t)
-                                                      : TOOL_DONE;
+        return TOOL_DONE;
     }
     for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
         if (tool_flag(t, others[i]) != NULL) {
@@ -135,11 +109,6 @@ int tool_topic_check(struct tool *t)
         !tool_flag_duration(t, "wait", &has, &wait_ms) ||
         !tool_flag_filter(t, "filter", &filter) || tool_client(t) == NULL) {
         return TOOL_USAGE;
-    }
-    if (filter != NULL &&
-        tool_level_is_below(tool_client(t), 5)) { /* old nodes would ignore it */
-        return tool_usage(
-            t, "--filter needs cluster level 5: see 'holdfast cluster status'");
     }
     if (hf_topic_check_filter(tool_client(t), t->words[0], filter, (unsigned)max,
                               wait_ms, &messages, &error) != HF_OK) {

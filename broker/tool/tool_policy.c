@@ -113,9 +113,7 @@ static int store(struct tool *t, struct hf_policy *policy, uint64_t max_total_by
     }
     policy->pattern = t->words[0];
     policy->override = tool_flag(t, "override") != NULL;
-    /* Nodes that know no policies reject the change too, and say what to do. */
-    if ((hf_policy_list(client, NULL, &before, &error) != HF_OK &&
-         error.status != HF_E_UNSUPPORTED) ||
+    if (hf_policy_list(client, NULL, &before, &error) != HF_OK ||
         hf_policy_set_budget(client, policy, max_total_bytes, existing, &changed,
                              &skipped, &error) != HF_OK) {
         hf_policies_free(before);

@@ -607,7 +607,7 @@ int tool_replay(struct tool *t)
     if (replay.has_id && !format_read_id(t->words[1], &replay.id)) {
         return tool_usage(t, "%s is not a message ID", t->words[1]);
     }
-    if (has_from && client_require_level(client, 7, &error) == HF_OK) {
+    if (has_from) {
         return replay_since(t, replay.from_ms);
     }
     if (hf_replay(client, t->words[0], &replay, &count, &error) != HF_OK) {

@@ -3,7 +3,6 @@
 
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
-#include "broker/tool/tool_level.h"
 #include "broker/tool/tool_task.h"
 
 #include <inttypes.h>
@@ -12,8 +11,6 @@
 #include <unistd.h>
 
 #define PREVIEW 60u
-
-#define LEVEL_PEEK_GROUP 10u
 
 static void print_field(const char *before, struct hf_bytes text, const char *after)
 {
@@ -282,10 +279,8 @@ static int peek_page(struct tool *t, const struct op_peek *op, struct hf_message
                      struct hf_error *error)
 {
     struct client_call *call;
-    /* An older node would ignore the group, and list the messages of all groups. */
-    int rc = op->group.len > 0 ? client_require_level(t->client, LEVEL_PEEK_GROUP, error) : HF_OK;
+    const int rc = client_call_about(OP_PEEK, t->words[0], &call, error);
 
-    rc = rc == HF_OK ? client_call_about(OP_PEEK, t->words[0], &call, error) : rc;
     if (rc != HF_OK) {
         return rc;
     }
@@ -316,9 +311,6 @@ int tool_peek(struct tool *t)
         return tool_usage(t,
                           "--state %s is not ready, scheduled, retrying, leased, parked or acked",
                           state_name);
-    }
-    if (retrying && tool_level_is_below(client, 5)) {
-        return tool_usage(t, "--state retrying needs cluster level 5: see 'holdfast cluster status'");
     }
     do {
         unsigned page = limit < 100 && tool_flag(t, "task") == NULL ? (unsigned)limit : 100;

@@ -292,24 +292,15 @@ static void print_text(const struct hf_recur_info *r)
     printf("\n");
 }
 
-/* A node before release 0.9.0 ignores the key and lists all rules, so the key is compared here too.
- * Returns how many rules were printed. */
-static size_t print_page(const struct tool *t, const struct hf_recurs *recurs, struct slice key)
+static void print_page(const struct tool *t, const struct hf_recurs *recurs)
 {
-    size_t printed = 0;
-
     for (size_t i = 0; i < recurs->count; i++) {
-        if (key.len > 0 && !slice_equal(key, client_slice(recurs->items[i].key))) {
-            continue;
-        }
         if (t->json) {
             print_json(t, &recurs->items[i]);
         } else {
             print_text(&recurs->items[i]);
         }
-        printed++;
     }
-    return printed;
 }
 
 int tool_recur_list(struct tool *t)
@@ -336,7 +327,8 @@ int tool_recur_list(struct tool *t)
         if (rc != TOOL_DONE) {
             return rc;
         }
-        printed += print_page(t, &last->recurs, op->key);
+        print_page(t, &last->recurs);
+        printed += last->recurs.count;
         more = last->recurs.more && last->recurs.count > 0;
         if (more) {
             op->after = client_slice(last->recurs.items[last->recurs.count - 1].key);

@@ -6,9 +6,6 @@
 
 #include <inttypes.h>
 
-/* The fields `tag`, `key`, `group` and `include_ready` exist from this level on. */
-#define LEVEL_SELECTION 10U
-
 /* False: the value is empty or too long, and that was reported. An empty one must never select all
  * messages, because a script's variable may be unset. */
 static bool read_name(struct tool *t, const char *flag, size_t longest,
@@ -53,22 +50,6 @@ int selection_read(struct tool *t, struct selection *s)
 bool selection_is_narrowed(const struct selection *s)
 {
     return s->tag.len + s->key.len + s->group.len > 0;
-}
-
-int selection_connect(const struct selection *s)
-{
-    struct hf_client *client = tool_client(s->t);
-    struct hf_error error;
-
-    if (client == NULL) {
-        return TOOL_USAGE;
-    }
-    /* An older node would skip these fields, and select other messages. */
-    if ((selection_is_narrowed(s) || s->include_ready) &&
-        client_require_level(client, LEVEL_SELECTION, &error) != HF_OK) {
-        return tool_refused(s->t, s->t->words[0], &error);
-    }
-    return TOOL_DONE;
 }
 
 const char *selection_noun(const struct selection *s)

@@ -32,8 +32,6 @@ struct selection {
 int selection_read(struct tool *t, struct selection *s);
 /* Whether it has a tag, a key or a group. */
 bool selection_is_narrowed(const struct selection *s);
-/* Open the client, and make sure that the cluster understands the selection. */
-int selection_connect(const struct selection *s);
 
 /* "dead letters" or "waiting retries". */
 const char *selection_noun(const struct selection *s);

@@ -30,7 +30,6 @@
 
 #include "broker/tool/tool_command.h"
 #include "broker/tool/tool_commands.h"
-#include "broker/tool/tool_level.h"
 #include "broker/tool/tool_spawn.h"
 #include "broker/tool/tool_terminal.h"
 #include "proto/error_text.h"
@@ -118,7 +117,6 @@ struct worker {
     uint64_t lost;
     uint64_t cancelled;
     uint64_t by_command;
-    bool short_reasons; /* the cluster keeps only the first LIMIT_REASON bytes */
     const char *failed_queue; /* of the last command that failed */
     char failed_reason[ERROR_TEXT_SUMMARY + 1];
 };
@@ -276,10 +274,7 @@ static void settle(struct work *work, enum hf_settle_kind kind)
         struct slice summary =
             error_text_summary(slice_of(work->command.reason, work->command.reason_len));
 
-        work->entry.reason =
-            w->short_reasons && work->command.reason_len > LIMIT_REASON
-                ? hf_data(summary.data, summary.len)
-                : hf_data(work->command.reason, work->command.reason_len);
+        work->entry.reason = hf_data(work->command.reason, work->command.reason_len);
         w->failed_queue = work->source->queue;
         snprintf(w->failed_reason, sizeof w->failed_reason, "%.*s",
                  (int)summary.len, (const char *)summary.data);
@@ -837,7 +832,6 @@ int tool_worker(struct tool *t)
     } else {
         struct terminal_relay *relay = terminal_relay_open();
 
-        w.short_reasons = tool_level_is_below(w.client, 4);
         rc = work_off(&w);
         terminal_relay_close(relay);
         hf_client_close(w.client);

@@ -18,7 +18,7 @@ import unittest
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "lib"))
-from sites import Site, cluster_ms, copy_to, now_ms, outcome, restored, rfc3339, rows, run, tool
+from sites import Site, cluster_ms, copy_to, crc32c, now_ms, outcome, restored, rfc3339, rows, run, tool
 from support import BUILD, PATIENCE, api, local_cluster, node_metrics, until
 
 LONG = "HOLDFAST_LONG" in os.environ
@@ -250,6 +250,20 @@ class Recover(Site):
         self.assertRegex(tool(dry).stdout, "^would recover nothing: .*already recovered.*--again\n$")
         self.assertEqual([rows(dry + more)[0]["remaining"] for more in ("", " --into other")], [0, 3])
         self.assertEqual([m["body"] for m in messages("q", "ready")], list("xyabc"))
+
+    def test_an_undo_stops_at_the_progress_file_of_an_earlier_release(self):
+        self.begin("queue create q")
+        send("q", "ab")
+        recover = self.mistake("queue purge q")
+        [folder] = (path for path in Path("archive").iterdir() if path.is_dir())
+        name = f"recover-{recover.split()[-1]}-{crc32c(b'q' + bytes(1) + b'q'):08x}.progress"
+        (folder / name).write_bytes(bytes(76))
+        self.assertRegex(tool(recover, code=1).stderr, "(?s)progress file.*--again")
+        self.assertRegex(tool(recover + " --dry-run").stdout, "^would recover nothing: .*progress file")
+        self.assertEqual(messages("q", "ready"), [])
+        tool(recover + " --again")
+        self.assertIn("already recovered", tool(recover, code=1).stderr)
+        self.assertEqual([m["body"] for m in messages("q", "ready")], list("ab"))
 
     def test_the_undo_of_a_failed_cancel_says_that_it_removed_nothing(self):
         self.begin("queue create q", "send q x --key k --delay 1h")

@@ -281,6 +281,14 @@ static int take_item(struct recovery *r, uint32_t kind, struct slice bytes)
     return take_request(r, &request);
 }
 
+static bool has_file(const char *folder, const char *name)
+{
+    char path[PATH_MAX + 2 * ARCHIVE_NAME_BYTES];
+
+    (void)snprintf(path, sizeof path, "%.4000s/%s", folder, name);
+    return access(path, F_OK) == 0;
+}
+
 /* One recovery is one entry, from one queue into one queue. The entry's time tells histories apart. */
 static void name_recovery(struct recovery *r)
 {
@@ -297,36 +305,12 @@ static void name_recovery(struct recovery *r)
     bytes_put_u32(s->hash + 24, sum);
     s->hash[28] = (uint8_t)number_of(r, "kind");
     s->hash[29] = s->to_topic;
-    /* With a precision of 0, the number 0 prints nothing. */
+    /* Releases up to 0.9.0 wrote this file if the cluster could not record the progress. With a
+     * precision of 0, the number 0 prints nothing. */
     (void)snprintf(name, sizeof name,
                    "recover-%" PRId64 "-%08" PRIx32 "%.0" PRIx64 ".progress", r->entry,
                    crc32c(sum, into, strlen(into)), r->foreign_id);
-    (void)snprintf(s->path, sizeof s->path, "%.4000s/%s", r->work, name);
-    if (access(s->path, F_OK) != 0) {
-        (void)snprintf(s->path, sizeof s->path, "%.4000s/%s", r->folder, name);
-    }
-    if (access(s->path, F_OK) != 0 && access(r->folder, W_OK) != 0) {
-        (void)snprintf(s->path, sizeof s->path, "%.4000s/%s", r->work, name);
-    }
-}
-
-/* A leader of an older release would skip `park`, and deliver the parked messages. */
-static int check_level(struct recovery *r)
-{
-    const uint32_t level = number_of(r, "kind") != PLAN_KIND_QUEUE ? 6
-                           : number_of(r, "parked") > 0            ? 5
-                                                                   : 0;
-    struct hf_error error;
-
-    if (client_require_level(r->tool->client, level, &error) != HF_OK) {
-        return tool_refused(r->tool, NULL, &error);
-    }
-    if (!r->resend.remembers) {
-        fputs("holdfast: archive recover: warning: below level 6 the cluster cannot "
-              "remember an undo: do not repeat it from another copy of the archive\n",
-              stderr);
-    }
-    return TOOL_DONE;
+    s->has_progress_file = has_file(r->work, name) || has_file(r->folder, name);
 }
 
 static int open_progress(struct recovery *r)
@@ -478,10 +462,9 @@ static void print_result(struct recovery *r, bool dry_run)
     if (r->tool->json) {
         json_object_update_new(
             r->summary,
-            json_pack("{s:b, s:b, s:I, s:I, s:I, s:b}", "paused", r->paused,
+            json_pack("{s:b, s:b, s:I, s:I, s:b}", "paused", r->paused,
                       "pause_left_out", r->pause_left_out, "rules", (json_int_t)rules,
-                      "rules_kept", (json_int_t)r->rules_kept, "may_repeat",
-                      (json_int_t)r->resend.may_repeat, "dry_run", dry_run));
+                      "rules_kept", (json_int_t)r->rules_kept, "dry_run", dry_run));
         tool_print(json_incref(r->summary));
         return;
     }
@@ -576,7 +559,6 @@ static int check_cluster(struct recovery *r)
         return tool_refused(r->tool, NULL, &error);
     }
     r->cluster_ms = position.cluster_ms;
-    r->resend.remembers = answer->reply.node_status.level >= 6;
     r->foreign_id = answer->reply.node_status.cluster_id != r->cluster_id
                         ? answer->reply.node_status.cluster_id
                         : 0;
@@ -584,7 +566,7 @@ static int check_cluster(struct recovery *r)
     return r->foreign_id != 0 ? confirm_foreign(r) : TOOL_DONE;
 }
 
-/* A dry run succeeds without a cluster or a login, as in release 0.4.0. */
+/* A dry run succeeds without a cluster or a login. */
 static void preview(struct recovery *r)
 {
     r->resend.dry_run = true;
@@ -622,7 +604,6 @@ int tool_archive_recover(struct tool *t)
     code = find_folder(&r);
     code = code == TOOL_DONE && !dry_run ? check_cluster(&r) : code;
     code = code == TOOL_DONE ? make_plan(&r) : code;
-    code = code == TOOL_DONE && !dry_run ? check_level(&r) : code;
     code = code == TOOL_DONE && !dry_run ? carry_out(&r) : code;
     if (code == TOOL_DONE && dry_run) {
         preview(&r);

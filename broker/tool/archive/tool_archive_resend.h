@@ -1,50 +1,30 @@
 /* tool_archive_resend.h: send the messages of a plan, each once, however often the run is interrupted.
  *
- * The cluster records the progress together with each batch (RECOVER). Below level 6 it cannot, and the
- * progress is in a file, as in release 0.4.0. At level 6 such a file is used until no batch is in doubt,
- * and its position is then handed to the cluster.
- *
- * The progress file holds a producer session, the first message of the batch at hand, and the number
- * under which that batch is sent. It is synced before the batch leaves. The same plan gives the same
- * batches, so a later run repeats the request exactly, and the cluster answers with the first result.
- * If the cluster rejects some messages of a batch, only those are sent again, under the next number. */
+ * The cluster records the progress together with each batch (RECOVER), so any later run continues at
+ * the first message that is not stored. */
 #ifndef HF_BROKER_TOOL_ARCHIVE_RESEND_H
 #define HF_BROKER_TOOL_ARCHIVE_RESEND_H
 
 #include "proto/client/client.h" /* before holdfast.h, which then takes its statuses */
 
-#include "broker/archive/files.h"
 #include "broker/tool/tool_command.h"
 
 #define RESEND_AGAIN_ADVICE "to send all the messages once more, add --again"
 
-struct resend_progress {
-    uint8_t session[CLIENT_SESSION_BYTES];
-    uint32_t epoch; /* 0: no session was opened yet. */
-    uint64_t sequence;
-    uint64_t next; /* All messages before this one are stored. */
-    uint8_t stored[LIMIT_BATCH /
-                   8]; /* A bit for each message of the batch that is stored already. */
-    bool in_doubt;     /* The batch may have been sent under `sequence`. */
-    bool finished;     /* The whole plan was carried out. */
-};
-
 struct resend {
     struct tool *tool;
-    char path[PATH_MAX + ARCHIVE_NAME_BYTES];
-    int fd;
-    struct resend_progress progress;
-    bool remembers; /* The cluster is at level 6. */
+    bool
+        has_progress_file; /* An earlier run has kept its progress outside the cluster. */
     bool to_topic;
     bool dry_run;         /* resend_open only reads the progress. */
     const char *obstacle; /* Why a real run is rejected, or NULL. */
     uint8_t hash[32];
-    uint32_t epoch; /* Of the undo in the cluster; 0: the progress is in the file. */
+    uint32_t epoch; /* Of the undo in the cluster; 0: it has not begun. */
+    uint64_t next;  /* All messages before this one are stored. */
+    bool finished;  /* The whole plan was carried out. */
     uint64_t batch_first;
     uint64_t total;
     uint64_t seen; /* Messages of the plan so far. */
-    uint64_t
-        may_repeat; /* Messages that were sent again without the protection of a session. */
     struct op_send batch;
     struct op_send_entry entries[LIMIT_BATCH];
     uint64_t batch_bytes;

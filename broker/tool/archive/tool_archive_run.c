@@ -318,11 +318,8 @@ static void note_trouble(struct archiver *a, const struct hf_error *trouble)
 {
     if (trouble->status != a->trouble && trouble->status != HF_OK) {
         log_line(LOG_WARN, "archive",
-                 "cannot follow the cluster, and will keep trying: %s%s",
-                 trouble->sentence,
-                 trouble->status == HF_E_UNSUPPORTED
-                     ? " (an archive needs nodes of release 0.4.0)"
-                     : "");
+                 "cannot follow the cluster, and will keep trying: %s",
+                 trouble->sentence);
     } else if (trouble->status != a->trouble) {
         log_line(LOG_INFO, "archive", "following again");
     }

@@ -179,8 +179,8 @@ static void put_costs(json_t *object, struct bench *b)
         return;
     }
     for (unsigned n = 0; tool_flag_at(b->t, "http", n) != NULL; n++) {
-        if (!after[n].has_costs || after[n].cpu_us < b->nodes[n].cpu_us) {
-            return; /* an older node, or one that was started again */
+        if (after[n].cpu_us < b->nodes[n].cpu_us) {
+            return; /* The node was started again. */
         }
         cpu_us += (double)(after[n].cpu_us - b->nodes[n].cpu_us);
         bytes += (double)(after[n].written_bytes - b->nodes[n].written_bytes);

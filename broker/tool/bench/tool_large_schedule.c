@@ -314,7 +314,7 @@ static bool put_nodes(json_t *step, struct bench *b, const struct scrape *before
     }
     nodes = json_array();
     for (unsigned n = 0; (address = tool_flag_at(b->t, "http", n)) != NULL; n++) {
-        if (after[n].has_costs && after[n].cpu_us >= before[n].cpu_us) {
+        if (after[n].cpu_us >= before[n].cpu_us) {
             json_array_append_new(
                 nodes,
                 json_pack(

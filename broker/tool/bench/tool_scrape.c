@@ -118,10 +118,10 @@ bool scrape_read(const char *address, struct scrape *out, char *why, size_t size
         snprintf(why, size, "%s does not respond to GET /metrics", address);
         return false;
     }
-    out->has_costs = read_counter(page, "cpu_microseconds", &out->cpu_us) &&
-                     read_counter(page, "disk_written_bytes", &out->written_bytes) &&
-                     read_counter(page, "log_writes", &out->log_writes);
-    fine = read_counter(page, "terms_served", &out->terms_served) &&
+    fine = read_counter(page, "cpu_microseconds", &out->cpu_us) &&
+           read_counter(page, "disk_written_bytes", &out->written_bytes) &&
+           read_counter(page, "log_writes", &out->log_writes) &&
+           read_counter(page, "terms_served", &out->terms_served) &&
            read_histogram(page, "loop_turn_seconds", &out->turn) &&
            read_histogram(page, "loop_turn_cpu_seconds", &out->turn_cpu);
     if (!fine) {

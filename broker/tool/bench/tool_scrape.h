@@ -20,7 +20,6 @@ struct scrape {
     struct scrape_histogram turn;     /* of the loop */
     struct scrape_histogram turn_cpu; /* its processor time */
     uint64_t terms_served;
-    bool has_costs; /* release 0.1.0 does not tell these */
     uint64_t cpu_us, written_bytes, log_writes;
 };
 

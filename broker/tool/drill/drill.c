@@ -13,10 +13,9 @@
 #include <unistd.h>
 
 /* The queues of a killed drill delete themselves after this time. */
-#define UNUSED_MS    60000
-#define UNUSED_LEVEL 2u
-#define DISCOVER_MS  3000
-#define AFTER_MS     1000
+#define UNUSED_MS   60000
+#define DISCOVER_MS 3000
+#define AFTER_MS    1000
 
 /* A local cluster takes none of the logins and TLS settings that are meant for the real one. */
 static int open_client(struct drill *d, struct hf_client **out, struct hf_error *error)
@@ -70,26 +69,12 @@ static bool find_cluster(struct drill *d)
 
 static bool create_queues(struct drill *d)
 {
-    int64_t end_ms =
-        drill_now_ms(d) + (d->options.local ? DRILL_PATIENCE_MS : d->t->timeout_ms);
     struct queues_state state;
     struct hf_error error;
 
-    /* A new cluster raises its level just after its first election. */
-    while (d->monitor.level < UNUSED_LEVEL && drill_now_ms(d) < end_ms) {
-        if (!drill_step(d)) {
-            return false;
-        }
-    }
-    if (d->monitor.level < UNUSED_LEVEL) {
-        return journal_doubt(&d->journal,
-                             "a drill needs cluster level %u: upgrade all nodes",
-                             UNUSED_LEVEL);
-    }
     if (!queues_name(&d->queues)) {
         return journal_doubt(&d->journal, "the system has no random numbers");
     }
-    d->queues.level = d->monitor.level;
     d->queues.unused_ms =
         d->options.local ? 0 : MIN(MAX(UNUSED_MS, 2 * d->options.hold_ms), 86400000);
     if (queues_create(&d->queues, drill_client(d), &error) != HF_OK ||

@@ -40,7 +40,6 @@ static const struct hf_member *member_of(const struct hf_node *status, uint64_t 
 static void learn_members(struct monitor *m, const struct hf_node *status)
 {
     memcpy(m->cluster, status->cluster, sizeof m->cluster);
-    m->level = status->level;
     for (size_t i = 0; i < status->member_count; i++) {
         const struct hf_member *member = &status->members[i];
         struct monitor_node *n = monitor_node(m, member->node);

@@ -37,7 +37,6 @@ struct monitor {
     bool tells; /* Whether failures and returns go to the timeline. */
 
     char cluster[65];
-    unsigned level;
     struct monitor_node nodes[HF_MEMBERS_MAX];
     size_t count;
     uint64_t leader; /* 0 = none. */

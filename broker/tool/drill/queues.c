@@ -1,4 +1,6 @@
 /* queues.c: see queues.h. Every attribute is set, so that no policy supplies a default. */
+#include "proto/client/client.h" /* first: its statuses replace those of holdfast.h */
+
 #include "broker/tool/drill/queues.h"
 
 #include "broker/tool/drill/checker.h"
@@ -56,16 +58,14 @@ static struct hf_attribute *setting(struct settings *s, const char *name)
 
 static void fill_settings(const struct queues *q, int role, struct settings *s)
 {
-    s->count = 0;
-    for (const struct row *r = rows; r < rows + ROWS; r++) {
-        if (r->level <= q->level) {
-            s->items[s->count++] = (struct hf_attribute){
-                .name = hf_text(r->name),
-                .type = r->type,
-                .integer = r->fallback,
-                .bytes = hf_data(r->choices, strcspn(r->choices, "|"))};
-        }
+    for (size_t i = 0; i < ROWS; i++) {
+        s->items[i] = (struct hf_attribute){
+            .name = hf_text(rows[i].name),
+            .type = rows[i].type,
+            .integer = rows[i].fallback,
+            .bytes = hf_data(rows[i].choices, strcspn(rows[i].choices, "|"))};
     }
+    s->count = ROWS;
     setting(s, "lease")->integer = QUEUES_LEASE_MS;
     setting(s, "delete_unused_after")->integer = q->unused_ms;
     setting(s, "delete_unused")->bytes = hf_text("with_messages");
@@ -73,6 +73,13 @@ static void fill_settings(const struct queues *q, int role, struct settings *s)
         setting(s, "max_failures")->integer = CHECKER_MAX_FAILURES;
         setting(s, "retry_initial")->integer = 50;
         setting(s, "dead_letter")->bytes = hf_text(q->names[QUEUES_DEAD]);
+    }
+    /* During an upgrade, the cluster may lack the newest attributes. */
+    s->count = 0;
+    for (size_t i = 0; i < ROWS; i++) {
+        if (rows[i].level <= q->level) {
+            s->items[s->count++] = s->items[i];
+        }
     }
 }
 
@@ -94,10 +101,33 @@ bool queues_name(struct queues *q)
     return true;
 }
 
+/* A new leader may report a lower level until it serves, which a read waits for. */
+static int learn_level(struct queues *q, struct hf_client *client,
+                       struct hf_error *error)
+{
+    struct op_stamp position;
+    struct client_call *call;
+    struct op_reply reply;
+    int rc = client_leader_position(client, &position, error);
+
+    if (rc != HF_OK) {
+        return rc;
+    }
+    call = client_call_new(OP_NODE_STATUS);
+    if (call == NULL) {
+        return client_out_of_memory(error);
+    }
+    rc = client_ask_numbers(client, call, &reply, error);
+    if (rc == HF_OK) {
+        q->level = reply.node_status.level;
+    }
+    return rc;
+}
+
 int queues_create(struct queues *q, struct hf_client *client, struct hf_error *error)
 {
     struct settings s;
-    int rc = HF_OK;
+    int rc = learn_level(q, client, error);
 
     for (int i = QUEUES - 1; i >= 0 && rc == HF_OK; i--) {
         fill_settings(q, i, &s);
